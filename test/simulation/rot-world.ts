@@ -48,7 +48,6 @@ interface Member {
   readonly id: NodeId;
   readonly path: string;
   readonly disk: SimDisk;
-  readonly tickets: Map<number, number>;
   storage: SqliteStorage;
   state: ReplaceableState;
   verification: Verification;
@@ -119,7 +118,7 @@ export class RotWorld {
       const disk = new SimDisk({ time: world.time, random: world.random.fork(id) });
       const path = join(world.#folder, `${id}.db`);
       const opened = await world.#open(id, path, disk);
-      const member = { id, path, disk, tickets: new Map(), applied: 0, applying: false };
+      const member = { id, path, disk, applied: 0, applying: false };
       const fresh = { isDown: false, hurtMs: undefined, staleFrom: undefined, earlier: undefined };
       world.members.set(id, { ...member, ...fresh, ...opened });
     }
@@ -203,11 +202,7 @@ export class RotWorld {
       leads: () => this.#leader === id && !this.#member(id).isDown,
       leader: () => this.#leader,
       applied: () => toLogIndex(this.#member(id).applied),
-      propose: (proposals) => {
-        for (const { ticket, payload } of proposals) {
-          this.#member(id).tickets.set(this.#append("marker", payload), ticket);
-        }
-      },
+      append: ({ payload }) => void this.#append("marker", payload),
       connection: (to) => ({
         address: to,
         isConnected: () => true,
@@ -299,11 +294,6 @@ export class RotWorld {
     }
     member.applied = last.index;
     member.applying = false;
-    const ticket = member.tickets.get(last.index);
-    if (ticket !== undefined) {
-      const result = { index: last.index, replayed: false, ok: true, value: null } as const;
-      member.verification.answered({ ticket, result, term: 1, durability: "quorum" });
-    }
     this.#applySoon(member);
   }
 

@@ -33,7 +33,6 @@ interface WorldNode {
   applied: number;
   applying: boolean;
   isDown: boolean;
-  readonly tickets: Map<number, number>;
 }
 
 /**
@@ -84,7 +83,7 @@ export class VerificationWorld {
       this.#host(id),
     );
     const node = { id, storage, verification, disk, applied: 0, applying: false, isDown: false };
-    this.nodes.set(id, { ...node, tickets: new Map() });
+    this.nodes.set(id, node);
     verification.start();
     const tick = () => {
       verification.tick();
@@ -113,11 +112,7 @@ export class VerificationWorld {
       leads: () => this.leader === id && !this.node(id).isDown,
       leader: () => this.leader,
       applied: () => toLogIndex(this.node(id).applied),
-      propose: (proposals) => {
-        for (const { ticket, payload } of proposals) {
-          this.node(id).tickets.set(this.#append("marker", payload), ticket);
-        }
-      },
+      append: ({ payload }) => void this.#append("marker", payload),
       connection: (to) => ({
         address: to,
         isConnected: () => true,
@@ -192,11 +187,6 @@ export class VerificationWorld {
     if (last.kind === "marker") await node.verification.atMarker(last);
     node.applied = last.index;
     node.applying = false;
-    const ticket = node.tickets.get(last.index);
-    if (ticket !== undefined) {
-      const result = { index: last.index, replayed: false, ok: true, value: null } as const;
-      node.verification.answered({ ticket, result, term: 1, durability: "quorum" });
-    }
     this.#applySoon(node);
   }
 

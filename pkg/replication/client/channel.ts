@@ -6,40 +6,43 @@ import type { PackedPayloads } from "../payload.js";
 import type { PeerProof } from "../peer-proof.js";
 import type { Durability, Health, ReplicatorEvent } from "../replicator.js";
 
-/** From the client to the node. Tickets of a `propose` are `firstTicket`, `firstTicket + 1`, … */
+/**
+ * From the client to the node. The client numbers its calls, and each answer names its call. The
+ * writes of a `propose` are `firstCall`, `firstCall + 1`, …
+ */
 export type ToNode =
-  | { readonly kind: "propose"; readonly firstTicket: number; readonly packed: PackedPayloads }
-  | { readonly kind: "read"; readonly ticket: number; readonly request: ReadRequest }
-  | { readonly kind: "order"; readonly ticket: number; readonly order: Order }
-  | { readonly kind: "health"; readonly ticket: number }
-  | { readonly kind: "metrics"; readonly ticket: number }
+  | { readonly kind: "propose"; readonly firstCall: number; readonly packed: PackedPayloads }
+  | { readonly kind: "read"; readonly call: number; readonly request: ReadRequest }
+  | { readonly kind: "order"; readonly call: number; readonly order: Order }
+  | { readonly kind: "health"; readonly call: number }
+  | { readonly kind: "metrics"; readonly call: number }
   /** Answered like an order. */
-  | { readonly kind: "renew"; readonly ticket: number; readonly proof: PeerProof }
+  | { readonly kind: "renew"; readonly call: number; readonly proof: PeerProof }
   | { readonly kind: "stop" };
 
 /** One answered write: `value` as the state machine gave it. */
 export type AnswerData =
   | {
-      readonly ticket: number;
+      readonly call: number;
       readonly index: number;
       readonly term: number;
       readonly durability: Durability;
       readonly replayed: boolean;
       readonly value: JsonValue;
     }
-  | { readonly ticket: number; readonly error: ErrorData };
+  | { readonly call: number; readonly error: ErrorData };
 
 /** From the node to the client. */
 export type FromNode =
   | { readonly kind: "started"; readonly health: Health }
   | { readonly kind: "start_failed"; readonly error: ErrorData }
   | { readonly kind: "answers"; readonly answers: readonly AnswerData[] }
-  | { readonly kind: "position"; readonly ticket: number; readonly position: Position }
-  | { readonly kind: "ordered"; readonly ticket: number; readonly result: JsonValue }
+  | { readonly kind: "position"; readonly call: number; readonly position: Position }
+  | { readonly kind: "ordered"; readonly call: number; readonly result: JsonValue }
   /** A read or an order was refused. */
-  | { readonly kind: "refused"; readonly ticket: number; readonly error: ErrorData }
-  | { readonly kind: "health"; readonly ticket: number; readonly health: Health }
-  | { readonly kind: "metrics"; readonly ticket: number; readonly metrics: JsonValue }
+  | { readonly kind: "refused"; readonly call: number; readonly error: ErrorData }
+  | { readonly kind: "health"; readonly call: number; readonly health: Health }
+  | { readonly kind: "metrics"; readonly call: number; readonly metrics: JsonValue }
   | { readonly kind: "event"; readonly event: ReplicatorEvent }
   | { readonly kind: "failed"; readonly error: ErrorData }
   | { readonly kind: "stopped"; readonly error?: ErrorData };

@@ -7,21 +7,21 @@ import { GatheredWrites } from "./gathered-writes.js";
 
 const TWO_UNDER_WAY = { ...DEFAULT_LIMITS, messagesUnderWayMax: 2 };
 
-/** Writes without data, one at a time or many in one turn, and the tickets of each message. */
+/** Writes without data, one at a time or many in one turn, and the calls of each message. */
 function open(limits = TWO_UNDER_WAY) {
   const time = new VirtualTime();
   const sent: number[][] = [];
   const onMessage = (message: ToNode) => {
     if (message.kind !== "propose") return;
-    sent.push(Array.from(message.packed.ends, (_, at) => message.firstTicket + at));
+    sent.push(Array.from(message.packed.ends, (_, at) => message.firstCall + at));
   };
   const writes = new GatheredWrites(time, limits, onMessage);
-  let ticket = 0;
+  let call = 0;
   const write = async (count = 1, data = new Uint8Array()) => {
     for (let left = count; left > 0; left -= 1) {
-      ticket += 1;
-      const requestId = `r${ticket}` as RequestId;
-      writes.add(ticket, { type: 7, data, requestId, timestamp: "", durability: undefined });
+      call += 1;
+      const requestId = `r${call}` as RequestId;
+      writes.add(call, { type: 7, data, requestId, timestamp: "", durability: undefined });
     }
     await time.advance(0);
   };

@@ -23,7 +23,7 @@ export class GatheredWrites {
   readonly #limits: ReplicationLimits;
   readonly #send: (message: ToNode) => void;
   readonly #packer = new PayloadPacker();
-  #firstTicket = 0;
+  #firstCall = 0;
   /** Messages sent since the last answers. */
   #underWay = 0;
   #turnEnds = false;
@@ -35,9 +35,9 @@ export class GatheredWrites {
     this.#send = send;
   }
 
-  /** @param ticket - the one after that of the write before, unless `flush` was called since */
-  add(ticket: number, { type, data, timestamp, requestId, durability }: Write): void {
-    if (this.#packer.count === 0) this.#firstTicket = ticket;
+  /** @param call - the one after that of the write before, unless `flush` was called since */
+  add(call: number, { type, data, timestamp, requestId, durability }: Write): void {
+    if (this.#packer.count === 0) this.#firstCall = call;
     this.#packer.add(type, data, timestamp, requestId, durability);
     this.#lookSoon();
   }
@@ -68,7 +68,7 @@ export class GatheredWrites {
     this.#cancelLatest = undefined;
     if (this.#packer.count === 0) return;
     this.#underWay += 1;
-    this.#send({ kind: "propose", firstTicket: this.#firstTicket, packed: this.#packer.take() });
+    this.#send({ kind: "propose", firstCall: this.#firstCall, packed: this.#packer.take() });
   }
 
   /** What has gathered goes at the end of this turn, with the writes that the answers lead to. */
@@ -77,10 +77,10 @@ export class GatheredWrites {
     if (this.#packer.count > 0) this.#lookSoon();
   }
 
-  /** @returns the tickets of writes that were not sent, and never will be */
+  /** @returns the calls of writes that were not sent, and never will be */
   discard(): number[] {
     const { ends } = this.#packer.take();
     this.flush();
-    return Array.from(ends, (_, at) => this.#firstTicket + at);
+    return Array.from(ends, (_, at) => this.#firstCall + at);
   }
 }

@@ -1,7 +1,10 @@
 import { closeInOrder, type JsonValue, type Position, unreachable } from "../../base/index.js";
-import type { Answer } from "../driver/driver.js";
-import type { Proposal } from "../driver/effects.js";
-import { type NodeParts, ReplicationNode } from "../driver/node.js";
+import {
+  type ClientAnswer,
+  type ClientWrite,
+  type NodeParts,
+  ReplicationNode,
+} from "../driver/node.js";
 import { type ErrorData, ReplicationError, toErrorData } from "../errors.js";
 import { unpackPayloads } from "../payload.js";
 import type { PeerProof } from "../peer-proof.js";
@@ -37,8 +40,8 @@ export class NodeHost<State, I extends Kind, E extends Kind> {
         ...this.#parts,
         listener: {
           onAnswers: (answers) => deliver({ kind: "answers", answers: answers.map(toAnswerData) }),
-          onRead: (ticket, outcome) => deliver(toReadReply(ticket, outcome)),
-          onOrder: (ticket, outcome) => deliver(toOrderReply(ticket, outcome)),
+          onRead: (call, outcome) => deliver(toReadReply(call, outcome)),
+          onOrder: (call, outcome) => deliver(toOrderReply(call, outcome)),
           onEvent: (event) => deliver({ kind: "event", event }),
           onFailure: (error) => deliver({ kind: "failed", error: describeFailure(error) }),
         },
@@ -61,22 +64,22 @@ export class NodeHost<State, I extends Kind, E extends Kind> {
     }
     switch (message.kind) {
       case "propose":
-        node.propose(toProposals(message));
+        node.propose(toWrites(message));
         return;
       case "read":
-        node.read(message.ticket, message.request);
+        node.read(message.call, message.request);
         return;
       case "order":
-        node.order(message.ticket, message.order);
+        node.order(message.call, message.order);
         return;
       case "health":
-        this.#parts.deliver({ kind: "health", ticket: message.ticket, health: node.health() });
+        this.#parts.deliver({ kind: "health", call: message.call, health: node.health() });
         return;
       case "metrics":
-        void this.#answerMetrics(message.ticket);
+        void this.#answerMetrics(message.call);
         return;
       case "renew":
-        void this.#renew(message.ticket, message.proof);
+        void this.#renew(message.call, message.proof);
         return;
       case "stop":
         void this.#stop(node);
@@ -86,19 +89,19 @@ export class NodeHost<State, I extends Kind, E extends Kind> {
     }
   }
 
-  async #answerMetrics(ticket: number): Promise<void> {
+  async #answerMetrics(call: number): Promise<void> {
     const metrics = await this.#parts.readMetrics();
-    this.#parts.deliver({ kind: "metrics", ticket, metrics });
+    this.#parts.deliver({ kind: "metrics", call, metrics });
   }
 
-  async #renew(ticket: number, proof: PeerProof): Promise<void> {
+  async #renew(call: number, proof: PeerProof): Promise<void> {
     const { deliver, renew } = this.#parts;
     try {
       await renew?.(proof);
-      deliver({ kind: "ordered", ticket, result: null });
+      deliver({ kind: "ordered", call, result: null });
     } catch (error) {
       const message = error instanceof Error ? error.message : String(error);
-      deliver({ kind: "refused", ticket, error: { code: "INVALID", message, details: {} } });
+      deliver({ kind: "refused", call, error: { code: "INVALID", message, details: {} } });
     }
   }
 
@@ -112,38 +115,38 @@ export class NodeHost<State, I extends Kind, E extends Kind> {
   }
 }
 
-function toProposals(message: Extract<ToNode, { readonly kind: "propose" }>): Proposal[] {
-  const { firstTicket, packed } = message;
-  const proposals = unpackPayloads(packed).map(
-    (payload, offset): Proposal => ({ ticket: firstTicket + offset, payload }),
+function toWrites(message: Extract<ToNode, { readonly kind: "propose" }>): ClientWrite[] {
+  const { firstCall, packed } = message;
+  const writes = unpackPayloads(packed).map(
+    (payload, offset): ClientWrite => ({ call: firstCall + offset, payload }),
   );
   for (const [at, durability] of packed.wants ?? []) {
-    proposals[at] = { ...(proposals[at] as Proposal), durability };
+    writes[at] = { ...(writes[at] as ClientWrite), durability };
   }
-  return proposals;
+  return writes;
 }
 
-function toReadReply(ticket: number, outcome: Position | ReplicationError): FromNode {
+function toReadReply(call: number, outcome: Position | ReplicationError): FromNode {
   return outcome instanceof ReplicationError
-    ? { kind: "refused", ticket, error: toErrorData(outcome) }
-    : { kind: "position", ticket, position: outcome };
+    ? { kind: "refused", call, error: toErrorData(outcome) }
+    : { kind: "position", call, position: outcome };
 }
 
-function toOrderReply(ticket: number, outcome: JsonValue | ReplicationError): FromNode {
+function toOrderReply(call: number, outcome: JsonValue | ReplicationError): FromNode {
   return outcome instanceof ReplicationError
-    ? { kind: "refused", ticket, error: toErrorData(outcome) }
-    : { kind: "ordered", ticket, result: outcome };
+    ? { kind: "refused", call, error: toErrorData(outcome) }
+    : { kind: "ordered", call, result: outcome };
 }
 
-function toAnswerData(answer: Answer): AnswerData {
-  if ("refused" in answer) return { ticket: answer.ticket, error: toErrorData(answer.refused) };
-  const { ticket, result, term, durability } = answer;
+function toAnswerData({ call, answer }: ClientAnswer): AnswerData {
+  if ("refused" in answer) return { call, error: toErrorData(answer.refused) };
+  const { result, term, durability } = answer;
   if (result.ok) {
     const { index, replayed, value } = result;
-    return { ticket, index, term, durability, replayed, value };
+    return { call, index, term, durability, replayed, value };
   }
   const { code, message, replayed } = result;
-  return { ticket, error: { code, message, details: replayed ? { replayed } : {} } };
+  return { call, error: { code, message, details: replayed ? { replayed } : {} } };
 }
 
 /** Any error as one of ours; the hint survives, the stack does not. */

@@ -8,7 +8,7 @@ interface Waiter {
   readonly reject: (error: ReplicationError) => void;
   readonly deadlineMs: number;
   readonly timeoutMs: number;
-  /** All tickets that end with the same signal, this one among them. */
+  /** All calls that end with the same signal, this one among them. */
   readonly watched: Set<number> | undefined;
 }
 
@@ -35,30 +35,30 @@ export class PendingWrites {
     return this.#waiters.size;
   }
 
-  wait(ticket: number, timeoutMs: number, signal?: AbortSignal): Promise<Receipt> {
+  wait(call: number, timeoutMs: number, signal?: AbortSignal): Promise<Receipt> {
     return new Promise((resolve, reject) => {
       const watched = signal === undefined ? undefined : this.#watch(signal);
-      watched?.add(ticket);
+      watched?.add(call);
       const deadlineMs = this.#clock.monotonicMs() + timeoutMs;
-      this.#waiters.set(ticket, { resolve, reject, timeoutMs, deadlineMs, watched });
+      this.#waiters.set(call, { resolve, reject, timeoutMs, deadlineMs, watched });
       this.#sweepSoon();
     });
   }
 
-  resolve(ticket: number, receipt: Receipt): void {
+  resolve(call: number, receipt: Receipt): void {
     if (receipt.index > this.lastAnswered.index) {
       this.lastAnswered = { index: receipt.index, term: receipt.term };
     }
-    this.#take(ticket)?.resolve(receipt);
+    this.#take(call)?.resolve(receipt);
   }
 
-  reject(ticket: number, error: ReplicationError): void {
-    this.#take(ticket)?.reject(error);
+  reject(call: number, error: ReplicationError): void {
+    this.#take(call)?.reject(error);
   }
 
   /** Ends every wait: these writes may or may not have happened. */
   abandon(reason: string): void {
-    for (const ticket of [...this.#waiters.keys()]) this.reject(ticket, unknown(reason));
+    for (const call of [...this.#waiters.keys()]) this.reject(call, unknown(reason));
     this.#sweep?.();
     this.#sweep = undefined;
   }
@@ -69,18 +69,18 @@ export class PendingWrites {
     const watched = new Set<number>();
     this.#signals.set(signal, watched);
     const onAbort = () => {
-      for (const ticket of [...watched]) {
-        this.reject(ticket, unknown("the caller stopped waiting"));
+      for (const call of [...watched]) {
+        this.reject(call, unknown("the caller stopped waiting"));
       }
     };
     signal.addEventListener("abort", onAbort, { once: true });
     return watched;
   }
 
-  #take(ticket: number): Waiter | undefined {
-    const waiter = this.#waiters.get(ticket);
-    this.#waiters.delete(ticket);
-    waiter?.watched?.delete(ticket);
+  #take(call: number): Waiter | undefined {
+    const waiter = this.#waiters.get(call);
+    this.#waiters.delete(call);
+    waiter?.watched?.delete(call);
     return waiter;
   }
 
@@ -88,9 +88,9 @@ export class PendingWrites {
     this.#sweep ??= this.#timers.after(SWEEP_INTERVAL_MS, () => {
       this.#sweep = undefined;
       const nowMs = this.#clock.monotonicMs();
-      for (const [ticket, waiter] of this.#waiters) {
+      for (const [call, waiter] of this.#waiters) {
         if (waiter.deadlineMs > nowMs) continue;
-        this.reject(ticket, unknown(`no answer within ${waiter.timeoutMs / 1_000} s`));
+        this.reject(call, unknown(`no answer within ${waiter.timeoutMs / 1_000} s`));
       }
       if (this.#waiters.size > 0) this.#sweepSoon();
     });

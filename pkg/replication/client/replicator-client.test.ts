@@ -32,7 +32,7 @@ async function follower(maxLagEntries: number | null) {
           sent.push(message);
           if (message.kind !== "read") return;
           const position = { index: toLogIndex(7), term: toTerm(2) };
-          queueMicrotask(() => deliver({ kind: "position", ticket: message.ticket, position }));
+          queueMicrotask(() => deliver({ kind: "position", call: message.call, position }));
         },
         close: async () => {},
       };
@@ -82,7 +82,7 @@ describe("replicator client in a cluster", () => {
     deliver({ kind: "started", health });
     await time.advance(1);
     expect(sent).toMatchObject([{ kind: "propose" }]);
-    const answer = { ticket: 1, index: 8, term: 2, durability: "quorum", replayed: false } as const;
+    const answer = { call: 1, index: 8, term: 2, durability: "quorum", replayed: false } as const;
     deliver({ kind: "answers", answers: [{ ...answer, value: null }] });
     expect(await write).toMatchObject({ index: 8 });
   });
@@ -117,7 +117,7 @@ describe("replicator client in a cluster", () => {
     const asked = await busy();
     void asked.client.read("LEADER").catch(() => {});
     expect(asked.sent.slice(2)).toMatchObject([
-      { kind: "propose", firstTicket: 3 },
+      { kind: "propose", firstCall: 3 },
       { kind: "read" },
     ]);
     const stopped = await busy();

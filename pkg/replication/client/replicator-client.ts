@@ -66,7 +66,7 @@ export class ReplicatorClient implements Replicator {
   readonly #started = deferred();
   readonly #stopped = deferred();
   #channel: NodeChannel | undefined;
-  #nextTicket = 1;
+  #nextCall = 1;
   #phase: "new" | "starting" | "open" | "closing" | "closed" = "new";
   #failure: ReplicationError | undefined;
   #health: Health | undefined;
@@ -171,11 +171,11 @@ export class ReplicatorClient implements Replicator {
     timeoutMs: number,
     { durability, signal }: WriteOptions,
   ): Promise<Receipt> {
-    const ticket = this.#nextTicket;
-    this.#nextTicket += 1;
+    const call = this.#nextCall;
+    this.#nextCall += 1;
     const timestamp = this.#timestamp();
-    this.#gathered.add(ticket, { type, data, requestId, timestamp, durability });
-    return this.#pending.wait(ticket, timeoutMs, signal);
+    this.#gathered.add(call, { type, data, requestId, timestamp, durability });
+    return this.#pending.wait(call, timeoutMs, signal);
   }
 
   applyBatch(
@@ -250,7 +250,7 @@ export class ReplicatorClient implements Replicator {
     const waitsFor = this.#parts.mode === "standalone" ? 0 : after;
     const { key } = options;
     const request = { level, after: waitsFor, maxLagEntries, timeoutMs, key };
-    const read = (ticket: number): ToNode => ({ kind: "read", ticket, request });
+    const read = (call: number): ToNode => ({ kind: "read", call, request });
     const reached = (await this.#ask(read, options)) as Position;
     if (after <= reached.index) return reached;
     throw new ReplicationError(
@@ -267,7 +267,7 @@ export class ReplicatorClient implements Replicator {
   async order(action: string, args: Order["args"], options: ApplyOptions = {}): Promise<JsonValue> {
     if (this.#failure !== undefined) throw this.#failure;
     if (this.#phase !== "open" && this.#phase !== "closing") throw this.#refusal();
-    const order = (ticket: number): ToNode => ({ kind: "order", ticket, order: { action, args } });
+    const order = (call: number): ToNode => ({ kind: "order", call, order: { action, args } });
     return (await this.#ask(order, options, "COMMIT_UNKNOWN")) as JsonValue;
   }
 
@@ -278,13 +278,13 @@ export class ReplicatorClient implements Replicator {
   async renew(proof: PeerProof): Promise<void> {
     if (this.#failure !== undefined) throw this.#failure;
     if (this.#phase !== "open") throw this.#refusal();
-    await this.#ask((ticket) => ({ kind: "renew", ticket, proof }), {}, "COMMIT_UNKNOWN");
+    await this.#ask((call) => ({ kind: "renew", call, proof }), {}, "COMMIT_UNKNOWN");
   }
 
   async health(): Promise<Health> {
     const isOpen = this.#phase === "open" || this.#phase === "closing";
     if (isOpen && (this.#failure === undefined || this.#health === undefined)) {
-      this.#health = (await this.#ask((ticket) => ({ kind: "health", ticket }), {})) as Health;
+      this.#health = (await this.#ask((call) => ({ kind: "health", call }), {})) as Health;
     }
     if (this.#health === undefined) {
       throw this.#refusal() ?? new ReplicationError("NO_LEADER", "the node has not started yet");
@@ -295,20 +295,20 @@ export class ReplicatorClient implements Replicator {
   /** The node's own metrics as plain data, to be merged with those of this thread. */
   async metrics(options: Pick<ApplyOptions, "timeoutMs"> = {}): Promise<object | undefined> {
     if (this.#phase !== "open" || this.#failure !== undefined) return undefined;
-    return (await this.#ask((ticket) => ({ kind: "metrics", ticket }), options)) as object;
+    return (await this.#ask((call) => ({ kind: "metrics", call }), options)) as object;
   }
 
   #ask(
-    question: (ticket: number) => ToNode,
+    question: (call: number) => ToNode,
     options: ApplyOptions,
     late: "LAGGING" | "COMMIT_UNKNOWN" = "LAGGING",
   ): Promise<Asked> {
-    const ticket = this.#nextTicket;
-    this.#nextTicket += 1;
+    const call = this.#nextCall;
+    this.#nextCall += 1;
     const asked = deferred<Asked>();
-    this.#asked.set(ticket, asked);
+    this.#asked.set(call, asked);
     const timeoutMs = options.timeoutMs || this.#parts.limits.commitTimeoutMs;
-    const message = question(ticket);
+    const message = question(call);
     const cancel = this.#parts.timers.after(timeoutMs, () => {
       const within = `within ${timeoutMs / 1_000} s`;
       const isLeaderless = message.kind === "read" && this.leaderId() === null;
@@ -324,7 +324,7 @@ export class ReplicatorClient implements Replicator {
     this.#channel?.send(message);
     return asked.promise.finally(() => {
       cancel();
-      this.#asked.delete(ticket);
+      this.#asked.delete(call);
     });
   }
 
@@ -372,19 +372,19 @@ export class ReplicatorClient implements Replicator {
         this.#gathered.onAnswers();
         return;
       case "position":
-        this.#asked.get(message.ticket)?.resolve(message.position);
+        this.#asked.get(message.call)?.resolve(message.position);
         return;
       case "health":
-        this.#asked.get(message.ticket)?.resolve(message.health);
+        this.#asked.get(message.call)?.resolve(message.health);
         return;
       case "metrics":
-        this.#asked.get(message.ticket)?.resolve(message.metrics);
+        this.#asked.get(message.call)?.resolve(message.metrics);
         return;
       case "ordered":
-        this.#asked.get(message.ticket)?.resolve(message.result);
+        this.#asked.get(message.call)?.resolve(message.result);
         return;
       case "refused":
-        this.#asked.get(message.ticket)?.reject(fromErrorData(message.error));
+        this.#asked.get(message.call)?.reject(fromErrorData(message.error));
         return;
       case "event":
         this.#onEvent(message.event);
@@ -403,12 +403,12 @@ export class ReplicatorClient implements Replicator {
 
   #onAnswer(answer: AnswerData): void {
     if ("error" in answer) {
-      this.#pending.reject(answer.ticket, fromErrorData(answer.error));
+      this.#pending.reject(answer.call, fromErrorData(answer.error));
       return;
     }
-    const { ticket, index, term, durability, replayed, value } = answer;
+    const { call, index, term, durability, replayed, value } = answer;
     invariant(index > 0, "an answered write has a position");
-    this.#pending.resolve(ticket, {
+    this.#pending.resolve(call, {
       index: index as Receipt["index"],
       term: term as Term,
       durability,
@@ -427,7 +427,7 @@ export class ReplicatorClient implements Replicator {
   #fail(error: ErrorData): void {
     this.#failure ??= fromErrorData(error);
     const failure = this.#failure;
-    for (const ticket of this.#gathered.discard()) this.#pending.reject(ticket, failure);
+    for (const call of this.#gathered.discard()) this.#pending.reject(call, failure);
     this.#pending.abandon(`the node failed: ${failure.message}`);
     for (const asked of this.#asked.values()) asked.reject(failure);
   }

@@ -18,23 +18,15 @@ import {
   type StateMachine,
   StateMachineError,
 } from "../ports/index.js";
-import type { Durability } from "../replicator.js";
 import type { LevelInForce } from "../upgrade/level-in-force.js";
 import type { Core, CoreView, Effect, Input } from "./effects.js";
+import type { Answer } from "./tickets.js";
 
-/** What became of one write. */
-export type Answer =
-  | {
-      readonly ticket: number;
-      readonly result: ApplyResult;
-      readonly term: number;
-      readonly durability: Durability;
-    }
-  | { readonly ticket: number; readonly refused: ReplicationError };
+export type TicketAnswer = Answer & { readonly ticket: number };
 
 /** Where the driver reports to; called between steps, never from inside one. */
 export interface DriverListener {
-  onAnswers(answers: readonly Answer[]): void;
+  onAnswers(answers: readonly TicketAnswer[]): void;
   onNote(event: string, reason: string): void;
   /** The core's view may have changed. */
   onStep(): void;
@@ -105,7 +97,7 @@ export class Driver<
   #results = new Map<number, ApplyResult>();
   /** By ticket: applied, and not to be answered yet. */
   readonly #held = new Map<number, { readonly result: ApplyResult; readonly term: number }>();
-  #answers: Answer[] = [];
+  #answers: TicketAnswer[] = [];
   #failure: Error | undefined;
   #ended = false;
 

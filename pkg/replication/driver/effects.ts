@@ -3,11 +3,11 @@ import type { ErrorCode } from "../errors.js";
 import type { Entry, HardState } from "../ports/index.js";
 import type { Durability, Health } from "../replicator.js";
 
-/** One write on its way: the driver's number for whoever waits, and the bytes for the log. */
+/** One write in a core: the ticket of whoever waits (`TicketBook`), and the bytes for the log. */
 export interface Proposal {
   readonly ticket: number;
   /** Missing: a command. The others are answered with null once they were applied. */
-  readonly kind?: "marker" | "level";
+  readonly kind?: "marker" | "level" | undefined;
   readonly payload: Uint8Array;
   /** It may wait for more than the mode asks; missing: for that. */
   readonly durability?: Durability | undefined;

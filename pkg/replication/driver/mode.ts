@@ -3,13 +3,20 @@ import type { LogLevel } from "../../runtime/index.js";
 import type { ReplicationError } from "../errors.js";
 import type { ContentCheck, Entry } from "../ports/index.js";
 import type { Health, ReadLevel, ReplicatorEvent } from "../replicator.js";
-import type { Answer } from "./driver.js";
-import type { Core, CoreView, Input, Proposal } from "./effects.js";
+import type { Core, CoreView, Input } from "./effects.js";
 import type { PaceMinute } from "./pace.js";
+import type { TicketBook, Write } from "./tickets.js";
+
+/** Ends a read with the position that it must see. */
+export type SettleRead = (outcome: Position | ReplicationError) => void;
+export type SettleOrder = (outcome: JsonValue | ReplicationError) => void;
 
 /** What a node lets its mode do. */
 export interface ModeHost<State, I> {
+  readonly tickets: TicketBook;
   input(input: Input | I): void;
+  /** Into this node's core, as far as the disk has room. */
+  append(writes: readonly Write[]): void;
   state(): State;
   view(): CoreView;
   applied(): Position;
@@ -22,12 +29,6 @@ export interface ModeHost<State, I> {
   applyingAtOnce<T>(work: () => Promise<T>): Promise<T>;
   /** Runs `body` between two steps of the core. */
   exclusively(body: () => Promise<void>): Promise<void>;
-  /** Ends writes that this node has admitted; each once. */
-  answer(answers: readonly Answer[]): void;
-  /** Ends a read. */
-  settleRead(ticket: number, outcome: Position | ReplicationError): void;
-  /** Ends an order. */
-  settleOrder(ticket: number, outcome: JsonValue | ReplicationError): void;
   /** Tells whoever listens to this node's events. */
   tell(event: ReplicatorEvent): void;
   /** Nothing more is acknowledged; the process must end. */
@@ -47,7 +48,7 @@ export interface Order {
 /**
  * How a mode is bound to the node that runs it. The node calls `bind` once, then feeds
  * `recovered` to the core, then `started` once the core serves. Calls never overlap a step, but for
- * `carryOut` and `answered`, which come from inside one.
+ * `carryOut`, which comes from inside one.
  */
 export interface Mode<State, I, E> {
   readonly core: Core<State, I, E>;
@@ -57,14 +58,12 @@ export interface Mode<State, I, E> {
   /** From here on peers may be talked to. Rejects when the mode cannot serve at all. */
   started(): Promise<void>;
   carryOut(effect: E): void;
-  propose(proposals: readonly Proposal[]): void;
-  /** @returns the answers that are final; the mode goes on with the others */
-  answered(answers: readonly Answer[]): readonly Answer[];
-  /**
-   * Ends in `host.settleRead` with the position that the read must see.
-   * @param key - the one thing that the read looks at, if it is one
-   */
-  read(ticket: number, level: ReadLevel, key?: string): void;
+  /** Writes of this node's clients, for whichever node leads. */
+  propose(writes: readonly Write[]): void;
+  /** Adds to a refusal of the core what the core does not know. */
+  explain?(refusal: ReplicationError): ReplicationError;
+  /** @param key - the one thing that the read looks at, if it is one */
+  read(level: ReadLevel, key: string | undefined, settle: SettleRead): void;
   /** Inputs have been handled, and something may have been applied. */
   stepped?(): void;
   /**
@@ -74,8 +73,7 @@ export interface Mode<State, I, E> {
   atMarker?(marker: Entry): Promise<void>;
   /** Data on this node's disk is damaged and cannot be put right here; undefined: not any more. */
   damaged?(found: ContentCheck | undefined): void;
-  /** Ends in `host.settleOrder`. */
-  order(ticket: number, order: Order): void;
+  order(order: Order, settle: SettleOrder): void;
   describe(note: string): { readonly level: LogLevel; readonly text: string };
   /** The core noted that; after it is in the log of the program. */
   noted?(note: string, reason: string): void;

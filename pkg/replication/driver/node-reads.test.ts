@@ -1,6 +1,7 @@
 import { expect, it } from "vitest";
 import { deferred, type LogIndex, type Position, type Term } from "../../base/index.js";
 import type { CoreView } from "./effects.js";
+import type { SettleRead } from "./mode.js";
 import { NodeReads } from "./node-reads.js";
 
 const at = (index: number): Position => ({ index: index as LogIndex, term: 1 as Term });
@@ -8,7 +9,7 @@ const at = (index: number): Position => ({ index: index as LogIndex, term: 1 as 
 it("DR-13 a read waits for what had gathered, and counts until it is answered", async () => {
   const caughtUp = deferred();
   let applied = at(1);
-  const asked: number[] = [];
+  const asked: SettleRead[] = [];
   const answers: unknown[] = [];
   const reads = new NodeReads({
     clock: { monotonicMs: () => 0, wallMs: () => 0 },
@@ -16,18 +17,18 @@ it("DR-13 a read waits for what had gathered, and counts until it is answered", 
     view: () => ({}) as CoreView,
     applied: () => applied,
     catchUp: () => (applied.index < 5 ? caughtUp.promise : undefined),
-    ask: (ticket) => void asked.push(ticket),
-    answer: (_ticket, outcome) => void answers.push(outcome),
+    ask: (_request, settle) => void asked.push(settle),
+    answer: (_call, outcome) => void answers.push(outcome),
   });
   reads.begin(7, { level: "ONE", after: 0, maxLagEntries: null, timeoutMs: 1_000 });
   expect(asked).toEqual([]);
   applied = at(5);
   caughtUp.resolve();
   await caughtUp.promise;
-  expect(asked).toEqual([7]);
+  expect(asked).toHaveLength(1);
   // The mode may hold it until the state is further: meanwhile entries must not gather.
   expect(reads.areOpen).toBe(true);
-  reads.settled(7, at(6));
+  asked[0]?.(at(6));
   expect(reads.areOpen).toBe(true);
   applied = at(6);
   reads.release();

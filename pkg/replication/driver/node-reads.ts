@@ -2,6 +2,7 @@ import type { Position } from "../../base/index.js";
 import type { Clock } from "../../runtime/index.js";
 import { ReplicationError } from "../errors.js";
 import type { CoreView } from "./effects.js";
+import type { SettleRead } from "./mode.js";
 import { lagging, type ReadRequest, WaitingReads } from "./waiting-reads.js";
 
 export interface NodeReadsParts {
@@ -11,16 +12,16 @@ export interface NodeReadsParts {
   applied(): Position;
   /** Applies what waits to be applied with more; undefined: nothing does. */
   catchUp(): Promise<void> | undefined;
-  /** Into the mode; settled through `settled`. */
-  ask(ticket: number, request: ReadRequest): void;
-  answer(ticket: number, outcome: Position | ReplicationError): void;
+  /** Into the mode. */
+  ask(request: ReadRequest, settle: SettleRead): void;
+  answer(call: number, outcome: Position | ReplicationError): void;
 }
 
 /** Reads from their question to the moment when this node has what they must see. */
 export class NodeReads {
   readonly #parts: NodeReadsParts;
   /** Reads that the mode has not settled yet. */
-  readonly #asked = new Map<number, ReadRequest>();
+  #askedCount = 0;
   readonly #waiting: WaitingReads;
 
   constructor(parts: NodeReadsParts) {
@@ -29,25 +30,25 @@ export class NodeReads {
   }
 
   /** Every read sees what this node knew to be committed when it came (DR-13). */
-  begin(ticket: number, request: ReadRequest): void {
+  begin(call: number, request: ReadRequest): void {
     const caughtUp = this.#parts.catchUp();
-    if (caughtUp === undefined) this.#begin(ticket, request);
-    else void caughtUp.then(() => this.#begin(ticket, request));
+    if (caughtUp === undefined) this.#begin(call, request);
+    else void caughtUp.then(() => this.#begin(call, request));
   }
 
   /** Whether any read has not been answered. */
   get areOpen(): boolean {
-    return this.#asked.size > 0 || this.#waiting.size > 0;
+    return this.#askedCount > 0 || this.#waiting.size > 0;
   }
 
-  #begin(ticket: number, request: ReadRequest): void {
+  #begin(call: number, request: ReadRequest): void {
     const failure = this.#lagError(request);
     if (failure !== undefined) {
-      this.#parts.answer(ticket, failure);
+      this.#parts.answer(call, failure);
       return;
     }
-    this.#asked.set(ticket, request);
-    this.#parts.ask(ticket, request);
+    this.#askedCount += 1;
+    this.#parts.ask(request, (outcome) => this.#settled(call, request, outcome));
   }
 
   #lagError({ level, maxLagEntries }: ReadRequest): ReplicationError | undefined {
@@ -61,34 +62,33 @@ export class NodeReads {
   }
 
   /** The mode knows what the read must see. */
-  settled(ticket: number, outcome: Position | ReplicationError): void {
+  #settled(call: number, request: ReadRequest, outcome: Position | ReplicationError): void {
     const { answer, applied, clock } = this.#parts;
-    const request = this.#asked.get(ticket);
-    this.#asked.delete(ticket);
-    if (outcome instanceof ReplicationError || request === undefined) {
-      answer(ticket, outcome);
+    this.#askedCount -= 1;
+    if (outcome instanceof ReplicationError) {
+      answer(call, outcome);
       return;
     }
     const wanted = Math.max(outcome.index, request.after);
     if (wanted <= applied().index) {
-      answer(ticket, applied());
+      answer(call, applied());
       return;
     }
     const deadlineMs = clock.monotonicMs() + request.timeoutMs;
-    const refused = this.#waiting.add(ticket, wanted, deadlineMs);
-    if (refused !== undefined) answer(ticket, refused);
+    const refused = this.#waiting.add(call, wanted, deadlineMs);
+    if (refused !== undefined) answer(call, refused);
   }
 
   /** Called after every step. */
   release(): void {
     const applied = this.#parts.applied();
-    for (const ticket of this.#waiting.reached(applied.index)) this.#parts.answer(ticket, applied);
+    for (const call of this.#waiting.reached(applied.index)) this.#parts.answer(call, applied);
   }
 
   /** Ends the reads whose time is over; called now and then. */
   expire(): void {
-    for (const ticket of this.#waiting.expired(this.#parts.clock.monotonicMs())) {
-      this.#parts.answer(ticket, lagging(this.#parts.applied()));
+    for (const call of this.#waiting.expired(this.#parts.clock.monotonicMs())) {
+      this.#parts.answer(call, lagging(this.#parts.applied()));
     }
   }
 }

@@ -14,13 +14,14 @@ import type { Health, Mode as ModeName, ReplicatorEvent } from "../replicator.js
 import type { LevelInForce } from "../upgrade/level-in-force.js";
 import { checkFit } from "./check-fit.js";
 import { Compaction } from "./compaction.js";
-import { type Answer, Driver } from "./driver.js";
-import type { CoreView, Input, Proposal } from "./effects.js";
+import { Driver, type TicketAnswer } from "./driver.js";
+import type { CoreView } from "./effects.js";
 import type { Mode, Order } from "./mode.js";
 import { NodeReads } from "./node-reads.js";
 import { FULL, NEARLY_FULL } from "./obstacles.js";
 import { Pace } from "./pace.js";
 import { Scrubbing } from "./scrubbing.js";
+import { type Answer, TicketBook, type Write } from "./tickets.js";
 import type { ReadRequest } from "./waiting-reads.js";
 
 export interface NodeIdentity {
@@ -30,7 +31,6 @@ export interface NodeIdentity {
 }
 
 type Kind = { readonly kind: string };
-type Proposed = Extract<Input, { readonly kind: "propose" }>;
 
 export interface NodeParts<State, I extends Kind, E extends Kind> {
   readonly identity: NodeIdentity;
@@ -54,10 +54,20 @@ export interface NodeParts<State, I extends Kind, E extends Kind> {
   readonly listener: NodeListener;
 }
 
+/** A write of this node's client. `call` is the client's own number for it, as for reads and orders. */
+export interface ClientWrite extends Pick<Write, "payload" | "durability"> {
+  readonly call: number;
+}
+
+export interface ClientAnswer {
+  readonly call: number;
+  readonly answer: Answer;
+}
+
 export interface NodeListener {
-  onAnswers(answers: readonly Answer[]): void;
-  onRead(ticket: number, outcome: Position | ReplicationError): void;
-  onOrder(ticket: number, outcome: JsonValue | ReplicationError): void;
+  onAnswers(answers: readonly ClientAnswer[]): void;
+  onRead(call: number, outcome: Position | ReplicationError): void;
+  onOrder(call: number, outcome: JsonValue | ReplicationError): void;
   onEvent(event: ReplicatorEvent): void;
   onFailure(error: Error): void;
 }
@@ -87,7 +97,9 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   #pendingBytes = 0;
   /** Pieces of work of other nodes that wait for the state here. */
   #urgentCount = 0;
-  readonly #pending = new Map<number, { readonly bytes: number; readonly sinceMs: number }>();
+  readonly #tickets = new TicketBook();
+  /** For the client, which gets those of one moment in one message. */
+  #answers: ClientAnswer[] = [];
   readonly #pace: Pace;
   #drained: Deferred | undefined;
   #lastView: CoreView;
@@ -113,11 +125,11 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       view: () => this.#driver.view(),
       applied: () => this.#driver.applied,
       catchUp: () => this.#driver.catchUp(),
-      ask: (ticket, { level, key }) => mode.read(ticket, level, key),
-      answer: (ticket, outcome) => parts.listener.onRead(ticket, outcome),
+      ask: ({ level, key }, settle) => mode.read(level, key, settle),
+      answer: (call, outcome) => parts.listener.onRead(call, outcome),
     });
     const listener = {
-      onAnswers: (answers: readonly Answer[]) => this.#onAnswers(mode.answered(answers)),
+      onAnswers: (answers: readonly TicketAnswer[]) => this.#onAnswers(answers),
       onNote: (event: string, reason: string) => this.#onNote(event, reason),
       onStep: () => this.#onStep(),
       onSync: (ms: number) => this.#pace.sync(ms),
@@ -141,10 +153,9 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       onDamage: (found) => mode.damaged?.(found),
     });
     mode.bind({
-      input: (input) => {
-        const fitting = input.kind === "propose" ? this.#withRoom(input as Proposed) : input;
-        if (fitting !== undefined) this.#driver.input(fitting);
-      },
+      tickets: this.#tickets,
+      input: (input) => this.#driver.input(input),
+      append: (writes) => this.#append(writes),
       state: () => this.#driver.state,
       view: () => this.#driver.view(),
       applied: () => this.#driver.applied,
@@ -153,9 +164,6 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       restored: (position) => this.#driver.restored(position),
       applyingAtOnce: (work) => this.#applyingAtOnce(work),
       exclusively: (body) => this.#driver.exclusively(body),
-      answer: (answers) => this.#onAnswers(answers),
-      settleRead: (ticket, outcome) => this.#reads.settled(ticket, outcome),
-      settleOrder: (ticket, outcome) => parts.listener.onOrder(ticket, outcome),
       tell: (event) => parts.listener.onEvent(event),
       fail: (error) => this.#driver.fail(error),
     });
@@ -188,43 +196,50 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   }
 
   /** Takes writes; each is answered once, through the listener. */
-  propose(proposals: readonly Proposal[]): void {
-    const accepted: Proposal[] = [];
-    const refused: Answer[] = [];
-    const nowMs = this.#parts.clock.monotonicMs();
-    for (const proposal of proposals) {
-      const error = this.#admit(proposal, nowMs);
-      if (error === undefined) accepted.push(proposal);
-      else refused.push({ ticket: proposal.ticket, refused: error });
+  propose(writes: readonly ClientWrite[]): void {
+    const accepted: Write[] = [];
+    const sinceMs = this.#parts.clock.monotonicMs();
+    for (const { call, payload, durability } of writes) {
+      const bytes = payload.byteLength;
+      const refused = this.#admit(bytes);
+      if (refused !== undefined) {
+        this.#answer(call, { refused });
+        continue;
+      }
+      const onAnswer = (answer: Answer) => {
+        this.#answer(call, answer);
+        this.#release(bytes, sinceMs);
+      };
+      accepted.push({ payload, durability, onAnswer });
     }
-    if (refused.length > 0) this.#parts.listener.onAnswers(refused);
+    this.#sendAnswers();
     if (accepted.length > 0) this.#parts.mode.propose(accepted);
   }
 
   /** Answered through the listener with a position that the read must see and this node has. */
-  read(ticket: number, request: ReadRequest): void {
+  read(call: number, request: ReadRequest): void {
     const failure = this.#failureError() ?? this.#lostError();
-    if (failure !== undefined) this.#parts.listener.onRead(ticket, failure);
-    else this.#reads.begin(ticket, request);
+    if (failure !== undefined) this.#parts.listener.onRead(call, failure);
+    else this.#reads.begin(call, request);
   }
 
   /** Answered through the listener. */
-  order(ticket: number, order: Order): void {
+  order(call: number, order: Order): void {
     const failure = this.#failureError();
-    if (failure !== undefined) this.#parts.listener.onOrder(ticket, failure);
-    else if (order.action === "compact") void this.#compact(ticket);
-    else this.#parts.mode.order(ticket, order);
+    if (failure !== undefined) this.#parts.listener.onOrder(call, failure);
+    else if (order.action === "compact") void this.#compact(call);
+    else this.#parts.mode.order(order, (outcome) => this.#parts.listener.onOrder(call, outcome));
   }
 
-  async #compact(ticket: number): Promise<void> {
+  async #compact(call: number): Promise<void> {
     const { listener, log } = this.#parts;
     try {
       const { index, term } = await this.#compaction.now();
-      listener.onOrder(ticket, { index, term, first_index: log.firstIndex });
+      listener.onOrder(call, { index, term, first_index: log.firstIndex });
     } catch (error) {
       const reason = error instanceof Error ? error.message : String(error);
       const message = `the log could not be shortened: ${reason}`;
-      listener.onOrder(ticket, new ReplicationError("STORAGE_FAILED", message));
+      listener.onOrder(call, new ReplicationError("STORAGE_FAILED", message));
     }
   }
 
@@ -244,10 +259,9 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     );
   }
 
-  #admit(proposal: Proposal, sinceMs: number): ReplicationError | undefined {
+  #admit(bytes: number): ReplicationError | undefined {
     const { pendingProposalsMax, pendingBytesMax, commandBytesMax, applyRetryMs } =
       this.#parts.limits;
-    const bytes = proposal.payload.byteLength;
     const failure = this.#failureError();
     if (failure !== undefined) return failure;
     if (bytes > commandBytesMax) {
@@ -267,23 +281,45 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     }
     this.#pendingCount += 1;
     this.#pendingBytes += bytes;
-    this.#pending.set(proposal.ticket, { bytes, sinceMs });
     return undefined;
   }
 
-  #onAnswers(answers: readonly Answer[]): void {
-    if (answers.length === 0) return;
-    const nowMs = this.#parts.clock.monotonicMs();
-    for (const { ticket } of answers) {
-      this.#pendingCount -= 1;
-      const write = this.#pending.get(ticket);
-      if (write === undefined) continue;
-      this.#pending.delete(ticket);
-      this.#pendingBytes -= write.bytes;
-      this.#pace.write(nowMs - write.sinceMs);
-    }
-    this.#parts.listener.onAnswers(answers);
+  #release(bytes: number, sinceMs: number): void {
+    this.#pendingCount -= 1;
+    this.#pendingBytes -= bytes;
+    this.#pace.write(this.#parts.clock.monotonicMs() - sinceMs);
     if (this.#pendingCount === 0) this.#drained?.resolve();
+  }
+
+  /** Every write enters the core here: those of this node's client, of other nodes and of the mode. */
+  #append(writes: readonly Write[]): void {
+    const proposals = this.#withRoom(writes).map(({ kind, payload, durability, onAnswer }) => {
+      return { ticket: this.#tickets.issue(onAnswer), kind, payload, durability };
+    });
+    if (proposals.length > 0) this.#driver.input({ kind: "propose", proposals });
+  }
+
+  #onAnswers(answers: readonly TicketAnswer[]): void {
+    for (const answer of answers) this.#tickets.settle(this.#explained(answer));
+    this.#sendAnswers();
+  }
+
+  #explained(answer: TicketAnswer): TicketAnswer {
+    const refused = "refused" in answer ? this.#parts.mode.explain?.(answer.refused) : undefined;
+    return refused === undefined ? answer : { ticket: answer.ticket, refused };
+  }
+
+  /** Answers that do not come from the core, such as a leader's, leave when their caller is done. */
+  #answer(call: number, answer: Answer): void {
+    if (this.#answers.length === 0) void Promise.resolve().then(() => this.#sendAnswers());
+    this.#answers.push({ call, answer });
+  }
+
+  #sendAnswers(): void {
+    const answers = this.#answers;
+    if (answers.length === 0) return;
+    this.#answers = [];
+    this.#parts.listener.onAnswers(answers);
   }
 
   /** A leader's entries are its clients'; a follower's are applied when somebody asks for them, or soon. */
@@ -388,25 +424,23 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     }
   }
 
-  /**
-   * DR-12: refuses what would leave less than the reserve, which a stop, a start and deletes need.
-   * All writes come by here, also those that other nodes send on.
-   */
-  #withRoom(input: Proposed): Proposed | undefined {
-    const { limits, mode, onlyDeletes } = this.#parts;
-    const bytes = input.proposals.reduce((sum, { payload }) => sum + payload.byteLength, 0);
+  /** DR-12: refuses what would leave less than the reserve, which a stop, a start and deletes need. */
+  #withRoom(writes: readonly Write[]): readonly Write[] {
+    const { limits, onlyDeletes } = this.#parts;
+    const bytes = writes.reduce((sum, { payload }) => sum + payload.byteLength, 0);
     this.#bytesSinceLook += bytes;
-    if (limits.freeBytesMin === 0) return input;
+    if (limits.freeBytesMin === 0) return writes;
     const taken = Math.max(this.#bytesSinceLook, this.#pendingBytes);
     const isFresh = this.#bytesSinceLook < LOOK_EVERY_BYTES;
-    if (isFresh && DISK_BYTES_PER_BYTE * taken <= this.#spareBytes()) return input;
+    if (isFresh && DISK_BYTES_PER_BYTE * taken <= this.#spareBytes()) return writes;
     this.#watchDisk();
     const before = DISK_BYTES_PER_BYTE * Math.max(0, this.#pendingBytes - bytes);
     let spare = this.#spareBytes() - before;
     const hasRoomToDelete = this.#freeBytes >= DELETE_BYTES_MIN;
     const reason = hasRoomToDelete ? NEARLY_FULL : FULL;
-    const refused: Answer[] = [];
-    const proposals = input.proposals.filter(({ ticket, payload }) => {
+    const refused: Write[] = [];
+    const fitting = writes.filter((write) => {
+      const { payload } = write;
       const wanted = DISK_BYTES_PER_BYTE * payload.byteLength;
       if (wanted <= spare || (hasRoomToDelete && onlyDeletes?.(payload) === true)) {
         spare -= wanted;
@@ -414,15 +448,17 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
         return true;
       }
       this.#bytesWanted = Math.max(this.#bytesWanted, wanted);
-      const details = { retryAfterMs: limits.applyRetryMs };
-      refused.push({ ticket, refused: new ReplicationError("OVERLOADED", reason, details) });
+      refused.push(write);
       return false;
     });
     if (refused.length > 0) {
       this.#driver.input({ kind: "disk", low: true });
-      this.#onAnswers(mode.answered(refused));
+      const error = new ReplicationError("OVERLOADED", reason, {
+        retryAfterMs: limits.applyRetryMs,
+      });
+      for (const { onAnswer } of refused) onAnswer({ refused: error });
     }
-    return proposals.length === 0 ? undefined : { ...input, proposals };
+    return fitting;
   }
 
   /** For writes: down to half of the reserve where deletes have left room in the state's files. */

@@ -8,10 +8,10 @@ import type { ContentCheck, Entry, PeerConnection, PeerMessage } from "../ports/
 import type { Copies } from "../snapshot/index.js";
 import type { Upgrade } from "../upgrade/index.js";
 import type { Verification, VerificationHost } from "../verification/index.js";
-import type { Answer } from "./driver.js";
-import type { ModeHost, Order } from "./mode.js";
+import type { ModeHost, Order, SettleOrder } from "./mode.js";
 import type { Outcome } from "./node-orders.js";
 import { TickClock } from "./tick-clock.js";
+import type { Question, Refusal, Write } from "./tickets.js";
 
 /** Copies and questions are looked after this often, in milliseconds. */
 const SLOW_TICK_MS = 100;
@@ -35,11 +35,6 @@ export interface PeerModeParts {
 type PeerState = LogState & { readonly lead: { readonly readyIndex: LogIndex } | null };
 type TickInput = { readonly kind: "tick" } | { readonly kind: "stalled" };
 
-/** Takes the refusals of what it has asked the core; false: it was somebody else who asked. */
-interface Asker {
-  refused(ticket: number, error: ReplicationError): boolean;
-}
-
 /**
  * What binds any mode with peers to its node: the time of the core, questions to other nodes, the
  * comparison of replicas, the format level and the account of what happened.
@@ -54,8 +49,7 @@ export abstract class PeerMode<State extends PeerState, I> {
 
   protected abstract readonly verification: Verification;
   protected abstract readonly upgrade: Upgrade;
-  protected abstract readonly reads: Asker;
-  protected abstract readonly orders: Asker & { at(node: NodeId, order: Order): Promise<Outcome> };
+  protected abstract readonly orders: { at(node: NodeId, order: Order): Promise<Outcome> };
 
   protected constructor(parts: PeerModeParts) {
     const { clock, timing } = parts;
@@ -86,15 +80,32 @@ export abstract class PeerMode<State extends PeerState, I> {
     return this.#host;
   }
 
-  /** FC-060: a loop that stood still knows nothing of what happened meanwhile, its lease included. */
   protected input(input?: I): void {
     if (this.#closing !== undefined) return;
+    this.#passTime();
+    if (input !== undefined) this.bound().input(input);
+    this.follow();
+  }
+
+  /** Into this node's own core. */
+  protected append(writes: readonly Write[]): void {
+    if (this.#closing !== undefined) return;
+    this.#passTime();
+    this.bound().append(writes);
+    this.follow();
+  }
+
+  /** FC-060: a loop that stood still knows nothing of what happened meanwhile, its lease included. */
+  #passTime(): void {
     const ticks = this.#ticks.advance();
     const host: ModeHost<State, I | TickInput> = this.bound();
     if (ticks === "stalled") host.input({ kind: "stalled" });
     else for (let tick = 0; tick < ticks; tick += 1) host.input({ kind: "tick" });
-    if (input !== undefined) host.input(input);
-    this.follow();
+  }
+
+  /** Gives the core a read or an order, under a new ticket. */
+  protected ask<T>(question: Question<I>, owner: (answer: T | Refusal) => void): void {
+    this.input({ ...question, ticket: this.bound().tickets.issue(owner) } as I);
   }
 
   /** From now on peers are talked to. */
@@ -144,14 +155,6 @@ export abstract class PeerMode<State extends PeerState, I> {
     this.verification.setDamage(found);
   }
 
-  /** Whether something of this mode waited for that answer, and no client. */
-  protected isOwn(answer: Answer): boolean {
-    if (this.verification.answered(answer) || this.upgrade.answered(answer)) return true;
-    if (!("refused" in answer)) return false;
-    const { ticket, refused } = answer;
-    return this.reads.refused(ticket, refused) || this.orders.refused(ticket, refused);
-  }
-
   protected account(): Account {
     const host = this.bound();
     const { clock, failovers } = this.#parts;
@@ -160,12 +163,11 @@ export abstract class PeerMode<State extends PeerState, I> {
   }
 
   /** @returns false when the order is not about the format level */
-  protected beginUpgrade(ticket: number, order: Order): boolean {
+  protected beginUpgrade(order: Order, settle: SettleOrder): boolean {
     const leader = this.leader();
     const isElsewhere = leader !== null && leader !== this.#parts.own.id;
     const toLeader = () => this.#demand(leader as NodeId, order);
     const work = this.upgrade.begin(order.action, isElsewhere ? toLeader : undefined, order.args);
-    const settle = (outcome: Outcome) => this.bound().settleOrder(ticket, outcome);
     work?.().then(settle, settle);
     return work !== undefined;
   }
@@ -186,7 +188,7 @@ export abstract class PeerMode<State extends PeerState, I> {
     return {
       self,
       members: () => this.compared(),
-      propose: (proposals) => this.input({ kind: "propose", proposals } as I),
+      append: (write) => this.append([write]),
       leads: () => this.bound().view().isLeader,
       leader: () => this.leader(),
       applied: () => this.bound().applied().index,

@@ -16,7 +16,7 @@ export interface ReadRequest {
 }
 
 interface Waiter {
-  readonly ticket: number;
+  readonly call: number;
   readonly index: number;
   readonly deadlineMs: number;
 }
@@ -35,13 +35,13 @@ export class WaitingReads {
   }
 
   /** @returns an error when too many wait already */
-  add(ticket: number, index: number, deadlineMs: number): ReplicationError | undefined {
+  add(call: number, index: number, deadlineMs: number): ReplicationError | undefined {
     if (this.#waiters.length >= this.#max) {
       return new ReplicationError("OVERLOADED", `${this.#max} reads are waiting already`, {
         retryAfterMs: 100,
       });
     }
-    this.#waiters.push({ ticket, index, deadlineMs });
+    this.#waiters.push({ call, index, deadlineMs });
     return undefined;
   }
 
@@ -51,7 +51,7 @@ export class WaitingReads {
     const ready = this.#waiters.filter(({ index }) => index <= applied);
     if (ready.length === 0) return [];
     this.#waiters = this.#waiters.filter(({ index }) => index > applied);
-    return ready.map(({ ticket }) => ticket);
+    return ready.map(({ call }) => call);
   }
 
   /** @returns those whose time is over */
@@ -60,7 +60,7 @@ export class WaitingReads {
     if (late.length > 0) {
       this.#waiters = this.#waiters.filter(({ deadlineMs }) => deadlineMs > nowMs);
     }
-    return late.map(({ ticket }) => ticket);
+    return late.map(({ call }) => call);
   }
 }
 

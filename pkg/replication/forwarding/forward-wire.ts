@@ -1,4 +1,5 @@
 import { isSafeCount, type JsonValue } from "../../base/index.js";
+import type { Answer } from "../driver/tickets.js";
 import { ERROR_CODES, type ErrorData, fromErrorData, toErrorData } from "../errors.js";
 import { type PackedPayloads, unpackPayloads } from "../payload.js";
 import {
@@ -9,7 +10,7 @@ import {
 } from "../ports/index.js";
 import { DURABILITIES, type Durability } from "../replicator.js";
 import { badField, PayloadFields } from "../wire/index.js";
-import type { ForwardedAnswer, ForwardedWrite } from "./forwarder.js";
+import type { ForwardedWrite } from "./forwarder.js";
 
 /** Writes of one forwarded message; a larger one is refused. */
 export const FORWARDED_WRITES_MAX = 16_384;
@@ -64,16 +65,18 @@ function wantsOf(fields: PayloadFields, count: number): (readonly [number, Durab
   });
 }
 
-export function answersMessage(answers: readonly ForwardedAnswer[]): PeerMessage {
+export function answersMessage(answers: readonly Answer[]): PeerMessage {
   const list = answers.map((answer) =>
-    "refused" in answer ? { error: toErrorData(answer.refused) } : answer,
+    "refused" in answer
+      ? { error: toErrorData(answer.refused) }
+      : { result: answer.result, term: answer.term, durability: answer.durability },
   );
   const payload = JSON.parse(JSON.stringify({ answers: list })) as PeerPayload;
   return { type: MessageType.forwardResponse, payload };
 }
 
 /** @throws ReplicationError `INVALID` naming the field */
-export function answersOf(message: PeerMessage): ForwardedAnswer[] {
+export function answersOf(message: PeerMessage): Answer[] {
   if (message.type !== MessageType.forwardResponse) throw badField("type", "forwardResponse");
   const list = new PayloadFields(message.payload, "forwardResponse").list(
     "answers",
@@ -82,7 +85,7 @@ export function answersOf(message: PeerMessage): ForwardedAnswer[] {
   return list.map((item, at) => toAnswer(item, `forwardResponse.answers[${at}]`));
 }
 
-function toAnswer(item: PeerPayload, where: string): ForwardedAnswer {
+function toAnswer(item: PeerPayload, where: string): Answer {
   const fields = new PayloadFields(item, where);
   if (fields.value("error") !== undefined) {
     const error = fields.fields("error");

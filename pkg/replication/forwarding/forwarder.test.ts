@@ -1,10 +1,10 @@
 import { describe, expect, it } from "vitest";
 import { settle, VirtualTime } from "../../../test/support/index.js";
 import type { NodeId } from "../../base/index.js";
-import type { Answer } from "../driver/driver.js";
+import type { Answer } from "../driver/tickets.js";
 import { type ErrorCode, ReplicationError } from "../errors.js";
 import { TransportError } from "../ports/index.js";
-import { type ForwardedAnswer, Forwarder } from "./forwarder.js";
+import { Forwarder } from "./forwarder.js";
 
 const PATIENCE_MS = 1_000;
 
@@ -19,17 +19,16 @@ async function outcomeOf(...refusals: readonly (ErrorCode | TransportError)[]): 
     retryMs: PATIENCE_MS,
     self: "n1" as NodeId,
     leader: () => "n2" as NodeId,
-    propose: () => expect.unreachable(),
-    forward: async (): Promise<readonly ForwardedAnswer[]> => {
+    append: () => expect.unreachable(),
+    forward: async (): Promise<readonly Answer[]> => {
       const code = left.shift();
       if (code === undefined) throw new Error("the link broke");
       if (code instanceof TransportError) throw code;
       return [{ refused: new ReplicationError(code, "said the leader") }];
     },
-    answer: (final) => answers.push(...final),
     noLeader: () => new ReplicationError("NO_LEADER", "nobody was found"),
   });
-  forwarder.submit([{ ticket: 1, payload: new Uint8Array([1]) }]);
+  forwarder.submit([{ payload: new Uint8Array([1]), onAnswer: (last) => answers.push(last) }]);
   for (let tries = 0; tries < 20 && answers.length === 0; tries += 1) {
     await settle();
     await time.advance(PATIENCE_MS / 10);

@@ -1,7 +1,6 @@
 import type { NodeId } from "../../base/index.js";
 import type { Clock } from "../../runtime/index.js";
-import type { Answer } from "../driver/driver.js";
-import type { Proposal } from "../driver/effects.js";
+import type { Answer, Write } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
 import { noAnswer } from "../no-answer.js";
 
@@ -14,25 +13,20 @@ export interface ForwarderParts {
   readonly self: NodeId;
   /** Who leads, as far as this node knows. */
   leader(): NodeId | null;
-  /** Into this node's own core; answered through `answered`. */
-  propose(proposals: readonly Proposal[]): void;
+  /** Into this node's own core. */
+  append(writes: readonly Write[]): void;
   /** To another node; rejects when no answer came, whatever became of the writes. */
-  forward(leader: NodeId, writes: readonly ForwardedWrite[]): Promise<readonly ForwardedAnswer[]>;
-  answer(answers: readonly Answer[]): void;
+  forward(leader: NodeId, writes: readonly ForwardedWrite[]): Promise<readonly Answer[]>;
   /** What the writes are told that nobody has taken. */
   noLeader(): ReplicationError;
 }
 
 /** What another node is told of a write. */
-export type ForwardedWrite = Pick<Proposal, "payload" | "durability">;
+export type ForwardedWrite = Pick<Write, "payload" | "durability">;
 
-/** `Answer` without the ticket, in the order of the writes. */
-export type ForwardedAnswer =
-  | Omit<Extract<Answer, { readonly result: unknown }>, "ticket">
-  | { readonly refused: ReplicationError };
-
-interface Write {
-  readonly proposal: Proposal;
+/** A write until its last attempt. Its own `onAnswer` takes the answer to each attempt. */
+interface Attempted extends Write {
+  readonly onLastAnswer: Write["onAnswer"];
   readonly sinceMs: number;
   /** Some attempt may have been logged: only an answer or the end of patience settles it. */
   maybe: boolean;
@@ -47,35 +41,33 @@ const ELSEWHERE: ReadonlySet<string> = new Set(["NOT_LEADER", "NO_LEADER"]);
  */
 export class Forwarder {
   readonly #parts: ForwarderParts;
-  readonly #writes = new Map<number, Write>();
-  #parked: Write[] = [];
+  #parked: Attempted[] = [];
 
   constructor(parts: ForwarderParts) {
     this.#parts = parts;
   }
 
-  submit(proposals: readonly Proposal[]): void {
+  submit(writes: readonly Write[]): void {
     const sinceMs = this.#parts.clock.monotonicMs();
-    const writes = proposals.map((proposal) => ({ proposal, sinceMs, maybe: false }));
-    for (const write of writes) this.#writes.set(write.proposal.ticket, write);
-    this.#send(writes);
+    const attempted = writes.map(({ payload, durability, onAnswer: onLastAnswer }) => {
+      const onAnswer = (answer: Answer) => this.#answered(write, answer);
+      const write: Attempted = {
+        payload,
+        durability,
+        onAnswer,
+        onLastAnswer,
+        sinceMs,
+        maybe: false,
+      };
+      return write;
+    });
+    this.#send(attempted);
   }
 
-  /** @returns the answers that are final; the other writes are tried again */
-  answered(answers: readonly Answer[]): readonly Answer[] {
-    if (this.#writes.size === 0) return answers;
-    const final: Answer[] = [];
-    for (const answer of answers) {
-      const write = this.#writes.get(answer.ticket);
-      if (write !== undefined && "refused" in answer) {
-        if (this.#goesOn(write, answer.refused)) this.#parked.push(write);
-        else final.push(this.#refusal(write, answer.refused));
-        continue;
-      }
-      this.#writes.delete(answer.ticket);
-      final.push(answer);
-    }
-    return final;
+  #answered(write: Attempted, answer: Answer): void {
+    if (!("refused" in answer)) write.onLastAnswer(answer);
+    else if (this.#goesOn(write, answer.refused)) this.#parked.push(write);
+    else refuse(write, answer.refused);
   }
 
   /** Tries again what waits for a leader; called at every tick and when the leader changes. */
@@ -88,10 +80,10 @@ export class Forwarder {
   /** Writes that nobody has taken are refused: this node is leaving. */
   close(): void {
     const error = new ReplicationError("SHUTTING_DOWN", "this node is stopping");
-    this.#parts.answer(this.#parked.splice(0).map((write) => this.#refusal(write, error)));
+    for (const write of this.#parked.splice(0)) refuse(write, error);
   }
 
-  #goesOn(write: Write, error: ReplicationError): boolean {
+  #goesOn(write: Attempted, error: ReplicationError): boolean {
     if (error.details.committed !== undefined) return false;
     const unknown = error.code === "COMMIT_UNKNOWN";
     if (unknown) write.maybe = true;
@@ -101,34 +93,27 @@ export class Forwarder {
     return !this.#isLate(write);
   }
 
-  #isLate(write: Write): boolean {
+  #isLate(write: Attempted): boolean {
     const { clock, patienceMs, retryMs } = this.#parts;
     return clock.monotonicMs() - write.sinceMs >= (write.maybe ? retryMs : patienceMs);
   }
 
-  #send(writes: readonly Write[]): void {
+  #send(writes: readonly Attempted[]): void {
     const leader = this.#parts.leader();
     if (leader === null) this.#parked.push(...writes);
-    else if (leader === this.#parts.self) {
-      this.#parts.propose(writes.map(({ proposal }) => proposal));
-    } else void this.#forward(leader, writes);
+    else if (leader === this.#parts.self) this.#parts.append(writes);
+    else void this.#forward(leader, writes);
   }
 
   async #forward(leader: NodeId, writes: readonly Write[]): Promise<void> {
-    const proposals = writes.map(({ proposal }) => proposal);
-    let answers: readonly ForwardedAnswer[];
+    let answers: readonly Answer[];
     try {
-      answers = await this.#parts.forward(leader, proposals);
+      answers = await this.#parts.forward(leader, writes);
     } catch (error) {
       const refused = noAnswer(leader, error);
       answers = writes.map(() => ({ refused }));
     }
-    const own = writes.map(({ proposal: { ticket } }, at): Answer => {
-      const answer = answers[at];
-      if (answer !== undefined) return { ticket, ...fromLeader(answer) };
-      return { ticket, refused: new ReplicationError("COMMIT_UNKNOWN", "an answer is missing") };
-    });
-    this.#parts.answer(this.answered(own));
+    for (const [at, write] of writes.entries()) write.onAnswer(fromLeader(answers[at]));
   }
 
   #expire(): void {
@@ -136,20 +121,21 @@ export class Forwarder {
     if (late.length === 0) return;
     this.#parked = this.#parked.filter((write) => !late.includes(write));
     const error = this.#parts.noLeader();
-    this.#parts.answer(late.map((write) => this.#refusal(write, error)));
-  }
-
-  #refusal(write: Write, error: ReplicationError): Answer {
-    const { ticket } = write.proposal;
-    this.#writes.delete(ticket);
-    if (!write.maybe || error.code === "COMMIT_UNKNOWN") return { ticket, refused: error };
-    const message = `the write may or may not take effect: ${error.message}`;
-    return { ticket, refused: new ReplicationError("COMMIT_UNKNOWN", message) };
+    for (const write of late) refuse(write, error);
   }
 }
 
+function refuse(write: Attempted, error: ReplicationError): void {
+  const isTrue = !write.maybe || error.code === "COMMIT_UNKNOWN";
+  const message = `the write may or may not take effect: ${error.message}`;
+  write.onLastAnswer({ refused: isTrue ? error : new ReplicationError("COMMIT_UNKNOWN", message) });
+}
+
 /** A leader that stops hands over: that is its end, not that of the write. */
-function fromLeader(answer: ForwardedAnswer): ForwardedAnswer {
+function fromLeader(answer: Answer | undefined): Answer {
+  if (answer === undefined) {
+    return { refused: new ReplicationError("COMMIT_UNKNOWN", "an answer is missing") };
+  }
   if (!("refused" in answer) || answer.refused.code !== "SHUTTING_DOWN") return answer;
   return { refused: new ReplicationError("NO_LEADER", answer.refused.message) };
 }

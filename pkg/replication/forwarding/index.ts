@@ -1,4 +1,3 @@
 export { answersOf, forwardedWrites, forwardMessage } from "./forward-wire.js";
-export { type ForwardedAnswer, type ForwardedWrite, Forwarder } from "./forwarder.js";
-export { RemoteWrites } from "./remote-writes.js";
+export type { ForwardedWrite } from "./forwarder.js";
 export { Writes, type WritesParts } from "./writes.js";

@@ -1,15 +1,12 @@
 import type { NodeId } from "../../base/index.js";
-import type { Answer } from "../driver/driver.js";
-import type { Proposal } from "../driver/effects.js";
+import type { Answer, Write } from "../driver/tickets.js";
+import { ReplicationError } from "../errors.js";
 import type { PeerMessage } from "../ports/index.js";
 import { answersMessage, answersOf, forwardedWrites, forwardMessage } from "./forward-wire.js";
-import {
-  type ForwardedAnswer,
-  type ForwardedWrite,
-  Forwarder,
-  type ForwarderParts,
-} from "./forwarder.js";
-import { RemoteWrites } from "./remote-writes.js";
+import { type ForwardedWrite, Forwarder, type ForwarderParts } from "./forwarder.js";
+
+/** Writes of other nodes' clients under way here; further ones are refused. */
+const REMOTE_WRITES_MAX = 50_000;
 
 export interface WritesParts extends Omit<ForwarderParts, "forward"> {
   call(to: NodeId, message: PeerMessage, timeoutMs: number): Promise<PeerMessage>;
@@ -19,52 +16,64 @@ export interface WritesParts extends Omit<ForwarderParts, "forward"> {
 export class Writes {
   readonly #parts: WritesParts;
   readonly #forwarder: Forwarder;
-  readonly #remote: RemoteWrites;
+  #remoteCount = 0;
 
   constructor(parts: WritesParts) {
     this.#parts = parts;
-    this.#remote = new RemoteWrites((proposals) => parts.propose(proposals));
     this.#forwarder = new Forwarder({
       ...parts,
       forward: (leader, writes) => this.#forward(leader, writes),
     });
   }
 
-  submit(proposals: readonly Proposal[]): void {
-    this.#forwarder.submit(proposals);
+  submit(writes: readonly Write[]): void {
+    this.#forwarder.submit(writes);
   }
 
   /** Writes of another node's clients. @throws ReplicationError `INVALID` naming the field */
   async take({ payload }: PeerMessage): Promise<PeerMessage> {
-    return answersMessage(await this.#remote.take(forwardedWrites(payload)));
+    return answersMessage(await this.#appendOnce(forwardedWrites(payload)));
   }
 
   /**
    * Hands writes once to who leads; nothing is tried again. Rejects when nobody does, or when no
    * answer came, whatever became of them.
    */
-  async offer(writes: readonly ForwardedWrite[]): Promise<readonly ForwardedAnswer[]> {
+  async offer(writes: readonly ForwardedWrite[]): Promise<readonly Answer[]> {
     const leader = this.#parts.leader();
     if (leader === null) throw this.#parts.noLeader();
-    return leader === this.#parts.self ? this.#remote.take(writes) : this.#forward(leader, writes);
+    return leader === this.#parts.self ? this.#appendOnce(writes) : this.#forward(leader, writes);
   }
 
-  async #forward(
-    leader: NodeId,
-    writes: readonly ForwardedWrite[],
-  ): Promise<readonly ForwardedAnswer[]> {
+  async #forward(leader: NodeId, writes: readonly ForwardedWrite[]): Promise<readonly Answer[]> {
     const { call, retryMs } = this.#parts;
     return answersOf(await call(leader, forwardMessage(writes), retryMs));
   }
 
-  /**
-   * Takes out the answers for other nodes, those that `isElse` says are of no write, and the writes
-   * that are tried again.
-   * @returns the final answers of this node's clients
-   */
-  answered(answers: readonly Answer[], isElse: (answer: Answer) => boolean): readonly Answer[] {
-    const own = this.#remote.answered(answers).filter((answer) => !isElse(answer));
-    return this.#forwarder.answered(own);
+  /** Resolves when every write has its answer; refusals are answers, too. */
+  #appendOnce(writes: readonly ForwardedWrite[]): Promise<readonly Answer[]> {
+    if (writes.length === 0) return Promise.resolve([]);
+    if (this.#remoteCount + writes.length > REMOTE_WRITES_MAX) {
+      const refused = new ReplicationError("OVERLOADED", "too many forwarded writes are waiting", {
+        retryAfterMs: 100,
+      });
+      return Promise.resolve(writes.map(() => ({ refused })));
+    }
+    this.#remoteCount += writes.length;
+    return new Promise((resolve) => {
+      const answers = new Array<Answer>(writes.length);
+      let missing = writes.length;
+      const owned = writes.map(({ payload, durability }, at) => {
+        const onAnswer = (answer: Answer) => {
+          answers[at] = answer;
+          this.#remoteCount -= 1;
+          missing -= 1;
+          if (missing === 0) resolve(answers);
+        };
+        return { payload, durability, onAnswer };
+      });
+      this.#parts.append(owned);
+    });
   }
 
   /** Tries again what waits for a leader; called at every tick and when the leader changes. */

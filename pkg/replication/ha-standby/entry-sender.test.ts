@@ -98,7 +98,7 @@ describe("HB-52 entries that nobody waits for", () => {
   it("leave when a write begins to wait for a standby's word, and once", async () => {
     const { time, sender, ask, sent, told } = open();
     ask();
-    const write = { ticket: 1, payload: new Uint8Array() };
+    const write = { durability: undefined };
     sender.hurry([write, { ...write, durability: "local" }]);
     expect(sent()).toEqual([]);
     sender.hurry([{ ...write, durability: "persisted" }]);

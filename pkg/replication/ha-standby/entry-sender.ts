@@ -1,8 +1,8 @@
 import type { NodeId } from "../../base/index.js";
 import type { Cancel, Timers } from "../../runtime/index.js";
 import type { SendEntries } from "../core/sending.js";
-import type { Proposal } from "../driver/effects.js";
 import { type EntriesReceiver, sendEntries } from "../driver/send-entries.js";
+import type { Write } from "../driver/tickets.js";
 import type { Entry, LogStore } from "../ports/index.js";
 import type { HaInput } from "./core/effects.js";
 import type { HaState } from "./core/state.js";
@@ -19,7 +19,7 @@ export interface EntrySenderParts extends EntriesReceiver<WalBatch> {
   sentLater(input: HaInput): void;
 }
 
-const asksStandby = ({ durability }: Proposal) =>
+const asksStandby = ({ durability }: Pick<Write, "durability">) =>
   durability !== undefined && durability !== "local";
 
 /**
@@ -47,8 +47,8 @@ export class EntrySender {
   }
 
   /** Somebody may wait for a standby's word from now on. */
-  hurry(proposals: readonly Proposal[]): void {
-    if (this.#gathering.size === 0 || !proposals.some(asksStandby)) return;
+  hurry(writes: readonly Pick<Write, "durability">[]): void {
+    if (this.#gathering.size === 0 || !writes.some(asksStandby)) return;
     for (const to of [...this.#gathering.keys()]) this.#leave(to);
   }
 

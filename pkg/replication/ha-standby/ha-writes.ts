@@ -1,5 +1,5 @@
 import type { NodeId } from "../../base/index.js";
-import type { Proposal } from "../driver/effects.js";
+import type { Write } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
 import { Writes, type WritesParts } from "../forwarding/index.js";
 import type { HaView } from "./core/view.js";
@@ -23,11 +23,11 @@ export class HaWrites extends Writes {
   }
 
   /** A primary that knows no forwarded writes never will: the core says at once where it is. */
-  override submit(proposals: readonly Proposal[]): void {
-    const { view, isOurs, self, propose } = this.#parts;
+  override submit(writes: readonly Write[]): void {
+    const { view, isOurs, self, append } = this.#parts;
     const { leaderId } = view();
-    if (leaderId === null || leaderId === self || isOurs(leaderId)) super.submit(proposals);
-    else propose(proposals);
+    if (leaderId === null || leaderId === self || isOurs(leaderId)) super.submit(writes);
+    else append(writes);
   }
 }
 

@@ -1,11 +1,11 @@
 import type { JsonValue, LogIndex, NodeId, Position } from "../../base/index.js";
 import type { LogLevel } from "../../runtime/index.js";
 import { ACCOUNT, ACCOUNTS, toAccounts } from "../accounts.js";
-import type { Answer } from "../driver/driver.js";
-import type { Core, Proposal } from "../driver/effects.js";
+import type { Core } from "../driver/effects.js";
 import { FrontEnds } from "../driver/front-ends.js";
-import type { Mode, ModeHealth, Order } from "../driver/mode.js";
+import type { Mode, ModeHealth, Order, SettleOrder, SettleRead } from "../driver/mode.js";
 import { PeerMode } from "../driver/peer-mode.js";
+import type { Write } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
 import { MessageType, type PeerConnection, type PeerMessage } from "../ports/index.js";
 import type { ReadLevel } from "../replicator.js";
@@ -45,7 +45,7 @@ export class HaMode
   readonly #sender: EntrySender;
   readonly #lease: LeaseKeeper;
   protected readonly orders: HaOrders;
-  protected readonly reads: HaReads;
+  readonly #reads: HaReads;
   readonly #writes: HaWrites;
   readonly #salvage: SalvageOrders;
   readonly #frontEnds: FrontEnds;
@@ -78,11 +78,10 @@ export class HaMode
       isOurs: (id) => this.#peers.isOurs(id),
       isConnected: (id) => this.#peers.isConnected(id),
       located: (error) => this.#names.toLeader(error),
-      propose: (proposals) => {
-        this.input({ kind: "propose", proposals });
-        this.#sender.hurry(proposals);
+      append: (writes) => {
+        this.append(writes);
+        this.#sender.hurry(writes);
       },
-      answer: (answers) => this.bound().answer(answers),
       call: (to, message, timeoutMs) => this.call(to, message, timeoutMs),
     });
     this.#salvage = new SalvageOrders({
@@ -100,27 +99,26 @@ export class HaMode
       idOf: (name) => this.#names.idOf(name),
       nameOf: (id) => this.#peers.nameOf(id),
       primary: () => this.leader(),
-      input: (input) => this.input(input),
+      term: () => this.bound().view().term,
+      ask: (question, owner) => this.ask(question, owner),
       call: (to, message, action) => this.call(to, message, this.#orderMs(action)),
       work: (action, args) =>
         this.#workOf(action, args) ??
         parts.pause.work(action, args) ??
         this.#salvage.work(action, args),
-      settle: (ticket, outcome) => this.bound().settleOrder(ticket, outcome),
     });
     this.verification = parts.openVerification(this.verificationHost("switch over"));
     this.upgrade = this.#openUpgrade();
-    this.reads = new HaReads({
+    this.#reads = new HaReads({
       ...parts,
       self: own.id,
       hereMs: timing.retryMs,
       nameOf: (id) => this.#peers.nameOf(id),
       primary: () => this.leader(),
       position: () => this.bound().applied(),
-      ask: (ticket) => this.input({ kind: "read", ticket }),
+      ask: (owner) => this.ask({ kind: "read" }, owner),
       order: (node, order) => this.orders.at(node, order),
       quarantine: () => this.verification.quarantine(),
-      settle: (ticket, outcome) => this.bound().settleRead(ticket, outcome),
     });
   }
 
@@ -136,7 +134,7 @@ export class HaMode
       self: this.#parts.nodeId,
       level: this.#parts.level,
       others: (order) => this.#others(order),
-      propose: (proposals) => this.input({ kind: "propose", proposals }),
+      append: (write) => this.append([write]),
     });
   }
 
@@ -264,12 +262,8 @@ export class HaMode
       case "discard_copy":
         this.#copies?.discard(effect.position);
         return;
-      case "read_ready":
-        if (this.reads.ready(effect.ticket, effect.index)) return;
-        this.orders.done({ ...effect, term: this.bound().view().term });
-        return;
       default:
-        this.orders.done(effect);
+        this.bound().tickets.settle(effect);
     }
   }
 
@@ -288,32 +282,29 @@ export class HaMode
     this.input({ kind: "salvaged", id });
   }
 
-  propose(proposals: readonly Proposal[]): void {
-    this.#writes.submit(proposals);
+  propose(writes: readonly Write[]): void {
+    this.#writes.submit(writes);
   }
 
-  answered(answers: readonly Answer[]): readonly Answer[] {
-    const located = answers.map((answer) => this.#names.withLeader(answer));
-    return this.#writes.answered(located, (answer) => this.isOwn(answer));
+  explain(refusal: ReplicationError): ReplicationError {
+    return this.#names.toLeader(refusal);
   }
 
-  read(ticket: number, level: ReadLevel): void {
-    this.reads.begin(ticket, level);
+  read(level: ReadLevel, _key: string | undefined, settle: SettleRead): void {
+    this.#reads.begin(level, settle);
   }
 
-  order(ticket: number, order: Order): void {
-    if (this.beginUpgrade(ticket, order)) return;
+  order(order: Order, settle: SettleOrder): void {
+    if (this.beginUpgrade(order, settle)) return;
     if (order.action === ACCOUNTS) {
-      void this.#accounts().then((told) => this.bound().settleOrder(ticket, told));
+      void this.#accounts().then(settle);
       return;
     }
     if (order.action !== "front ends") {
-      this.orders.begin(ticket, order);
+      this.orders.begin(order, settle);
       return;
     }
-    const settle = (outcome: JsonValue) =>
-      this.bound().settleOrder(ticket, this.#names.byName(outcome));
-    void this.#frontEnds.collect(order.args).then(settle);
+    void this.#frontEnds.collect(order.args).then((told) => settle(this.#names.byName(told)));
   }
 
   async #accounts(): Promise<JsonValue> {
@@ -328,7 +319,7 @@ export class HaMode
   }
 
   stepped(): void {
-    this.reads.release();
+    this.#reads.release();
   }
 
   describe(note: string): { readonly level: LogLevel; readonly text: string } {
@@ -395,7 +386,7 @@ export class HaMode
       return async () => this.verification.reseed(this.orders.nodeOf(args.node_id, "node_id"));
     }
     if (action === READ_HERE) {
-      return () => this.bound().applyingAtOnce(() => this.reads.here());
+      return () => this.bound().applyingAtOnce(() => this.#reads.here());
     }
     if (action === "failovers") return async () => this.#parts.failovers.list() as never;
     if (action === ACCOUNT) return async () => ({ ...this.account() }) as never;

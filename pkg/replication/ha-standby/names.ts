@@ -1,5 +1,4 @@
 import type { JsonValue, NodeId } from "../../base/index.js";
-import type { Answer } from "../driver/driver.js";
 import type { CoreView } from "../driver/effects.js";
 import { ReplicationError } from "../errors.js";
 import type { HaEffect, HaStep } from "./core/effects.js";
@@ -68,11 +67,6 @@ export class Names {
     return Object.fromEntries(
       entries.map(([id, of]) => [this.#parts.of().nameOf(id as NodeId), of]),
     );
-  }
-
-  withLeader(answer: Answer): Answer {
-    if (!("refused" in answer) || answer.refused.code !== "NOT_LEADER") return answer;
-    return { ticket: answer.ticket, refused: this.toLeader(answer.refused) };
   }
 
   /** HB-21: who is refused here is told where to go. */

@@ -1,5 +1,5 @@
-import { type JsonValue, type NodeId, parseNodeId } from "../../base/index.js";
-import type { Order } from "../driver/mode.js";
+import { type JsonValue, type NodeId, parseNodeId, type Term } from "../../base/index.js";
+import type { Order, SettleOrder } from "../driver/mode.js";
 import {
   answerOrder,
   type Outcome,
@@ -7,6 +7,7 @@ import {
   orderAtLeader,
   toReplicationError,
 } from "../driver/node-orders.js";
+import type { Question, Refusal } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
 import type { PeerMessage } from "../ports/index.js";
 import type { HaEffect, HaInput } from "./core/effects.js";
@@ -18,16 +19,16 @@ export interface HaOrdersParts {
   /** What people call a node of the pair. */
   nameOf(id: NodeId): NodeId;
   primary(): NodeId | null;
-  input(input: HaInput): void;
+  term(): Term;
+  /** Into the core. */
+  ask(question: Question<HaInput>, owner: (answer: Done | Refusal) => void): void;
   call(to: NodeId, message: PeerMessage, action: string): Promise<PeerMessage>;
   /** Work that goes through no single input; undefined for an action that is none. */
   work(action: string, args: Args): (() => Promise<JsonValue>) | undefined;
-  settle(ticket: number, outcome: Outcome): void;
 }
 
 type Args = Order["args"];
-type Done = Omit<Extract<HaEffect, { kind: "done" }>, "kind">;
-type Settle = (outcome: Outcome) => void;
+type Done = Extract<HaEffect, { kind: "done" | "read_ready" }>;
 
 /** Orders that the primary carries out, whichever node they were given to. */
 const OF_PRIMARY: ReadonlySet<string> = new Set(["switch over", "describe", "verify", "reseed"]);
@@ -36,15 +37,12 @@ const FLAGS = ["force", "others_stopped"] as const;
 /** What operators ask of a node, and what nodes ask of each other beside the stream. */
 export class HaOrders {
   readonly #parts: HaOrdersParts;
-  readonly #open = new Map<number, Settle>();
-  #lastTicket = 0;
 
   constructor(parts: HaOrdersParts) {
     this.#parts = parts;
   }
 
-  begin(ticket: number, order: Order): void {
-    const settle: Settle = (outcome) => this.#parts.settle(ticket, outcome);
+  begin(order: Order, settle: SettleOrder): void {
     const primary = this.#parts.primary();
     if (!OF_PRIMARY.has(order.action) || primary === this.#parts.self) {
       this.#carryOut(order, settle);
@@ -69,40 +67,31 @@ export class HaOrders {
     return answerOrder(message, (order) => this.at(this.#parts.self, order));
   }
 
-  done({ ticket, index, term, already, successor }: Done): void {
+  #toOutcome(answer: Done | Refusal): Outcome {
+    if ("refused" in answer) return answer.refused;
+    if (answer.kind === "read_ready") return { index: answer.index, term: this.#parts.term() };
+    const { index, term, already, successor } = answer;
     const facts = {
       ...(already ? { already } : {}),
       ...(successor === undefined ? {} : { successor: this.#parts.nameOf(successor) }),
     };
-    this.#take(ticket)?.({ index, term, ...facts });
+    return { index, term, ...facts };
   }
 
-  /** @returns false when the ticket is not of an order */
-  refused(ticket: number, error: ReplicationError): boolean {
-    const settle = this.#take(ticket);
-    settle?.(error);
-    return settle !== undefined;
-  }
-
-  #carryOut({ action, args }: Order, settle: Settle): void {
+  #carryOut({ action, args }: Order, settle: SettleOrder): void {
     try {
       const work = this.#parts.work(action, args);
       if (work !== undefined) {
         work().then(settle, (error: unknown) => settle(toReplicationError(error)));
         return;
       }
-      // Fractions: neither the clients' tickets nor those of other nodes' writes have any.
-      this.#lastTicket += 1;
-      const ticket = this.#lastTicket + 0.5;
-      const input = this.#toInput(action, ticket, args);
-      this.#open.set(ticket, settle);
-      this.#parts.input(input);
+      this.#parts.ask(this.#toQuestion(action, args), (answer) => settle(this.#toOutcome(answer)));
     } catch (error) {
       settle(toReplicationError(error));
     }
   }
 
-  #toInput(action: string, ticket: number, args: Args): HaInput {
+  #toQuestion(action: string, args: Args): Question<HaInput> {
     if (action === "promote") {
       for (const flag of FLAGS) {
         if (args[flag] !== undefined && typeof args[flag] !== "boolean") {
@@ -112,16 +101,15 @@ export class HaOrders {
       const [force, othersStopped] = FLAGS.map((flag) => args[flag] === true);
       return {
         kind: "promote",
-        ticket,
         force: force === true,
         othersStopped: othersStopped === true,
       };
     }
     if (action === "switch over") {
       const target = args.target === undefined ? null : this.nodeOf(args.target, "target");
-      return { kind: "switchover", ticket, target };
+      return { kind: "switchover", target };
     }
-    if (action === "read index") return { kind: "read", ticket };
+    if (action === "read index") return { kind: "read" };
     throw new ReplicationError("CONFLICT", `mode ha_standby has no "${action}"`);
   }
 
@@ -135,11 +123,5 @@ export class HaOrders {
       field,
       hint: "name a standby: nornicctl member list",
     });
-  }
-
-  #take(ticket: number): Settle | undefined {
-    const settle = this.#open.get(ticket);
-    this.#open.delete(ticket);
-    return settle;
   }
 }

@@ -6,7 +6,8 @@ import {
   toLogIndex,
 } from "../../base/index.js";
 import type { Timers } from "../../runtime/index.js";
-import type { Order } from "../driver/mode.js";
+import type { Order, SettleRead } from "../driver/mode.js";
+import type { Refusal } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
 import type { ReadLevel } from "../replicator.js";
 
@@ -20,13 +21,12 @@ export interface HaReadsParts {
   nameOf(id: NodeId): NodeId;
   primary(): NodeId | null;
   position(): Position;
-  /** Into this node's core; ends in `ready` or `refused`. */
-  ask(ticket: number): void;
+  /** Into this node's core, which answers with the index that the read must see. */
+  ask(owner: (answer: { readonly index: LogIndex } | Refusal) => void): void;
   /** Has that node carry out an order. */
   order(node: NodeId, order: Order): Promise<JsonValue | ReplicationError>;
   /** Why strong reads are refused here; undefined: they are not. */
   quarantine(): ReplicationError | undefined;
-  settle(ticket: number, outcome: Position | ReplicationError): void;
 }
 
 /** What a node is asked for a read at ALL: a confirmed read of its own, once its state has it. */
@@ -44,26 +44,22 @@ interface WaitingHere {
 /** HB-20, HB-22: what a read at each level must have seen. */
 export class HaReads {
   readonly #parts: HaReadsParts;
-  readonly #open = new Set<number>();
-  /** Reads at QUORUM that are part of one at ALL. */
-  readonly #inner = new Map<number, (outcome: Outcome) => void>();
   readonly #waiting = new Set<WaitingHere>();
-  #lastInner = 0;
 
   constructor(parts: HaReadsParts) {
     this.#parts = parts;
   }
 
-  begin(ticket: number, level: ReadLevel): void {
-    const { settle, position, quarantine } = this.#parts;
+  begin(level: ReadLevel, settle: SettleRead): void {
+    const { position, quarantine } = this.#parts;
     if (level === "ONE" || level === "LOCAL_ONE") {
-      settle(ticket, position());
+      settle(position());
       return;
     }
     const quarantined = quarantine();
-    if (quarantined !== undefined) settle(ticket, quarantined);
-    else if (level === "ALL") void this.#everywhere().then((outcome) => settle(ticket, outcome));
-    else this.#confirm(ticket);
+    if (quarantined !== undefined) settle(quarantined);
+    else if (level === "ALL") void this.#everywhere().then(settle);
+    else this.#confirm(settle);
   }
 
   /** A confirmed read for another node's read at ALL, answered once it is applied here. */
@@ -82,19 +78,6 @@ export class HaReads {
     for (const one of this.#waiting) if (one.index <= index) one.done(true);
   }
 
-  ready(ticket: number, index: LogIndex): boolean {
-    if (!this.#open.delete(ticket)) return false;
-    this.#settle(ticket, { index, term: this.#parts.position().term });
-    return true;
-  }
-
-  /** @returns false when the ticket is not of a read */
-  refused(ticket: number, error: ReplicationError): boolean {
-    if (!this.#open.delete(ticket)) return false;
-    this.#settle(ticket, error);
-    return true;
-  }
-
   async #everywhere(): Promise<Outcome> {
     const { peers, nameOf, order } = this.#parts;
     const own = await this.#confirmed();
@@ -110,32 +93,20 @@ export class HaReads {
     return lagging(`not every node has entry ${own.index}: ${missing.join(", ")}`);
   }
 
-  /** Negative fractions: no client, no other node's write and no order has such a ticket. */
   #confirmed(): Promise<Outcome> {
-    this.#lastInner -= 1;
-    const ticket = this.#lastInner - 0.5;
-    return new Promise((settle) => {
-      this.#inner.set(ticket, settle);
-      this.#confirm(ticket);
-    });
+    return new Promise((settle) => this.#confirm(settle));
   }
 
-  #confirm(ticket: number): void {
-    const { primary, self, ask } = this.#parts;
+  #confirm(settle: SettleRead): void {
+    const { primary, self, ask, position } = this.#parts;
     const leader = primary();
     if (leader !== null && leader !== self) {
-      void this.#askPrimary(ticket, leader);
+      void this.#askPrimary(leader, settle);
       return;
     }
-    this.#open.add(ticket);
-    ask(ticket);
-  }
-
-  #settle(ticket: number, outcome: Outcome): void {
-    const inner = this.#inner.get(ticket);
-    this.#inner.delete(ticket);
-    if (inner === undefined) this.#parts.settle(ticket, outcome);
-    else inner(outcome);
+    ask((answer) =>
+      settle("refused" in answer ? answer.refused : { index: answer.index, term: position().term }),
+    );
   }
 
   /** @returns false when it takes too long */
@@ -157,17 +128,17 @@ export class HaReads {
     });
   }
 
-  async #askPrimary(ticket: number, primary: NodeId): Promise<void> {
+  async #askPrimary(primary: NodeId, settle: SettleRead): Promise<void> {
     const { order, position } = this.#parts;
     const outcome = await order(primary, { action: "read index", args: {} });
     if (outcome instanceof ReplicationError) {
       const isUnknown = outcome.code === "COMMIT_UNKNOWN";
       const error = isUnknown ? new ReplicationError("NO_LEADER", outcome.message) : outcome;
-      this.#settle(ticket, error);
+      settle(error);
       return;
     }
     const { index } = Object(outcome) as { readonly index: number };
-    this.#settle(ticket, { index: toLogIndex(index), term: position().term });
+    settle({ index: toLogIndex(index), term: position().term });
   }
 }
 

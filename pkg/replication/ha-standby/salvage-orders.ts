@@ -1,7 +1,8 @@
 import type { JsonValue, NodeId } from "../../base/index.js";
 import type { Order } from "../driver/mode.js";
+import type { Answer } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
-import type { ForwardedAnswer, ForwardedWrite } from "../forwarding/index.js";
+import type { ForwardedWrite } from "../forwarding/index.js";
 import type { SalvagedEntry, SalvageFiles, SalvageSummary } from "./salvage/salvage-files.js";
 
 export interface SalvageOrdersParts {
@@ -9,7 +10,7 @@ export interface SalvageOrdersParts {
   /** Who takes writes now; null: nobody is known to. */
   primary(): NodeId | null;
   /** Has the primary take these writes; rejects when no answer came. */
-  offer(writes: readonly ForwardedWrite[]): Promise<readonly ForwardedAnswer[]>;
+  offer(writes: readonly ForwardedWrite[]): Promise<readonly Answer[]>;
 }
 
 /** Entries that `show` tells of. */
@@ -92,8 +93,8 @@ export class SalvageOrders {
     return { id, ...counts, refused_count: refusedCount, refused };
   }
 
-  async #offer(batch: readonly SalvagedEntry[]): Promise<readonly ForwardedAnswer[]> {
-    let answers: readonly ForwardedAnswer[];
+  async #offer(batch: readonly SalvagedEntry[]): Promise<readonly Answer[]> {
+    let answers: readonly Answer[];
     try {
       answers = await this.#parts.offer(batch.map(({ payload }) => ({ payload })));
     } catch (error) {
@@ -127,7 +128,7 @@ function again(reason: string): ReplicationError {
 }
 
 function tally(
-  answer: ForwardedAnswer | undefined,
+  answer: Answer | undefined,
   counts: { applied: number; known: number },
 ): { readonly code: string; readonly message: string } | undefined {
   if (answer === undefined) return { code: "COMMIT_UNKNOWN", message: "an answer is missing" };

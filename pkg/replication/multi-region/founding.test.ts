@@ -10,8 +10,7 @@ test("MR-43 settings that are refused at once are written at a later look, not a
   const founding = new Founding({
     settings: { self: EU, others: [US], strategy: "manual", driftMsMax: 0 },
     objection: async () => undefined,
-    input: () => {},
-    answer: () => {},
+    append: () => {},
     propose: (_operation, done) => {
       asked += 1;
       done({ ok: false, error: new ReplicationError("NO_LEADER", "somebody else leads") });

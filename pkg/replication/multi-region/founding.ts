@@ -1,9 +1,7 @@
 import type { LogIndex } from "../../base/index.js";
-import type { Answer } from "../driver/driver.js";
-import type { Proposal } from "../driver/effects.js";
+import type { Write } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
 import type { RegionFacts } from "../ports/index.js";
-import type { RaftInput } from "../raft/index.js";
 import type { RegionOperation, RegionSettings } from "./operations.js";
 import type { OperationOutcome } from "./region-proposals.js";
 
@@ -12,9 +10,7 @@ export interface FoundingParts {
   /** Why the region may not be founded yet; undefined: it may. */
   objection(): Promise<string | undefined>;
   /** Into the core. */
-  input(input: RaftInput | ProposeInput): void;
-  /** Ends writes that the core never sees. */
-  answer(answers: readonly Answer[]): void;
+  append(writes: readonly Write[]): void;
   propose(operation: RegionOperation, done: (outcome: OperationOutcome) => void): void;
   applied(): LogIndex;
   /** The state must be looked at again. */
@@ -24,8 +20,6 @@ export interface FoundingParts {
     reason: string,
   ): void;
 }
-
-type ProposeInput = { readonly kind: "propose"; readonly proposals: readonly Proposal[] };
 
 /**
  * `following`: this node does not lead. `looking`: what the state says is not known since it does.
@@ -43,7 +37,7 @@ export class Founding {
   readonly #parts: FoundingParts;
   #phase: Phase = "following";
   #since: LogIndex = 0 as LogIndex;
-  #early: Proposal[] = [];
+  #early: Write[] = [];
   #obstacle: ReplicationError | undefined;
   #waitsFor: string | undefined;
 
@@ -64,14 +58,14 @@ export class Founding {
   }
 
   /** What goes to the core; writes of a leader wait until the region is open. */
-  pass(input: RaftInput | ProposeInput, leads: boolean): void {
-    if (input.kind !== "propose" || !leads || this.#phase === "open") {
-      this.#parts.input(input);
+  pass(all: readonly Write[], leads: boolean): void {
+    if (!leads || this.#phase === "open") {
+      this.#parts.append(all);
       return;
     }
-    const others = input.proposals.filter(({ kind }) => kind !== undefined);
-    if (others.length > 0) this.#parts.input({ kind: "propose", proposals: others });
-    const writes = input.proposals.filter(({ kind }) => kind === undefined);
+    const others = all.filter(({ kind }) => kind !== undefined);
+    if (others.length > 0) this.#parts.append(others);
+    const writes = all.filter(({ kind }) => kind === undefined);
     if (this.#phase === "closed") this.#refuse(writes);
     else for (const write of writes) this.#early.push(write);
   }
@@ -145,15 +139,14 @@ export class Founding {
     this.#refuse(this.#early.splice(0));
   }
 
-  #refuse(writes: readonly Proposal[]): void {
+  #refuse(writes: readonly Write[]): void {
     const refused = this.#obstacle;
-    if (refused === undefined || writes.length === 0) return;
-    this.#parts.answer(writes.map(({ ticket }) => ({ ticket, refused })));
+    if (refused !== undefined) for (const { onAnswer } of writes) onAnswer({ refused });
   }
 
   #flush(): void {
     if (this.#early.length === 0) return;
-    this.#parts.input({ kind: "propose", proposals: this.#early.splice(0) });
+    this.#parts.append(this.#early.splice(0));
   }
 }
 

@@ -1,9 +1,8 @@
 import type { LogIndex, Position, RegionId } from "../../base/index.js";
 import type { LogLevel } from "../../runtime/index.js";
-import type { Answer } from "../driver/driver.js";
-import type { Proposal } from "../driver/effects.js";
-import type { Mode, ModeHealth, ModeHost, Order } from "../driver/mode.js";
+import type { Mode, ModeHealth, ModeHost, Order, SettleOrder, SettleRead } from "../driver/mode.js";
 import { TickClock } from "../driver/tick-clock.js";
+import type { Write } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
 import type { ContentCheck, Entry, RegionFacts } from "../ports/index.js";
 import type { RaftCore, RaftInput, RaftMode, RaftOwnEffect, RaftState } from "../raft/index.js";
@@ -84,17 +83,13 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
     this.#proposals = new RegionProposals({
       clock,
       encode: parts.encode,
-      propose: (proposals) => this.#bound().input({ kind: "propose", proposals }),
+      append: (write) => this.#bound().append([write]),
     });
     this.#founding = new Founding({
       settings,
       objection: () => objectionOf(this.#raft),
       propose,
-      input: (input) => {
-        if (input.kind === "propose") this.#waits.asked(input.proposals);
-        this.#bound().input(input);
-      },
-      answer: (answers) => this.#answer(answers),
+      append: (writes) => this.#bound().append(writes.map((write) => this.#waits.hold(write))),
       applied: () => this.#bound().applied().index,
       lookAgain: () => this.#pump.again(),
       note: (event, reason) => this.#note(event, settings.self, reason),
@@ -115,7 +110,6 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
       all: parts.semiSync,
       wait: (request, seq) => this.#runner.input({ kind: "wait", request, seq }),
       forsake: (request) => this.#runner.input({ kind: "forsake", request }),
-      answer: (answers) => this.#answer(answers),
     });
     this.#pump = new FactsPump({
       log: parts.regions,
@@ -186,7 +180,7 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
     this.#host = host;
     this.#raft.bind({
       ...host,
-      input: (input) => this.#founding.pass(input, host.state().lead !== null),
+      append: (writes) => this.#founding.pass(writes, host.state().lead !== null),
     });
   }
 
@@ -207,18 +201,8 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
     this.#raft.carryOut(effect);
   }
 
-  propose(proposals: readonly Proposal[]): void {
-    this.#raft.propose(proposals);
-  }
-
-  answered(answers: readonly Answer[]): readonly Answer[] {
-    const rest = this.#proposals.answered(answers);
-    return this.#raft.answered(this.#waits.hold(rest));
-  }
-
-  #answer(answers: readonly Answer[]): void {
-    const final = this.#raft.answered(answers);
-    if (final.length > 0) this.#bound().answer(final);
+  propose(writes: readonly Write[]): void {
+    this.#raft.propose(writes);
   }
 
   atMarker(marker: Entry): Promise<void> {
@@ -229,8 +213,8 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
     this.#raft.damaged?.(found);
   }
 
-  read(ticket: number, level: ReadLevel, key?: string): void {
-    this.#raft.read(ticket, level, key);
+  read(level: ReadLevel, key: string | undefined, settle: SettleRead): void {
+    this.#raft.read(level, key, settle);
   }
 
   stepped(): void {
@@ -238,8 +222,8 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
     this.#follow();
   }
 
-  order(ticket: number, order: Order): void {
-    this.#raft.order(ticket, order);
+  order(order: Order, settle: SettleOrder): void {
+    this.#raft.order(order, settle);
   }
 
   describe(note: string): { readonly level: LogLevel; readonly text: string } {

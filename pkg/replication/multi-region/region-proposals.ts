@@ -1,7 +1,6 @@
 import type { JsonValue, RequestId } from "../../base/index.js";
 import type { Clock } from "../../runtime/index.js";
-import type { Answer } from "../driver/driver.js";
-import type { Proposal } from "../driver/effects.js";
+import type { Answer, Write } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
 import { PayloadPacker, toTimestamp } from "../payload.js";
 import type { EncodeRegionOperation, RegionOperation } from "./operations.js";
@@ -10,7 +9,7 @@ export interface RegionProposalsParts {
   readonly clock: Clock;
   readonly encode: EncodeRegionOperation;
   /** Into the core of this region's log. */
-  propose(proposals: readonly Proposal[]): void;
+  append(write: Write): void;
 }
 
 export type OperationOutcome =
@@ -24,8 +23,6 @@ const NO_ID = "" as RequestId;
 export class RegionProposals {
   readonly #parts: RegionProposalsParts;
   readonly #packer = new PayloadPacker();
-  readonly #open = new Map<number, (outcome: OperationOutcome) => void>();
-  #last = 0;
 
   constructor(parts: RegionProposalsParts) {
     this.#parts = parts;
@@ -33,7 +30,7 @@ export class RegionProposals {
 
   /** `done` is called once, never before this returns unless the operation cannot be written. */
   propose(operation: RegionOperation, done: (outcome: OperationOutcome) => void): void {
-    const { clock, encode, propose } = this.#parts;
+    const { clock, encode, append } = this.#parts;
     let payload: Uint8Array;
     try {
       const { type, data } = encode(operation);
@@ -44,23 +41,7 @@ export class RegionProposals {
       done({ ok: false, error });
       return;
     }
-    // Such a fraction has no other ticket: clients, markers, orders and reads have other ones.
-    this.#last += 1;
-    const ticket = this.#last + 0.75;
-    this.#open.set(ticket, done);
-    propose([{ ticket, payload }]);
-  }
-
-  /** @returns the answers that are of something else */
-  answered(answers: readonly Answer[]): readonly Answer[] {
-    if (this.#open.size === 0) return answers;
-    return answers.filter((answer) => {
-      const done = this.#open.get(answer.ticket);
-      if (done === undefined) return true;
-      this.#open.delete(answer.ticket);
-      done(outcomeOf(answer));
-      return false;
-    });
+    append({ payload, onAnswer: (answer) => done(outcomeOf(answer)) });
   }
 }
 

@@ -1,7 +1,6 @@
 import type { LogIndex, RegionId, RequestId } from "../../base/index.js";
 import type { Clock } from "../../runtime/index.js";
-import type { Answer } from "../driver/driver.js";
-import type { Proposal } from "../driver/effects.js";
+import type { Answer, Applied, Write } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
 
 export interface RegionWaitsParts {
@@ -14,11 +13,11 @@ export interface RegionWaitsParts {
   /** Into the core; `released` follows unless `forsake` comes before. */
   wait(request: RequestId, seq: number): void;
   forsake(request: RequestId): void;
-  /** Ends writes. */
-  answer(answers: readonly Answer[]): void;
 }
 
-type Done = Extract<Answer, { readonly result: unknown }>;
+interface Done extends Pick<Applied, "result" | "term"> {
+  readonly onAnswer: Write["onAnswer"];
+}
 
 interface Group {
   readonly answers: readonly Done[];
@@ -31,8 +30,6 @@ interface Group {
  */
 export class RegionWaits {
   readonly #parts: RegionWaitsParts;
-  /** Tickets of writes that ask for another region. */
-  readonly #asking = new Set<number>();
   /** Applied, and the state was not looked at since. */
   #fresh: Done[] = [];
   readonly #groups = new Map<RequestId, Group>();
@@ -47,27 +44,15 @@ export class RegionWaits {
     return this.#fresh.length > 0;
   }
 
-  /** Writes on their way to the core, of this node's clients or of others'. */
-  asked(proposals: readonly Proposal[]): void {
-    for (const { ticket, durability } of proposals) {
-      if (durability === "region") this.#asking.add(ticket);
-    }
-  }
-
-  /** @returns the answers that need not wait */
-  hold(answers: readonly Answer[]): readonly Answer[] {
-    return answers.filter((answer) => {
-      const waits = this.#mustWait(answer);
-      this.#asking.delete(answer.ticket);
-      if (waits) this.#fresh.push(answer as Done);
-      return !waits;
-    });
-  }
-
-  /** Writes have whole numbers for tickets; nobody waits for one that was refused by the state. */
-  #mustWait(answer: Answer): boolean {
-    if ("refused" in answer || !answer.result.ok || !Number.isInteger(answer.ticket)) return false;
-    return this.#parts.all || this.#asking.has(answer.ticket);
+  /** The same write on its way to the core; if it must wait for another region, its answer comes here. */
+  hold(write: Write): Write {
+    const { kind, payload, durability, onAnswer } = write;
+    if (kind !== undefined || !(this.#parts.all || durability === "region")) return write;
+    const wait = (answer: Answer) => {
+      if ("refused" in answer || !answer.result.ok) onAnswer(answer);
+      else this.#fresh.push({ result: answer.result, term: answer.term, onAnswer });
+    };
+    return { payload, durability, onAnswer: wait };
   }
 
   /** @param seq - changes of this region as of that entry, or a later one */
@@ -88,7 +73,9 @@ export class RegionWaits {
     if (group === undefined) return;
     this.#groups.delete(request);
     if (reached) {
-      this.#parts.answer(group.answers.map((answer) => ({ ...answer, durability: "region" })));
+      for (const { result, term, onAnswer } of group.answers) {
+        onAnswer({ result, term, durability: "region" });
+      }
     } else this.#giveUp(group.answers, "the leader of the region changed, or too many wait");
   }
 
@@ -118,10 +105,9 @@ export class RegionWaits {
   }
 
   #giveUp(answers: readonly Done[], reason: string): void {
-    if (answers.length === 0) return;
-    this.#parts.answer(
-      answers.map(({ ticket, result: { index }, term }) => ({
-        ticket,
+    for (const { result, term, onAnswer } of answers) {
+      const { index } = result;
+      onAnswer({
         refused: new ReplicationError(
           "COMMIT_UNKNOWN",
           `the write is committed in region "${this.#parts.self}" and stays there, as entry ${index}; whether another region has it is not known: ${reason}`,
@@ -130,7 +116,7 @@ export class RegionWaits {
             hint: "it goes to the other regions as soon as they can be reached; nothing has to be written again",
           },
         ),
-      })),
-    );
+      });
+    }
   }
 }

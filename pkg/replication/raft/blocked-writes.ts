@@ -1,6 +1,5 @@
 import type { LogIndex } from "../../base/index.js";
-import type { Answer } from "../driver/driver.js";
-import type { Proposal } from "../driver/effects.js";
+import type { Write } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
 import type { LogStore } from "../ports/index.js";
 import { BlockedKeys, type KeysOf } from "./blocked-keys.js";
@@ -14,11 +13,6 @@ export interface BlockedWritesParts {
   state(): RaftState;
   /** Since a quorum was last heard, in milliseconds. */
   silentMs(): number;
-}
-
-export interface SortedWrites {
-  readonly accepted: readonly Proposal[];
-  readonly refused: readonly Answer[];
 }
 
 /** RB-7: while nothing is committed, a second write of a key is refused, not queued. */
@@ -45,16 +39,14 @@ export class BlockedWrites {
     this.#isOutage = waits && this.#parts.silentMs() > this.#parts.outageMs;
   }
 
-  sort(proposals: readonly Proposal[]): SortedWrites {
-    if (!this.#isOutage) return { accepted: proposals, refused: [] };
-    const accepted: Proposal[] = [];
-    const refused: Answer[] = [];
-    for (const proposal of proposals) {
-      const key = this.#keys.blocking(proposal.payload);
-      if (key === undefined) accepted.push(proposal);
-      else refused.push({ ticket: proposal.ticket, refused: this.#blocked(key) });
-    }
-    return { accepted, refused };
+  /** Refuses the writes of blocked keys. @returns the others */
+  admit(writes: readonly Write[]): readonly Write[] {
+    if (!this.#isOutage) return writes;
+    return writes.filter(({ payload, onAnswer }) => {
+      const key = this.#keys.blocking(payload);
+      if (key !== undefined) onAnswer({ refused: this.#blocked(key) });
+      return key === undefined;
+    });
   }
 
   #blocked(key: string): ReplicationError {

@@ -1,6 +1,5 @@
 import type { LogIndex } from "../../base/index.js";
-import type { Answer } from "../driver/driver.js";
-import type { Proposal } from "../driver/effects.js";
+import type { Write } from "../driver/tickets.js";
 import type { LogStore } from "../ports/index.js";
 import type { KeysOf } from "./blocked-keys.js";
 import { BlockedWrites } from "./blocked-writes.js";
@@ -15,9 +14,7 @@ export interface LeaderWritesParts {
   silentMs(): number;
   state(): RaftState;
   /** Into the core. */
-  propose(proposals: readonly Proposal[]): void;
-  /** Ends writes that the core never sees. */
-  answer(answers: readonly Answer[]): void;
+  append(writes: readonly Write[]): void;
 }
 
 /**
@@ -29,7 +26,7 @@ export interface LeaderWritesParts {
 export class LeaderWrites {
   readonly #parts: LeaderWritesParts;
   readonly #blocked: BlockedWrites | undefined;
-  #early: Proposal[] = [];
+  #early: Write[] = [];
 
   constructor(parts: LeaderWritesParts) {
     const { keysOf } = parts;
@@ -46,12 +43,10 @@ export class LeaderWrites {
     this.#blocked?.tick();
   }
 
-  take(proposals: readonly Proposal[]): void {
-    const sorted = this.#blocked?.sort(proposals) ?? { accepted: proposals, refused: [] };
-    if (isEarly(this.#parts.state())) {
-      for (const proposal of sorted.accepted) this.#early.push(proposal);
-    } else if (sorted.accepted.length > 0) this.#parts.propose(sorted.accepted);
-    if (sorted.refused.length > 0) this.#parts.answer(sorted.refused);
+  take(writes: readonly Write[]): void {
+    const admitted = this.#blocked?.admit(writes) ?? writes;
+    if (isEarly(this.#parts.state())) for (const write of admitted) this.#early.push(write);
+    else if (admitted.length > 0) this.#parts.append(admitted);
   }
 
   /** Called after every step. */

@@ -1,12 +1,12 @@
 import type { JsonValue, LogIndex, NodeId, Position } from "../../base/index.js";
 import type { LogLevel } from "../../runtime/index.js";
 import { ACCOUNT, ACCOUNTS, toAccounts } from "../accounts.js";
-import type { Answer } from "../driver/driver.js";
-import type { Proposal } from "../driver/effects.js";
-import type { Mode, ModeHealth, Order } from "../driver/mode.js";
+import type { Mode, ModeHealth, Order, SettleOrder, SettleRead } from "../driver/mode.js";
 import { PeerMode } from "../driver/peer-mode.js";
 import { sendEntries } from "../driver/send-entries.js";
+import type { Write } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
+import { Writes } from "../forwarding/index.js";
 import {
   type FormatFacts,
   MessageType,
@@ -16,7 +16,6 @@ import {
 import type { ReadLevel } from "../replicator.js";
 import { Upgrade } from "../upgrade/index.js";
 import { VERIFY_LIMITS, type Verification } from "../verification/index.js";
-import { READ_HERE } from "./all-reads.js";
 import { CommitTimes } from "./commit-times.js";
 import type { RaftEffect, RaftInput } from "./core/effects.js";
 import { type ConfigEntry, isJoint, type Membership, memberIds } from "./core/membership.js";
@@ -24,6 +23,7 @@ import type { RaftState } from "./core/state.js";
 import type { RaftCore } from "./core/step.js";
 import { isChanging } from "./core/view.js";
 import { KeptMembers } from "./kept-members.js";
+import { LeaderWrites } from "./leader-writes.js";
 import { toAppend } from "./messages.js";
 import { membersEvent, modeHealth, silentMs } from "./mode-health.js";
 import type { RaftModeParts } from "./mode-parts.js";
@@ -31,8 +31,8 @@ import { noLeader } from "./no-leader.js";
 import { KEPT_NOTES, NOTES } from "./notes.js";
 import { RaftOrders, toId } from "./orders.js";
 import { RaftPeers } from "./peers.js";
-import { RaftWrites } from "./raft-writes.js";
-import { ReadLevels } from "./read-levels.js";
+import { READ_HERE, ReadLevels } from "./read-levels.js";
+import { RaftReads } from "./reads.js";
 import { recoveredInput } from "./recovered.js";
 import type { RaftSnapshots } from "./snapshots.js";
 import { Whereabouts } from "./whereabouts.js";
@@ -56,8 +56,10 @@ export class RaftMode
   readonly core: RaftCore;
   readonly #parts: RaftModeParts;
   readonly #peers: RaftPeers;
-  protected readonly reads: ReadLevels;
-  readonly #writes: RaftWrites;
+  readonly #reads: RaftReads;
+  readonly #levels: ReadLevels;
+  readonly #writes: Writes;
+  readonly #leaderWrites: LeaderWrites;
   readonly #commitTimes = new CommitTimes();
   protected readonly orders: RaftOrders;
   readonly #whereabouts: Whereabouts;
@@ -84,26 +86,24 @@ export class RaftMode
     };
     const order = (node: NodeId, order: Order) => this.orders.at(node, order);
     const membership = () => this.#membership();
-    this.#writes = new RaftWrites({
+    this.#leaderWrites = this.#openLeaderWrites();
+    this.#writes = new Writes({
       ...looking,
-      log: parts.log,
-      keysOf: parts.keysOf,
-      outageMs: timing.outageMs,
       retryMs: timing.retryMs,
-      state: () => this.bound().state(),
-      silentMs: () => timing.tickMs * this.core.view(this.bound().state()).silentTicks,
-      propose: (proposals) => this.input({ kind: "propose", proposals }),
-      answer: (answers) => this.bound().answer(this.answered(answers)),
-      settle: (answers) => this.bound().answer(answers),
+      append: (writes) => this.#leaderWrites.take(writes),
       call: (to, message, timeoutMs) => this.call(to, message, timeoutMs),
     });
-    this.reads = new ReadLevels({
+    this.#reads = new RaftReads({
       ...looking,
-      ask: (ticket, level) => this.input({ kind: "read", ticket, level }),
-      blockedBy: (key) => this.#writes.blockedBy(key),
+      ask: (level, owner) => this.ask({ kind: "read", level }, owner),
+      term: () => this.bound().view().term,
+      blockedBy: (key) => this.#leaderWrites.blockedBy(key),
       applied: () => this.bound().applied().index,
+    });
+    this.#levels = new ReadLevels({
+      self: own.id,
+      reads: this.#reads,
       position: () => this.bound().applied(),
-      settle: (ticket, outcome) => this.bound().settleRead(ticket, outcome),
       membership,
       quarantine: () => this.verification.quarantine(),
       order,
@@ -111,14 +111,13 @@ export class RaftMode
     this.orders = new RaftOrders({
       self: own.id,
       leader: () => this.#leader,
-      input: (input) => this.input(input),
+      ask: (question, owner) => this.ask(question, owner),
       isChanging: () => isChanging(this.bound().state()),
       clock: parts.clock,
       waitMs: timing.handOverMs,
       forward: (leader, message, action) => this.call(leader, message, this.#orderMs(action)),
       work: (order) => this.#workOf(order),
       tell: (action) => this.#tell(action),
-      settle: (ticket, outcome) => this.bound().settleOrder(ticket, outcome),
     });
     this.#whereabouts = new Whereabouts({
       self: own,
@@ -133,7 +132,19 @@ export class RaftMode
       level: parts.level,
       others: (order) => this.askMembers(order),
       neighbours: parts.neighbours,
-      propose: (proposals) => this.input({ kind: "propose", proposals }),
+      append: (write) => this.append([write]),
+    });
+  }
+
+  #openLeaderWrites(): LeaderWrites {
+    const { log, keysOf, timing } = this.#parts;
+    return new LeaderWrites({
+      log,
+      keysOf,
+      outageMs: timing.outageMs,
+      state: () => this.bound().state(),
+      silentMs: () => timing.tickMs * this.core.view(this.bound().state()).silentTicks,
+      append: (writes) => this.append(writes),
     });
   }
 
@@ -189,49 +200,41 @@ export class RaftMode
       case "discard_snapshot":
         this.#snapshots?.discard(effect.position);
         return;
-      case "read_ready":
-        this.reads.ready(effect.ticket, effect.index, this.bound().view().term);
-        return;
       default:
-        this.orders.done(effect);
+        this.bound().tickets.settle(effect);
     }
   }
 
-  propose(proposals: readonly Proposal[]): void {
-    this.#writes.submit(proposals);
+  propose(writes: readonly Write[]): void {
+    this.#writes.submit(writes);
   }
 
-  answered(answers: readonly Answer[]): readonly Answer[] {
-    return this.#writes.answered(answers, (answer) => this.isOwn(answer));
-  }
-
-  read(ticket: number, level: ReadLevel, key?: string): void {
-    this.reads.begin(ticket, level, key);
+  read(level: ReadLevel, key: string | undefined, settle: SettleRead): void {
+    this.#levels.begin(level, key, settle);
   }
 
   stepped(): void {
-    this.reads.release();
-    this.#writes.release();
+    this.#reads.release();
+    this.#leaderWrites.release();
   }
 
-  order(ticket: number, order: Order): void {
-    if (this.beginUpgrade(ticket, order)) return;
+  order(order: Order, settle: SettleOrder): void {
+    if (this.beginUpgrade(order, settle)) return;
     if (order.action === "failovers") {
-      this.bound().settleOrder(ticket, this.#parts.failovers.list() as never);
+      settle(this.#parts.failovers.list() as never);
       return;
     }
     if (order.action === ACCOUNTS) {
       const { id } = this.#parts.own;
       void this.askMembers({ action: ACCOUNT, args: {} }).then((others) =>
-        this.bound().settleOrder(ticket, toAccounts(id, this.account(), others)),
+        settle(toAccounts(id, this.account(), others)),
       );
       return;
     }
     if (order.action !== "front ends") {
-      this.orders.begin(ticket, order);
+      this.orders.begin(order, settle);
       return;
     }
-    const settle = (outcome: JsonValue) => this.bound().settleOrder(ticket, outcome);
     void this.#whereabouts.frontEnds(order.args).then(settle);
   }
 
@@ -257,7 +260,7 @@ export class RaftMode
 
   #workOf(order: Order): (() => Promise<JsonValue>) | undefined {
     if (order.action === READ_HERE) {
-      return () => this.bound().applyingAtOnce(() => this.reads.here());
+      return () => this.bound().applyingAtOnce(() => this.#levels.here());
     }
     if (order.action === VERIFY) return () => this.verification.verify();
     if (order.action === RESEED) {
@@ -359,13 +362,14 @@ export class RaftMode
     if (state.leader === this.#leader) return;
     this.#leader = state.leader;
     this.#writes.retry();
-    this.reads.retry();
+    this.#reads.retry();
   }
 
   protected override onTick(nowMs: number): void {
-    this.#writes.tick();
+    this.#writes.retry();
+    this.#leaderWrites.tick();
     this.orders.tick();
-    this.reads.retry();
+    this.#reads.retry();
     this.#commitTimes.note(this.bound().state().hard.commit, nowMs);
   }
 

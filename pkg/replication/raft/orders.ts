@@ -1,6 +1,6 @@
 import { type JsonValue, type NodeId, parseNodeId } from "../../base/index.js";
 import type { Clock } from "../../runtime/index.js";
-import type { Order } from "../driver/mode.js";
+import type { Order, SettleOrder } from "../driver/mode.js";
 import {
   answerOrder,
   type Outcome,
@@ -8,6 +8,7 @@ import {
   orderAtLeader,
   toReplicationError,
 } from "../driver/node-orders.js";
+import type { Question, Refusal } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
 import type { PeerMessage } from "../ports/index.js";
 import type { RaftEffect, RaftInput } from "./core/effects.js";
@@ -15,7 +16,8 @@ import type { RaftEffect, RaftInput } from "./core/effects.js";
 export interface RaftOrdersParts {
   readonly self: NodeId;
   leader(): NodeId | null;
-  input(input: RaftInput): void;
+  /** Into the core. */
+  ask(question: Question<RaftInput>, owner: (answer: Done | Refusal) => void): void;
   /** A change of the members is under way: another one has to wait. */
   isChanging(): boolean;
   readonly clock: Clock;
@@ -26,7 +28,6 @@ export interface RaftOrdersParts {
   work(order: Order): (() => Promise<JsonValue>) | undefined;
   /** The answer to a question about this node; undefined for an action that is none. */
   tell(action: string): JsonValue | undefined;
-  settle(ticket: number, outcome: Outcome): void;
 }
 
 export interface MemberAnswer {
@@ -36,19 +37,16 @@ export interface MemberAnswer {
 
 type Args = Order["args"];
 type Done = Omit<Extract<RaftEffect, { kind: "done" }>, "kind">;
-type Settle = (outcome: Outcome) => void;
 
 interface OpenOrder {
-  readonly ticket: number;
-  readonly input: RaftInput;
-  readonly settle: Settle;
+  readonly question: Question<RaftInput>;
+  readonly settle: SettleOrder;
   readonly untilMs: number;
 }
 
-const ACTIONS: Readonly<Record<string, (ticket: number, args: Args) => RaftInput>> = {
-  "add member": (ticket, args) => ({
+const ACTIONS: Readonly<Record<string, (args: Args) => Question<RaftInput>>> = {
+  "add member": (args) => ({
     kind: "change_members",
-    ticket,
     change: {
       kind: "add",
       id: toId(args.node_id, "node_id"),
@@ -56,47 +54,40 @@ const ACTIONS: Readonly<Record<string, (ticket: number, args: Args) => RaftInput
       voter: args.learner !== true,
     },
   }),
-  "remove member": (ticket, args) => ({
+  "remove member": (args) => ({
     kind: "change_members",
-    ticket,
     change: { kind: "remove", id: toId(args.node_id, "node_id") },
   }),
-  "move member": (ticket, args) => ({
+  "move member": (args) => ({
     kind: "change_members",
-    ticket,
     change: {
       kind: "address",
       id: toId(args.node_id, "node_id"),
       address: toAddress(args.address),
     },
   }),
-  promote: (ticket, args) => ({
+  promote: (args) => ({
     kind: "change_members",
-    ticket,
     change: { kind: "promote", id: toId(args.node_id, "node_id") },
   }),
-  "transfer leadership": (ticket, args) => ({
+  "transfer leadership": (args) => ({
     kind: "transfer",
-    ticket,
     target: args.target === undefined || args.target === null ? null : toId(args.target, "target"),
   }),
-  "step down": (ticket) => ({ kind: "step_down", ticket }),
+  "step down": () => ({ kind: "step_down" }),
 };
 
 /** Orders of operators. The leader carries them out; any node takes them and sends them on. */
 export class RaftOrders {
   readonly #parts: RaftOrdersParts;
-  readonly #open = new Map<number, OpenOrder>();
   /** Changes of the members that came during another one. */
   #waiting: OpenOrder[] = [];
-  #lastTicket = 0;
 
   constructor(parts: RaftOrdersParts) {
     this.#parts = parts;
   }
 
-  begin(ticket: number, order: Order): void {
-    const settle: Settle = (outcome) => this.#parts.settle(ticket, outcome);
+  begin(order: Order, settle: SettleOrder): void {
     const { self, forward } = this.#parts;
     const leader = this.#parts.leader();
     if (leader === null || leader === self) this.#carryOut(order, settle);
@@ -124,19 +115,11 @@ export class RaftOrders {
     return answerOrder(message, (order) => this.at(this.#parts.self, order));
   }
 
-  done({ ticket, index, term, successor }: Done): void {
-    this.#take(ticket)?.settle({ index, term, ...(successor === undefined ? {} : { successor }) });
-  }
-
-  /** @returns false when the ticket is not of an order */
-  refused(ticket: number, error: ReplicationError): boolean {
-    const order = this.#take(ticket);
-    if (order === undefined) return false;
+  #refused(order: OpenOrder, error: ReplicationError): void {
     const { clock, isChanging } = this.#parts;
     const mayWait = error.code === "CONFLICT" && clock.monotonicMs() < order.untilMs;
     if (mayWait && isChanging()) this.#waiting.push(order);
     else order.settle(error);
-    return true;
   }
 
   /** Called again and again: the leader may have finished what others wait for. */
@@ -146,7 +129,7 @@ export class RaftOrders {
     for (const order of waiting) this.#give(order);
   }
 
-  #carryOut({ action, args }: Order, settle: Settle): void {
+  #carryOut({ action, args }: Order, settle: SettleOrder): void {
     const told = this.#parts.tell(action);
     if (told !== undefined) {
       settle(told);
@@ -162,31 +145,28 @@ export class RaftOrders {
       settle(new ReplicationError("CONFLICT", `mode raft has no "${action}"`));
       return;
     }
-    // Fractions: neither the clients' tickets nor those of other nodes' writes have any.
-    this.#lastTicket += 1;
-    const ticket = this.#lastTicket + 0.5;
-    let input: RaftInput;
+    let question: Question<RaftInput>;
     try {
-      input = make(ticket, args);
+      question = make(args);
     } catch (error) {
       if (!(error instanceof ReplicationError)) throw error;
       settle(error);
       return;
     }
     const { clock, waitMs } = this.#parts;
-    this.#give({ ticket, input, settle, untilMs: clock.monotonicMs() + waitMs });
+    this.#give({ question, settle, untilMs: clock.monotonicMs() + waitMs });
   }
 
   #give(order: OpenOrder): void {
-    this.#open.set(order.ticket, order);
-    this.#parts.input(order.input);
+    this.#parts.ask(order.question, (answer) => {
+      if ("refused" in answer) this.#refused(order, answer.refused);
+      else order.settle(toOutcome(answer));
+    });
   }
+}
 
-  #take(ticket: number): OpenOrder | undefined {
-    const order = this.#open.get(ticket);
-    this.#open.delete(ticket);
-    return order;
-  }
+function toOutcome({ index, term, successor }: Done): Outcome {
+  return { index, term, ...(successor === undefined ? {} : { successor }) };
 }
 
 export function toId(value: JsonValue | undefined, field: string): NodeId {

@@ -1,12 +1,16 @@
-import type { JsonValue, LogIndex, NodeId, Position, Term } from "../../base/index.js";
-import type { Order } from "../driver/mode.js";
+import type { JsonValue, NodeId, Position } from "../../base/index.js";
+import type { Order, SettleRead } from "../driver/mode.js";
 import { ReplicationError } from "../errors.js";
 import type { ReadLevel } from "../replicator.js";
-import { AllReads } from "./all-reads.js";
 import type { Membership } from "./core/membership.js";
-import { RaftReads, type RaftReadsParts } from "./reads.js";
+import type { RaftReads } from "./reads.js";
 
-export interface ReadLevelsParts extends RaftReadsParts {
+/** What a voter is asked for: a confirmed read of its own, answered with where its state is. */
+export const READ_HERE = "read here";
+
+export interface ReadLevelsParts {
+  readonly self: NodeId;
+  readonly reads: RaftReads;
   membership(): Membership;
   /** Why this node answers no strong read; undefined: it does. */
   quarantine(): ReplicationError | undefined;
@@ -18,56 +22,57 @@ export interface ReadLevelsParts extends RaftReadsParts {
 /** Each read on the way that its level asks for. */
 export class ReadLevels {
   readonly #parts: ReadLevelsParts;
-  readonly #reads: RaftReads;
-  readonly #all: AllReads;
 
   constructor(parts: ReadLevelsParts) {
     this.#parts = parts;
-    const settle = (ticket: number, outcome: Position | ReplicationError) => {
-      if (!this.#all.settled(ticket, outcome)) parts.settle(ticket, outcome);
-    };
-    this.#reads = new RaftReads({ ...parts, settle });
-    this.#all = new AllReads({
-      self: parts.self,
-      membership: parts.membership,
-      begin: (ticket, key) => this.#reads.begin(ticket, "QUORUM", key),
-      order: parts.order,
-      settle: parts.settle,
-    });
   }
 
-  begin(ticket: number, level: ReadLevel, key: string | undefined): void {
+  begin(level: ReadLevel, key: string | undefined, settle: SettleRead): void {
     if (level === "ONE" || level === "LOCAL_ONE") {
-      this.#parts.settle(ticket, this.#parts.position());
+      settle(this.#parts.position());
       return;
     }
     const quarantine = this.#parts.quarantine();
-    if (quarantine !== undefined) this.#parts.settle(ticket, quarantine);
-    else if (level === "ALL") this.#all.begin(ticket, key);
-    else this.#reads.begin(ticket, level === "LEADER" ? level : "QUORUM", key);
+    if (quarantine !== undefined) settle(quarantine);
+    else if (level === "ALL") void this.#everywhere(key).then(settle);
+    else this.#parts.reads.begin(level === "LEADER" ? level : "QUORUM", key, settle);
   }
 
   /** A confirmed read for another node's read at ALL. */
   async here(): Promise<JsonValue> {
-    const outcome = this.#parts.quarantine() ?? (await this.#all.here());
+    const outcome = this.#parts.quarantine() ?? (await this.#confirmed(undefined));
     if (outcome instanceof ReplicationError) throw outcome;
     return { index: outcome.index, term: outcome.term };
   }
 
-  ready(ticket: number, index: LogIndex, term: Term): void {
-    this.#reads.ready(ticket, index, term);
+  /**
+   * RB-8: the node confirms what must be seen, then every other voter confirms anew and waits until
+   * its own state has that, so it has the first, too.
+   */
+  async #everywhere(key: string | undefined): Promise<Position | ReplicationError> {
+    const { self, membership, order } = this.#parts;
+    const own = await this.#confirmed(key);
+    if (own instanceof ReplicationError) return own;
+    const { voters, outgoing } = membership();
+    const others = new Set(
+      [...voters, ...outgoing].map(({ id }) => id).filter((id) => id !== self),
+    );
+    const missing = await Promise.all(
+      [...others].map(async (id) => {
+        const answer = await order(id, { action: READ_HERE, args: {} });
+        return answer instanceof ReplicationError ? [`${id} (${answer.message})`] : [];
+      }),
+    );
+    const names = missing.flat();
+    if (names.length === 0) return own;
+    const text = `not every voter has confirmed entry ${own.index}: ${names.join(", ")} did not`;
+    return new ReplicationError("LAGGING", text, {
+      retryAfterMs: 1_000,
+      hint: "level QUORUM sees every acknowledged write without the minority",
+    });
   }
 
-  /** @returns false when the ticket is not of a read */
-  refused(ticket: number, error: ReplicationError): boolean {
-    return this.#reads.refused(ticket, error);
-  }
-
-  retry(): void {
-    this.#reads.retry();
-  }
-
-  release(): void {
-    this.#reads.release();
+  #confirmed(key: string | undefined): Promise<Position | ReplicationError> {
+    return new Promise((settle) => this.#parts.reads.begin("QUORUM", key, settle));
   }
 }

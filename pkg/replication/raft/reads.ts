@@ -1,5 +1,7 @@
 import type { LogIndex, NodeId, Position, Term } from "../../base/index.js";
 import type { Clock } from "../../runtime/index.js";
+import type { SettleRead } from "../driver/mode.js";
+import type { Refusal } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
 
 export interface RaftReadsParts {
@@ -8,17 +10,21 @@ export interface RaftReadsParts {
   readonly patienceMs: number;
   leader(): NodeId | null;
   readonly self: NodeId;
-  ask(ticket: number, level: "LEADER" | "QUORUM"): void;
+  /** Into the core, which answers with the index that the read must see. */
+  ask(
+    level: "LEADER" | "QUORUM",
+    owner: (answer: { readonly index: LogIndex } | Refusal) => void,
+  ): void;
+  term(): Term;
   /** The newest uncommitted entry of this leader's log that writes the key. */
   blockedBy(key: string): LogIndex | undefined;
   applied(): LogIndex;
-  settle(ticket: number, outcome: Position | ReplicationError): void;
   /** What a read is told that has found no leader in time. */
   noLeader(): ReplicationError;
 }
 
 interface Read {
-  readonly ticket: number;
+  readonly settle: SettleRead;
   readonly level: "LEADER" | "QUORUM";
   /** The one thing that it looks at, if it is one. */
   readonly key: string | undefined;
@@ -38,7 +44,6 @@ const HELD_READS_MAX = 10_000;
 /** Reads that need the leader's word; while there is no leader they wait a moment for one. */
 export class RaftReads {
   readonly #parts: RaftReadsParts;
-  readonly #reads = new Map<number, Read>();
   #parked: Read[] = [];
   #held: Held[] = [];
 
@@ -46,28 +51,27 @@ export class RaftReads {
     this.#parts = parts;
   }
 
-  begin(ticket: number, level: "LEADER" | "QUORUM", key: string | undefined): void {
-    const read: Read = { ticket, level, key, sinceMs: this.#parts.clock.monotonicMs() };
-    this.#reads.set(ticket, read);
-    this.#ask(read);
+  begin(level: "LEADER" | "QUORUM", key: string | undefined, settle: SettleRead): void {
+    this.#ask({ settle, level, key, sinceMs: this.#parts.clock.monotonicMs() });
   }
 
   /** Only the leader has a lease; any other node asks it, which promises no less. */
-  #ask({ ticket, level }: Read): void {
+  #ask(read: Read): void {
     const leads = this.#parts.leader() === this.#parts.self;
-    this.#parts.ask(ticket, leads ? level : "QUORUM");
+    this.#parts.ask(leads ? read.level : "QUORUM", (answer) => {
+      if ("refused" in answer) this.#refused(read, answer.refused);
+      else this.#ready(read, answer.index);
+    });
   }
 
   /** RB-6: a leader's own reads wait for what is under way to the key they look at. */
-  ready(ticket: number, index: LogIndex, term: Term): void {
-    const read = this.#reads.get(ticket);
-    if (read === undefined) return;
-    const position = { index, term };
+  #ready(read: Read, index: LogIndex): void {
+    const position = { index, term: this.#parts.term() };
     const leads = this.#parts.leader() === this.#parts.self;
     const until = leads && read.key !== undefined ? this.#parts.blockedBy(read.key) : undefined;
-    if (until === undefined) this.#settle(read, position);
+    if (until === undefined) read.settle(position);
     else if (this.#held.length < HELD_READS_MAX) this.#held.push({ read, position, until });
-    else this.#settle(read, tooMany());
+    else read.settle(tooMany());
   }
 
   /** Looks after reads that wait for a key; called after every step. */
@@ -77,26 +81,17 @@ export class RaftReads {
     const leads = leader() === self;
     const rest: Held[] = [];
     for (const held of this.#held) {
-      if (applied() >= held.until) this.#settle(held.read, { ...held.position, index: held.until });
+      if (applied() >= held.until) held.read.settle({ ...held.position, index: held.until });
       else if (leads) rest.push(held);
       else this.#parked.push(held.read);
     }
     this.#held = rest;
   }
 
-  #settle(read: Read, outcome: Position | ReplicationError): void {
-    this.#reads.delete(read.ticket);
-    this.#parts.settle(read.ticket, outcome);
-  }
-
-  /** @returns false when the ticket is not of a read */
-  refused(ticket: number, error: ReplicationError): boolean {
-    const read = this.#reads.get(ticket);
-    if (read === undefined) return false;
+  #refused(read: Read, error: ReplicationError): void {
     const elsewhere = error.code === "NOT_LEADER" || error.code === "NO_LEADER";
     if (elsewhere && !this.#isLate(read)) this.#parked.push(read);
-    else this.#settle(read, error);
-    return true;
+    else read.settle(error);
   }
 
   retry(): void {
@@ -106,7 +101,7 @@ export class RaftReads {
     for (const read of parked) {
       if (this.#parts.leader() !== null) this.#ask(read);
       else if (!this.#isLate(read)) this.#parked.push(read);
-      else this.#settle(read, this.#parts.noLeader());
+      else read.settle(this.#parts.noLeader());
     }
   }
 

@@ -1,14 +1,7 @@
-import {
-  type JsonValue,
-  type LogIndex,
-  type NodeId,
-  type Position,
-  unreachable,
-} from "../../base/index.js";
+import { type LogIndex, type NodeId, type Position, unreachable } from "../../base/index.js";
 import { ACCOUNTS, toAccounts } from "../accounts.js";
-import type { Answer } from "../driver/driver.js";
-import type { Proposal } from "../driver/effects.js";
-import type { Mode, ModeHealth, ModeHost, Order } from "../driver/mode.js";
+import type { Mode, ModeHealth, ModeHost, Order, SettleOrder, SettleRead } from "../driver/mode.js";
+import type { Write } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
 import type { FormatFacts, LogStore } from "../ports/index.js";
 import type { ReadLevel } from "../replicator.js";
@@ -44,7 +37,7 @@ export class StandaloneMode implements Mode<StandaloneState, StandaloneInput, ne
       self: parts.nodeId,
       level: this,
       others: async () => [],
-      propose: (proposals) => this.propose(proposals),
+      append: (write) => this.propose([write]),
     });
   }
 
@@ -71,35 +64,29 @@ export class StandaloneMode implements Mode<StandaloneState, StandaloneInput, ne
     unreachable(effect);
   }
 
-  propose(proposals: readonly Proposal[]): void {
-    this.#host?.input({ kind: "propose", proposals });
-  }
-
-  answered(answers: readonly Answer[]): readonly Answer[] {
-    return answers.filter((answer) => !this.#upgrade.answered(answer));
+  propose(writes: readonly Write[]): void {
+    this.#host?.append(writes);
   }
 
   /** What is applied here is all that there is, at any level. */
-  read(ticket: number, _level: ReadLevel): void {
-    this.#host?.settleRead(ticket, this.#host.applied());
+  read(_level: ReadLevel, _key: string | undefined, settle: SettleRead): void {
+    if (this.#host !== undefined) settle(this.#host.applied());
   }
 
-  order(ticket: number, { action, args }: Order): void {
+  order({ action, args }: Order, settle: SettleOrder): void {
     if (action === ACCOUNTS && this.#host !== undefined) {
       const { health, pace } = this.#host;
       const account = { health: health(), failovers: [], pace: pace() };
-      this.#host.settleOrder(ticket, toAccounts(account.health.nodeId, account, []));
+      settle(toAccounts(account.health.nodeId, account, []));
       return;
     }
     const work = this.#upgrade.work(action, args);
     if (work !== undefined) {
-      const settle = (outcome: JsonValue | ReplicationError) =>
-        this.#host?.settleOrder(ticket, outcome);
       work().then(settle, settle);
       return;
     }
     const message = `mode standalone has no "${action}"`;
-    this.#host?.settleOrder(ticket, new ReplicationError("CONFLICT", message));
+    settle(new ReplicationError("CONFLICT", message));
   }
 
   describe(note: string) {

@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { settle } from "../../../test/support/index.js";
 import type { JsonValue, NodeId } from "../../base/index.js";
-import type { Proposal } from "../driver/effects.js";
+import type { Write } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
 import { decodeLevel, type FormatFacts } from "../ports/index.js";
 import { LevelInForce } from "./level-in-force.js";
@@ -18,19 +18,18 @@ async function lab(
 ) {
   let level = 1;
   const inForce = await LevelInForce.of({ format: () => ({ level, newest: 2 }) });
-  const proposed: Proposal[] = [];
+  const proposed: Write[] = [];
   const upgrade = new Upgrade({
     self: "a",
     level: inForce,
     others: async () => [{ node: "b" as NodeId, answer: answer() }],
     neighbours: neighbour && (async () => [{ name: "region us", answer: neighbour() }]),
-    propose: ([proposal]) => {
-      if (proposal === undefined) return;
-      proposed.push(proposal);
-      level = decodeLevel(proposal.payload)?.level ?? 0;
+    append: (write) => {
+      proposed.push(write);
+      level = decodeLevel(write.payload)?.level ?? 0;
       const result = { index: 1, replayed: false, ok: true, value: null } as never;
       void inForce.look().then(() => {
-        upgrade.answered({ ticket: proposal.ticket, result, term: 1, durability: "quorum" });
+        write.onAnswer({ result, term: 1, durability: "quorum" });
       });
     },
   });

@@ -1,7 +1,6 @@
-import { type Deferred, deferred, type JsonValue, type NodeId } from "../../base/index.js";
-import type { Answer } from "../driver/driver.js";
-import type { Proposal } from "../driver/effects.js";
+import type { JsonValue, NodeId } from "../../base/index.js";
 import type { Order } from "../driver/mode.js";
+import type { Answer, Write } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
 import { encodeLevel, FIRST_FORMAT, type FormatFacts, toFormat } from "../ports/index.js";
 import type { LevelInForce } from "./level-in-force.js";
@@ -24,7 +23,7 @@ export interface UpgradeParts {
   /** What each other member answers to an order for itself. */
   others(order: Order): Promise<readonly MemberAnswer[]>;
   readonly neighbours?: Neighbours | undefined;
-  propose(proposals: readonly Proposal[]): void;
+  append(write: Write): void;
 }
 
 /** What nodes ask each other; a program from before there were levels knows no such order. */
@@ -51,8 +50,6 @@ interface MemberFormat {
  */
 export class Upgrade {
   readonly #parts: UpgradeParts;
-  readonly #open = new Map<number, Deferred<void>>();
-  #lastTicket = 0;
   #askedMs = Number.NEGATIVE_INFINITY;
   #isDeclined = false;
   #isRaising = false;
@@ -127,25 +124,12 @@ export class Upgrade {
       });
   }
 
-  /** @returns true: it was the answer to an entry of this object */
-  answered(answer: Answer): boolean {
-    const open = this.#open.get(answer.ticket);
-    if (open === undefined) return false;
-    this.#open.delete(answer.ticket);
-    if ("refused" in answer) open.reject(answer.refused);
-    else open.resolve();
-    return true;
-  }
-
   /** UP-1: everybody applies differently from that entry on. */
   async raise(level: number): Promise<void> {
-    this.#lastTicket += 1;
-    // Fractions: no other ticket of this node ends like this.
-    const ticket = this.#lastTicket + 0.125;
-    const raised = deferred();
-    this.#open.set(ticket, raised);
-    this.#parts.propose([{ ticket, kind: "level", payload: encodeLevel(level) }]);
-    await raised.promise;
+    const answer = await new Promise<Answer>((onAnswer) =>
+      this.#parts.append({ kind: "level", payload: encodeLevel(level), onAnswer }),
+    );
+    if ("refused" in answer) throw answer.refused;
   }
 
   async #raiseAlone(follows: boolean): Promise<void> {

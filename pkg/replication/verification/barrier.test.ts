@@ -5,7 +5,7 @@ import { deferred, type LogIndex, NO_POSITION, type Term } from "../../base/inde
 import { noMetrics, silentLogger } from "../../runtime/index.js";
 import { createMemoryStorage } from "../../storage/index.js";
 import { openSegmentedLog } from "../../storage/log/index.js";
-import { type Answer, Driver } from "../driver/driver.js";
+import { Driver, type TicketAnswer } from "../driver/driver.js";
 import type { Core, CoreView } from "../driver/effects.js";
 import { DEFAULT_LIMITS } from "../limits.js";
 import type { Entry } from "../ports/index.js";
@@ -55,7 +55,7 @@ test("VF-1 nothing after a marker is applied before it is dealt with, and its pr
   const storage = createMemoryStorage();
   const standing = deferred();
   const markers: Entry[] = [];
-  const answers: Answer[] = [];
+  const answers: TicketAnswer[] = [];
   const driver = new Driver(
     core,
     {

@@ -1,7 +1,6 @@
 import { type Deferred, deferred, type LogIndex, type NodeId } from "../../base/index.js";
 import type { Clock, Timers } from "../../runtime/index.js";
-import type { Answer } from "../driver/driver.js";
-import type { Proposal } from "../driver/effects.js";
+import type { Answer, Write } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
 import { VERIFY_LIMITS } from "./core/limits.js";
 import type { Marker } from "./core/messages.js";
@@ -14,14 +13,13 @@ export interface MarkersParts {
   readonly timers: Timers;
   leads(): boolean;
   leader(): NodeId | null;
-  propose(proposals: readonly Proposal[]): void;
+  append(write: Write): void;
 }
 
 /** Markers that this node has proposed and not yet applied. */
 export class Markers {
   readonly #parts: MarkersParts;
   readonly #open = new Map<string, Deferred<LogIndex>>();
-  readonly #tickets = new Map<number, string>();
   #last = 0;
   #closed = false;
 
@@ -38,17 +36,17 @@ export class Markers {
     this.#checkLeads();
     this.#last += 1;
     const id = `${self}-${clock.wallMs()}-${this.#last}`;
-    // Fractions: no other ticket of this node ends like this.
-    const ticket = this.#last + 0.25;
     const marked = deferred<LogIndex>();
     this.#open.set(id, marked);
-    this.#tickets.set(ticket, id);
+    const onAnswer = (answer: Answer) => {
+      if ("refused" in answer) marked.reject(answer.refused);
+    };
     const giveUp = timers.after(VERIFY_LIMITS.reachMsMax, () =>
       marked.reject(new ReplicationError("NO_QUORUM", "the marker was not applied in time")),
     );
     const marker = { id, ...wish } as Marker;
     try {
-      this.#parts.propose([{ ticket, kind: "marker", payload: encodeMarker(marker) }]);
+      this.#parts.append({ kind: "marker", payload: encodeMarker(marker), onAnswer });
       return await marked.promise;
     } finally {
       giveUp();
@@ -58,15 +56,6 @@ export class Markers {
 
   applied(id: string, index: LogIndex): void {
     this.#open.get(id)?.resolve(index);
-  }
-
-  /** @returns true: it was the answer to a marker of this object */
-  answered(answer: Answer): boolean {
-    const id = this.#tickets.get(answer.ticket);
-    if (id === undefined) return false;
-    this.#tickets.delete(answer.ticket);
-    if ("refused" in answer) this.#open.get(id)?.reject(answer.refused);
-    return true;
   }
 
   close(): void {

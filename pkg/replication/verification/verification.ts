@@ -15,8 +15,7 @@ import {
   type Metrics,
   type Timers,
 } from "../../runtime/index.js";
-import type { Answer } from "../driver/driver.js";
-import type { Proposal } from "../driver/effects.js";
+import type { Write } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
 import type {
   ContentCheck,
@@ -43,7 +42,7 @@ export interface VerificationHost {
   leads(): boolean;
   leader(): NodeId | null;
   applied(): LogIndex;
-  propose(proposals: readonly Proposal[]): void;
+  append(write: Write): void;
   connection(id: NodeId): PeerConnection | undefined;
   /** Sends the copy by force, closes it, resolves when it has arrived or cannot. */
   sendCopy(to: NodeId, copy: SnapshotReader): Promise<void>;
@@ -135,7 +134,7 @@ export class Verification {
       timers: parts.timers,
       leads: () => host.leads(),
       leader: () => host.leader(),
-      propose: (proposals) => host.propose(proposals),
+      append: (write) => host.append(write),
     });
     this.#replica.onMarker = (id, index) => this.#markers.applied(id, index);
     this.#rounds = new Rounds({
@@ -174,11 +173,6 @@ export class Verification {
       "this node's data differs from the majority's and is being repaired",
       { retryAfterMs: VERIFY_LIMITS.againMs, hint: "read from another node" },
     );
-  }
-
-  /** @returns true: it was the answer to a marker of this object */
-  answered(answer: Answer): boolean {
-    return this.#markers.answered(answer);
   }
 
   async handle(message: PeerMessage): Promise<PeerMessage> {
