@@ -96,7 +96,7 @@ function byLease(turn: Turn, claim: Claim): Decision {
   if (
     follows &&
     rules.isNamed(basis.inSync, options.id) &&
-    isReady(turn) &&
+    isReady(turn, claim) &&
     isAllowed(turn, claim)
   ) {
     return go("follow");
@@ -141,7 +141,7 @@ function byPeers(turn: Turn, claim: Claim): Decision {
   const { follow } = s;
   const automatic = policy === "availability" && isAutomatic(turn);
   const may = automatic || claim.ticket !== null || follow?.yielded === true;
-  if (may && follow !== null && isReady(turn)) {
+  if (may && follow !== null && isReady(turn, claim)) {
     // HA-33: nobody has waited for the primary's silence yet, so it is asked, and given the time to answer.
     const asked = claim.ticket === null || certain || hasHeardAll(turn, claim);
     return asked || isLate(turn, claim, ticks.fenceTicks) ? go("follow") : WAIT;
@@ -154,12 +154,17 @@ function isElsewhere(turn: Turn, primary: NodeId | null): boolean {
   return primary !== null && primary !== turn.options.id && turn.s.follow?.yielded !== true;
 }
 
-/** HA-19: a standby that was told so since it started, and holds what it was told of. */
-export function isReady(turn: Turn): boolean {
-  const { s, rules } = turn;
+/**
+ * HA-19: a standby that was told so since it started, and holds what it was told of. An `async`
+ * primary commits before its standby has the entries, so under load a standby always knows of more
+ * than it holds: to fail over by itself it needs what was committed when it came in sync.
+ */
+export function isReady(turn: Turn, claim?: Claim): boolean {
+  const { s, rules, options } = turn;
   if (s.follow === null || !s.aligned || s.rejoin !== null) return false;
-  const { told, commit } = s.follow;
-  return rules.isReady({ inSync: told, commit, held: s.log.last });
+  const { told, commit, joinedAt, yielded } = s.follow;
+  const mayLag = options.syncMode === "async" && claim?.ticket === null && !yielded;
+  return rules.isReady({ inSync: told, commit: mayLag ? joinedAt : commit, held: s.log.last });
 }
 
 /** HA-38: whether a standby may take over without an operator's word. */

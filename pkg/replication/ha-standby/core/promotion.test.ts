@@ -131,6 +131,42 @@ describe("by itself a standby is promoted only if", () => {
     expect(lab.view("b").role).not.toBe("primary");
   });
 
+  /** An `async` pair whose standby has heard of a write that it never got. */
+  function behind(change: Parameters<Lab["options"]>[1] = {}): Lab {
+    const lab = new Lab(["a", "b"], { syncMode: "async", ...change }).found();
+    lab.loses = "wal_batch";
+    lab.propose("a", 1);
+    lab.until(
+      () => (lab.state("b").follow?.commit ?? 0) > lab.state("b").log.last,
+      "b hears of it",
+    );
+    return lab;
+  }
+
+  it("HA-19 in async it may lack what was written after it came in sync", () => {
+    const lab = behind();
+    lab.crash("a");
+    lab.until(leads(lab, "b"), "b takes over");
+  });
+
+  it("HA-19 in async it must hold what was written before that", () => {
+    const lab = behind();
+    lab.restart(lab.crash("b"));
+    lab.until(() => lab.state("b").follow?.told === true, "b is told that it is in sync");
+    lab.crash("a");
+    lab.tick(LONG);
+    expect(lab.view("b").role).not.toBe("primary");
+  });
+
+  it("HA-19 an operator still has to accept a loss that the standby knows of", () => {
+    const lab = behind({ autoFailover: false });
+    lab.crash("a");
+    lab.tick(LONG);
+    lab.input("b", { kind: "promote", ticket: 2, force: false, othersStopped: false });
+    lab.tick(LONG);
+    expect(lab.answers("b")).toEqual(["refuse 2 CONFLICT"]);
+  });
+
   it("HA-19 the arbiter names it", () => {
     const lab = new Lab(["a", "b"]).found();
     lab.crash("a");

@@ -156,6 +156,7 @@ export function followPrimary(turn: Turn, primary: NodeId, epoch: Term): void {
     epoch,
     heardAt: s.now,
     told: false,
+    joinedAt: 0 as LogIndex,
     commit: 0 as LogIndex,
     last: 0 as LogIndex,
     gone: false,

@@ -52,10 +52,12 @@ export function onHeartbeat(turn: Turn, from: NodeId, message: HaHeartbeat): voi
   if (obeyed) {
     s.quietSince = s.now;
     const told = message.inSync && message.disk === options.disk;
+    const commit = Math.max(message.commit, s.follow?.commit ?? 0) as LogIndex;
     setFollow(turn, {
       heardAt: s.now,
       told,
-      commit: Math.max(message.commit, s.follow?.commit ?? 0) as LogIndex,
+      joinedAt: s.follow?.told === true ? s.follow.joinedAt : commit,
+      commit,
       last: message.last.index,
       gone: false,
     });

@@ -80,7 +80,9 @@ export interface Follow {
   readonly heardAt: number;
   /** The primary says that this node, on this disk, is in sync. */
   readonly told: boolean;
-  /** The highest commit told together with that. */
+  /** The primary's commit when it began to say so. */
+  readonly joinedAt: LogIndex;
+  /** The highest commit that it has told. */
   readonly commit: LogIndex;
   /** The primary's last entry, as told. */
   readonly last: LogIndex;
