@@ -72,8 +72,8 @@ export class HaPeers {
   readonly #ours = new Set<NodeId>();
   readonly #heardLast = new Map<NodeId, number>();
   readonly #probing = new Set<NodeId>();
-  /** A link that waits before it dials again repeats its last error, which proves nothing new. */
-  readonly #lastErrors = new Map<NodeId, unknown>();
+  /** When each peer last sent a request. */
+  readonly #aliveMs = new Map<NodeId, number>();
   /** The name that the peer has in the cluster, where it is known by its address alone. */
   #nameOfPeer: NodeId | undefined;
   #closed = false;
@@ -238,9 +238,7 @@ export class HaPeers {
 
   #onLost(peer: NodeId, error: unknown): void {
     if (this.#closed) return;
-    const isNew = this.#lastErrors.get(peer) !== error;
-    this.#lastErrors.set(peer, error);
-    if (isNew && isRefusedConnection(error)) this.#parts.onGone(peer);
+    if (isRefusedSince(this.#aliveMs.get(peer) ?? 0, error)) this.#parts.onGone(peer);
     else this.#parts.onUnreachable(peer);
   }
 
@@ -267,6 +265,7 @@ export class HaPeers {
         field: "NORNICDB_CLUSTER_HA_PEERS",
       });
     }
+    this.#aliveMs.set(from, this.#parts.clock.monotonicMs());
     if (!isHaType(message.type)) return this.#parts.onRequest(from, message);
     if (isHello(message)) return this.#greeted(from);
     const isOwn = isOwnMessage(message);
@@ -313,8 +312,9 @@ function lastEntry(body: HaMessage): number {
   return body.kind === "wal_ack" ? body.received : 0;
 }
 
-function isRefusedConnection(error: unknown): boolean {
+/** HB-5: a link that waits before it dials again repeats its last error, which may be outdated. */
+function isRefusedSince(sinceMs: number, error: unknown): boolean {
   if (!(error instanceof TransportError) || error.code !== "DISCONNECTED") return false;
   const cause = error.cause as { readonly code?: unknown } | undefined;
-  return cause?.code === "ECONNREFUSED";
+  return cause?.code === "ECONNREFUSED" && (error.details.dialFailedMs ?? 0) >= sinceMs;
 }

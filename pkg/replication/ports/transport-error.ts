@@ -16,6 +16,8 @@ export interface TransportErrorDetails {
   readonly remoteCode?: string;
   /** No byte of the call was sent, whatever the code says. */
   readonly isUnsent?: true;
+  /** When the dial failed, by the monotonic clock. Until the next dial each call gets this error. */
+  readonly dialFailedMs?: number;
 }
 
 const NEVER_SENT: ReadonlySet<TransportErrorCode> = new Set(["BACKPRESSURE", "REFUSED", "INVALID"]);

@@ -91,7 +91,10 @@ export class Lane {
 
   #unreachable(cause: Error): TransportError {
     const text = this.#text(cause.message);
-    if (!isTlsFailure(cause)) return new TransportError("DISCONNECTED", text, {}, { cause });
+    if (!isTlsFailure(cause)) {
+      const dialFailedMs = this.#context.options.clock.monotonicMs();
+      return new TransportError("DISCONNECTED", text, { dialFailedMs }, { cause });
+    }
     this.#context.rejected("tls", this.#target.address, cause.message);
     return new TransportError("REFUSED", text, { reason: "tls" }, { cause });
   }
