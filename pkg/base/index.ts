@@ -17,6 +17,7 @@ export {
   toLogIndex,
   toTerm,
 } from "./ids.js";
+export { InFlightMap } from "./in-flight-map.js";
 export { inWords } from "./in-words.js";
 export { InvariantViolation, invariant, unreachable } from "./invariant.js";
 export type { Awaitable, JsonObject, JsonValue } from "./json.js";

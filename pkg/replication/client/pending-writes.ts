@@ -1,9 +1,10 @@
-import { NO_POSITION, type Position } from "../../base/index.js";
+import { InFlightMap, NO_POSITION, type Position } from "../../base/index.js";
 import type { Cancel, Clock, Timers } from "../../runtime/index.js";
 import { ReplicationError } from "../errors.js";
 import type { Receipt } from "../replicator.js";
 
 interface Waiter {
+  readonly call: number;
   readonly resolve: (receipt: Receipt) => void;
   readonly reject: (error: ReplicationError) => void;
   readonly deadlineMs: number;
@@ -19,7 +20,7 @@ const SWEEP_INTERVAL_MS = 50;
 export class PendingWrites {
   readonly #clock: Clock;
   readonly #timers: Timers;
-  readonly #waiters = new Map<number, Waiter>();
+  readonly #waiters = new InFlightMap<number, Waiter>();
   /** One listener a signal, however many writes wait under it: a connection has one for all. */
   readonly #signals = new WeakMap<AbortSignal, Set<number>>();
   #sweep: Cancel | undefined;
@@ -40,7 +41,7 @@ export class PendingWrites {
       const watched = signal === undefined ? undefined : this.#watch(signal);
       watched?.add(call);
       const deadlineMs = this.#clock.monotonicMs() + timeoutMs;
-      this.#waiters.set(call, { resolve, reject, timeoutMs, deadlineMs, watched });
+      this.#waiters.set(call, { call, resolve, reject, timeoutMs, deadlineMs, watched });
       this.#sweepSoon();
     });
   }
@@ -58,7 +59,7 @@ export class PendingWrites {
 
   /** Ends every wait: these writes may or may not have happened. */
   abandon(reason: string): void {
-    for (const call of [...this.#waiters.keys()]) this.reject(call, unknown(reason));
+    for (const { call } of this.#waiters.values()) this.reject(call, unknown(reason));
     this.#sweep?.();
     this.#sweep = undefined;
   }
@@ -78,8 +79,7 @@ export class PendingWrites {
   }
 
   #take(call: number): Waiter | undefined {
-    const waiter = this.#waiters.get(call);
-    this.#waiters.delete(call);
+    const waiter = this.#waiters.take(call);
     waiter?.watched?.delete(call);
     return waiter;
   }
@@ -88,9 +88,9 @@ export class PendingWrites {
     this.#sweep ??= this.#timers.after(SWEEP_INTERVAL_MS, () => {
       this.#sweep = undefined;
       const nowMs = this.#clock.monotonicMs();
-      for (const [call, waiter] of this.#waiters) {
+      for (const waiter of this.#waiters.values()) {
         if (waiter.deadlineMs > nowMs) continue;
-        this.reject(call, unknown(`no answer within ${waiter.timeoutMs / 1_000} s`));
+        this.reject(waiter.call, unknown(`no answer within ${waiter.timeoutMs / 1_000} s`));
       }
       if (this.#waiters.size > 0) this.#sweepSoon();
     });

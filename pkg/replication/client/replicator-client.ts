@@ -1,6 +1,7 @@
 import {
   type Deferred,
   deferred,
+  InFlightMap,
   invariant,
   type JsonValue,
   type NodeId,
@@ -61,7 +62,7 @@ export class ReplicatorClient implements Replicator {
   readonly #parts: ClientParts;
   readonly #gathered: GatheredWrites;
   readonly #pending: PendingWrites;
-  readonly #asked = new Map<number, Deferred<Asked>>();
+  readonly #asked = new InFlightMap<number, Deferred<Asked>>();
   readonly #listeners = new Set<(event: ReplicatorEvent) => void>();
   readonly #started = deferred();
   readonly #stopped = deferred();
@@ -324,7 +325,7 @@ export class ReplicatorClient implements Replicator {
     this.#channel?.send(message);
     return asked.promise.finally(() => {
       cancel();
-      this.#asked.delete(call);
+      this.#asked.take(call);
     });
   }
 

@@ -189,8 +189,8 @@ export class Driver<
     this.#core.assertInvariants(step.state);
     this.#state = step.state;
     for (const effect of step.effects) this.#carryOut(effect);
-    // Whoever waited for these results has been answered by now.
-    if (input.kind === "applied") this.#results.clear();
+    // Whoever waited for these results has been answered by now. A new map, see `InFlightMap`.
+    if (input.kind === "applied") this.#results = new Map();
   }
 
   #report(): void {

@@ -1,3 +1,4 @@
+import { InFlightMap } from "../../base/index.js";
 import type { ReplicationError } from "../errors.js";
 import type { ApplyResult } from "../ports/index.js";
 import type { Durability } from "../replicator.js";
@@ -30,7 +31,7 @@ export type Question<I> = I extends { readonly ticket: number } ? Omit<I, "ticke
  * callback, so each write, read and order gets a number as it enters the core. A node has one book.
  */
 export class TicketBook {
-  readonly #owners = new Map<number, (answer: never) => void>();
+  readonly #owners = new InFlightMap<number, (answer: never) => void>();
   #last = 0;
 
   /** @param owner - gets a refusal, or the effect `T` with which the core ends such an input */
@@ -42,8 +43,6 @@ export class TicketBook {
 
   /** Hands the answer to the owner of its ticket, and forgets the ticket. */
   settle(answer: { readonly ticket: number }): void {
-    const owner = this.#owners.get(answer.ticket);
-    this.#owners.delete(answer.ticket);
-    owner?.(answer as never);
+    this.#owners.take(answer.ticket)?.(answer as never);
   }
 }
