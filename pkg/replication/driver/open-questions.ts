@@ -19,7 +19,11 @@ interface Question {
 export class OpenQuestions {
   readonly #clock: Clock;
   readonly #timeoutMs: number;
-  readonly #open = new Map<string, Question[]>();
+  readonly #open: {
+    readonly from: NodeId;
+    readonly kind: string;
+    readonly questions: Question[];
+  }[] = [];
 
   constructor(clock: Clock, timeoutMs: number) {
     this.#clock = clock;
@@ -27,9 +31,11 @@ export class OpenQuestions {
   }
 
   ask(from: NodeId, kind: string, upTo: number): Promise<PeerMessage> {
-    const key = `${kind} ${from}`;
-    const questions = this.#open.get(key) ?? [];
-    this.#open.set(key, questions);
+    let questions = this.#of(from, kind);
+    if (questions === undefined) {
+      questions = [];
+      this.#open.push({ from, kind, questions });
+    }
     if (questions.length >= OPEN_QUESTIONS_MAX) drop(questions.shift(), "too many questions");
     const answer = deferred<PeerMessage>();
     questions.push({ answer, upTo, sinceMs: this.#clock.monotonicMs() });
@@ -42,7 +48,7 @@ export class OpenQuestions {
    * @returns false when nothing was open
    */
   answer(to: NodeId, kind: string, message: PeerMessage, upTo: number): boolean {
-    const questions = this.#open.get(`${kind} ${to}`);
+    const questions = this.#of(to, kind);
     const oldest = questions?.shift();
     oldest?.answer.resolve(message);
     let next = questions?.[0];
@@ -53,10 +59,14 @@ export class OpenQuestions {
     return oldest !== undefined;
   }
 
+  #of(from: NodeId, kind: string): Question[] | undefined {
+    return this.#open.find((one) => one.kind === kind && one.from === from)?.questions;
+  }
+
   /** Drops what nobody waits for any more; called now and then. */
   sweep(): void {
     const beforeMs = this.#clock.monotonicMs() - this.#timeoutMs;
-    for (const questions of this.#open.values()) {
+    for (const { questions } of this.#open) {
       while (questions[0] !== undefined && questions[0].sinceMs < beforeMs) {
         drop(questions.shift(), "the question had no answer");
       }
@@ -64,7 +74,7 @@ export class OpenQuestions {
   }
 
   close(): void {
-    for (const questions of this.#open.values()) {
+    for (const { questions } of this.#open) {
       for (const question of questions.splice(0)) drop(question, "this node is stopping");
     }
   }

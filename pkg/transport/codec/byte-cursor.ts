@@ -5,7 +5,7 @@ export class ByteCursor {
   at: number;
 
   constructor(bytes: Uint8Array, from: number, end: number) {
-    this.bytes = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+    this.bytes = asBuffer(bytes);
     this.at = from;
     this.end = end;
   }
@@ -107,11 +107,18 @@ export class ByteCursor {
 }
 
 /** 1 for printable ASCII that stands for itself in a canonical string. */
-const PLAIN = new Uint8Array(256);
+export const PLAIN = new Uint8Array(256);
 for (let byte = 0x20; byte < 0x7f; byte++) {
   if (!'"\\<>&'.includes(String.fromCharCode(byte))) PLAIN[byte] = 1;
 }
 
 export function ascii(text: string): Uint8Array {
   return new Uint8Array(Buffer.from(text, "latin1"));
+}
+
+/** The same memory. */
+export function asBuffer(bytes: Uint8Array): Buffer {
+  return Buffer.isBuffer(bytes)
+    ? bytes
+    : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }

@@ -1,3 +1,5 @@
+import { PLAIN } from "./byte-cursor.js";
+
 /** Characters that JSON.stringify leaves alone or spells otherwise than NornicDB does. */
 const SPECIAL = /[<>&\u2028\u2029\ufffd\b\f\ud800-\udfff]/;
 const SPECIALS = /\\[bf]|\\\\|\\ud[89a-f][0-9a-f]{2}|[<>&\u2028\u2029\ufffd]/g;
@@ -63,6 +65,36 @@ export class ByteWriter {
     }
     this.#at = at;
     return true;
+  }
+
+  /** A few bytes that are always the same. */
+  literal(source: Uint8Array): void {
+    this.#reserve(source.length);
+    for (let i = 0; i < source.length; i++) this.#buffer[this.#at++] = source[i] as number;
+  }
+
+  /** @param value - a safe whole number from 0 */
+  count(value: number): void {
+    let digits = 1;
+    for (let bound = 10; bound <= value; bound *= 10) digits += 1;
+    this.skip(digits);
+    for (let back = 1, rest = value; back <= digits; back += 1) {
+      const digit = rest % 10;
+      this.#buffer[this.#at - back] = 0x30 + digit;
+      rest = (rest - digit) / 10;
+    }
+  }
+
+  /** Writes what `quote` returns. */
+  quoted(text: string): void {
+    let plain = 0;
+    while (plain < text.length && PLAIN[text.charCodeAt(plain)] === 1) plain += 1;
+    if (plain < text.length) this.text(quote(text));
+    else {
+      this.text('"');
+      this.text(text);
+      this.text('"');
+    }
   }
 
   base64(source: Uint8Array): void {

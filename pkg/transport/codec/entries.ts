@@ -13,9 +13,11 @@ import {
   foldKeys,
   type Integers,
   nanosecondsText,
+  scanExtra,
   toCount,
   toNanoseconds,
   toText,
+  writeCount,
   writeExtra,
 } from "./schema.js";
 
@@ -62,18 +64,18 @@ export function scanAppendEntries(
   if (entries === undefined || !cursor.literal(COMMIT)) return undefined;
   const leader_commit = cursor.count();
   if (leader_commit < 0) return undefined;
-  const x = cursor.literal(EXTRA) ? scanExtra(cursor) : undefined;
+  const x = scanExtra(cursor, "appendEntries.x");
   if (cursor.peek() !== 0x7d || cursor.at + 1 !== end) return undefined;
-  const head = { term, leader_id, leader_addr, prev_log_index, prev_log_term };
-  const message = { ...head, entries, leader_commit };
-  return x === undefined ? message : { ...message, x };
-}
-
-/** Everything up to the last byte, which closes the message. */
-function scanExtra(cursor: ByteCursor): JsonValue {
-  const value = parseExact(cursor.bytes.subarray(cursor.at, cursor.end - 1));
-  cursor.at = cursor.end - 1;
-  return toSafeJson(value, "appendEntries.x");
+  const message = {
+    term,
+    leader_id,
+    leader_addr,
+    prev_log_index,
+    prev_log_term,
+    entries,
+    leader_commit,
+  };
+  return x === undefined ? message : Object.assign(message, { x });
 }
 
 /** @returns undefined for anything but the canonical spelling */
@@ -292,23 +294,23 @@ export function writeAppendEntries(writer: ByteWriter, payload: PeerPayload): vo
     return;
   }
   const message = payload as AppendEntries;
-  const at = "appendEntries";
-  writer.text(`{"term":${countText(message.term, `${at}.term`)},"leader_id":`);
-  writer.text(
-    `${quote(String(message.leader_id))},"leader_addr":${quote(String(message.leader_addr))}`,
-  );
-  writer.text(`,"prev_log_index":${countText(message.prev_log_index, `${at}.prev_log_index`)}`);
-  writer.text(`,"prev_log_term":${countText(message.prev_log_term, `${at}.prev_log_term`)}`);
-  writer.text(',"entries":');
-  writeItems<LogEntry>(writer, message.entries, `${at}.entries`, (entry) => {
-    const index = countText(entry.index, `${at}.entries.index`);
-    const term = countText(entry.term, `${at}.entries.term`);
-    const kind = entry.kind === undefined ? "" : `,"kind":${quote(entry.kind)}`;
-    writer.text(`{"index":${index},"term":${term}${kind},"command":`);
-    writeCommand(writer, entry.command, `${at}.entries.command`);
+  writeCount(writer, TERM, message.term, "appendEntries.term");
+  writer.literal(LEADER_ID);
+  writer.quoted(String(message.leader_id));
+  writer.literal(LEADER_ADDR);
+  writer.quoted(String(message.leader_addr));
+  writeCount(writer, PREV_INDEX, message.prev_log_index, "appendEntries.prev_log_index");
+  writeCount(writer, PREV_TERM, message.prev_log_term, "appendEntries.prev_log_term");
+  writer.literal(ENTRIES);
+  writeItems<LogEntry>(writer, message.entries, "appendEntries.entries", (entry) => {
+    writeCount(writer, INDEX, entry.index, "appendEntries.entries.index");
+    writeCount(writer, ENTRY_TERM, entry.term, "appendEntries.entries.term");
+    if (entry.kind !== undefined) writer.text(`,"kind":${quote(entry.kind)}`);
+    writer.literal(COMMAND);
+    writeCommand(writer, entry.command, OWN_COMMAND);
     writer.text("}");
   });
-  writer.text(`,"leader_commit":${countText(message.leader_commit, `${at}.leader_commit`)}`);
+  writeCount(writer, COMMIT, message.leader_commit, "appendEntries.leader_commit");
   writeExtra(writer, message.x as JsonValue | undefined);
   writer.text("}");
 }

@@ -154,6 +154,50 @@ describe("nanoseconds", () => {
   });
 });
 
+describe("messages in our own spelling", () => {
+  const count = fc.oneof(fc.nat(1_000), fc.maxSafeNat());
+  const text = fc.oneof(fc.constant("n-1"), fc.string({ unit: "grapheme" }), fc.string());
+  const response = fc.record(
+    {
+      term: count,
+      success: fc.boolean(),
+      match_index: count,
+      conflict_term: count,
+      responder_id: text,
+      x: fc.record({ round: count, disk: fc.option(text), full: fc.boolean() }),
+    },
+    { requiredKeys: ["term", "success", "match_index", "responder_id"] },
+  );
+  const type = MessageType.appendEntriesResponse;
+
+  it("TR-9 come out as they went in", () => {
+    fc.assert(
+      fc.property(response, count, (payload, id) => {
+        expect(decodeEnvelope(bodyOf({ type, id, payload }))).toEqual({ type, id, payload });
+      }),
+    );
+  });
+
+  it("TR-7 with a wrong byte are read, or refused, as in any other spelling", () => {
+    const outcome = (body: Uint8Array) => {
+      try {
+        return decodeEnvelope(body);
+      } catch (error) {
+        if (error instanceof CodecError) return "refused";
+        throw error;
+      }
+    };
+    const wrong = fc.constantFrom(...json('"\\{},:-.0e9 T'));
+    const property = fc.property(response, fc.nat(), wrong, (payload, at, byte) => {
+      const body = bodyOf({ type, payload });
+      body[at % body.length] = byte;
+      // A space before it keeps a message from the quick way.
+      expect(outcome(body)).toEqual(outcome(Buffer.concat([json(" "), body])));
+    });
+    fc.assert(property, { numRuns: 2_000 });
+  });
+});
+
 describe("commands as bytes", () => {
   it("TR-9 what was encoded once is what comes out, and is what encoding again would give", () => {
     const sizes = fc.array(fc.record({ bytes: fc.uint8Array({ maxLength: 60 }), id: fc.string() }));

@@ -22,8 +22,10 @@ import {
   fromSchema,
   hasSchema,
   type Integers,
+  scanSchema,
   toCount,
   toText,
+  writeCount,
   writeSchema,
 } from "./schema.js";
 
@@ -88,6 +90,8 @@ function fastPayload(type: number, body: Uint8Array, from: number, integers: Int
   const end = body.length - 1;
   if (type === MessageType.appendEntries) return scanAppendEntries(body, from, end);
   if (type === MessageType.walBatch) return scanWALBatch(body, from, end);
+  const scanned = hasSchema(type) ? scanSchema(type, body, from, end) : undefined;
+  if (scanned !== undefined) return scanned;
   const data = hasDataField(type) ? scanDataField(body, from, end) : undefined;
   if (data !== undefined) return data;
   const bytes = body.subarray(from, end);
@@ -129,9 +133,9 @@ export function encodeFrame(message: Envelope, room = { before: 0, after: 0 }): 
   }
   const writer = new ByteWriter(WRITER_BYTES + contentBytes(type, payload));
   writer.skip(room.before + FRAME_HEADER_BYTES);
-  writer.text(`{"t":${type}`);
+  writeCount(writer, TYPE, type, "t");
   if (message.nodeId !== undefined) writer.text(`,"n":${quote(message.nodeId)}`);
-  if (message.id !== undefined) writer.text(`,"i":${message.id}`);
+  if (message.id !== undefined) writeCount(writer, ID, message.id, "i");
   if (payload !== undefined) {
     writer.text(',"p":');
     writePayload(writer, type, payload);
@@ -140,7 +144,7 @@ export function encodeFrame(message: Envelope, room = { before: 0, after: 0 }): 
   const bodyBytes = writer.length - room.before - FRAME_HEADER_BYTES;
   writer.skip(room.after);
   const frame = writer.done();
-  writeFrameHeader(frame.subarray(room.before), bodyBytes);
+  writeFrameHeader(frame, bodyBytes, room.before);
   return frame;
 }
 

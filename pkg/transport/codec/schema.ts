@@ -1,9 +1,10 @@
-import type { JsonValue } from "../../base/index.js";
+import { isSafeCount, type JsonValue } from "../../base/index.js";
 import type { PeerPayload } from "../../replication/ports/index.js";
-import { type ByteWriter, quote } from "./byte-writer.js";
+import { ascii, ByteCursor } from "./byte-cursor.js";
+import type { ByteWriter } from "./byte-writer.js";
 import { CodecError } from "./codec-error.js";
 import { MessageType, messageName } from "./codes.js";
-import type { ExactValue } from "./exact-json.js";
+import { type ExactValue, parseExact } from "./exact-json.js";
 import { toSafeJson } from "./open-json.js";
 
 /** `safe`: whole numbers beyond 2^53 - 1 are refused. `exact`: they are `bigint`; for tools. */
@@ -13,6 +14,8 @@ interface Field {
   readonly name: string;
   /** For errors: with the name of its message. */
   readonly where: string;
+  /** What stands before its value, from the brace or comma on. The first field is never optional. */
+  readonly before: Uint8Array;
   readonly kind: FieldKind;
   readonly optional: boolean;
 }
@@ -21,14 +24,21 @@ const U64_MAX = 2n ** 64n - 1n;
 const I64_MIN = -(2n ** 63n);
 const I64_MAX = 2n ** 63n - 1n;
 const DECIMAL = /^(0|-?[1-9][0-9]{0,18})$/;
+const EXTRA = ascii(',"x":');
+const TRUE = ascii("true");
+const FALSE = ascii("false");
+/** A flat object of names, words and small counts: `JSON.parse` reads it as `parseExact` would. */
+const SIMPLE_OBJECT =
+  /^\{(?:"[a-z]{1,16}":(?:"[\w.-]{0,128}"|0|[1-9]\d{0,14}|true|false|null)(?:,(?=")|(?=\}))){1,16}\}$/;
 
 /** One line a message: `?` marks a field that may be missing, in the order they are written. */
 function schema(type: number, text: string): readonly [number, readonly Field[]] {
-  const fields = text.split(" ").map((item) => {
+  const fields = text.split(" ").map((item, at) => {
     const [written = "", kind = ""] = item.split(":");
     const name = written.replace("?", "");
     const where = `${messageName(type)}.${name}`;
-    return { name, where, kind: kind as FieldKind, optional: name !== written };
+    const before = ascii(`${at === 0 ? "{" : ","}"${name}":`);
+    return { name, where, before, kind: kind as FieldKind, optional: name !== written };
   });
   return [type, fields];
 }
@@ -136,6 +146,45 @@ export function fromSchema(type: number, value: ExactValue, integers: Integers):
   return message;
 }
 
+/** @returns what `fromSchema` would; undefined for anything but the canonical spelling */
+export function scanSchema(
+  type: number,
+  bytes: Uint8Array,
+  from: number,
+  end: number,
+): PeerPayload | undefined {
+  const cursor = new ByteCursor(bytes, from, end);
+  const message: { [key: string]: PeerPayload } = {};
+  for (const { name, before, kind, optional } of SCHEMAS.get(type) ?? []) {
+    const isThere = cursor.literal(before);
+    if (!isThere && optional) continue;
+    const value = isThere ? scanField(cursor, kind) : undefined;
+    if (value === undefined) return undefined;
+    message[name] = value;
+  }
+  const x = scanExtra(cursor, `${messageName(type)}.x`);
+  if (x !== undefined) message.x = x;
+  return cursor.peek() === 0x7d && cursor.at + 1 === end ? message : undefined;
+}
+
+function scanField(cursor: ByteCursor, kind: FieldKind): PeerPayload | undefined {
+  if (kind === "text") return cursor.plainText();
+  if (kind === "nanoseconds") return cursor.decimal() || undefined;
+  if (kind === "flag") return cursor.literal(TRUE) || (cursor.literal(FALSE) ? false : undefined);
+  const count = cursor.count();
+  return count < 0 ? undefined : count;
+}
+
+/** Our additions, if they stand here: everything up to the last byte, which closes the message. */
+export function scanExtra(cursor: ByteCursor, where: string): JsonValue | undefined {
+  if (!cursor.literal(EXTRA)) return undefined;
+  const { bytes, at } = cursor;
+  cursor.at = cursor.end - 1;
+  const text = bytes.toString("latin1", at, cursor.at);
+  if (SIMPLE_OBJECT.test(text)) return JSON.parse(text);
+  return toSafeJson(parseExact(bytes.subarray(at, cursor.at)), where);
+}
+
 /** @throws CodecError `UNENCODABLE` naming the message and the field */
 export function writeSchema(writer: ByteWriter, type: number, payload: PeerPayload): void {
   if (payload === null) {
@@ -147,13 +196,15 @@ export function writeSchema(writer: ByteWriter, type: number, payload: PeerPaylo
     throw new CodecError("UNENCODABLE", `${name} must be an object`, name);
   }
   const message = payload as { readonly [key: string]: PeerPayload | undefined };
-  let before = "{";
   for (const field of SCHEMAS.get(type) ?? []) {
     const value = message[field.name];
     if (field.optional && value === undefined) continue;
-    writer.text(`${before}"${field.name}":`);
-    before = ",";
-    if (field.kind === "text") writer.text(quote(checkText(value, field.where)));
+    if (field.kind === "count") {
+      writeCount(writer, field.before, value, field.where);
+      continue;
+    }
+    writer.literal(field.before);
+    if (field.kind === "text") writer.quoted(checkText(value, field.where));
     else writer.text(plainText(field.kind, value, field.where));
   }
   writeExtra(writer, message.x);
@@ -161,7 +212,21 @@ export function writeSchema(writer: ByteWriter, type: number, payload: PeerPaylo
 }
 
 export function writeExtra(writer: ByteWriter, extra: PeerPayload | undefined): void {
-  if (extra !== undefined) writer.text(`,"x":${JSON.stringify(extra as JsonValue)}`);
+  if (extra === undefined) return;
+  writer.literal(EXTRA);
+  writer.text(JSON.stringify(extra as JsonValue));
+}
+
+/** @param before - the field's name with its punctuation */
+export function writeCount(
+  writer: ByteWriter,
+  before: Uint8Array,
+  value: unknown,
+  where: string,
+): void {
+  writer.literal(before);
+  if (isSafeCount(value)) writer.count(value);
+  else writer.text(countText(value, where));
 }
 
 function checkText(value: PeerPayload | undefined, where: string): string {
@@ -185,7 +250,6 @@ export function nanosecondsText(value: unknown, where: string): string {
 }
 
 function plainText(kind: FieldKind, value: unknown, where: string): string {
-  if (kind === "count") return countText(value, where);
   if (kind === "nanoseconds") return nanosecondsText(value, where);
   if (kind === "flag" && typeof value === "boolean") return String(value);
   if (kind === "integer" && (Number.isSafeInteger(value) || typeof value === "bigint")) {

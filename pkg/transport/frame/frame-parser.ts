@@ -2,6 +2,8 @@
 export const FRAME_BYTES_MAX = 64 * 1024 * 1024;
 export const FRAME_HEADER_BYTES = 4;
 const FIRST_ALLOCATION_BYTES = 64 * 1024;
+/** Once one part in so many of a body has arrived, there is memory for all of it. */
+const BELIEVED_SHARE = 8;
 
 export class FrameError extends Error {
   override readonly name = "FrameError";
@@ -30,7 +32,7 @@ function otherProtocol(header: Uint8Array): string | undefined {
 export class FrameParser {
   /** Longest body accepted from now on; lowered until a peer has proved who it is. */
   bytesMax: number;
-  readonly #header = new Uint8Array(FRAME_HEADER_BYTES);
+  readonly #header = Buffer.alloc(FRAME_HEADER_BYTES);
   #headerFill = 0;
   #bodyBytes = 0;
   #body: Uint8Array | undefined;
@@ -61,11 +63,9 @@ export class FrameParser {
         at = this.#fillBody(chunk, at, onFrame);
         continue;
       }
-      const missing = FRAME_HEADER_BYTES - this.#headerFill;
-      const header = chunk.subarray(at, at + missing);
-      this.#header.set(header, this.#headerFill);
-      this.#headerFill += header.length;
-      at += header.length;
+      while (this.#headerFill < FRAME_HEADER_BYTES && at < chunk.length) {
+        this.#header[this.#headerFill++] = chunk[at++] as number;
+      }
       if (this.#headerFill < FRAME_HEADER_BYTES) return;
       this.#bodyBytes = this.#readLength();
       this.#headerFill = 0;
@@ -81,8 +81,7 @@ export class FrameParser {
   }
 
   #readLength(): number {
-    const [a = 0, b = 0, c = 0, d = 0] = this.#header;
-    const bytes = a * 0x1000000 + b * 0x10000 + c * 0x100 + d;
+    const bytes = this.#header.readUInt32BE();
     if (bytes > 0 && bytes <= this.bytesMax) return bytes;
     this.stop();
     if (bytes === 0) throw new FrameError("FRAME_EMPTY", "a frame of length 0");
@@ -97,7 +96,10 @@ export class FrameParser {
     const needed = this.#bodyFill + part.length;
     let body = this.#body as Uint8Array;
     if (needed > body.length) {
-      const grown = new Uint8Array(Math.min(this.#bodyBytes, Math.max(needed, body.length * 2)));
+      const isBelieved = needed * BELIEVED_SHARE >= this.#bodyBytes;
+      const grown = new Uint8Array(
+        isBelieved ? this.#bodyBytes : Math.max(needed, body.length * 2),
+      );
       grown.set(body.subarray(0, this.#bodyFill));
       body = grown;
       this.#body = grown;
@@ -113,9 +115,9 @@ export class FrameParser {
 }
 
 /** The 4 bytes before a body of that length. */
-export function writeFrameHeader(target: Uint8Array, bodyBytes: number): void {
-  target[0] = bodyBytes >>> 24;
-  target[1] = bodyBytes >>> 16;
-  target[2] = bodyBytes >>> 8;
-  target[3] = bodyBytes;
+export function writeFrameHeader(target: Uint8Array, bodyBytes: number, at = 0): void {
+  target[at] = bodyBytes >>> 24;
+  target[at + 1] = bodyBytes >>> 16;
+  target[at + 2] = bodyBytes >>> 8;
+  target[at + 3] = bodyBytes;
 }

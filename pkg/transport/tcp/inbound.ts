@@ -2,9 +2,8 @@ import { type NodeId, parseNodeId } from "../../base/index.js";
 import type { PeerMessage, RequestHandler } from "../../replication/ports/index.js";
 import { isTransportType, MessageType, messageName } from "../codec/codes.js";
 import { decodeEnvelope, type Envelope } from "../codec/envelope.js";
-import { FRAME_BYTES_MAX } from "../frame/frame-parser.js";
 import type { TransportContext } from "./context.js";
-import { bodyOf, encodeForLink, type Link, type Seals } from "./link.js";
+import { encodeForLink, isSmallEnough, type Link, type Seals } from "./link.js";
 
 const LEGACY_PEER = parseNodeId("legacy-peer") as NodeId;
 
@@ -115,7 +114,7 @@ function encodeAnswer(answer: PeerMessage, id: number | undefined): Buffer {
   const envelope = ({ type, payload }: PeerMessage): Envelope => ({ type, id, payload });
   try {
     const frame = encodeForLink(envelope(answer));
-    if (bodyOf(frame).length <= FRAME_BYTES_MAX) return frame;
+    if (isSmallEnough(frame)) return frame;
     return encodeForLink(envelope(failure("INVALID", "the answer is larger than 64 MiB")));
   } catch (error) {
     return encodeForLink(envelope(failure("INVALID", (error as Error).message)));

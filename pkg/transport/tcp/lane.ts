@@ -1,4 +1,4 @@
-import type { NodeId } from "../../base/index.js";
+import { InFlightMap, type NodeId } from "../../base/index.js";
 import {
   type CallOptions,
   type PeerMessage,
@@ -8,11 +8,10 @@ import type { Cancel } from "../../runtime/index.js";
 import { CodecError } from "../codec/codec-error.js";
 import { MessageType, messageName } from "../codec/codes.js";
 import { decodeEnvelope, type Envelope } from "../codec/envelope.js";
-import { FRAME_BYTES_MAX } from "../frame/frame-parser.js";
 import { parseAddress } from "./address.js";
 import type { TransportContext } from "./context.js";
 import { dialHandshake, type LaneName, type Session } from "./handshake.js";
-import { bodyOf, encodeForLink, Link } from "./link.js";
+import { encodeForLink, isSmallEnough, Link } from "./link.js";
 import { isTlsFailure } from "./tls-failure.js";
 
 interface PendingCall {
@@ -54,7 +53,7 @@ export class Lane {
   #lastError = new TransportError("DISCONNECTED", "not connected yet");
   #retry: Cancel | undefined;
   #nextId = 1;
-  readonly #calls = new Map<number, PendingCall>();
+  readonly #calls = new InFlightMap<number, PendingCall>();
   #unsent: PendingCall[] = [];
   #unsentBytes = 0;
   #inFlight = 0;
@@ -177,7 +176,7 @@ export class Lane {
   /** Everything that waited fails now; the next attempt comes after a growing, jittered delay. */
   #lost(error: TransportError): void {
     this.#lastError = error;
-    for (const call of [...this.#calls.values()]) this.#settle(call, error);
+    for (const call of this.#calls.values()) this.#settle(call, error);
     if (this.#state === "closed") return;
     this.#state = "waiting";
     const { backoffMinMs, backoffMaxMs } = this.#context.limits;
@@ -233,7 +232,7 @@ export class Lane {
   #encode(message: PeerMessage, id: number): Buffer {
     try {
       const frame = encodeForLink({ type: message.type, id, payload: message.payload });
-      if (bodyOf(frame).length <= FRAME_BYTES_MAX) return frame;
+      if (isSmallEnough(frame)) return frame;
       throw new CodecError("UNENCODABLE", `${messageName(message.type)} is larger than 64 MiB`);
     } catch (error) {
       if (!(error instanceof CodecError)) throw error;
@@ -285,11 +284,11 @@ export class Lane {
   }
 
   #oldestInFlight(): number | undefined {
-    return this.#inFlight > 0 ? this.#calls.keys().next().value : undefined;
+    return this.#inFlight > 0 ? this.#calls.values()[0]?.id : undefined;
   }
 
   #settle(call: PendingCall, outcome: PeerMessage | TransportError): void {
-    this.#calls.delete(call.id);
+    this.#calls.take(call.id);
     call.signal?.removeEventListener("abort", call.onAbort);
     if (this.#calls.size === 0) this.#reset();
     else if (call.sent) this.#inFlight -= 1;
@@ -327,7 +326,7 @@ export class Lane {
     this.#sweep = undefined;
     const nowMs = this.#context.options.clock.monotonicMs();
     let nextMs = Number.POSITIVE_INFINITY;
-    for (const call of [...this.#calls.values()]) {
+    for (const call of this.#calls.values()) {
       if (call.deadlineMs > nowMs) nextMs = Math.min(nextMs, call.deadlineMs);
       else
         this.#abandon(

@@ -33,6 +33,11 @@ export function bodyOf(frame: Buffer): Buffer {
   return frame.subarray(2 * FRAME_HEADER_BYTES, frame.length - TAG_BYTES);
 }
 
+/** Whether a peer takes a frame that `encodeForLink` made. */
+export function isSmallEnough(frame: Buffer): boolean {
+  return wireBytes(frame) - FRAME_HEADER_BYTES <= FRAME_BYTES_MAX;
+}
+
 /** @returns bytes on the wire, without those of the record */
 function wireBytes(frame: Buffer): number {
   return frame.length - FRAME_HEADER_BYTES - TAG_BYTES;
@@ -233,7 +238,8 @@ export class Link {
     if (this.#queuedBytes >= WRITE_NOW_BYTES) this.#write();
     else if (!this.#flushing) {
       this.#flushing = true;
-      queueMicrotask(() => {
+      // `queueMicrotask` would make an async resource for each frame.
+      void Promise.resolve().then(() => {
         this.#flushing = false;
         this.#write();
       });
@@ -246,8 +252,9 @@ export class Link {
         if (this.#queue.length === 0) return;
         this.#rest = this.#nextRecord();
       }
-      const piece = this.#rest.subarray(0, PIECE_BYTES_MAX);
-      this.#rest = this.#rest.subarray(piece.length);
+      const isLast = this.#rest.length <= PIECE_BYTES_MAX;
+      const piece = isLast ? this.#rest : this.#rest.subarray(0, PIECE_BYTES_MAX);
+      this.#rest = isLast ? NOTHING : this.#rest.subarray(PIECE_BYTES_MAX);
       this.#writtenBytes += piece.length;
       this.#writable = this.#stream.write(piece);
     }

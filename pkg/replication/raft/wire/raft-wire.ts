@@ -9,7 +9,6 @@ import { MessageType, type PeerMessage, type PeerPayload } from "../../ports/ind
 import { badField, PayloadFields } from "../../wire/index.js";
 import type {
   AppendResponse,
-  Heartbeat,
   HeartbeatResponse,
   RaftMessage,
   VoteRefusal,
@@ -59,7 +58,13 @@ export function toPeerMessage(body: RaftMessage, sender: WireSender): PeerMessag
     case "heartbeat_response": {
       const { round, at, matchIndex, verified, disk, intact } = body;
       const x = { round, at, verified, disk, ...(body.full === true ? { full: true } : {}) };
-      return response(sender, { term, success: intact, match_index: matchIndex, x });
+      return response({
+        term,
+        success: intact,
+        match_index: matchIndex,
+        responder_id: sender.id,
+        x,
+      });
     }
     case "read_index":
       return { type: MessageType.readIndex, payload: { term, id: body.id } };
@@ -127,7 +132,13 @@ function appendEntries(sender: WireSender, fields: AppendFields): PeerMessage {
 function appendResponse(body: AppendResponse, sender: WireSender): PeerMessage {
   const { term, disk } = body;
   if (body.success) {
-    return response(sender, { term, success: true, match_index: body.matchIndex, x: { disk } });
+    return response({
+      term,
+      success: true,
+      match_index: body.matchIndex,
+      responder_id: sender.id,
+      x: { disk },
+    });
   }
   const fields = {
     term,
@@ -135,16 +146,13 @@ function appendResponse(body: AppendResponse, sender: WireSender): PeerMessage {
     match_index: 0,
     conflict_index: body.conflictIndex,
     ...(body.conflictTerm === null ? {} : { conflict_term: body.conflictTerm }),
+    responder_id: sender.id,
     x: { disk, prev: body.prevIndex },
   };
-  return response(sender, fields);
+  return response(fields);
 }
 
-function response(
-  sender: WireSender,
-  fields: { readonly [key: string]: PeerPayload },
-): PeerMessage {
-  const payload = { ...fields, responder_id: sender.id };
+function response(payload: PeerPayload): PeerMessage {
   return { type: MessageType.appendEntriesResponse, payload };
 }
 
@@ -244,28 +252,18 @@ function toVoteResponse(from: NodeId, payload: PeerPayload, preVote: boolean): V
 function toAppend(from: NodeId, payload: PeerPayload): RaftMessage {
   const fields = new PayloadFields(payload, "append");
   checkSender(fields, "leader_id", from);
-  const prev = place(fields, "prev_log_index", "prev_log_term");
-  const head = {
-    term: fields.term("term"),
-    prevIndex: prev.index,
-    prevTerm: prev.term,
-    commit: fields.index("leader_commit"),
-  };
-  if (head.prevTerm > head.term) throw fields.bad("prev_log_term", "at most the term");
-  const follows = { index: head.prevIndex, term: head.prevTerm, termMax: head.term };
+  const { index: prevIndex, term: prevTerm } = place(fields, "prev_log_index", "prev_log_term");
+  const term = fields.term("term");
+  const commit = fields.index("leader_commit");
+  if (prevTerm > term) throw fields.bad("prev_log_term", "at most the term");
+  const follows = { index: prevIndex, term: prevTerm, termMax: term };
   const entries = toEntries(fields.value("entries"), follows);
   const x = extras(fields);
-  if (x === undefined) return { ...head, kind: "append", entries };
+  if (x === undefined) return { kind: "append", term, prevIndex, prevTerm, commit, entries };
   if (entries.length > 0) throw fields.bad("entries", "null in a heartbeat");
-  return heartbeat(head, x);
-}
-
-function heartbeat(
-  head: Pick<Heartbeat, "term" | "prevIndex" | "prevTerm" | "commit">,
-  x: PayloadFields,
-): Heartbeat {
   const disk = x.value("disk") === null ? null : diskId(x);
-  return { kind: "heartbeat", ...head, round: x.count("round"), at: x.count("at"), disk };
+  const [round, at] = [x.count("round"), x.count("at")];
+  return { kind: "heartbeat", term, prevIndex, prevTerm, commit, round, at, disk };
 }
 
 function toResponse(from: NodeId, payload: PeerPayload): AppendResponse | HeartbeatResponse {
