@@ -152,7 +152,10 @@ export function setPeer<Peer>(
   const lead = leadershipOf(turn);
   const peer = lead.peers.get(id);
   if (peer === undefined) return;
-  turn.s.lead = { ...lead, peers: new Map(lead.peers).set(id, { ...peer, ...change }) };
+  const peers = new Map<NodeId, Peer>();
+  for (const [other, known] of lead.peers)
+    peers.set(other, other === id ? { ...peer, ...change } : known);
+  turn.s.lead = { ...lead, peers };
 }
 
 /** Ends the step: persist first, then messages, then the rest, then notes. */
@@ -173,7 +176,8 @@ export function finishTurn<K extends Kind>(
       }
     }
   }
-  effects.push(...turn.effects, ...turn.notes);
+  for (const effect of turn.effects) effects.push(effect);
+  for (const noted of turn.notes) effects.push(noted);
   return { state: turn.s, effects };
 }
 

@@ -351,7 +351,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     const view = this.#driver.view();
     this.#lastView = view;
     if (this.#isAwaited()) void this.#driver.catchUp();
-    if (view.state !== "starting") this.#ready.resolve();
+    if (before.state === "starting" && view.state !== "starting") this.#ready.resolve();
     this.#parts.mode.stepped?.();
     this.#reads.release();
     const { listener, clock } = this.#parts;

@@ -54,6 +54,21 @@ export function createProgress(next: LogIndex): Progress {
   };
 }
 
+/** For the changes of every message: V8 takes a slow way to spread what a spread has made. */
+function changed(progress: Progress, change: Partial<Progress>): Progress {
+  return {
+    phase: change.phase ?? progress.phase,
+    match: change.match ?? progress.match,
+    next: change.next ?? progress.next,
+    inflight: change.inflight ?? progress.inflight,
+    inflightBytes: change.inflightBytes ?? progress.inflightBytes,
+    paused: change.paused ?? progress.paused,
+    askedAt: change.askedAt ?? progress.askedAt,
+    heard: change.heard ?? progress.heard,
+    refused: change.refused ?? progress.refused,
+  };
+}
+
 /** True when entries from `next` on may be sent now. */
 export function maySend(progress: Progress, limits: WindowLimits): boolean {
   if (progress.paused || progress.phase === "snapshot") return false;
@@ -66,20 +81,19 @@ export function maySend(progress: Progress, limits: WindowLimits): boolean {
 
 /** The driver was asked to send; until it says what it sent, it is not asked again. */
 export function onAsked(progress: Progress, at: number): Progress {
-  return { ...progress, paused: true, askedAt: at };
+  return changed(progress, { paused: true, askedAt: at });
 }
 
 /** Entries up to `upTo` left; `upTo` below `next`: nothing did. */
 export function onSent(progress: Progress, sent: Inflight): Progress {
   if (progress.phase !== "replicate") return progress;
   if (sent.upTo < progress.next) return { ...progress, paused: false };
-  return {
-    ...progress,
+  return changed(progress, {
     paused: false,
     next: (sent.upTo + 1) as LogIndex,
     inflight: [...progress.inflight, sent],
     inflightBytes: progress.inflightBytes + sent.bytes,
-  };
+  });
 }
 
 /** The receiver holds everything up to `match` durably. A late or doubled word changes nothing. */
@@ -88,13 +102,12 @@ export function onAcknowledged(progress: Progress, match: LogIndex): Progress {
   if (progress.phase === "replicate") {
     if (match === progress.match) return progress;
     const inflight = progress.inflight.filter((message) => message.upTo > match);
-    return {
-      ...progress,
+    return changed(progress, {
       match,
       next: Math.max(progress.next, match + 1) as LogIndex,
       inflight,
       inflightBytes: inflight.reduce((sum, message) => sum + message.bytes, 0),
-    };
+    });
   }
   const known = { ...progress, match };
   if (progress.phase === "snapshot") {

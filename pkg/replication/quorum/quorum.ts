@@ -18,10 +18,16 @@ export function reachedBy<Member>(
   members: readonly Member[],
   reached: (member: Member) => number,
 ): number {
-  if (members.length === 0) return Number.NEGATIVE_INFINITY;
   const values = members.map(reached);
-  values.sort((a, b) => b - a);
-  return values[majority(values.length) - 1] as number;
+  const needed = majority(values.length);
+  // Members are few, and counting costs less than a sort.
+  let highest = Number.NEGATIVE_INFINITY;
+  for (const value of values) {
+    let count = 0;
+    for (const other of values) if (other >= value) count += 1;
+    if (count >= needed && value > highest) highest = value;
+  }
+  return highest;
 }
 
 /**

@@ -52,21 +52,29 @@ export function prometheusMetrics(): PrometheusMetrics {
         };
       }),
     histogram: (name, help, buckets, labelNames = []) =>
-      once<Histogram>("histogram", name, () => {
-        const metric = new prom.Histogram({
-          name,
-          help,
-          buckets: [...buckets],
-          labelNames,
-          registers,
-        });
-        return {
-          observe: (value: number, labels?: Labels) =>
-            labels ? metric.observe(labels, value) : metric.observe(value),
-        };
-      }),
+      once<Histogram>("histogram", name, () =>
+        histogram({ name, help, buckets: [...buckets], labelNames, registers }),
+      ),
     text: () => registry.metrics(),
     json: async () => (await registry.getMetricsAsJSON()) as unknown as MetricsJson,
+  };
+}
+
+/** Measurements that wait to be counted. */
+const UNCOUNTED_MAX = 256;
+
+/** Counts many measurements in one go, and before each scrape: one by one they slow each write. */
+function histogram(options: prom.HistogramConfiguration<string>): Histogram {
+  const uncounted: number[] = [];
+  const collect = () => {
+    for (const value of uncounted.splice(0)) metric.observe(value);
+  };
+  const metric = new prom.Histogram({ ...options, collect });
+  return {
+    observe: (value, labels) => {
+      if (labels) metric.observe(labels, value);
+      else if (uncounted.push(value) >= UNCOUNTED_MAX) collect();
+    },
   };
 }
 

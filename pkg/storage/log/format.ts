@@ -191,8 +191,9 @@ export function decodeRecord(
 /** The record's own index and term carry commit and term; the payload the rest. */
 export function encodeHardState(state: HardState): Uint8Array {
   const vote = state.votedFor ?? "";
-  const bytes = Buffer.alloc(8 + vote.length);
-  setCount(new DataView(bytes.buffer, bytes.byteOffset, bytes.length), 0, state.epoch);
+  const bytes = Buffer.allocUnsafe(8 + vote.length);
+  bytes.writeUInt32LE(state.epoch % 2 ** 32, 0);
+  bytes.writeUInt32LE(Math.floor(state.epoch / 2 ** 32), 4);
   bytes.write(vote, 8, "latin1");
   return bytes;
 }

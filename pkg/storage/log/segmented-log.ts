@@ -134,7 +134,7 @@ export class SegmentedLog implements LogStore {
     this.#checkOpen();
     assertHardState(this.#hardState, state);
     this.#write((to) => addHardState(to, state));
-    this.#hardState = { ...state };
+    this.#hardState = state;
   }
 
   extend(state: HardState, entries: readonly Entry[]): void {
@@ -151,7 +151,7 @@ export class SegmentedLog implements LogStore {
       if (state.commit > before.commit) carryCommit(to, state);
       return addEntries(to, entries);
     });
-    this.#hardState = { ...state };
+    this.#hardState = state;
     this.#take(entries, offsets);
   }
 

@@ -32,6 +32,7 @@ export function hear(turn: Turn, from: NodeId, disk: string): Peer | undefined {
   const { s } = turn;
   const peer = leadershipOf(turn).peers.get(from);
   if (peer === undefined) return undefined;
+  if (peer.disk === disk && peer.heardAt === s.now && !peer.cutOff) return peer;
   if (peer.disk === disk) setPeer(turn, from, { heardAt: s.now, cutOff: false });
   else {
     if (peer.disk !== null) note(turn, "member_wiped", `${from} came back with another disk`);
