@@ -6,12 +6,13 @@ import { STORAGE_LIMITS } from "./limits.js";
 
 /** The end of a command's data that may differ when its request is repeated. */
 export const MADE_ANEW = ',"anew":true}';
-const MADE_ANEW_BYTES = Buffer.from(MADE_ANEW);
+const MADE_ANEW_BYTES = [...Buffer.from(MADE_ANEW)];
 
 /** @returns by what a batch is told from another one under its id; undefined: it cannot be */
 export function requestSum({ type, data }: Pick<Envelope, "type" | "data">): number | undefined {
   if (type !== CommandType.batchWrite) return undefined;
-  return data.subarray(-MADE_ANEW_BYTES.length).equals(MADE_ANEW_BYTES) ? undefined : crc32(data);
+  const start = data.length - MADE_ANEW_BYTES.length;
+  return MADE_ANEW_BYTES.every((byte, at) => data[start + at] === byte) ? undefined : crc32(data);
 }
 
 /** What another request under a used id gets. */
@@ -22,8 +23,6 @@ export const KEY_REUSED: Refusal = {
 };
 
 const UUID_V7 = /^[0-9a-f]{8}-[0-9a-f]{4}-7[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$/i;
-/** How far forgotten ids may pile up before they are swept out, as a share of the window. */
-const SWEEP_SHARE = 0.25;
 
 export interface RequestMemoryOptions {
   /** Entries whose ids are remembered. */
@@ -41,7 +40,12 @@ export interface RequestMemoryOptions {
  */
 export class RequestMemory {
   readonly #options: RequestMemoryOptions;
-  #places: Places;
+  /** The newest index for each hash, by its low bits; 0: none. Older ones follow through `#back`. */
+  readonly #newest: Float64Array;
+  /** At `index % window`: the hash of that entry's id. */
+  readonly #hashes: Uint32Array;
+  /** At `index % window`: how many entries before it the last id had the same low bits; 0: none did. */
+  readonly #back: Uint32Array;
   /** The leader's time of each of the last `window` entries, at `index % window`. */
   readonly #times: Float64Array;
   /** The latest leader's time among the entries that left the window. */
@@ -51,7 +55,9 @@ export class RequestMemory {
     const { window } = options;
     invariant(Number.isSafeInteger(window) && window > 0, "at least one request is remembered");
     this.#options = options;
-    this.#places = new Places(window * (1 + SWEEP_SHARE));
+    this.#newest = new Float64Array(2 ** Math.floor(Math.log2(window)));
+    this.#hashes = new Uint32Array(window);
+    this.#back = new Uint32Array(window);
     this.#times = new Float64Array(window);
   }
 
@@ -62,12 +68,15 @@ export class RequestMemory {
   /** @returns the index at which the id was applied, when entry `at` must remember it */
   find(requestId: string, at: number): number | undefined {
     const { window, idAt } = this.#options;
-    let found: number | undefined;
-    for (const index of this.#places.at(this.#hash(requestId))) {
-      const isNewer = at - index < window && (found === undefined || index > found);
-      if (isNewer && idAt(index) === requestId) found = index;
+    const hash = this.#hash(requestId);
+    let index = this.#newest[hash & (this.#newest.length - 1)] as number;
+    // A chain ends where the window does, so nothing is ever taken out of it.
+    while (index > 0 && at - index < window) {
+      if (this.#hashes[index % window] === hash && idAt(index) === requestId) return index;
+      const back = this.#back[index % window] as number;
+      index = back === 0 ? 0 : index - back;
     }
-    return found;
+    return undefined;
   }
 
   /**
@@ -88,10 +97,15 @@ export class RequestMemory {
     this.#times[slot] = timestampMs;
   }
 
-  /** @param requestId - one that `find` does not know */
+  /** @param requestId - one that `find` does not know; in ascending order of index */
   remember(requestId: string, index: number): void {
-    if (this.#places.isFull) this.#sweep(index);
-    this.#places.add(this.#hash(requestId), index);
+    const { window } = this.#options;
+    const hash = this.#hash(requestId);
+    const chain = hash & (this.#newest.length - 1);
+    const back = index - (this.#newest[chain] as number);
+    this.#hashes[index % window] = hash;
+    this.#back[index % window] = back < window ? back : 0;
+    this.#newest[chain] = index;
   }
 
   /** Brings back what `advance` and `remember` had been told; in ascending order of index. */
@@ -99,7 +113,7 @@ export class RequestMemory {
     horizonMs: number,
     entries: Iterable<{ index: number; timestampMs: number; requestId: string }>,
   ): void {
-    this.#places = this.#places.empty();
+    this.#newest.fill(0);
     this.#times.fill(0);
     this.#horizonMs = horizonMs;
     for (const { index, timestampMs, requestId } of entries) {
@@ -114,14 +128,6 @@ export class RequestMemory {
     this.reload(latestMs, []);
   }
 
-  #sweep(index: number): void {
-    const kept = this.#places.empty();
-    for (const [hash, at] of this.#places.all()) {
-      if (index - at < this.#options.window) kept.add(hash, at);
-    }
-    this.#places = kept;
-  }
-
   /** FNV-1a, 32 bits. */
   #hash(text: string): number {
     let hash = (0x811c9dc5 ^ (this.#options.seed ?? 0)) >>> 0;
@@ -129,72 +135,5 @@ export class RequestMemory {
       hash = Math.imul(hash ^ text.charCodeAt(i), 0x01000193);
     }
     return hash >>> 0;
-  }
-}
-
-const PLACES_MIN = 1024;
-
-/**
- * Log indexes by hash, several for one hash if need be: open addressing, half empty at least. It
- * grows with what it holds, so that a small store takes little memory and opens at once.
- */
-class Places {
-  readonly #countMax: number;
-  #hashes = new Uint32Array(PLACES_MIN);
-  /** 0: a place that is free. */
-  #indexes = new Float64Array(PLACES_MIN);
-  #count = 0;
-
-  constructor(countMax: number) {
-    this.#countMax = countMax;
-  }
-
-  get isFull(): boolean {
-    return this.#count >= this.#countMax;
-  }
-
-  empty(): Places {
-    return new Places(this.#countMax);
-  }
-
-  add(hash: number, index: number): void {
-    invariant(!this.isFull && index > 0, "there is a place for every entry");
-    if (2 * (this.#count + 1) > this.#indexes.length) this.#grow();
-    this.#put(hash, index);
-    this.#count += 1;
-  }
-
-  at(hash: number): readonly number[] {
-    const found: number[] = [];
-    const mask = this.#indexes.length - 1;
-    let place = hash & mask;
-    for (let index = this.#indexes[place]; index !== 0; index = this.#indexes[place]) {
-      if (this.#hashes[place] === hash) found.push(index as number);
-      place = (place + 1) & mask;
-    }
-    return found;
-  }
-
-  *all(): Iterable<readonly [hash: number, index: number]> {
-    for (const [place, index] of this.#indexes.entries()) {
-      if (index !== 0) yield [this.#hashes[place] as number, index];
-    }
-  }
-
-  #put(hash: number, index: number): void {
-    const mask = this.#indexes.length - 1;
-    let place = hash & mask;
-    while (this.#indexes[place] !== 0) place = (place + 1) & mask;
-    this.#hashes[place] = hash;
-    this.#indexes[place] = index;
-  }
-
-  #grow(): void {
-    const [hashes, indexes] = [this.#hashes, this.#indexes];
-    this.#hashes = new Uint32Array(2 * hashes.length);
-    this.#indexes = new Float64Array(2 * indexes.length);
-    for (const [place, index] of indexes.entries()) {
-      if (index !== 0) this.#put(hashes[place] as number, index);
-    }
   }
 }
