@@ -50,6 +50,13 @@ describe("payload packer", () => {
     expect(packer.count).toBe(0);
   });
 
+  it.each([49_152, 49_153, 200_000])("CL-3 data of %d bytes is one text of base64", (length) => {
+    const data = Uint8Array.from({ length }, (_, at) => at % 251);
+    const packer = new PayloadPacker();
+    packer.add(7, data, "t", "r" as RequestId);
+    expect(decode(packer.take().bytes).Data).toBe(Buffer.from(data).toString("base64"));
+  });
+
   it("CL-3 timestamps are spelled as frames spell them, so that bytes stay the same on every node", () => {
     const from = Date.UTC(2026, 0, 2, 3, 4);
     const stamps = [0, 1, 20, 300, 10_000, 10_500].map((ms) => toTimestamp(from + ms).slice(17));

@@ -21,8 +21,8 @@ export function toTimestamp(wallMs: number): string {
 }
 
 const KEPT_BYTES_MAX = 1024 * 1024;
-/** Longer texts are not joined before they are written, which would copy them once more. */
-const PIECEMEAL_LENGTH = 64 * 1024;
+/** Larger data is encoded in such pieces, so that it is never in memory as one text. A multiple of 3. */
+const PIECE_BYTES = 48 * 1024;
 
 /** Several payloads in one piece of memory: payload `i` ends before `ends[i]`. */
 export interface PackedPayloads {
@@ -63,19 +63,26 @@ export class PayloadPacker {
     const id = NEEDS_ESCAPE.test(requestId)
       ? requestId.replace(/["\\<>&]/g, (character) => ESCAPES[character] as string)
       : requestId;
-    const base64 = Buffer.from(data.buffer, data.byteOffset, data.byteLength).toString("base64");
+    const bytes = Buffer.isBuffer(data)
+      ? data
+      : Buffer.from(data.buffer, data.byteOffset, data.byteLength);
     const start = this.#used;
     const before = `{"Type":${type},"Data":"`;
     const after = `","Timestamp":"${timestamp}","RequestID":"${id}"}`;
-    if (base64.length > PIECEMEAL_LENGTH) this.#write(before, base64, after);
-    else this.#write(`${before}${base64}${after}`);
+    this.#reserve(before.length + Math.ceil(bytes.length / 3) * 4 + after.length);
+    if (bytes.length <= PIECE_BYTES) this.#write(`${before}${bytes.toString("base64")}${after}`);
+    else {
+      this.#write(before);
+      for (let at = 0; at < bytes.length; at += PIECE_BYTES)
+        this.#write(bytes.toString("base64", at, at + PIECE_BYTES));
+      this.#write(after);
+    }
     this.#ends.push(this.#used);
     return this.#used - start;
   }
 
-  #write(...parts: readonly string[]): void {
-    this.#reserve(parts.reduce((sum, part) => sum + part.length, 0));
-    for (const part of parts) this.#used += this.#buffer.write(part, this.#used, "latin1");
+  #write(text: string): void {
+    this.#used += this.#buffer.write(text, this.#used, "latin1");
   }
 
   #reserve(byteLength: number): void {

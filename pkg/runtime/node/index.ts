@@ -16,6 +16,11 @@ export {
 export { nodeNetwork } from "./network.js";
 export { systemRandom } from "./random.js";
 export { connectionReason } from "./system-error.js";
-export { limitGarbage, THREAD_LIMITS, WIDE_THREAD_LIMITS } from "./thread-limits.js";
+export {
+  limitGarbage,
+  NODE_THREAD_LIMITS,
+  THREAD_LIMITS,
+  WIDE_THREAD_LIMITS,
+} from "./thread-limits.js";
 export { systemClock, systemTimers, whenDone } from "./time.js";
 export { freeBytes, lockObstacle, volumeBytes } from "./volume.js";

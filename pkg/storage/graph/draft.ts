@@ -35,6 +35,8 @@ export interface Change<R> {
   after: R | undefined;
 }
 
+const NONE: ReadonlyMap<string, never> = new Map<string, never>();
+
 /**
  * What one command has changed so far, in front of the state it began with. Dropping it leaves
  * nothing behind, so a failed command needs no rollback.
@@ -43,17 +45,30 @@ export class Draft implements Pick<GraphView, "node" | "edge" | "edgesOf" | "ind
   /** What the command began with; `before` hides less of it. */
   readonly base: GraphView;
   readonly nodes = new Map<string, Change<NodeRecord>>();
-  readonly edges = new Map<string, Change<EdgeRecord>>();
-  readonly indexes = new Map<string, Change<IndexRecord>>();
-  /** What was added to whole numbers, by the thing's key and by property. */
-  readonly increments = new Map<string, Map<string, number>>();
+  // Most commands change one node: the other maps are made when something goes into them.
+  #edges: Map<string, Change<EdgeRecord>> | undefined;
+  #indexes: Map<string, Change<IndexRecord>> | undefined;
+  #increments: Map<string, Map<string, number>> | undefined;
   /** Characters of the things that were changed, as they were and as they are now. */
   chars = 0;
   /** Edges of this draft by the nodes they touch or touched. */
-  readonly #edgesByNode = new Map<string, Set<string>>();
+  #edgesByNode: Map<string, Set<string>> | undefined;
 
   constructor(base: GraphView) {
     this.base = base;
+  }
+
+  get edges(): ReadonlyMap<string, Change<EdgeRecord>> {
+    return this.#edges ?? NONE;
+  }
+
+  get indexes(): ReadonlyMap<string, Change<IndexRecord>> {
+    return this.#indexes ?? NONE;
+  }
+
+  /** What was added to whole numbers, by the thing's key and by property. */
+  get increments(): ReadonlyMap<string, Map<string, number>> {
+    return this.#increments ?? NONE;
   }
 
   /** What it stands in front of; what it has looked up already is not read again. */
@@ -80,7 +95,7 @@ export class Draft implements Pick<GraphView, "node" | "edge" | "edgesOf" | "ind
   }
 
   edgesOf(nodeId: string, limit: number, charsMax?: number): readonly EdgeRecord[] {
-    const drafted = this.#edgesByNode.get(nodeId);
+    const drafted = this.#edgesByNode?.get(nodeId);
     const hidden = drafted?.size ?? 0;
     const found = this.base
       .edgesOf(nodeId, limit + hidden, charsMax)
@@ -95,12 +110,13 @@ export class Draft implements Pick<GraphView, "node" | "edge" | "edgesOf" | "ind
   /** @param known - what `node(id)` answered just before */
   setNode(id: string, known: NodeRecord | undefined, after: NodeRecord | undefined): void {
     this.chars += set(this.nodes, id, known, after, nodeChars);
-    if (after === undefined) this.increments.delete(nodeKey(id));
+    if (after === undefined) this.#increments?.delete(nodeKey(id));
   }
 
   setEdge(id: string, known: EdgeRecord | undefined, after: EdgeRecord | undefined): void {
-    this.chars += set(this.edges, id, known, after, edgeChars);
-    if (after === undefined) this.increments.delete(edgeKey(id));
+    this.#edges ??= new Map();
+    this.chars += set(this.#edges, id, known, after, edgeChars);
+    if (after === undefined) this.#increments?.delete(edgeKey(id));
     for (const edge of [known, after]) {
       if (edge === undefined) continue;
       this.#touch(edge.from, id);
@@ -110,15 +126,18 @@ export class Draft implements Pick<GraphView, "node" | "edge" | "edgesOf" | "ind
 
   addIncrement(key: string, property: string, by: number): void {
     const sums = this.increments.get(key) ?? new Map<string, number>();
-    this.increments.set(key, sums.set(property, (sums.get(property) ?? 0) + by));
+    this.#increments ??= new Map();
+    this.#increments.set(key, sums.set(property, (sums.get(property) ?? 0) + by));
   }
 
   setIndex(known: IndexRecord | undefined, after: IndexRecord | undefined): void {
     const index = after ?? known;
-    if (index !== undefined) set(this.indexes, indexId(index), known, after, () => 0);
+    this.#indexes ??= new Map();
+    if (index !== undefined) set(this.#indexes, indexId(index), known, after, () => 0);
   }
 
   #touch(nodeId: string, edgeId: string): void {
+    this.#edgesByNode ??= new Map();
     const ids = this.#edgesByNode.get(nodeId);
     if (ids === undefined) this.#edgesByNode.set(nodeId, new Set([edgeId]));
     else ids.add(edgeId);

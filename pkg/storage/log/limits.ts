@@ -10,7 +10,7 @@ export const LOG_LIMITS = {
   writeBytesMax: 4 * 1024 * 1024,
   /** Recent entries kept in memory for readers, by payload bytes and by count. */
   tailBytesMax: 4 * 1024 * 1024,
-  tailEntriesMax: 4_096,
+  tailEntriesMax: 2_048,
   /** One offset is remembered for each stretch of this many bytes. */
   sparseBytes: 64 * 1024,
   /** One read of the file when scanning a whole segment, and when serving entries. */

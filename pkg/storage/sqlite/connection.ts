@@ -11,7 +11,7 @@ const VERSION_MIN = [3, 51, 3] as const;
 /** Of each connection that reads, and a node has two or more. */
 const READ_CACHE_KIB = 4 * 1024;
 /** Of the one that writes. What it must read again is in the system's memory. */
-const WRITE_CACHE_KIB = 8 * 1024;
+const WRITE_CACHE_KIB = 4 * 1024;
 /**
  * Changed pages stay beyond that, up to this many (16 MiB), until they are committed. Each relationship
  * changes a page in each of six trees: of 100,000 nodes and 300,000 relationships a quarter of the time went

@@ -13,6 +13,8 @@ import { readState } from "./schema.js";
 
 /** A check rests this long after each slice, which takes about a millisecond. */
 export const CHECK_REST_MS = 4;
+/** A view reads most pages once, and the memory of a cache stays with its thread. */
+const CACHE_KIB = 512;
 
 /** A connection of its own that goes on seeing what was committed when it was told to look. */
 export class ContentView {
@@ -32,6 +34,7 @@ export class ContentView {
     this.close();
     const connection = openConnection(this.#path, "read");
     try {
+      connection.pragma(`cache_size = -${CACHE_KIB}`);
       connection.exec("BEGIN");
       const state = readState(connection);
       if (state === undefined) throw new StateMachineError("STORAGE_FAILED", "nothing to see yet");

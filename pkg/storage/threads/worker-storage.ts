@@ -17,7 +17,7 @@ import {
   StateMachineError,
 } from "../../replication/ports/index.js";
 import type { Cancel, FileLock, Logger, Timers } from "../../runtime/index.js";
-import { THREAD_LIMITS, WIDE_THREAD_LIMITS } from "../../runtime/node/index.js";
+import { NODE_THREAD_LIMITS, THREAD_LIMITS, WIDE_THREAD_LIMITS } from "../../runtime/node/index.js";
 import type { DecodedCommand } from "../graph/commands.js";
 import type {
   Change,
@@ -367,11 +367,12 @@ export class WorkerStorage extends OfflineWrites implements SqliteStorage, Write
         : [workerData.control, workerData.owner, workerData.keeper];
     const name = `storage-${program}`;
     const isWide = program === "writer" && threadModel(this.#options.settings).hasLargeCommands;
+    const limits = own === undefined ? THREAD_LIMITS : NODE_THREAD_LIMITS;
     const worker = new Worker(url, {
       workerData,
       transferList,
       name,
-      resourceLimits: isWide ? WIDE_THREAD_LIMITS : THREAD_LIMITS,
+      resourceLimits: isWide ? WIDE_THREAD_LIMITS : limits,
     });
     worker.on("message", (line: WorkerLogLine) => {
       this.#options.logger.log(line.level, line.event, line.message, line.fields);
