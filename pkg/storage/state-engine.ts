@@ -19,7 +19,8 @@ import { DigestSums } from "./digest-sums.js";
 import { decodeEnvelope, type Envelope, type Refusal } from "./envelope.js";
 import { isInForce, LEVEL_FIRST, LEVEL_NEWEST } from "./format-level.js";
 import { KEY_REUSED, RequestMemory, requestSum } from "./request-memory.js";
-import { SHORT_STEPS_MAX } from "./short-commands.js";
+import { SHORT_STEPS_MAX, SLICED_BYTES_MAX, SLICED_STEPS_MAX } from "./short-commands.js";
+import type { Slices } from "./slices.js";
 
 /** What a run of entries left behind: ids, results and effects, for retries and the change stream. */
 export interface AppliedRow {
@@ -72,12 +73,24 @@ export interface Prepared {
   commit(digest: DigestSums): void;
 }
 
+export interface PreparedSlices extends Omit<Prepared, "commit"> {
+  commit(digest: DigestSums): Slices;
+}
+
+/** A command that can pause while it is prepared and committed. */
+interface SlicedCommand {
+  readonly steps: number;
+  prepare(index: number): Slices<PreparedSlices>;
+}
+
 /** A command whose text has been read; nothing else has happened. */
 export interface ReadCommand {
   /** How many things it may touch; see `SHORT_STEPS_MAX`. */
   steps(): number;
   /** @param index - the command's, which is the version of what it writes */
   prepare(index: number): Prepared;
+  /** Missing or undefined: it cannot pause. */
+  sliced?(): SlicedCommand | undefined;
 }
 
 /**
@@ -103,9 +116,9 @@ export interface AppliedRows {
   appliedRow(index: number): AppliedRow | undefined;
 }
 
-interface Opened {
+interface Opened<Command = Pick<ReadCommand, "prepare">> {
   readonly envelope: Envelope;
-  readonly command: Pick<ReadCommand, "prepare">;
+  readonly command: Command;
 }
 
 /** What came of a command that does nothing. */
@@ -188,21 +201,53 @@ export class StateEngine<Rules extends StateRules = StateRules> {
     this.#requests.reload(state?.horizonMs ?? 0, requestsOf(rows));
   }
 
-  /** The same, unless something of it may take long: then nothing has happened. */
-  applyIfShort(entries: readonly Entry[]): ApplyResult[] | undefined {
-    const opened: Opened[] = [];
+  /**
+   * `apply` for a thread that others wait for.
+   * @returns the results of a short batch; else nothing has happened yet: the slices that apply it,
+   * or undefined when it may take long without a pause
+   */
+  applyIfShort(entries: readonly Entry[]): ApplyResult[] | Slices<ApplyResult[]> | undefined {
+    const opened: Opened<ReadCommand>[] = [];
     let steps = 0;
     for (const entry of entries) {
       if (entry.kind === "level" && !isPlainEnd(entry, entries)) return undefined;
       if (entry.kind !== "command") continue;
       const envelope = decodeEnvelope(entry.payload);
       const command = this.#rules.read?.(envelope);
-      steps += command?.steps() ?? Number.POSITIVE_INFINITY;
-      if (command === undefined || steps > SHORT_STEPS_MAX) return undefined;
+      if (command === undefined) return undefined;
+      if (steps <= SHORT_STEPS_MAX) steps += command.steps();
       opened.push({ envelope, command });
     }
     let next = 0;
-    return this.apply(entries, () => opened[next++] as Opened);
+    if (steps <= SHORT_STEPS_MAX) return this.apply(entries, () => opened[next++] as Opened);
+    const sliced = toSliced(opened);
+    return sliced && this.#applyInSlices(entries, sliced);
+  }
+
+  /** Between two slices the state is half changed: nobody may read or commit it. */
+  *#applyInSlices(
+    entries: readonly Entry[],
+    sliced: Opened<SlicedCommand>[],
+  ): Slices<ApplyResult[]> {
+    const results: ApplyResult[] = [];
+    for (const entry of entries) {
+      if (entry.kind !== "command") {
+        this.apply([entry]);
+        continue;
+      }
+      const { envelope, command } = sliced.shift() as Opened<SlicedCommand>;
+      const prepared = yield* command.prepare(entry.index);
+      yield;
+      // Stays empty for a request that is refused, or was applied before.
+      let changes: Iterable<void> = [];
+      const commit = (digest: DigestSums) => {
+        changes = prepared.commit(digest);
+      };
+      const ready = { envelope, command: { prepare: () => ({ ...prepared, commit }) } };
+      results.push(...this.apply([entry], () => ready));
+      yield* changes;
+    }
+    return results;
   }
 
   apply(
@@ -336,6 +381,20 @@ export class StateEngine<Rules extends StateRules = StateRules> {
     const row = this.#pending.take();
     if (row !== undefined) this.#rows.appendApplied(row);
   }
+}
+
+/** @returns undefined when one of the commands cannot pause, or all together are too large */
+function toSliced(opened: readonly Opened<ReadCommand>[]): Opened<SlicedCommand>[] | undefined {
+  const sliced: Opened<SlicedCommand>[] = [];
+  let [steps, bytes] = [0, 0];
+  for (const { envelope, command: whole } of opened) {
+    const command = whole.sliced?.();
+    if (command === undefined) return undefined;
+    steps += command.steps;
+    bytes += envelope.data.length;
+    sliced.push({ envelope, command });
+  }
+  return steps <= SLICED_STEPS_MAX && bytes <= SLICED_BYTES_MAX ? sliced : undefined;
 }
 
 /** What comes behind a level is read as that says; a command that it brings is not looked into. */

@@ -3,6 +3,7 @@ import { canonicalText, labelsText } from "../canonical.js";
 import type { Refusal } from "../envelope.js";
 import { isInForce } from "../format-level.js";
 import { STORAGE_LIMITS } from "../limits.js";
+import { SLICE_STEPS, type Slices } from "../slices.js";
 import type { DecodedCommand } from "./commands.js";
 import { brokenConstraint, definitionOf, definitionText, isDefinition } from "./definitions.js";
 import type { Draft } from "./draft.js";
@@ -34,24 +35,28 @@ export function changedCharsMax(level: number): number {
  * @param version - the log index of the command
  * @param level - the format level in force
  */
-export function applyOperations(
+export function* applyOperations(
   draft: Draft,
   command: DecodedCommand,
   version: number,
   level: number,
-): readonly OperationResult[] | Refusal {
+): Slices<readonly OperationResult[] | Refusal> {
   const charsMax = changedCharsMax(level);
+  const results: OperationResult[] = [];
+  let steps = 0;
   try {
     for (const operation of command.operations) {
       if (operation.op === "check") check(draft, operation);
       else if ("if" in operation && operation.if !== undefined) checkPrecondition(draft, operation);
+      if (++steps % SLICE_STEPS === 0) yield;
     }
-    const results = command.operations.map((operation) => {
-      const done = applyOne(draft, operation, command, { version, charsMax });
+    for (const operation of command.operations) {
+      results.push(applyOne(draft, operation, command, { version, charsMax }));
       if (draft.chars > charsMax) throw tooMuchChanged();
-      return done;
-    });
-    return brokenConstraint(draft) ?? results;
+      if (++steps % SLICE_STEPS === 0) yield;
+    }
+    if (draft.base.definitions().length === 0 && draft.indexes.size === 0) return results;
+    return (yield* brokenConstraint(draft)) ?? results;
   } catch (error) {
     if (error instanceof Refused) return error.refusal;
     throw error;

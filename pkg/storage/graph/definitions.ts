@@ -1,6 +1,7 @@
 import type { JsonValue } from "../../base/index.js";
 import { canonicalText, valueKey } from "../canonical.js";
 import type { Refusal } from "../envelope.js";
+import { SLICE_STEPS, type Slices } from "../slices.js";
 import type { Draft, GraphView } from "./draft.js";
 import { type IndexRecord, indexId, type NodeRecord } from "./records.js";
 import type { SchemaDefinition } from "./schema-definition.js";
@@ -67,9 +68,9 @@ function hasValue(properties: { readonly [name: string]: JsonValue }, name: stri
 }
 
 /** What the command leaves must meet every constraint, its own new ones too. */
-export function brokenConstraint(draft: Draft): Refusal | undefined {
+export function* brokenConstraint(draft: Draft): Slices<Refusal | undefined> {
   const known = draft.base.definitions();
-  if (known.length === 0 && draft.indexes.size === 0) return undefined;
+  let steps = 0;
   const dropped = [...draft.indexes.values()].filter(({ after }) => after === undefined);
   const gone = new Set(dropped.map(({ before }) => before && indexId(before)));
   for (const index of known) {
@@ -78,6 +79,7 @@ export function brokenConstraint(draft: Draft): Refusal | undefined {
     for (const { before, after } of draft.nodes.values()) {
       const refusal = after === undefined || after === before ? undefined : check.node(after);
       if (refusal !== undefined) return refusal;
+      if (++steps % SLICE_STEPS === 0) yield;
     }
   }
   for (const { before, after } of draft.indexes.values()) {

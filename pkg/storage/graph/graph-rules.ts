@@ -1,12 +1,14 @@
 import type { JsonValue } from "../../base/index.js";
 import { CommandType } from "../../replication/command.js";
 import type { DigestSums } from "../digest-sums.js";
-import type { Envelope } from "../envelope.js";
+import type { Envelope, Refusal } from "../envelope.js";
 import { isInForce, LEVEL_FIRST } from "../format-level.js";
-import { stepsOf } from "../short-commands.js";
+import { isSliceable, stepsOf } from "../short-commands.js";
+import { inOneGo, SLICE_STEPS, type Slices } from "../slices.js";
 import {
   type Counts,
   type Prepared,
+  type PreparedSlices,
   type ReadCommand,
   refusedCommand,
   type StateRules,
@@ -18,6 +20,7 @@ import { type DecodedCommand, readCommand } from "./commands.js";
 import { hasSameEntries } from "./definitions.js";
 import { Draft, type GraphView } from "./draft.js";
 import { effectsText, resultsText } from "./effects.js";
+import type { OperationResult } from "./graph.js";
 import type { EdgeRecord, IndexRecord, NodeRecord } from "./records.js";
 
 /** Where the graph is kept. `change…` is called once for each thing a command changed. */
@@ -40,6 +43,11 @@ export class GraphRules implements StateRules {
   level: number = LEVEL_FIRST;
   readonly #store: GraphStore;
   readonly #rows: RowStore | undefined;
+  readonly #known = {
+    edgesOf: (id: string, limit: number) => this.#store.edgesOf(id, limit).length,
+    isIndexed: (label: string, property: string) =>
+      this.#store.index(label, property) !== undefined,
+  };
   #nodes = 0;
   #edges = 0;
 
@@ -67,14 +75,14 @@ export class GraphRules implements StateRules {
     if (isOfTables && this.#rows !== undefined && envelope.refusal === undefined)
       return readRows(this.#rows, envelope.data);
     const command = readCommand(envelope, this.level);
-    const store = this.#store;
-    const known = {
-      edgesOf: (id: string, limit: number) => store.edgesOf(id, limit).length,
-      isIndexed: (label: string, property: string) => store.index(label, property) !== undefined,
-    };
+    const { operations } = command;
     return {
-      steps: () => stepsOf(command.operations, known),
+      steps: () => stepsOf(operations, this.#known),
       prepare: (index) => this.prepareCommand(command, index),
+      sliced: () =>
+        isSliceable(operations, this.#known)
+          ? { steps: operations.length, prepare: (index) => this.#prepareInSlices(command, index) }
+          : undefined,
     };
   }
 
@@ -82,7 +90,17 @@ export class GraphRules implements StateRules {
   prepareCommand(command: DecodedCommand, version: number): Prepared {
     if (command.refusal !== undefined) return refusedCommand(command.refusal);
     const draft = new Draft(this.#store);
-    const applied = applyOperations(draft, command, version, this.level);
+    return this.#toPrepared(draft, inOneGo(applyOperations(draft, command, version, this.level)));
+  }
+
+  *#prepareInSlices(command: DecodedCommand, version: number): Slices<PreparedSlices> {
+    const draft = new Draft(this.#store);
+    const applied =
+      command.refusal ?? (yield* applyOperations(draft, command, version, this.level));
+    return { ...this.#toPrepared(draft, applied), commit: (digest) => this.#commit(draft, digest) };
+  }
+
+  #toPrepared(draft: Draft, applied: readonly OperationResult[] | Refusal): Prepared {
     if ("code" in applied) return refusedCommand(applied);
     const effects = effectsText(draft);
     if (effects === undefined) return refusedCommand(tooMuchChanged().refusal);
@@ -96,18 +114,25 @@ export class GraphRules implements StateRules {
 
   /** Changes the store, the counts and the digest as the draft says. */
   commit(draft: Draft, digest: DigestSums): void {
+    inOneGo(this.#commit(draft, digest));
+  }
+
+  *#commit(draft: Draft, digest: DigestSums): Slices {
     const store = this.#store;
+    let steps = 0;
     for (const [id, { before, after }] of draft.edges) {
       if (before === after) continue;
       this.#edges += count(after) - count(before);
       digest.changeEdge(id, before, after);
       store.changeEdge(id, before, after);
+      if (++steps % SLICE_STEPS === 0) yield;
     }
     for (const [id, { before, after }] of draft.nodes) {
       if (before === after) continue;
       this.#nodes += count(after) - count(before);
       digest.changeNode(id, before, after);
       store.changeNode(id, before, after);
+      if (++steps % SLICE_STEPS === 0) yield;
     }
     this.#commitIndexes(draft, digest);
   }

@@ -7,6 +7,7 @@ import { type DecodedCommand, readCommand } from "../graph/commands.js";
 import { Draft } from "../graph/draft.js";
 import { effectsText } from "../graph/effects.js";
 import { GraphRules } from "../graph/graph-rules.js";
+import { inOneGo } from "../slices.js";
 import { type Counts, type Prepared, refusedCommand, type StateRules } from "../state-engine.js";
 import { type ClosedEntry, closedBetween, closedName } from "./closed-conflicts.js";
 import { type ConflictNews, ConflictNewsKeeper } from "./conflict-news.js";
@@ -136,7 +137,7 @@ export class RegionalRules implements StateRules {
     if (region === undefined) return this.#graph.prepareCommand(command, version);
     if (command.refusal !== undefined) return refusedCommand(command.refusal);
     const draft = new Draft(this.#store);
-    const applied = applyOperations(draft, command, version, this.level);
+    const applied = inOneGo(applyOperations(draft, command, version, this.level));
     if ("code" in applied) return refusedCommand(applied);
     return this.#orRefused(() => {
       const session = this.#open(region);

@@ -3,44 +3,67 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterEach, beforeEach, expect, it } from "vitest";
 import { Entries } from "../../../test/contract/entries.js";
+import { VirtualTime } from "../../../test/support/index.js";
 import { type Entry, encodeLevel } from "../../replication/ports/index.js";
 import { silentLogger } from "../../runtime/index.js";
+import type { Operation } from "../graph/graph.js";
 import type { GraphRules } from "../graph/graph-rules.js";
+import { inOneGo, SLICE_STEPS } from "../slices.js";
 import { graphModel } from "./graph-model.js";
-import { openWriter, type SqliteWriter } from "./sqlite-writer.js";
+import { openWriter, type SqliteWriter, type WriterOptions } from "./sqlite-writer.js";
 
 let folder: string;
 let writer: SqliteWriter<GraphRules>;
+const writers: SqliteWriter<GraphRules>[] = [];
 
-beforeEach(() => {
-  folder = mkdtempSync(path.join(tmpdir(), "apply-if-short-"));
-  const identity = { model: graphModel.name, clusterId: undefined, rememberedRequestsMax: 100 };
-  writer = openWriter({
+function open(more: Partial<WriterOptions<GraphRules>> = {}): SqliteWriter<GraphRules> {
+  const opened = openWriter({
     model: graphModel,
-    path: path.join(folder, "graph.db"),
-    identity,
+    path: path.join(folder, `graph-${writers.length}.db`),
+    identity: { model: graphModel.name, clusterId: undefined, rememberedRequestsMax: 100 },
     timers: undefined,
     logger: silentLogger,
     sizeBytesMax: undefined,
     requestCheckpoint: undefined,
+    ...more,
   });
+  writers.push(opened);
+  return opened;
+}
+
+beforeEach(() => {
+  folder = mkdtempSync(path.join(tmpdir(), "apply-if-short-"));
+  writer = open();
 });
 afterEach(async () => {
-  await writer.close();
+  for (const one of writers.splice(0)) await one.close();
   rmSync(folder, { recursive: true });
 });
 
+const puts = (count: number, from = 0): Operation[] =>
+  Array.from({ length: count }, (_, n) => ({
+    op: "put_node",
+    id: `n${from + n}`,
+    labels: ["L"],
+    properties: { p: from + n },
+  }));
+
+function slicesOf(from: SqliteWriter<GraphRules>, entries: readonly Entry[]) {
+  const slices = from.applyIfShort(entries);
+  if (slices === undefined || Array.isArray(slices)) throw new Error("the batch is not sliced");
+  return slices;
+}
+
 it("ST-78 of a batch that may take long nothing happens, and the rest comes out as ever", () => {
   const log = new Entries();
-  const put = (count: number) =>
-    log.command(Array.from({ length: count }, (_, n) => ({ op: "put_node", id: `n${n}` })));
+  const put = (count: number) => log.command(puts(count));
   const short = [put(3), log.other("noop"), put(1)];
   expect(writer.applyIfShort(short)).toMatchObject([
     { index: 1, ok: true },
     { index: 3, ok: true },
   ]);
-  // Each alone would be short.
-  const many = [put(1_500), put(1_500)];
+  // Each alone could be applied here.
+  const many = [put(5_001), put(5_001)];
   expect(writer.applyIfShort(many)).toBeUndefined();
   expect(writer.applied.index).toBe(3);
   expect(writer.applyBatch(many)).toMatchObject([{ index: 4 }, { index: 5 }]);
@@ -62,4 +85,70 @@ it("ST-78 a new format level is short, unless it brings a command along or is no
   expect(writer.applyIfShort([first, level(), log.other("noop")])).toBeUndefined();
   expect(writer.applyIfShort([first, level()])).toHaveLength(1);
   expect(writer.format).toMatchObject({ level: 2 });
+});
+
+it("ST-79 a batch in slices ends as it does in one go: applied, refused and repeated commands", () => {
+  const log = new Entries();
+  const whole = open();
+  const start: Entry[] = [
+    { ...log.other("noop"), kind: "level", payload: encodeLevel(2) },
+    log.command([
+      { op: "create_schema", name: "u", type: "unique", label: "L", properties: ["p"] },
+    ]),
+  ];
+  for (const one of [writer, whole]) one.applyBatch(start);
+  const twice: Operation = { op: "put_node", id: "twice", labels: ["L"], properties: { p: 0 } };
+  const first = log.command(
+    [...puts(2_500), { op: "put_edge", id: "e", from: "n0", to: "n2499", type: "T" }],
+    { RequestID: "first" },
+  );
+  const batch = [
+    first,
+    log.other("noop"),
+    log.command([...puts(1_000, 5_000), twice]),
+    log.command([{ op: "increment_node", id: "n1", property: "q", by: 1 }]),
+    { ...first, index: log.other("noop").index },
+  ];
+  const results = inOneGo(slicesOf(writer, batch));
+  expect(results).toMatchObject([{ ok: true }, { ok: false }, { ok: true }, { replayed: true }]);
+  expect(results).toEqual(whole.applyBatch(batch));
+  expect(writer.digest()).toEqual(whole.digest());
+  expect(writer.rules.counts).toEqual({ nodes: 2_500, edges: 1 });
+});
+
+it("ST-79 each slice changes few things, and no timer commits half a command", async () => {
+  const time = new VirtualTime();
+  const timed = open({ timers: time });
+  const log = new Entries();
+  timed.applyBatch([log.command(puts(1))]);
+  let nodes = 1;
+  for (const _ of slicesOf(timed, [log.command(puts(3_000, 1))])) {
+    expect(timed.rules.counts.nodes - nodes).toBeLessThanOrEqual(SLICE_STEPS);
+    nodes = timed.rules.counts.nodes;
+    if (nodes > 1) await time.advance(200);
+    expect(timed.committed.index).toBeLessThan(2);
+  }
+  expect(nodes).toBe(3_001);
+  await time.advance(200);
+  expect(timed.committed.index).toBe(2);
+});
+
+it("ST-79 a disk that fills up between slices leaves nothing of the batch", () => {
+  const small = open({ sizeBytesMax: 700 * 1024 });
+  const log = new Entries();
+  small.applyBatch([log.command(puts(1))]);
+  const before = small.digest();
+  let nodes = 0;
+  expect(() => {
+    for (const _ of slicesOf(small, [log.command(puts(3_000, 1))]))
+      nodes = small.rules.counts.nodes;
+  }).toThrow(expect.objectContaining({ code: "STORAGE_FULL" }));
+  expect(nodes).toBeGreaterThan(SLICE_STEPS);
+  expect(small.digest()).toEqual(before);
+  expect(small.rules.counts.nodes).toBe(1);
+});
+
+it("ST-79 an operation that may touch many things cannot pause", () => {
+  const detach: Operation = { op: "delete_node", id: "n0", detach: true };
+  expect(writer.applyIfShort([new Entries().command([...puts(3_000), detach])])).toBeUndefined();
 });

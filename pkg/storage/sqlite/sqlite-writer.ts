@@ -17,6 +17,7 @@ import { freeBytes } from "../../runtime/node/index.js";
 import { isDamagedFile } from "../damage.js";
 import { changesFloor } from "../graph/queries.js";
 import { ownedByLog } from "../offline-writes.js";
+import type { Slices } from "../slices.js";
 import {
   type EngineState,
   type Outcome,
@@ -210,13 +211,33 @@ export class SqliteWriter<Rules extends StateRules> {
     );
   }
 
-  /** The same, unless something of it may take long: then nothing has happened. */
-  applyIfShort(entries: readonly Entry[]): ApplyResult[] | undefined {
+  /** See `StateEngine.applyIfShort`. From the first slice to the last nothing else may be called. */
+  applyIfShort(entries: readonly Entry[]): ApplyResult[] | Slices<ApplyResult[]> | undefined {
     this.#begin(entries);
     // What is made ready in steps could be needed at once.
     if (this.#store.work?.isLeft) return undefined;
     const results = this.#applyMending(entries, () => this.#engine.applyIfShort(entries));
-    return results && this.#end(entries, results);
+    if (Array.isArray(results)) return this.#end(entries, results);
+    return results && this.#inSlices(entries, results);
+  }
+
+  *#inSlices(entries: readonly Entry[], slices: Slices<ApplyResult[]>): Slices<ApplyResult[]> {
+    // No timer may be left that would commit half a command; the next commit sets them again.
+    this.commit();
+    this.#cancelWork?.();
+    this.#cancelWork = undefined;
+    this.#throwFallback(entries[0]);
+    let next: IteratorResult<void, ApplyResult[]>;
+    try {
+      do {
+        yield;
+        next = this.#inTransaction(() => slices.next());
+      } while (!next.done);
+    } catch (error) {
+      this.#mendLookUps(entries, error);
+      return this.applyBatch(entries);
+    }
+    return this.#end(entries, next.value);
   }
 
   #begin(entries: readonly Entry[]): void {
@@ -242,27 +263,34 @@ export class SqliteWriter<Rules extends StateRules> {
     return results;
   }
 
+  #applyMending<Results>(entries: readonly Entry[], apply: () => Results): Results {
+    try {
+      return this.#inTransaction(apply);
+    } catch (error) {
+      this.#mendLookUps(entries, error);
+      return this.#inTransaction(apply);
+    }
+  }
+
   /**
    * Look-ups that contradict the rows would stop the same entries at every start. They are made anew, and
    * the entries are applied again: here, or by the log's side when more than they was undone.
+   * @throws the error, if that was not its cause
    */
-  #applyMending<Results>(entries: readonly Entry[], applyAll: () => Results): Results {
-    const apply = () =>
-      this.#guard(() => {
-        this.#ensureTransaction();
-        return applyAll();
-      });
-    try {
-      return apply();
-    } catch (error) {
-      if (!isKnownDamage(error) || !isDamagedFile(error.cause)) throw error;
-      const mended = mendLookUps(this.#connection);
-      if (mended.length === 0) throw error;
-      logMended(this.#options.logger, mended);
-      this.#load();
-      this.#throwFallback(entries[0]);
-      return apply();
-    }
+  #mendLookUps(entries: readonly Entry[], error: unknown): void {
+    if (!isKnownDamage(error) || !isDamagedFile(error.cause)) throw error;
+    const mended = mendLookUps(this.#connection);
+    if (mended.length === 0) throw error;
+    logMended(this.#options.logger, mended);
+    this.#load();
+    this.#throwFallback(entries[0]);
+  }
+
+  #inTransaction<T>(body: () => T): T {
+    return this.#guard(() => {
+      this.#ensureTransaction();
+      return body();
+    });
   }
 
   /** Ends the open transaction, so that readers see everything applied. */
@@ -300,10 +328,7 @@ export class SqliteWriter<Rules extends StateRules> {
   /** @throws ReplicationError when a log drives this storage */
   write(prepare: (rules: Rules, version: number) => Prepared): Outcome {
     if (this.#owned) throw ownedByLog();
-    const outcome = this.#guard(() => {
-      this.#ensureTransaction();
-      return this.#engine.write(prepare);
-    });
+    const outcome = this.#inTransaction(() => this.#engine.write(prepare));
     this.#uncommitted += 1;
     if (this.#uncommitted >= COMMIT_ENTRIES_MAX) this.commit();
     return outcome;
@@ -312,8 +337,7 @@ export class SqliteWriter<Rules extends StateRules> {
   /** See `ComparableContent.repair`. */
   async repair(records: readonly ContentRecord[], proof?: readonly number[]): Promise<Position> {
     this.commit();
-    this.#guard(() => {
-      this.#ensureTransaction();
+    this.#inTransaction(() => {
       const { content, counts } = this.#store.repair(records);
       if (proof !== undefined) checkProof(content.sums, proof);
       else this.#giveUpDamagedRows();
@@ -440,10 +464,7 @@ export class SqliteWriter<Rules extends StateRules> {
     try {
       if (this.#shortOfRoom) this.#checkpoint();
       else {
-        this.#guard(() => {
-          this.#ensureTransaction();
-          this.#store.work?.step();
-        });
+        this.#inTransaction(() => this.#store.work?.step());
         this.#cancelCommit ??= this.#options.timers?.after(COMMIT_EVERY_MS, () =>
           this.#onCommitDue(),
         );

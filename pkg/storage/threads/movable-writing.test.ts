@@ -16,6 +16,7 @@ let history: string[];
 let writing: MovableWriting;
 /** Entries that take long, by index. */
 let long: Set<number>;
+let sliced: Set<number>;
 /** What the next attempt to leave this thread meets. */
 let obstacle: Error | undefined;
 
@@ -25,6 +26,7 @@ beforeEach(async () => {
   log = new Entries();
   history = [];
   long = new Set();
+  sliced = new Set();
   obstacle = undefined;
   writing = new MovableWriting({
     timers: time,
@@ -43,6 +45,13 @@ function placeOf(place: string) {
     history.push(`${place} ${entries.map(({ index }) => index).join()}`);
     return storage.applyBatch(entries);
   };
+  function* slices(entries: readonly Entry[]) {
+    for (const part of ["first", "second"]) {
+      history.push(`${part} slice`);
+      yield;
+    }
+    return apply(entries);
+  }
   const machine: StateMachine = {
     applyBatch: async (entries) => apply(entries),
     getWALPosition: () => storage.getWALPosition(),
@@ -59,8 +68,10 @@ function placeOf(place: string) {
   return {
     machine,
     open: async () => void history.push(`${place} opens`),
-    applyIfShort: (entries: readonly Entry[]) =>
-      entries.some(({ index }) => long.has(index)) ? undefined : apply(entries),
+    applyIfShort: (entries: readonly Entry[]) => {
+      if (entries.some(({ index }) => long.has(index))) return undefined;
+      return entries.some(({ index }) => sliced.has(index)) ? slices(entries) : apply(entries);
+    },
     leave: async () => {
       const thrown = obstacle;
       obstacle = undefined;
@@ -97,6 +108,28 @@ describe("a writer that shares its thread", () => {
     expect(results.map(({ index }) => index)).toEqual([1, 2, 3, 4]);
     const moved = ["here ends", "apart opens", "apart 2,3", "apart 4"];
     expect(history).toEqual(["here opens", "here 1", ...moved]);
+  });
+
+  it("ST-79 between slices the thread goes on, and calls to the writer wait", async () => {
+    sliced.add(1);
+    const applying = apply(entries(1));
+    const commitBetween = async () => {
+      while (history.at(-1) !== "first slice") await new Promise<void>((go) => void time.soon(go));
+      return writing.commit();
+    };
+    const [, committed] = await time.run(Promise.all([applying, commitBetween()]), LIMIT);
+    expect(committed).toMatchObject({ index: 1 });
+    expect(history).toEqual(["here opens", "first slice", "second slice", "here 1"]);
+  });
+
+  it("ST-79 batches end in order, however many sliced ones each has waited for", async () => {
+    sliced = new Set([1, 2]);
+    const ended: number[] = [];
+    const next = async () => {
+      for (const { index } of await apply(entries(1))) ended.push(index);
+    };
+    await time.run(Promise.all([next().then(next), next(), next()]), LIMIT);
+    expect(ended).toEqual([1, 2, 3, 4]);
   });
 
   it("ST-78 comes back after a rest, and rests twice as long the next time", async () => {

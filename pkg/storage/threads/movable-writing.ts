@@ -8,6 +8,7 @@ import {
 import type { Cancel, Timers } from "../../runtime/index.js";
 import type { DecodedCommand } from "../graph/commands.js";
 import type { OperationResult } from "../graph/graph.js";
+import type { Slices } from "../slices.js";
 import { APPLY_AHEAD_MAX } from "./state-machine-port.js";
 import type { Reading, Writing } from "./writing.js";
 
@@ -16,12 +17,14 @@ const REST_MS = 10_000;
 /** Each further time it takes twice as long, up to this. */
 const REST_MS_MAX = 640_000;
 
+type Results = readonly ApplyResult[];
+
 interface Place extends Writing {
   leave(): Promise<void>;
 }
 
 interface OwnPlace extends Place {
-  applyIfShort(entries: readonly Entry[]): readonly ApplyResult[] | undefined;
+  applyIfShort(entries: readonly Entry[]): Results | Slices<Results> | undefined;
 }
 
 /** Where the writer may be; each is made anew, and not open. */
@@ -38,9 +41,9 @@ export interface Places {
 type Ask<T> = (writing: Writing) => Awaitable<T>;
 
 /**
- * The writer of a thread that has other things to do. Before anything long it moves to a thread of its
- * own, and comes back later; calls wait for a move, and keep their order. What keeps it from moving is
- * told to the call that asked for it.
+ * The writer of a thread that has other things to do. A large batch is applied in slices. Before
+ * anything longer it moves to a thread of its own, and comes back later. Calls wait for slices and for
+ * a move, and keep their order. What keeps it from moving is told to the call that asked for it.
  */
 export class MovableWriting implements Writing {
   readonly machine: StateMachine;
@@ -48,8 +51,8 @@ export class MovableWriting implements Writing {
   #here: OwnPlace | undefined;
   #apart: Place | undefined;
   #isShared = false;
-  /** Never rejects. */
-  #moving: Promise<void> | undefined;
+  /** A move, or a batch in slices. Never rejects. */
+  #busy: Promise<void> | undefined;
   /** Calls that have not ended: the writer stays where it is. */
   #running = 0;
   #idle: Deferred<void> | undefined;
@@ -123,25 +126,32 @@ export class MovableWriting implements Writing {
   }
 
   /** What the thread has to send or to write to the log comes first: others wait for that. */
-  async #applySoon(entries: readonly Entry[]): Promise<readonly ApplyResult[]> {
+  async #applySoon(entries: readonly Entry[]): Promise<Results> {
     if (this.#isShared) await new Promise<void>((resolve) => this.#places.later(resolve));
-    return this.#apply(entries);
+    // In this one function, so that batches that waited differently long still end in order.
+    while (this.#busy !== undefined) await this.#busy;
+    const ask: Ask<Results> = ({ machine }) => machine.applyBatch(entries);
+    if (!this.#isShared || this.#here === undefined) return this.#ask(ask);
+    const applied = this.#here.applyIfShort(entries);
+    if (applied === undefined) return this.#runLong(ask);
+    return "next" in applied ? await this.#exclusively(() => this.#slice(applied)) : applied;
   }
 
-  #apply(entries: readonly Entry[]): Awaitable<readonly ApplyResult[]> {
-    if (this.#moving !== undefined) return this.#moving.then(() => this.#apply(entries));
-    const ask: Ask<readonly ApplyResult[]> = ({ machine }) => machine.applyBatch(entries);
-    if (!this.#isShared || this.#here === undefined) return this.#ask(ask);
-    return this.#here.applyIfShort(entries) ?? this.#runLong(ask);
+  async #slice(slices: Slices<Results>): Promise<Results> {
+    for (;;) {
+      await new Promise<void>((resolve) => void this.#places.timers.soon(resolve));
+      const next = slices.next();
+      if (next.done) return next.value;
+    }
   }
 
   #run<T>(ask: Ask<T>): Awaitable<T> {
-    return this.#moving === undefined ? this.#ask(ask) : this.#moving.then(() => this.#run(ask));
+    return this.#busy === undefined ? this.#ask(ask) : this.#busy.then(() => this.#run(ask));
   }
 
   async #runLong<T>(ask: Ask<T>): Promise<T> {
-    while (this.#moving !== undefined) await this.#moving;
-    if (this.#isShared && this.#here !== undefined) await this.#move(() => this.#leave());
+    while (this.#busy !== undefined) await this.#busy;
+    if (this.#isShared && this.#here !== undefined) await this.#exclusively(() => this.#leave());
     this.#long += 1;
     try {
       return await this.#ask(ask);
@@ -169,14 +179,14 @@ export class MovableWriting implements Writing {
     }
   }
 
-  /** @returns a promise that settles before those do that wait for the move */
-  #move(go: () => Promise<void>): Promise<void> {
-    const moved = this.#whenIdle().then(go);
+  /** @returns a promise that settles before those do that wait for it */
+  #exclusively<T>(go: () => Promise<T>): Promise<T> {
+    const done = this.#whenIdle().then(go);
     const end = () => {
-      this.#moving = undefined;
+      this.#busy = undefined;
     };
-    this.#moving = moved.catch(() => {}).then(end);
-    return moved;
+    this.#busy = done.catch(() => {}).then(end);
+    return done;
   }
 
   async #whenIdle(): Promise<void> {
@@ -198,8 +208,8 @@ export class MovableWriting implements Writing {
 
   #returnLater(): void {
     this.#cancelReturn = this.#places.timers.after(this.#restMs, () => {
-      const mayGo = this.#long === 0 && this.#moving === undefined;
-      if (mayGo) this.#move(() => this.#comeBack()).catch(() => this.#returnLater());
+      const mayGo = this.#long === 0 && this.#busy === undefined;
+      if (mayGo) this.#exclusively(() => this.#comeBack()).catch(() => this.#returnLater());
       else this.#returnLater();
     });
   }

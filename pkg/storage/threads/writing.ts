@@ -1,7 +1,6 @@
 import { rmSync } from "node:fs";
 import { type Awaitable, invariant, type Position } from "../../base/index.js";
 import type {
-  ApplyResult,
   ComparableContent,
   ContentRecord,
   Digest,
@@ -132,8 +131,8 @@ export class WritingHere implements Writing {
     this.#writer = openWriter({ model: threadModel(settings), ...settings, ...ports });
   }
 
-  /** `machine.applyBatch`, unless something of it may take long: then nothing has happened. */
-  applyIfShort(entries: readonly Entry[]): readonly ApplyResult[] | undefined {
+  /** See `SqliteWriter.applyIfShort`. */
+  applyIfShort(entries: readonly Entry[]) {
     return this.#opened().applyIfShort(entries);
   }
 
