@@ -24,16 +24,26 @@ function isMany(value: JsonValue): boolean {
   return typeof value === "object" && value !== null;
 }
 
+/** So many are put in order by insertion before `sort` has set itself up. */
+const FEW_KEYS_MAX = 12;
+
 function sortedKeys(map: object): readonly string[] {
   const keys = Object.keys(map);
-  return keys.every((key, i) => i === 0 || (keys[i - 1] as string) < key) ? keys : keys.sort();
+  if (keys.length > FEW_KEYS_MAX) return keys.sort();
+  for (let next = 1; next < keys.length; next += 1) {
+    const key = keys[next] as string;
+    let at = next;
+    for (; at > 0 && (keys[at - 1] as string) > key; at -= 1) keys[at] = keys[at - 1] as string;
+    keys[at] = key;
+  }
+  return keys;
 }
 
 /** All that JSON writes as it is. */
 const PLAIN = /^[ !#-[\]-\ud7ff\ue000-\uffff]*$/;
 
 /** As `JSON.stringify`, which looks at each character three times as long. */
-function quoted(text: string): string {
+export function quoted(text: string): string {
   return PLAIN.test(text) ? `"${text}"` : JSON.stringify(text);
 }
 

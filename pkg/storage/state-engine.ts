@@ -15,6 +15,7 @@ import {
   type FormatFacts,
   StateMachineError,
 } from "../replication/ports/index.js";
+import { quoted } from "./canonical.js";
 import { DigestSums } from "./digest-sums.js";
 import { decodeEnvelope, type Envelope, type Refusal } from "./envelope.js";
 import { isInForce, LEVEL_FIRST, LEVEL_NEWEST } from "./format-level.js";
@@ -410,47 +411,47 @@ const EXPIRED: Refusal = {
 
 /** @returns the JSON text of a `KeptOutcome` */
 function keptText({ outcome, valueText }: Prepared, request: number | undefined): string {
-  const text =
-    valueText === undefined ? JSON.stringify(outcome) : `{"ok":true,"value":${valueText}}`;
-  return request === undefined ? text : `${text.slice(0, -1)},"request":${request}}`;
+  const end = request === undefined ? "}" : `,"request":${request}}`;
+  if (valueText !== undefined) return `{"ok":true,"value":${valueText}${end}`;
+  return `${JSON.stringify(outcome).slice(0, -1)}${end}`;
 }
 
 /** Collects the applied commands of one batch as text, so that they cost one insert. */
 class RowBuilder {
-  #requests: string[] = [];
-  #results: string[] = [];
-  #effects: string[] = [];
+  #requests = "";
+  #results = "";
+  #effects = "";
+  count = 0;
   firstIndex = Number.POSITIVE_INFINITY;
   #lastIndex = 0;
   chars = 0;
 
-  get count(): number {
-    return this.#requests.length;
-  }
-
   add(envelope: Envelope, index: number, outcome: string, effects: string): void {
     const { requestId, timestampMs } = envelope;
-    if (this.#requests.length === 0) this.firstIndex = index;
+    if (this.count === 0) this.firstIndex = index;
     this.#lastIndex = index;
-    this.#requests.push(`${index},${timestampMs},${JSON.stringify(requestId)}`);
-    this.#results.push(outcome);
-    this.#effects.push(effects);
+    const before = this.count === 0 ? "[" : ",";
+    this.#requests += `${before}${index},${timestampMs},${quoted(requestId)}`;
+    this.#results += before + outcome;
+    this.#effects += before + effects;
+    this.count += 1;
     this.chars += effects.length;
   }
 
   take(): AppliedRow | undefined {
-    if (this.#requests.length === 0) return undefined;
+    if (this.count === 0) return undefined;
     const row = {
       firstIndex: this.firstIndex,
       lastIndex: this.#lastIndex,
-      requests: `[${this.#requests.join(",")}]`,
-      results: `[${this.#results.join(",")}]`,
-      effects: `[${this.#effects.join(",")}]`,
+      requests: `${this.#requests}]`,
+      results: `${this.#results}]`,
+      effects: `${this.#effects}]`,
     };
-    this.#requests = [];
-    this.#results = [];
-    this.#effects = [];
+    this.#requests = "";
+    this.#results = "";
+    this.#effects = "";
     this.firstIndex = Number.POSITIVE_INFINITY;
+    this.count = 0;
     this.chars = 0;
     return row;
   }

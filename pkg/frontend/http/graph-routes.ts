@@ -309,8 +309,11 @@ function fromBody(request: FastifyRequest, op: keyof typeof OPERATION_FIELDS, sh
   const body = bodyMap(request);
   const id = idOf(request);
   const { needs, may } = OPERATION_FIELDS[op];
-  const content = [...needs, ...may].filter((name) => name !== "id" && name !== "if");
-  onlyFields(body, [...content, ...shown]);
+  const isContent = (name: string) =>
+    name !== "id" && name !== "if" && (needs.includes(name) || may.includes(name));
+  if (!Object.keys(body).every(isContent)) {
+    onlyFields(body, [...[...needs, ...may].filter(isContent), ...shown]);
+  }
   if (body.id !== undefined && body.id !== id) throw invalid("id", "it differs from the path's");
   // In this order: what is written behind a spread takes V8 ten times as long.
   return { op, id, ...body };

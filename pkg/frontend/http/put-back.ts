@@ -9,20 +9,29 @@ interface PutBack {
   readonly version: unknown;
 }
 
+interface Stored {
+  readonly operations: unknown;
+  /** On what is stored now, so that the same request may come out differently. */
+  readonly depends: boolean;
+}
+
 /**
  * Operations of plain JSON in their stored form. Who names a version has read the thing, and gives
  * back what was shown: a date as its text. It stays a date.
- * @returns `depends`: on what is stored now, so that the same request may come out differently
  */
-export async function storedOperations(
-  service: Service,
-  operations: unknown,
-): Promise<{ readonly operations: unknown; readonly depends: boolean }> {
+export function storedOperations(service: Service, operations: unknown): Stored | Promise<Stored> {
   const plain = toStoredData(operations, "readable");
   if (!Array.isArray(operations) || !operations.some(isPutBack)) {
     return { operations: plain, depends: false };
   }
-  const stored = [...(plain as unknown[])];
+  return withStoredTypes(service, operations, [...(plain as unknown[])]);
+}
+
+async function withStoredTypes(
+  service: Service,
+  operations: readonly Fields[],
+  stored: unknown[],
+): Promise<Stored> {
   let depends = false;
   for (const [at, operation] of operations.entries()) {
     const put = isPutBack(operation);

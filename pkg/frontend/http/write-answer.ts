@@ -77,10 +77,11 @@ async function write(
   const redirect = flag(query, "redirect");
   if (redirect && (await redirectFromFollower(context, request, reply))) return undefined;
   try {
-    const { operations: stored, depends } =
+    const found =
       face(query) === "exact"
         ? { operations: toStoredData(operations, "exact"), depends: false }
-        : await storedOperations(context.service, operations);
+        : storedOperations(context.service, operations);
+    const { operations: stored, depends } = found instanceof Promise ? await found : found;
     return await context.service.write(stored, depends ? { isQuery: true, ...options } : options);
   } catch (error) {
     if (redirect && (await redirectToLeader(context, request, reply, error))) return undefined;

@@ -42,18 +42,19 @@ export function* applyOperations(
   level: number,
 ): Slices<readonly OperationResult[] | Refusal> {
   const charsMax = changedCharsMax(level);
-  const results: OperationResult[] = [];
-  let steps = 0;
+  const { operations } = command;
+  const results = new Array<OperationResult>(operations.length);
   try {
-    for (const operation of command.operations) {
+    for (let at = 0; at < operations.length; at += 1) {
+      const operation = operations[at] as Operation;
       if (operation.op === "check") check(draft, operation);
       else if ("if" in operation && operation.if !== undefined) checkPrecondition(draft, operation);
-      if (++steps % SLICE_STEPS === 0) yield;
+      if ((at + 1) % SLICE_STEPS === 0) yield;
     }
-    for (const operation of command.operations) {
-      results.push(applyOne(draft, operation, command, { version, charsMax }));
+    for (let at = 0; at < operations.length; at += 1) {
+      results[at] = applyOne(draft, operations[at] as Operation, command, { version, charsMax });
       if (draft.chars > charsMax) throw tooMuchChanged();
-      if (++steps % SLICE_STEPS === 0) yield;
+      if ((at + 1) % SLICE_STEPS === 0) yield;
     }
     if (draft.base.definitions().length === 0 && draft.indexes.size === 0) return results;
     return (yield* brokenConstraint(draft)) ?? results;

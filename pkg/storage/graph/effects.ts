@@ -1,3 +1,4 @@
+import { quoted } from "../canonical.js";
 import { definitionOf, isDefinition } from "./definitions.js";
 import type { Draft } from "./draft.js";
 import type { OperationResult } from "./graph.js";
@@ -19,7 +20,7 @@ export function effectsText(draft: Draft): string | undefined {
   const put: string[] = [];
   for (const [id, { before, after }] of draft.edges) {
     if (after !== undefined) put.push(edgeEffect(after, before === undefined));
-    else if (before !== undefined) gone.push(`{"kind":"edge_deleted","id":${JSON.stringify(id)}}`);
+    else if (before !== undefined) gone.push(`{"kind":"edge_deleted","id":${quoted(id)}}`);
   }
   const parts: string[] = gone;
   for (const { before, after } of draft.nodes.values()) {
@@ -28,7 +29,7 @@ export function effectsText(draft: Draft): string | undefined {
   for (const effect of put) parts.push(effect);
   for (const [id, { before, after }] of draft.nodes) {
     if (after === undefined && before !== undefined) {
-      parts.push(`{"kind":"node_deleted","id":${JSON.stringify(id)}}`);
+      parts.push(`{"kind":"node_deleted","id":${quoted(id)}}`);
     }
   }
   for (const { before, after } of draft.indexes.values()) {
@@ -47,18 +48,22 @@ export function effectsText(draft: Draft): string | undefined {
     const bytes = parts.reduce((sum, part) => sum + Buffer.byteLength(part) + 1, BRACKETS);
     if (bytes > TEXT_BYTES_MAX) return undefined;
   }
-  return `[${parts.join(",")}]`;
+  return listText(parts);
 }
 
 /** As `JSON.stringify`, which takes five times as long for so few fields. */
 export function resultsText(results: readonly OperationResult[]): string {
-  return `[${results.map(resultText).join(",")}]`;
+  return listText(results.map(resultText));
+}
+
+function listText(items: readonly string[]): string {
+  return `[${items.length === 1 ? items[0] : items.join(",")}]`;
 }
 
 function resultText({ op, id, outcome, version, value, text }: OperationResult): string {
   const sum = value === undefined ? "" : `,"value":${value}`;
   const note = text === undefined ? "" : `,"text":${JSON.stringify(text)}`;
-  return `{"op":"${op}","id":${JSON.stringify(id)},"outcome":"${outcome}","version":${version}${sum}${note}}`;
+  return `{"op":"${op}","id":${quoted(id)},"outcome":"${outcome}","version":${version}${sum}${note}}`;
 }
 
 /** Spares the memory for texts that would be thrown away. */
@@ -70,9 +75,9 @@ function charsAtLeast({ nodes, edges }: Draft): number {
 }
 
 function nodeEffect(node: NodeRecord, created: boolean): string {
-  return `{"kind":"node_put","node":{"id":${JSON.stringify(node.id)},"labels":${node.labels},"properties":${node.properties},"version":${node.version}},"created":${created}}`;
+  return `{"kind":"node_put","node":{"id":${quoted(node.id)},"labels":${node.labels},"properties":${node.properties},"version":${node.version}},"created":${created}}`;
 }
 
 function edgeEffect(edge: EdgeRecord, created: boolean): string {
-  return `{"kind":"edge_put","edge":{"id":${JSON.stringify(edge.id)},"from":${JSON.stringify(edge.from)},"to":${JSON.stringify(edge.to)},"type":${JSON.stringify(edge.type)},"properties":${edge.properties},"version":${edge.version}},"created":${created}}`;
+  return `{"kind":"edge_put","edge":{"id":${quoted(edge.id)},"from":${quoted(edge.from)},"to":${quoted(edge.to)},"type":${quoted(edge.type)},"properties":${edge.properties},"version":${edge.version}},"created":${created}}`;
 }

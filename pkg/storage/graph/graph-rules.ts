@@ -4,7 +4,7 @@ import type { DigestSums } from "../digest-sums.js";
 import type { Envelope, Refusal } from "../envelope.js";
 import { isInForce, LEVEL_FIRST } from "../format-level.js";
 import { isSliceable, stepsOf } from "../short-commands.js";
-import { inOneGo, SLICE_STEPS, type Slices } from "../slices.js";
+import { inOneGo, inSlices, type Slices } from "../slices.js";
 import {
   type Counts,
   type Prepared,
@@ -18,7 +18,7 @@ import type { RowStore } from "../tables/row-store.js";
 import { applyOperations, tooMuchChanged } from "./apply-operations.js";
 import { type DecodedCommand, readCommand } from "./commands.js";
 import { hasSameEntries } from "./definitions.js";
-import { Draft, type GraphView } from "./draft.js";
+import { type Change, Draft, type GraphView } from "./draft.js";
 import { effectsText, resultsText } from "./effects.js";
 import type { OperationResult } from "./graph.js";
 import type { EdgeRecord, IndexRecord, NodeRecord } from "./records.js";
@@ -97,7 +97,10 @@ export class GraphRules implements StateRules {
     const draft = new Draft(this.#store);
     const applied =
       command.refusal ?? (yield* applyOperations(draft, command, version, this.level));
-    return { ...this.#toPrepared(draft, applied), commit: (digest) => this.#commit(draft, digest) };
+    return {
+      ...this.#toPrepared(draft, applied),
+      commit: (digest) => this.#commitInSlices(draft, digest),
+    };
   }
 
   #toPrepared(draft: Draft, applied: readonly OperationResult[] | Refusal): Prepared {
@@ -114,27 +117,29 @@ export class GraphRules implements StateRules {
 
   /** Changes the store, the counts and the digest as the draft says. */
   commit(draft: Draft, digest: DigestSums): void {
-    inOneGo(this.#commit(draft, digest));
+    for (const [id, change] of draft.edges) this.#commitEdge(id, change, digest);
+    for (const [id, change] of draft.nodes) this.#commitNode(id, change, digest);
+    this.#commitIndexes(draft, digest);
   }
 
-  *#commit(draft: Draft, digest: DigestSums): Slices {
-    const store = this.#store;
-    let steps = 0;
-    for (const [id, { before, after }] of draft.edges) {
-      if (before === after) continue;
-      this.#edges += count(after) - count(before);
-      digest.changeEdge(id, before, after);
-      store.changeEdge(id, before, after);
-      if (++steps % SLICE_STEPS === 0) yield;
-    }
-    for (const [id, { before, after }] of draft.nodes) {
-      if (before === after) continue;
-      this.#nodes += count(after) - count(before);
-      digest.changeNode(id, before, after);
-      store.changeNode(id, before, after);
-      if (++steps % SLICE_STEPS === 0) yield;
-    }
+  *#commitInSlices(draft: Draft, digest: DigestSums): Slices {
+    yield* inSlices(draft.edges, ([id, change]) => this.#commitEdge(id, change, digest));
+    yield* inSlices(draft.nodes, ([id, change]) => this.#commitNode(id, change, digest));
     this.#commitIndexes(draft, digest);
+  }
+
+  #commitEdge(id: string, { before, after }: Change<EdgeRecord>, digest: DigestSums): void {
+    if (before === after) return;
+    this.#edges += count(after) - count(before);
+    digest.changeEdge(id, before, after);
+    this.#store.changeEdge(id, before, after);
+  }
+
+  #commitNode(id: string, { before, after }: Change<NodeRecord>, digest: DigestSums): void {
+    if (before === after) return;
+    this.#nodes += count(after) - count(before);
+    digest.changeNode(id, before, after);
+    this.#store.changeNode(id, before, after);
   }
 
   #commitIndexes(draft: Draft, digest: DigestSums): void {
