@@ -45,6 +45,7 @@ async function ask(address: string, text: string): Promise<readonly number[]> {
 async function fill(address: string): Promise<void> {
   for (let attempt = 1; ; attempt += 1) {
     try {
+      await findLeader(address);
       await run("pgbench", ["-i", "-q", address]);
       return;
     } catch (error) {
