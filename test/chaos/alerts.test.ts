@@ -50,6 +50,17 @@ describe.skipIf(!hasPrometheus)(`the alerts of examples/monitoring${missing}`, (
       name,
       await HaPair.open({ arbiter: "witness", syncMode: "semi_sync", environment: named(name) }),
     );
+  /** Writes go on while each write to the store of one follower takes two seconds. */
+  const writeToSlowStore = async (cluster: RaftCluster) => {
+    const leader = await cluster.leader();
+    const [follower] = cluster.followers(leader) as [RaftNode];
+    const store = path.join(follower.dataDir, "graph.db-wal");
+    const pid = String(follower.server?.process.pid);
+    const [program, ...args] = slowDisk("pwrite64:delay_enter=2000000");
+    const tracer = spawn(program, [...args, "-P", store, "-p", pid]);
+    ends.push(() => tracer.kill("SIGTERM"));
+    return { follower, stop: write(leader.url, 60) };
+  };
   /** A node alone, called `name-n1`. */
   const alone = async (name: string, more: Partial<NornicdOptions> = {}) => {
     const node = await startNornicd({ dataDir: path.join(folder, name), ...more });
@@ -162,6 +173,10 @@ describe.skipIf(!hasPrometheus)(`the alerts of examples/monitoring${missing}`, (
         "NornicNobodyCouldTakeOver: No standby of lost has all writes: if the primary is lost, nobody takes over",
       ]);
       standby.resume();
+      // A standby that wakes says at first what it knew when it was frozen: the primary is asked.
+      await expect
+        .poll(async () => (await primary.health())?.peers, { timeout: 60_000 })
+        .toMatchObject([{ role: "sync_standby" }]);
       await pair.whole();
       await primary.kill();
       await prometheus.says("lost", [
@@ -201,20 +216,22 @@ describe.skipIf(!hasPrometheus)(`the alerts of examples/monitoring${missing}`, (
     });
 
     it("a follower's store is slower than the log", async () => {
-      await using cluster = await three("behind");
-      const leader = await cluster.leader();
-      const [follower] = cluster.followers(leader) as [RaftNode];
-      const store = path.join(follower.dataDir, "graph.db-wal");
-      const pid = String(follower.server?.process.pid);
-      const [program, ...args] = slowDisk("pwrite64:delay_enter=2000000");
-      const tracer = spawn(program, [...args, "-P", store, "-p", pid]);
-      ends.push(() => tracer.kill("SIGTERM"));
-      const stop = write(leader.url, 60);
+      await using cluster = await three("behind", { NORNICDB_CLUSTER_THREADS: "storage" });
+      const { follower, stop } = await writeToSlowStore(cluster);
       await prometheus.says(
         "behind",
         [`NornicNodeBehind: behind-${follower.id} has * entries to apply: its reads are old`],
         [`NornicNotReady: behind-${follower.id} is not ready: the check storage fails`],
       );
+      await stop();
+    });
+
+    it("a follower's store holds up the thread that it shares with the log", async () => {
+      await using cluster = await three("held");
+      const { follower, stop } = await writeToSlowStore(cluster);
+      await prometheus.says("held", [
+        `NornicNotReady: held-${follower.id} is not ready: the check * fails`,
+      ]);
       await stop();
     });
 
