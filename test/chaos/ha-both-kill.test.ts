@@ -47,7 +47,7 @@ describe("both nodes of a pair killed at the moment of an acknowledgement", () =
         if (isAlone) lostAlone += lost.length;
         else lostTogether += lost.length;
         clients.forget(lost.map(({ requestId }) => requestId));
-        for (const id of await notSetAside(primary, lost)) {
+        for (const id of notSetAside(primary, lost)) {
           problems.push(`${round}: ${id} was acknowledged, is lost and was not set aside`);
         }
         acknowledgements.settle(epoch);

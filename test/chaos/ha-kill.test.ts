@@ -61,7 +61,6 @@ describe("a pair without its primary", () => {
       seed: SEED,
       nodes: () => pair.nodes,
       pauseMs: PAUSE_MS,
-      padBytes: PAD_BYTES,
       mix: { write: 5, cas: 0, read: 20 },
     });
     clients.start();
@@ -70,7 +69,7 @@ describe("a pair without its primary", () => {
       clients,
       rounds: ROUNDS,
       syncMode: "async",
-      frozenMs: FROZEN_MS,
+      frozen: { ms: FROZEN_MS, padBytes: PAD_BYTES },
     });
     const check = await finalCheck(pair, clients);
     console.log(`kill -9, async, standby frozen for ${FROZEN_MS} ms: ${lossesText(losses)}`);

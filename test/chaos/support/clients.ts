@@ -70,6 +70,7 @@ export class Clients {
   /** The longest time between two acknowledgements since it was last set to 0. */
   longestGapMs = 0;
   acks = 0;
+  padBytes: number;
   /** How long each acknowledged write took, from its first attempt; emptied by who looks at it. */
   latenciesMs: number[] = [];
   onAck: ((ack: Acknowledgement) => void) | undefined;
@@ -83,6 +84,7 @@ export class Clients {
 
   constructor(options: ClientsOptions) {
     this.#options = options;
+    this.padBytes = options.padBytes ?? 0;
     this.#mix = options.mix ?? { write: 25, cas: 15, read: 35 };
   }
 
@@ -229,7 +231,7 @@ export class Clients {
   async #add(client: Client): Promise<void> {
     const id = client.nextId();
     this.unknown.add(id);
-    const pad = "x".repeat(this.#options.padBytes ?? 0);
+    const pad = "x".repeat(this.padBytes);
     const body = { labels: [ELEMENT], properties: { value: id, pad } };
     const reply = await this.#change(client, { method: "PUT", id, requestId: id, body });
     if (reply.kind === "done") this.acknowledged.add(id);

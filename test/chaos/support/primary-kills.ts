@@ -4,6 +4,7 @@ import type { AcknowledgedWrite, Clients } from "./clients.js";
 import type { HaPair, SyncMode } from "./ha-pair.js";
 import { spread } from "./leader-kills.js";
 import type { RaftNode } from "./raft-cluster.js";
+import { salvagedOn } from "./salvaged.js";
 
 const SETTLE_MS = 300;
 
@@ -30,8 +31,8 @@ export async function losePrimaries(options: {
   readonly clients: Clients;
   readonly rounds: number;
   readonly syncMode: SyncMode;
-  /** For so long before each kill the standby takes nothing in. */
-  readonly frozenMs?: number;
+  /** For so long before each kill the standby takes nothing in, and writes are so much larger. */
+  readonly frozen?: { readonly ms: number; readonly padBytes: number };
 }): Promise<PrimaryLosses> {
   const { pair, clients, rounds } = options;
   const acknowledgements = new Acknowledgements();
@@ -50,9 +51,12 @@ export async function losePrimaries(options: {
     const successor = pair.other(old);
     const term = await pair.term();
     await sleep(SETTLE_MS);
-    if (options.frozenMs !== undefined) {
+    if (options.frozen !== undefined) {
+      const { padBytes } = clients;
       successor.pause();
-      await sleep(options.frozenMs);
+      clients.padBytes = options.frozen.padBytes;
+      await sleep(options.frozen.ms);
+      clients.padBytes = padBytes;
     }
     const { startMs, check } = await killAtAck(clients, old);
     successor.resume();
@@ -68,7 +72,7 @@ export async function losePrimaries(options: {
     losses.rposMs.push(Math.max(0, ...lost.map(({ atMs }) => startMs - atMs)));
     losses.lost += lost.length;
     clients.forget(lost.map(({ requestId }) => requestId));
-    for (const id of await notSetAside(old, lost)) {
+    for (const id of notSetAside(old, lost)) {
       losses.problems.push(`${round}: ${id} was acknowledged, is lost and was not set aside`);
     }
     acknowledgements.settle(epoch);
@@ -105,12 +109,13 @@ export function firstEntryOf(primary: RaftNode, epoch: number): number {
 }
 
 /** Request ids of these writes that are in no salvage file of that node. */
-export async function notSetAside(
+export function notSetAside(
   node: RaftNode,
   writes: readonly AcknowledgedWrite[],
-): Promise<readonly string[]> {
+): readonly string[] {
   if (writes.length === 0) return [];
-  const kept = await setAside(node);
+  // From the files: the route shows only the first thousand of each.
+  const kept = salvagedOn([node]);
   return writes.map(({ requestId }) => requestId).filter((id) => !kept.has(id));
 }
 
