@@ -1,25 +1,73 @@
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import path from "node:path";
-import { expect, it } from "vitest";
+import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
 import { run } from "../../cmd/nornicctl/testing.js";
+import { loadConfig } from "../../pkg/config/index.js";
 import { environmentName, SETTING_NAMES } from "../../pkg/config/settings.js";
 import { ask } from "./support/ask.js";
-import { runNornicd } from "./support/ended.js";
-import { ROOT, startNornicd } from "./support/nornicd.js";
+import { runNode, runNornicd } from "./support/ended.js";
+import { type Nornicd, ROOT, startNornicd } from "./support/nornicd.js";
+import { BOLT_AND_SQL, listenersOf, runRecordedQueries } from "./support/recorded-queries.js";
+import { RELEASES, releasedFile } from "./support/released-files.js";
 
-/** What others could use of the first release, a line each: it is there for ever. */
-const LINES = readFileSync(path.join(ROOT, "test/process/released/cd62eb7/interface.txt"), "utf8")
-  .trim()
-  .split("\n")
-  .map((line) => line.split(" "));
+/** The public interface of the releases, one name per line. None may be removed. */
+const LINES = [
+  ...new Set(
+    [
+      ...RELEASES.map((release) => releasedFile(release, "interface.txt")),
+      releasedFile("12f5ee3", "interface-more.txt"),
+    ].flatMap((file) => file.toString().trim().split("\n")),
+  ),
+];
+/** @returns the remaining words of each line that starts with `kind` */
 const linesOf = (kind: string) =>
-  LINES.filter(([first]) => first === kind).map((line) => line.slice(1));
+  LINES.filter((line) => line.startsWith(`${kind} `)).map((line) =>
+    line.split(" ").slice(kind.split(" ").length),
+  );
 const missing = (kind: string, isThere: (...words: string[]) => boolean) => {
   const lines = linesOf(kind);
   expect(lines.length).toBeGreaterThan(0);
   return lines.filter((words) => !isThere(...words)).map((words) => words.join(" "));
 };
+
+const UNKNOWN_KEY = /is not a known/;
+const PACKAGE = JSON.parse(readFileSync(path.join(ROOT, "package.json"), "utf8"));
+const load = (entry: string) => import(path.join(ROOT, PACKAGE.exports[entry].default));
+
+const folder = mkdtempSync(path.join(tmpdir(), "released-interface-"));
+let node: Nornicd;
+beforeAll(async () => {
+  node = await startNornicd({ dataDir: path.join(folder, "node"), environment: BOLT_AND_SQL });
+});
+afterAll(async () => {
+  await node?.kill("SIGKILL");
+  rmSync(folder, { recursive: true, force: true });
+});
+
+it("every kind of line is checked below", () => {
+  const kinds = [
+    "setting",
+    "yaml",
+    "export",
+    "entry",
+    "program",
+    "require",
+    "member",
+    "route",
+    "metric",
+    "cypher function",
+    "cypher procedure",
+    "sql function",
+    "sql type",
+    "sql column",
+    "nornicctl",
+    "nornicd",
+    "nornic-replication",
+  ];
+  expect(LINES.filter((line) => !kinds.some((kind) => line.startsWith(`${kind} `)))).toEqual([]);
+});
 
 interface Operation {
   readonly parameters?: readonly { readonly in: string; readonly name: string }[];
@@ -30,11 +78,75 @@ it("every setting is taken", () => {
   expect(missing("setting", (name = "") => names.has(name))).toEqual([]);
 });
 
+it("every YAML key is taken", () => {
+  const isKnown = (key = "") => {
+    const text = key.split(".").reduceRight((value, name) => `{ ${name}: ${value} }`, "x");
+    try {
+      loadConfig({ file: { path: "node.yaml", text } });
+      return true;
+    } catch (error) {
+      // "x" is not a valid value of every setting; only an unknown key counts.
+      return !UNKNOWN_KEY.test(String(error));
+    }
+  };
+  expect(isKnown("cluster.no_such_key")).toBe(false);
+  expect(missing("yaml", isKnown)).toEqual([]);
+});
+
+it("the package has every entry point and program", () => {
+  const require = createRequire(path.join(ROOT, "package.json"));
+  const specifier = (entry: string) => `${PACKAGE.name}${entry.slice(1)}`;
+  expect(missing("entry", (entry = "") => existsSync(require.resolve(specifier(entry))))).toEqual(
+    [],
+  );
+  expect(missing("require", (entry = "", name = "") => name in require(specifier(entry)))).toEqual(
+    [],
+  );
+  expect(missing("program", (name = "") => existsSync(path.join(ROOT, PACKAGE.bin[name])))).toEqual(
+    [],
+  );
+});
+
+it("the objects that the library returns have every member", async () => {
+  const graph = await (await load(".")).openGraph();
+  onTestFinished(() => graph.close());
+  const server = await (await load("./testing")).startTestServer();
+  onTestFinished(() => server.close());
+  const transaction = await graph.transaction(async (given: object) => given);
+  const owners: Record<string, object> = {
+    "openGraph()": graph,
+    "startTestServer()": server,
+    transaction,
+  };
+  const isThere = (name = "") => {
+    const [owner = "", member = ""] = name.split(".");
+    return member in (owners[owner] ?? {});
+  };
+  expect(missing("member", isThere)).toEqual([]);
+});
+
+it("every metric is exported", async () => {
+  const { text } = await ask(`${node.url}/metrics`);
+  expect(missing("metric", (name) => text.includes(`# TYPE ${name} `))).toEqual([]);
+});
+
+it.each([
+  ["cypher function", "SHOW FUNCTIONS YIELD name"],
+  ["cypher procedure", "SHOW PROCEDURES YIELD name"],
+  ["sql function", "SELECT proname FROM pg_proc"],
+  ["sql type", "SELECT typname FROM pg_type"],
+  ["sql column", "SELECT table_name || '.' || column_name FROM information_schema.columns"],
+])("every %s is in the catalog", async (kind, statement) => {
+  const results = await runRecordedQueries(await listenersOf(node), [statement]);
+  const result = results[statement] as string[][] | { readonly rows: string[][] };
+  const names = new Set((Array.isArray(result) ? result : result.rows).flat());
+  expect(missing(kind, (name = "") => names.has(name))).toEqual([]);
+});
+
 it("every export is there, with its members", async () => {
-  const { exports } = JSON.parse(readFileSync(path.join(ROOT, "package.json"), "utf8"));
   const modules = new Map<string, Record<string, unknown>>();
   for (const [entry = ""] of linesOf("export")) {
-    modules.set(entry, await import(path.join(ROOT, exports[entry].default)));
+    modules.set(entry, await load(entry));
   }
   const isThere = (entry = "", name = "") => {
     const [own = "", member] = name.split(".");
@@ -47,11 +159,7 @@ it("every export is there, with its members", async () => {
 });
 
 it("every route takes its parameters", async () => {
-  const dataDir = mkdtempSync(path.join(tmpdir(), "released-interface-"));
-  const node = await startNornicd({ dataDir });
   const { paths } = (await ask(`${node.url}/openapi.json`)).body;
-  await node.kill("SIGKILL");
-  rmSync(dataDir, { recursive: true });
   const isThere = (method = "", at = "", where?: string, name?: string) => {
     const operation = paths[at]?.[method] as Operation | undefined;
     if (where === undefined || operation === undefined) return operation !== undefined;
@@ -63,6 +171,10 @@ it("every route takes its parameters", async () => {
 it.each([
   ["nornicctl", async (verb: readonly string[]) => (await run([...verb, "--help"])).out],
   ["nornicd", async (verb: readonly string[]) => (await runNornicd([...verb, "--help"])).out],
+  [
+    "nornic-replication",
+    async () => (await runNode([path.join(ROOT, PACKAGE.bin["nornic-replication"]), "--help"])).out,
+  ],
 ])("%s has every verb and option", async (program, help) => {
   const isOption = (word = "") => word.startsWith("-");
   const verbs = linesOf(program).map((words) => words.filter((word) => !isOption(word)).join(" "));

@@ -1,17 +1,22 @@
-import { spawnSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
-import { gunzipSync } from "node:zlib";
-import { afterAll, afterEach, expect, it } from "vitest";
+import { afterAll, afterEach, describe, expect, it } from "vitest";
 import { ask } from "./support/ask.js";
 import { runNode } from "./support/ended.js";
-import { NORNICCTL, type Nornicd, ROOT, startNornicd } from "./support/nornicd.js";
+import { NORNICCTL, type Nornicd, startNornicd } from "./support/nornicd.js";
 import { until } from "./support/raft-cluster.js";
+import { BOLT_AND_SQL, listenersOf, runRecordedQueries } from "./support/recorded-queries.js";
+import {
+  RELEASES,
+  type Release,
+  releasedFile,
+  releasedJson,
+  unpackReleased,
+} from "./support/released-files.js";
 
-/** What the first release stored in each mode, and what it answered of it. */
-const STORES = path.join(ROOT, "test/process/released/cd62eb7");
 const PAGE = 1_000;
+const CATCH_UP = { timeout: 120_000, interval: 200 };
 const EDGES =
   "MATCH (a)-[r]->(b) RETURN elementId(r), elementId(a), elementId(b), type(r), properties(r)";
 
@@ -35,22 +40,14 @@ afterEach(async () => {
 });
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
-const unzipped = (name: string) => gunzipSync(readFileSync(path.join(STORES, `${name}.gz`)));
-
-function unpack(name: string): string {
-  const dataDir = path.join(folder, name);
-  mkdirSync(dataDir, { recursive: true });
-  const archive = path.join(STORES, `${name}.tar.gz`);
-  const { status, stderr } = spawnSync("tar", ["-xzf", archive, "-C", dataDir]);
-  expect(status, String(stderr)).toBe(0);
-  return dataDir;
-}
-
 /** The addresses of members are in what they stored: a port that is taken is waited for. */
 async function start(dataDir: string, environment: Record<string, string> = {}): Promise<Nornicd> {
   for (;;) {
     try {
-      const node = await startNornicd({ dataDir, environment });
+      const node = await startNornicd({
+        dataDir,
+        environment: { ...BOLT_AND_SQL, ...environment },
+      });
       running.push(node);
       return node;
     } catch (error) {
@@ -77,9 +74,11 @@ async function contentOf({ url }: Nornicd): Promise<Content> {
   return { nodes, edges, indexed: found.body.items.map(({ id }: { id: string }) => id) };
 }
 
-/** Everything is there, and can be changed. */
-async function holds(nodes: readonly Nornicd[], name: string, sameVersions = true): Promise<void> {
-  const told = JSON.parse(unzipped(`${name}.json`).toString()) as Content;
+/** Every node returns what the release returned for the same store, and replicates a new write. */
+async function holds(nodes: readonly Nornicd[], release: Release, name: string): Promise<void> {
+  const recorded = releasedJson<Content>(release, name);
+  // Versions are positions in a region's own log.
+  const sameVersions = name !== "regions";
   const byId = (a: { readonly id: string }, b: { readonly id: string }) => (a.id < b.id ? -1 : 1);
   const plain = ({ nodes: all, edges, indexed }: Content) => ({
     nodes: all.map((node) => (sameVersions ? node : { ...node, version: 0 })).sort(byId),
@@ -88,7 +87,23 @@ async function holds(nodes: readonly Nornicd[], name: string, sameVersions = tru
       .sort(byId),
     indexed: [...indexed].sort(),
   });
-  for (const node of nodes) expect(plain(await contentOf(node))).toEqual(plain(told));
+  for (const node of nodes) {
+    // A member that was stopped early has to catch up first.
+    await expect.poll(async () => plain(await contentOf(node)), CATCH_UP).toEqual(plain(recorded));
+  }
+  // The first release had no query languages.
+  if (release !== "cd62eb7") {
+    const results = releasedJson<Record<string, unknown>>(release, `${name}-queries`);
+    for (const node of nodes) {
+      // Indexes and constraints are local to the region that created them, the first one.
+      const hasSchema = name !== "regions" || node === nodes[0];
+      const statements = Object.keys(results).filter(
+        (text) => hasSchema || !text.startsWith("SHOW"),
+      );
+      const expected = Object.fromEntries(statements.map((text) => [text, results[text]]));
+      expect(await runRecordedQueries(await listenersOf(node), statements)).toEqual(expected);
+    }
+  }
   await until("a node takes writes", async () => {
     const answers = nodes.map(({ url }) => ask(`${url}/nodes/new`, "PUT", { labels: ["New"] }));
     return (await Promise.all(answers)).some(({ status }) => status === 201 || status === 200);
@@ -100,60 +115,72 @@ async function holds(nodes: readonly Nornicd[], name: string, sameVersions = tru
   }
 }
 
-it.each(["standalone", "standalone-killed"])("opens whole: %s", async (name) => {
-  await holds([await start(unpack(name))], "standalone");
-});
+interface Member {
+  readonly id: string;
+  readonly port: number;
+  readonly region?: string;
+}
 
-it("opens whole: a snapshot", async () => {
-  const [file, dataDir] = [path.join(folder, "snapshot"), path.join(folder, "restored")];
-  writeFileSync(file, unzipped("standalone.snapshot"));
-  const { code, err } = await runNode([
-    NORNICCTL,
-    "snapshot",
-    "restore",
-    file,
-    "--data-dir",
-    dataDir,
-  ]);
-  expect(code, err).toBe(0);
-  await holds([await start(dataDir)], "standalone");
-});
+const at = ({ port }: Member) => `127.0.0.1:${port}`;
 
-const at = (port: number) => `127.0.0.1:${port}`;
-const member = (mode: string, id: string, port: number) => ({
-  NORNICDB_CLUSTER_MODE: mode,
-  NORNICDB_CLUSTER_NODE_ID: id,
-  NORNICDB_CLUSTER_BIND_ADDR: at(port),
-});
+describe.each(RELEASES)("data of %s opens whole", (release) => {
+  const unpack = (name: string) => unpackReleased(release, name, path.join(folder, release, name));
 
-it("opens whole: a cluster", async () => {
-  const ports = { n1: 45131, n2: 33751, n3: 41621 };
-  const nodes = Object.entries(ports).map(([id, port]) =>
-    start(unpack(`raft-${id}`), member("raft", id, port)),
-  );
-  await holds(await Promise.all(nodes), "raft");
-});
+  /** @param settingsOf - a member's further settings, given one of the other members */
+  async function startMembers(
+    name: string,
+    mode: string,
+    settingsOf: (own: Member, other: Member) => Record<string, string> = () => ({}),
+  ): Promise<Nornicd[]> {
+    const members = releasedJson<Member[]>(release, `${name}-nodes`);
+    const nodes = members.map((own) =>
+      start(unpack(`${name}-${own.id}`), {
+        NORNICDB_CLUSTER_MODE: mode,
+        NORNICDB_CLUSTER_NODE_ID: own.id,
+        NORNICDB_CLUSTER_BIND_ADDR: at(own),
+        ...settingsOf(own, members.find((one) => one !== own) as Member),
+      }),
+    );
+    return Promise.all(nodes);
+  }
 
-it("opens whole: a pair", async () => {
-  const [p1, p2] = [43235, 41193];
-  const primary = { NORNICDB_CLUSTER_HA_ROLE: "primary", NORNICDB_CLUSTER_HA_PEER_ADDR: at(p2) };
-  const standby = { NORNICDB_CLUSTER_HA_ROLE: "standby", NORNICDB_CLUSTER_HA_PEER_ADDR: at(p1) };
-  const nodes = await Promise.all([
-    start(unpack("pair-p1"), { ...member("ha_standby", "p1", p1), ...primary }),
-    start(unpack("pair-p2"), { ...member("ha_standby", "p2", p2), ...standby }),
-  ]);
-  await holds(nodes, "pair");
-});
+  it.each(["standalone", "standalone-killed"])("%s", async (name) => {
+    await holds([await start(unpack(name))], release, "standalone");
+  });
 
-it("opens whole: two regions", async () => {
-  const [eu1, us1] = [44811, 36135];
-  const region = (own: string, port: number, other: string, there: number) =>
-    start(unpack(`regions-${own}1`), {
-      ...member("multi_region", `${own}1`, port),
-      NORNICDB_CLUSTER_REGION_ID: own,
-      NORNICDB_CLUSTER_REMOTE_REGIONS: `${other}:${at(there)}`,
-    });
-  const nodes = await Promise.all([region("eu", eu1, "us", us1), region("us", us1, "eu", eu1)]);
-  // Versions are positions in a region's own log.
-  await holds(nodes, "regions", false);
+  it("a snapshot", async () => {
+    const file = path.join(folder, `${release}.snapshot`);
+    const dataDir = path.join(folder, release, "restored");
+    writeFileSync(file, releasedFile(release, "standalone.snapshot"));
+    const { code, err } = await runNode([
+      NORNICCTL,
+      "snapshot",
+      "restore",
+      file,
+      "--data-dir",
+      dataDir,
+    ]);
+    expect(code, err).toBe(0);
+    await holds([await start(dataDir)], release, "standalone");
+  });
+
+  it("a cluster", async () => {
+    await holds(await startMembers("raft", "raft"), release, "raft");
+  });
+
+  it("a pair", async () => {
+    const nodes = await startMembers("pair", "ha_standby", (own, other) => ({
+      NORNICDB_CLUSTER_HA_ROLE: own.id === "p1" ? "primary" : "standby",
+      NORNICDB_CLUSTER_HA_PEER_ADDR: at(other),
+    }));
+    await holds(nodes, release, "pair");
+  });
+
+  it("two regions", async () => {
+    const nodes = await startMembers("regions", "multi_region", (own, other) => ({
+      NORNICDB_CLUSTER_REGION_ID: `${own.region}`,
+      NORNICDB_CLUSTER_REMOTE_REGIONS: `${other.region}:${at(other)}`,
+    }));
+    await holds(nodes, release, "regions");
+  });
 });
