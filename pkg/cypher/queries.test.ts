@@ -321,7 +321,7 @@ describe("writing", () => {
     expect(rows(session, "MATCH (n:N) SET n = {z: 1.0} SET n['k' + 'ey'] = 2 RETURN n")).toEqual([
       "(:N {key: 2, z: 1.0})",
     ]);
-    expect(refusal(session, "MATCH (n:N) SET n.m = {a: 1}").phase).toBe("compile time");
+    expect(refusal(session, "MATCH (n:N) SET n.m = {a: 1}").phase).toBe("runtime");
     expect(refusal(session, "UNWIND [{a: 1}, 1] AS m MATCH (n:N) SET n.m = m").detail).toBe(
       "InvalidPropertyType",
     );

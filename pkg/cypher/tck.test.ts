@@ -6,7 +6,7 @@ import {
 } from "../../test/support/cypher/tck-scenarios.js";
 
 /** Rises with the engine and never falls. */
-const PASSING_MIN = 2_932;
+const PASSING_MIN = 3_897;
 
 /** Scenarios that fail, by the beginning of their name, each with the reason. */
 const KNOWN_FAILURES: ReadonlyMap<string, string> = new Map([]);

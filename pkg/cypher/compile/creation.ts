@@ -1,5 +1,5 @@
 import { NodeValue, type Value, type ValueMap } from "../../values/index.js";
-import { CypherError, runtimeError, syntaxError } from "../errors.js";
+import { runtimeError, syntaxError } from "../errors.js";
 import { pathOf } from "../match/run-steps.js";
 import type { PathSpec } from "../match/spec.js";
 import type { Row, Running } from "../run/running.js";
@@ -12,7 +12,7 @@ import type {
   NodePattern,
   PathPattern,
 } from "../syntax/ast.js";
-import type { Compiler, Evaluate } from "./compiler.js";
+import type { Compiler } from "./compiler.js";
 import { givenLabels } from "./labels.js";
 import { alreadyBound, typeConflict } from "./patterns.js";
 import type { Scope } from "./scope.js";
@@ -134,30 +134,13 @@ export class Creation {
     at: number,
   ): (row: Row, run: Running) => ValueMap {
     if (properties === undefined) return () => NOTHING;
-    const compiled = this.#c.expression(properties, this.#scope);
-    if (properties.kind === "map") {
-      for (const { key, value } of properties.entries) {
-        refuseStatically(this.#c.expression(value, this.#scope).type, key, value.at);
-      }
-    }
-    const { evaluate }: { evaluate: Evaluate } = compiled;
+    const { evaluate } = this.#c.expression(properties, this.#scope);
     return (row, run) => checkedProperties(evaluate(row, run), at, run);
   }
 }
 
 const NOTHING: ValueMap = new Map();
 const NODE_LIKE: ReadonlySet<StaticType["kind"]> = new Set(["any", "null"]);
-
-/** @throws CypherError `InvalidPropertyType` where the type alone shows it */
-export function refuseStatically(type: StaticType, key: string, at: number): void {
-  const item = type.kind === "list" ? type.item?.kind : undefined;
-  const bad = [type.kind, item].find((kind) => kind !== undefined && UNSTORABLE.has(kind));
-  if (bad === undefined) return;
-  const message = `Property values can only be of primitive types or lists of them, but ${key} holds a ${bad}`;
-  throw new CypherError("TypeError", "InvalidPropertyType", message, { at });
-}
-
-const UNSTORABLE: ReadonlySet<string> = new Set(["map", "node", "edge", "path"]);
 
 function mergedId(
   kind: "node" | "edge",

@@ -6,7 +6,7 @@ import type { Expression } from "../syntax/ast.js";
 import { elementOf, propertyOf, sliceOf } from "./access.js";
 import { compileCall } from "./calls.js";
 import type { Compiled, Compiler, Evaluate, Nested } from "./compiler.js";
-import { expectKinds, truth, typeMismatch, wrongType } from "./failures.js";
+import { expectAccess, expectKinds, truth, typeMismatch, wrongType } from "./failures.js";
 import { labelTest } from "./labels.js";
 import { compileBinary, compileChain, compileNot, compileSign } from "./operators.js";
 import type { Scope } from "./scope.js";
@@ -168,8 +168,8 @@ function compileProperty(
 function compileIndex(c: Compiler, expression: ExpressionOf<"index">, scope: Scope): Compiled {
   const target = c.expression(expression.target, scope);
   const index = c.expression(expression.index, scope);
-  expectKinds(target, ["list", "map", "node", "edge"], expression.at);
-  if (target.type.kind === "list") expectKinds(index, ["integer"], expression.index.at);
+  expectAccess(target, ["list", "map", "node", "edge"], expression.at);
+  if (target.type.kind === "list") expectAccess(index, ["integer"], expression.index.at);
   else if (target.type.kind !== "any" && target.type.kind !== "null")
     expectKinds(index, ["string"], expression.index.at);
   return {

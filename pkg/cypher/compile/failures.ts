@@ -13,6 +13,17 @@ export function expectKinds(
   throw typeMismatch(describeKinds(kinds), compiled.type, at);
 }
 
+/** Like `expectKinds`, for the operands of `[]`, where openCypher requires a `TypeError`. */
+export function expectAccess(
+  compiled: Compiled,
+  kinds: readonly StaticType["kind"][],
+  at: number,
+): void {
+  if (canBe(compiled.type, kinds)) return;
+  const { message } = typeMismatch(describeKinds(kinds), compiled.type, at);
+  throw new CypherError("TypeError", "InvalidArgumentType", message, { at });
+}
+
 export function typeMismatch(expected: string, found: StaticType, at: number): CypherError {
   const message = `Type mismatch: expected ${expected} but was ${describeType(found)}`;
   return syntaxError("InvalidArgumentType", message, at);

@@ -1,10 +1,11 @@
 import { syntaxError } from "../errors.js";
 import { distinctRows, filterRows, projectRows } from "../run/row-operators.js";
 import type { Running } from "../run/running.js";
-import type { Projection, ProjectionItem } from "../syntax/ast.js";
-import { Aggregation } from "./aggregation.js";
+import type { Expression, Projection, ProjectionItem } from "../syntax/ast.js";
+import { Aggregation, hasAggregate } from "./aggregation.js";
 import type { Compiled, Compiler, Operator } from "./compiler.js";
 import { describeExpression } from "./describe.js";
+import { fingerprint, namesIn, rewrite } from "./names.js";
 import { compileOrdering } from "./ordering.js";
 import { Scope } from "./scope.js";
 
@@ -62,7 +63,7 @@ function project(
   // Without DISTINCT the old variables can still be sorted by and filtered on.
   const visible = projection.distinct ? after : scope.inner().adopt(after);
   operators.push(...compileOrdering(c, projection, items, visible, scope, isInOrder));
-  operators.push(...compileWhere(c, projection, visible));
+  operators.push(...compileWhere(c, projection, items, visible, scope));
   return { operators, scope: after, columns };
 }
 
@@ -77,13 +78,36 @@ function aggregated(
   const columns = columnsOf(items, after);
   if (projection.distinct) operators.push(distinctRows(columns.map(({ slot }) => slot)));
   operators.push(...compileOrdering(c, projection, items, after, scope));
-  operators.push(...compileWhere(c, projection, after));
+  operators.push(...compileWhere(c, projection, items, after, scope));
   return { operators, scope: after, columns };
 }
 
-function compileWhere(c: Compiler, { where }: Projection, scope: Scope): readonly Operator[] {
+/** After DISTINCT or aggregation, WHERE may repeat a projected expression whose variables are gone. */
+function compileWhere(
+  c: Compiler,
+  { where }: Projection,
+  items: readonly ProjectionItem[],
+  visible: Scope,
+  before: Scope,
+): readonly Operator[] {
   if (where === undefined) return [];
-  return [filterRows(c.predicate(where, scope), where.at, describeExpression(where))];
+  const isGone = (name: string) => before.has(name) && !visible.has(name);
+  const repeatable = items.filter(
+    ({ expression }) => [...namesIn(expression)].some(isGone) && !hasAggregate(c, expression),
+  );
+  const names = new Map(repeatable.map(({ expression, name }) => [fingerprint(expression), name]));
+  const replace = (part: Expression): Expression | undefined => {
+    const name = names.get(fingerprint(part));
+    if (name !== undefined) return { kind: "variable", name, at: part.at };
+    // Inside a comprehension that declares the name again, it is another variable.
+    const declared = [
+      "variable" in part ? part.variable : "",
+      "accumulator" in part ? part.accumulator : "",
+    ];
+    return declared.some(isGone) ? part : undefined;
+  };
+  const predicate = names.size === 0 ? where : rewrite(where, replace);
+  return [filterRows(c.predicate(predicate, visible), where.at, describeExpression(where))];
 }
 
 function columnsOf(items: readonly ProjectionItem[], scope: Scope): readonly Column[] {

@@ -15,7 +15,7 @@ import {
 } from "../run/writes.js";
 import type { ClauseOf, Expression, RemoveItem, SetItem } from "../syntax/ast.js";
 import type { Compiler, Operator } from "./compiler.js";
-import { Creation, refuseStatically } from "./creation.js";
+import { Creation } from "./creation.js";
 import { describeExpression } from "./describe.js";
 import { expectKinds, wrongType } from "./failures.js";
 import { givenLabels } from "./labels.js";
@@ -96,8 +96,6 @@ function compileSetProperty(
   expectKinds(target, THINGS, at);
   const value = c.expression(item.value, scope);
   const key = keyOf(c, item, scope);
-  const shown = typeof item.key === "string" ? item.key : describeExpression(item.key);
-  refuseStatically(value.type, shown, item.value.at);
   return (row, run) => {
     const goal = target.evaluate(row, run);
     if (goal === null) return;

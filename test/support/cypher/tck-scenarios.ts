@@ -135,7 +135,7 @@ class ScenarioRun {
 
   #procedure(text: string, table: readonly (readonly string[])[]): void {
     const [, name = "", inputs = "", outputs = ""] =
-      /procedure ([\w.]+)\((.*?)\) :: \((.*?)\):?$/.exec(text) ?? [];
+      /procedure ([\w.]+)\((.*?)\) :: \((.*?)\)\s*:?$/.exec(text) ?? [];
     const fields = (list: string) =>
       list.split(",").flatMap((one) => {
         const [field = "", type = ""] = one.split("::").map((part) => part.trim());
@@ -198,7 +198,7 @@ class ScenarioRun {
       if (error.code === code) return;
       throw new Mismatch(`expected ${code}, found ${error.code} (${error.message})`);
     }
-    const found = `${error.kind} at ${phase === "any time" ? phase : error.phase}: ${error.detail}`;
+    const found = `${error.kind} at ${phase === "any time" ? phase : error.phase}: ${detail === "*" ? detail : error.detail}`;
     if (found !== expected)
       throw new Mismatch(`expected ${expected}, found ${found} (${error.reason})`);
   }
