@@ -77,7 +77,7 @@ export {
 export { openSqliteStorage } from "./open-sqlite-storage.js";
 export type { ClosedConflict, Conflict, ConflictVersion } from "./regions/conflict.js";
 export type { ConflictNews, ConflictNotice } from "./regions/conflict-news.js";
-export type { Image, Resolver } from "./regions/decide.js";
+export type { Image, Resolver } from "./regions/conflict-resolver.js";
 export { REGION_LIMITS } from "./regions/limits.js";
 export {
   encodeRegionOperation,

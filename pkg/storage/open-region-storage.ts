@@ -5,7 +5,7 @@ import { type FileLock, silentLogger } from "../runtime/index.js";
 import { STORAGE_LIMITS } from "./limits.js";
 import type { Conflict } from "./regions/conflict.js";
 import type { ConflictNews } from "./regions/conflict-news.js";
-import type { Resolver } from "./regions/decide.js";
+import type { Resolver } from "./regions/conflict-resolver.js";
 import type { RegionalOptions } from "./regions/open-session.js";
 import type { WriterRegionLog } from "./regions/region-log.js";
 import { regionModel } from "./regions/region-model.js";

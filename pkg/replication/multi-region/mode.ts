@@ -24,7 +24,7 @@ import { RegionFormats } from "./region-formats.js";
 import { RegionMeters } from "./region-meters.js";
 import { RegionOrders } from "./region-orders.js";
 import { type OperationOutcome, RegionProposals } from "./region-proposals.js";
-import { RegionRunner } from "./region-runner.js";
+import { RegionRunner } from "./region-streamer.js";
 import { RegionWaits } from "./region-waits.js";
 import { toProposed } from "./to-proposed.js";
 import type { RegionRemarks } from "./wire/index.js";

@@ -1,5 +1,5 @@
 import type { JsonValue, RegionId } from "../../base/index.js";
-import type { Decider } from "./decide.js";
+import type { Decider } from "./conflict-resolver.js";
 import {
   disagrees,
   faceOf,

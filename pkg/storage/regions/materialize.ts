@@ -2,7 +2,7 @@ import { canonicalText, labelsText } from "../canonical.js";
 import { Draft, type GraphView } from "../graph/draft.js";
 import { type EdgeRecord, edgeRecord, type NodeRecord, nodeRecord } from "../graph/records.js";
 import { conflictsOf } from "./conflict.js";
-import type { Decider, Image } from "./decide.js";
+import type { Decider, Image } from "./conflict-resolver.js";
 import type { RegionState } from "./region-state.js";
 import { Mark } from "./region-store.js";
 import type { Register } from "./register.js";

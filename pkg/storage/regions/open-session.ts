@@ -1,6 +1,6 @@
 import { StateMachineError } from "../../replication/ports/index.js";
 import { type ClosedEntry, orderClosed } from "./closed-conflicts.js";
-import type { Resolver, Strategy } from "./decide.js";
+import type { Resolver, Strategy } from "./conflict-resolver.js";
 import { REGION_LIMITS } from "./limits.js";
 import type { Session } from "./materialize.js";
 import { REGION_NOTE, type Region, readRegion } from "./region-record.js";

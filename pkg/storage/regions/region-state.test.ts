@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { type JsonValue, parseRegionId, type RegionId } from "../../base/index.js";
 import type { Change } from "./change.js";
 import { changeText, parseChange } from "./change-text.js";
-import type { Image, Strategy } from "./decide.js";
+import type { Image, Strategy } from "./conflict-resolver.js";
 import { MemoryThings } from "./memory-things.js";
 import { RegionState } from "./region-state.js";
 import { type Choice, resolveConflict } from "./resolve-conflict.js";

@@ -2,7 +2,7 @@ import { invariant, type RegionId } from "../../base/index.js";
 import type { Change } from "./change.js";
 import { ClosedConflicts, type ClosedEntry } from "./closed-conflicts.js";
 import { type ClosedConflict, type Conflict, conflictsOf, endConflict } from "./conflict.js";
-import { Decider, type Image, type Strategy } from "./decide.js";
+import { Decider, type Image, type Strategy } from "./conflict-resolver.js";
 import { mergeThing } from "./merge-change.js";
 import { stableVector, withoutForgotten } from "./retention.js";
 import type { RegionRules } from "./rules.js";

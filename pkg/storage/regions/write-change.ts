@@ -2,7 +2,7 @@ import { invariant, type JsonObject, type JsonValue } from "../../base/index.js"
 import { canonicalText } from "../canonical.js";
 import type { Change, PropertyWrite, ThingChange } from "./change.js";
 import { type ClosedConflict, conflictsOf } from "./conflict.js";
-import type { Decider, Image } from "./decide.js";
+import type { Decider, Image } from "./conflict-resolver.js";
 import { EMPTY_REGISTER, isContained, type Register, type Run } from "./register.js";
 import type { ClockReading } from "./stamp.js";
 import { emptyThing, type Thing } from "./thing.js";

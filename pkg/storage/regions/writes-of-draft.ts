@@ -1,7 +1,7 @@
 import type { JsonObject } from "../../base/index.js";
 import type { Draft } from "../graph/draft.js";
 import type { EdgeRecord, NodeRecord } from "../graph/records.js";
-import type { Image } from "./decide.js";
+import type { Image } from "./conflict-resolver.js";
 import type { Session } from "./materialize.js";
 import { type ThingWrite, writeBetween } from "./write-change.js";
 

@@ -3,7 +3,7 @@ import { canonicalText } from "../../../pkg/storage/canonical.js";
 import type { Change, ThingChange } from "../../../pkg/storage/regions/change.js";
 import { parseChange } from "../../../pkg/storage/regions/change-text.js";
 import { closedName } from "../../../pkg/storage/regions/closed-conflicts.js";
-import type { Image } from "../../../pkg/storage/regions/decide.js";
+import type { Image } from "../../../pkg/storage/regions/conflict-resolver.js";
 import { compareStamps } from "../../../pkg/storage/regions/stamp.js";
 import { LARGEST } from "../regions/command-world.js";
 import { pureOutcome } from "../regions/pure-outcome.js";

@@ -3,7 +3,7 @@ import { ReplicationError } from "../../../pkg/replication/errors.js";
 import type { ApplyResult } from "../../../pkg/replication/ports/index.js";
 import { encodeOperations, type Operation } from "../../../pkg/storage/index.js";
 import { closedName } from "../../../pkg/storage/regions/closed-conflicts.js";
-import type { Resolver } from "../../../pkg/storage/regions/decide.js";
+import type { Resolver } from "../../../pkg/storage/regions/conflict-resolver.js";
 import { encodeRegionOperation } from "../../../pkg/storage/regions/region-commands.js";
 import type { Region } from "../../../pkg/storage/regions/region-record.js";
 import type { StrategyName } from "../../../pkg/storage/regions/region-settings.js";

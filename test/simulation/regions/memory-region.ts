@@ -3,7 +3,7 @@ import { ReplicationError } from "../../../pkg/replication/errors.js";
 import type { ApplyResult, Digest, Entry } from "../../../pkg/replication/ports/index.js";
 import { MemoryStore } from "../../../pkg/storage/memory/memory-store.js";
 import type { Conflict } from "../../../pkg/storage/regions/conflict.js";
-import type { Image, Resolver } from "../../../pkg/storage/regions/decide.js";
+import type { Image, Resolver } from "../../../pkg/storage/regions/conflict-resolver.js";
 import { openSession, type RegionalOptions } from "../../../pkg/storage/regions/open-session.js";
 import type { Region } from "../../../pkg/storage/regions/region-record.js";
 import {

@@ -1,7 +1,7 @@
 import { parseRegionId, type RegionId } from "../../../pkg/base/index.js";
 import { parseChange } from "../../../pkg/storage/regions/change-text.js";
 import { closedName } from "../../../pkg/storage/regions/closed-conflicts.js";
-import type { Strategy } from "../../../pkg/storage/regions/decide.js";
+import type { Strategy } from "../../../pkg/storage/regions/conflict-resolver.js";
 import { MemoryThings } from "../../../pkg/storage/regions/memory-things.js";
 import { RegionState } from "../../../pkg/storage/regions/region-state.js";
 import { REGION_RULES } from "../../../pkg/storage/regions/rules.js";

@@ -3,7 +3,7 @@ import { canonicalText } from "../../../pkg/storage/canonical.js";
 import type { Change } from "../../../pkg/storage/regions/change.js";
 import { changeText, parseChange } from "../../../pkg/storage/regions/change-text.js";
 import { closedName } from "../../../pkg/storage/regions/closed-conflicts.js";
-import type { Image, Strategy } from "../../../pkg/storage/regions/decide.js";
+import type { Image, Strategy } from "../../../pkg/storage/regions/conflict-resolver.js";
 import { MemoryThings } from "../../../pkg/storage/regions/memory-things.js";
 import { RegionState } from "../../../pkg/storage/regions/region-state.js";
 import { type Choice, resolveConflict } from "../../../pkg/storage/regions/resolve-conflict.js";
