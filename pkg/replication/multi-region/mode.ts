@@ -24,7 +24,7 @@ import { RegionFormats } from "./region-formats.js";
 import { RegionMeters } from "./region-meters.js";
 import { RegionOrders } from "./region-orders.js";
 import { type OperationOutcome, RegionProposals } from "./region-proposals.js";
-import { RegionRunner } from "./region-streamer.js";
+import { RegionStreamer } from "./region-streamer.js";
 import { RegionWaits } from "./region-waits.js";
 import { toProposed } from "./to-proposed.js";
 import type { RegionRemarks } from "./wire/index.js";
@@ -41,7 +41,7 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
   readonly #founding: Founding;
   readonly #links: RegionLinks;
   readonly #formats: RegionFormats;
-  readonly #runner: RegionRunner;
+  readonly #streamer: RegionStreamer;
   readonly #waits: RegionWaits;
   readonly #pump: FactsPump;
   readonly #alarms: ClockAlarms;
@@ -102,14 +102,14 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
       changed: ({ region }) => this.#note("region_promoted", region, "by an operator"),
     });
     this.#reception = this.#openReception();
-    this.#runner = this.#openRunner();
+    this.#streamer = this.#openStreamer();
     this.#waits = new RegionWaits({
       clock,
       self: settings.self,
       patienceMs: parts.waitMs,
       all: parts.semiSync,
-      wait: (request, seq) => this.#runner.input({ kind: "wait", request, seq }),
-      forsake: (request) => this.#runner.input({ kind: "forsake", request }),
+      wait: (request, seq) => this.#streamer.input({ kind: "wait", request, seq }),
+      forsake: (request) => this.#streamer.input({ kind: "forsake", request }),
     });
     this.#pump = new FactsPump({
       log: parts.regions,
@@ -126,8 +126,8 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
     return new Reception({
       promoted: (promotion) => this.#promotions.heard(promotion),
       facts: () => this.#facts,
-      isLeading: () => this.#runner.isLeading,
-      take: (message) => this.#runner.request(message),
+      isLeading: () => this.#streamer.isLeading,
+      take: (message) => this.#streamer.request(message),
       format: () => this.#parts.level?.facts,
       surveyFormat: () => this.#raft.surveyFormat(),
       followFormat: (level) => this.#raft.followFormat(level),
@@ -152,9 +152,9 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
     });
   }
 
-  #openRunner(): RegionRunner {
+  #openStreamer(): RegionStreamer {
     const { regionCore, regions } = this.#parts;
-    return new RegionRunner({
+    return new RegionStreamer({
       core: regionCore,
       log: {
         changes: async (origin, after, limits) => {
@@ -261,7 +261,7 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
   async close(): Promise<void> {
     this.#started = false;
     this.#pump.close();
-    this.#runner.close();
+    this.#streamer.close();
     this.#links.disconnect();
     await this.#raft.close();
     await this.#parts.closeLinks();
@@ -305,7 +305,7 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
     const { self } = this.#parts.settings;
     if (facts?.self === self) {
       const { have, floor, known, lost } = facts;
-      this.#runner.input({ kind: "applied", view: { have, floor, known, lost } });
+      this.#streamer.input({ kind: "applied", view: { have, floor, known, lost } });
       this.#waits.appliedUpTo(index, have.get(self) ?? 0);
     }
     this.#founding.seen(facts, index);
@@ -333,7 +333,7 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
     this.#founding.follow({ leads, serves: leads && host.view().isLeader });
     this.#followRole();
     const ticks = this.#ticks.advance();
-    for (let tick = 0; tick < Number(ticks); tick += 1) this.#runner.input({ kind: "tick" });
+    for (let tick = 0; tick < Number(ticks); tick += 1) this.#streamer.input({ kind: "tick" });
     if (ticks !== 0) this.#waits.tick();
     this.#pump.look();
     const nowMs = this.#parts.clock.monotonicMs();
@@ -350,13 +350,13 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
 
   #followRole(): void {
     const leading = this.#founding.isOpen;
-    const was = this.#runner.isLeading;
+    const was = this.#streamer.isLeading;
     const { leader, role } = this.#bound().state();
     if (leading === was && leader === this.#leader) return;
     this.#leader = leader;
     // A leader that does not serve yet sends nobody to itself: they are there already.
     const elsewhere = role === "leader" ? null : this.#raft.health().leaderAddr;
-    this.#runner.input({ kind: "role", leading, leader: elsewhere });
+    this.#streamer.input({ kind: "role", leading, leader: elsewhere });
     if (leading && !was) this.#promotions.begin();
     if (!was || leading) return;
     this.#waits.end("the leader of the region changed");
@@ -367,8 +367,8 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
   #regions(): readonly RegionHealth[] {
     const { chars, changes } = this.#read;
     return regionsHealth({
-      lag: this.#runner.lag(),
-      isLeading: this.#runner.isLeading,
+      lag: this.#streamer.lag(),
+      isLeading: this.#streamer.isLeading,
       tickMs: this.#parts.tickMs,
       changeBytes: changes === 0 ? undefined : chars / changes,
       links: this.#links,
@@ -392,7 +392,7 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
     return Promise.all(
       asked.map(async (region) => {
         const answer = await this.#links
-          .survey(region, message, { patienceMs, isStreaming: () => this.#runner.isLeading })
+          .survey(region, message, { patienceMs, isStreaming: () => this.#streamer.isLeading })
           .catch((error: Error) => new ReplicationError("NO_LEADER", error.message));
         return { name: `region ${region}`, answer };
       }),

@@ -14,7 +14,7 @@ import type {
   RegionState,
 } from "./core/index.js";
 
-export interface RegionRunnerParts {
+export interface RegionStreamerDeps {
   readonly core: RegionCore;
   readonly log: Pick<RegionLog, "changes">;
   /** Rejects when no answer came. */
@@ -29,9 +29,13 @@ export interface RegionRunnerParts {
 
 type EffectOf<Kind extends RegionEffect["kind"]> = Extract<RegionEffect, { readonly kind: Kind }>;
 
-/** Runs the core that tells other regions and takes from them, and carries its effects out. */
-export class RegionRunner {
-  readonly #parts: RegionRunnerParts;
+/**
+ * Streams this region's changes to every other region and appends theirs to the local log. The
+ * protocol (position, batching, window, relaying) is the pure state machine in `core/`; this class
+ * feeds it inputs and performs its reads, requests and proposals.
+ */
+export class RegionStreamer {
+  readonly #deps: RegionStreamerDeps;
   readonly #inbox: RegionInput[] = [];
   readonly #calls = new Map<number, (answer: ChangesAnswer) => void>();
   #state: RegionState;
@@ -39,9 +43,9 @@ export class RegionRunner {
   #running = false;
   #closed = false;
 
-  constructor(parts: RegionRunnerParts) {
-    this.#parts = parts;
-    this.#state = parts.core.initial;
+  constructor(deps: RegionStreamerDeps) {
+    this.#deps = deps;
+    this.#state = deps.core.initial;
   }
 
   get isLeading(): boolean {
@@ -49,7 +53,7 @@ export class RegionRunner {
   }
 
   lag(): ReadonlyMap<RegionId, RegionLag> {
-    return this.#parts.core.lag(this.#state);
+    return this.#deps.core.lag(this.#state);
   }
 
   /** Effects of this input are carried out, or under way, when the call returns. */
@@ -60,7 +64,7 @@ export class RegionRunner {
     this.#running = true;
     try {
       for (let next = this.#inbox.shift(); next !== undefined; next = this.#inbox.shift()) {
-        const { core } = this.#parts;
+        const { core } = this.#deps;
         const { state, effects } = core.step(this.#state, next);
         core.assertInvariants(state);
         this.#state = state;
@@ -89,7 +93,7 @@ export class RegionRunner {
   }
 
   #carryOut(effect: RegionEffect): void {
-    const parts = this.#parts;
+    const deps = this.#deps;
     switch (effect.kind) {
       case "load":
         void this.#load(effect);
@@ -98,11 +102,11 @@ export class RegionRunner {
         void this.#send(effect);
         return;
       case "retarget":
-        parts.retarget(effect.region, effect.leader);
+        deps.retarget(effect.region, effect.leader);
         return;
       case "propose": {
         const { ticket, operation } = effect;
-        parts.propose(operation, (outcome) => this.input({ kind: "proposed", ticket, outcome }));
+        deps.propose(operation, (outcome) => this.input({ kind: "proposed", ticket, outcome }));
         return;
       }
       case "answer":
@@ -110,10 +114,10 @@ export class RegionRunner {
         this.#calls.delete(effect.call);
         return;
       case "release":
-        parts.release(effect.request, effect.reached);
+        deps.release(effect.request, effect.reached);
         return;
       default:
-        parts.note(effect.event, effect.region, effect.reason);
+        deps.note(effect.event, effect.region, effect.reason);
     }
   }
 
@@ -123,20 +127,20 @@ export class RegionRunner {
     const known = (this.#state.view.have.get(origin) ?? 0) - after;
     const countMax = Math.max(1, Math.min(effect.countMax, known));
     try {
-      const kept = await this.#parts.log.changes(origin, after, { countMax, charsMax });
+      const kept = await this.#deps.log.changes(origin, after, { countMax, charsMax });
       this.input({ kind: "loaded", region, ticket, run: { origin, ...kept } });
     } catch (error) {
       if (this.#closed) return;
       if (error instanceof ReplicationError && error.code === "COMPACTED") {
         this.input({ kind: "not_kept", region, ticket });
-      } else this.#parts.fail(error);
+      } else this.#deps.fail(error);
     }
   }
 
   async #send({ region, ticket, message }: EffectOf<"send">): Promise<void> {
     let answer: ChangesAnswer;
     try {
-      answer = await this.#parts.send(region, message);
+      answer = await this.#deps.send(region, message);
     } catch {
       this.input({ kind: "unreachable", region, ticket });
       return;

@@ -38,8 +38,11 @@ export interface Image {
   readonly shape?: JsonValue | undefined;
 }
 
-/** Reads registers the way one strategy does. */
-export class Decider {
+/**
+ * Picks the winner among concurrent versions by the configured strategy. It only reads: all
+ * concurrent versions stay stored, so changing the strategy loses nothing.
+ */
+export class ConflictResolver {
   readonly strategy: Strategy;
   readonly #rules: RegionRules;
 
@@ -48,7 +51,7 @@ export class Decider {
     this.#rules = rules;
   }
 
-  /** Versions, the one that counts first, and then as they would if that one were not there. */
+  /** The winner first, then the losers in the order in which they would win. */
   ranked(register: Register): readonly Version[] {
     const sign = this.strategy === "first_write_wins" ? 1 : -1;
     return [...register.versions].sort((a, b) => sign * this.#rules.compare(a, b));

@@ -1,5 +1,5 @@
 import type { JsonValue, RegionId } from "../../base/index.js";
-import type { Decider } from "./conflict-resolver.js";
+import type { ConflictResolver } from "./conflict-resolver.js";
 import {
   disagrees,
   faceOf,
@@ -49,18 +49,18 @@ export interface ClosedConflict extends Conflict {
  * What stands in conflict in the thing itself. What is deleted, and nobody says otherwise, has no
  * conflicts: whoever deletes a thing puts an end to those that he knows.
  */
-export function conflictsOf(thing: Thing, decider: Decider): readonly Conflict[] {
+export function conflictsOf(thing: Thing, conflictResolver: ConflictResolver): readonly Conflict[] {
   const found: Conflict[] = [];
-  const life = lifeConflict(thing, decider);
+  const life = lifeConflict(thing, conflictResolver);
   if (life !== undefined) found.push(life);
-  if (life === undefined && !decider.isAlive(thing)) return found;
-  const shape = valueConflict(thing.key, "shape", thing.shape, decider);
+  if (life === undefined && !conflictResolver.isAlive(thing)) return found;
+  const shape = valueConflict(thing.key, "shape", thing.shape, conflictResolver);
   if (shape !== undefined) found.push(shape);
   for (const [name, register] of thing.properties) {
     const field = `property:${name}`;
-    const value = valueConflict(thing.key, field, register, decider);
+    const value = valueConflict(thing.key, field, register, conflictResolver);
     if (value !== undefined) found.push(value);
-    const increment = incrementConflict(thing.key, field, register, decider);
+    const increment = incrementConflict(thing.key, field, register, conflictResolver);
     if (increment !== undefined) found.push(increment);
   }
   return found;
@@ -70,11 +70,15 @@ export function conflictsOf(thing: Thing, decider: Decider): readonly Conflict[]
  * An edge that is there while an end of it was deleted by somebody who did not know the edge. The
  * deletion counts: the edge cannot be seen until the node is there again.
  */
-export function endConflict(edge: Thing, end: Thing, decider: Decider): Conflict | undefined {
-  const deleted = decider.winner(end.life);
-  if (!decider.isAlive(edge) || deleted?.value !== false) return undefined;
-  const life = decider.winner(edge.life) as Version;
-  const value = decider.image(edge) as unknown as JsonValue;
+export function endConflict(
+  edge: Thing,
+  end: Thing,
+  conflictResolver: ConflictResolver,
+): Conflict | undefined {
+  const deleted = conflictResolver.winner(end.life);
+  if (!conflictResolver.isAlive(edge) || deleted?.value !== false) return undefined;
+  const life = conflictResolver.winner(edge.life) as Version;
+  const value = conflictResolver.image(edge) as unknown as JsonValue;
   const field = `end:${end.key.slice(2)}`;
   return {
     id: idOf(edge.key, field, [deleted, life]),
@@ -86,10 +90,13 @@ export function endConflict(edge: Thing, end: Thing, decider: Decider): Conflict
   };
 }
 
-function lifeConflict(thing: Thing, decider: Decider): Conflict | undefined {
+function lifeConflict(thing: Thing, conflictResolver: ConflictResolver): Conflict | undefined {
   if (!disagrees(thing.life)) return undefined;
-  const [winner, ...others] = decider.ranked(thing.life) as readonly [Version, ...Version[]];
-  const image = decider.image(thing) as unknown as JsonValue;
+  const [winner, ...others] = conflictResolver.ranked(thing.life) as readonly [
+    Version,
+    ...Version[],
+  ];
+  const image = conflictResolver.image(thing) as unknown as JsonValue;
   const show = (version: Version) => side(version, version.value === true ? image : undefined);
   return {
     id: idOf(thing.key, "life", thing.life.versions),
@@ -105,10 +112,10 @@ function valueConflict(
   key: string,
   field: string,
   register: Register,
-  decider: Decider,
+  conflictResolver: ConflictResolver,
 ): Conflict | undefined {
   if (!disagrees(register)) return undefined;
-  const [winner, ...others] = decider.ranked(register) as readonly [Version, ...Version[]];
+  const [winner, ...others] = conflictResolver.ranked(register) as readonly [Version, ...Version[]];
   const shown = faceText(register, winner);
   return {
     id: idOf(key, field, register.versions),
@@ -127,9 +134,9 @@ function incrementConflict(
   key: string,
   field: string,
   register: Register,
-  decider: Decider,
+  conflictResolver: ConflictResolver,
 ): Conflict | undefined {
-  const winner = decider.winner(register);
+  const winner = conflictResolver.winner(register);
   if (winner?.value === undefined || typeof winner.value === "number") return undefined;
   const missing = missingRuns(register, winner);
   if (missing.length === 0) return undefined;

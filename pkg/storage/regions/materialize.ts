@@ -2,7 +2,7 @@ import { canonicalText, labelsText } from "../canonical.js";
 import { Draft, type GraphView } from "../graph/draft.js";
 import { type EdgeRecord, edgeRecord, type NodeRecord, nodeRecord } from "../graph/records.js";
 import { conflictsOf } from "./conflict.js";
-import type { Decider, Image } from "./conflict-resolver.js";
+import type { ConflictResolver, Image } from "./conflict-resolver.js";
 import type { RegionState } from "./region-state.js";
 import { Mark } from "./region-store.js";
 import type { Register } from "./register.js";
@@ -41,7 +41,7 @@ export function materialize(
     }
     const id = key.slice(2);
     const before = earlier.node(id);
-    const { marks, isPlain } = looksOf(things.get(key), state.decider);
+    const { marks, isPlain } = looksOf(things.get(key), state.conflictResolver);
     const done = isPlain ? own?.nodes.get(id) : undefined;
     const after = done === undefined ? nodeOf(id, state.image(key), before, version) : done.after;
     draft.setNode(id, before, after);
@@ -55,11 +55,12 @@ export function materialize(
     const id = key.slice(2);
     const before = earlier.edge(id);
     const thing = things.get(key);
-    const { marks, isPlain } = looksOf(thing, state.decider);
+    const { marks, isPlain } = looksOf(thing, state.conflictResolver);
     const done = isPlain ? own?.edges.get(id) : undefined;
     const after = done === undefined ? edgeOf(id, state.image(key), before, version) : done.after;
     draft.setEdge(id, before, after);
-    const isHidden = after === undefined && thing !== undefined && state.decider.isAlive(thing);
+    const isHidden =
+      after === undefined && thing !== undefined && state.conflictResolver.isAlive(thing);
     things.mark(key, isHidden ? marks | Mark.hidden : marks);
   }
   return draft;
@@ -98,7 +99,7 @@ interface Looks {
   readonly isPlain: boolean;
 }
 
-function looksOf(thing: Thing | undefined, decider: Decider): Looks {
+function looksOf(thing: Thing | undefined, conflictResolver: ConflictResolver): Looks {
   if (thing === undefined) return { marks: 0, isPlain: true };
   let isFading = false;
   let isPlain = true;
@@ -111,7 +112,7 @@ function looksOf(thing: Thing | undefined, decider: Decider): Looks {
   look(thing.shape);
   for (const register of thing.labels.values()) look(register);
   for (const register of thing.properties.values()) look(register);
-  const isDisputed = !isPlain && conflictsOf(thing, decider).length > 0;
+  const isDisputed = !isPlain && conflictsOf(thing, conflictResolver).length > 0;
   const marks = (isFading ? Mark.fading : 0) | (isDisputed ? Mark.disputed : 0);
   return { marks, isPlain };
 }

@@ -168,7 +168,7 @@ function resolve({ id, choice }: Step<"resolve">, context: Founded): RegionWork 
 
 function isAlive(key: string, { state, things }: Session): boolean {
   const thing = things.get(key);
-  return thing !== undefined && state.decider.isAlive(thing);
+  return thing !== undefined && state.conflictResolver.isAlive(thing);
 }
 
 /** The id begins with the key, which may hold slashes itself. */

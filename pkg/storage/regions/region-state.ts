@@ -2,7 +2,7 @@ import { invariant, type RegionId } from "../../base/index.js";
 import type { Change } from "./change.js";
 import { ClosedConflicts, type ClosedEntry } from "./closed-conflicts.js";
 import { type ClosedConflict, type Conflict, conflictsOf, endConflict } from "./conflict.js";
-import { Decider, type Image, type Strategy } from "./conflict-resolver.js";
+import { ConflictResolver, type Image, type Strategy } from "./conflict-resolver.js";
 import { mergeThing } from "./merge-change.js";
 import { stableVector, withoutForgotten } from "./retention.js";
 import type { RegionRules } from "./rules.js";
@@ -65,7 +65,7 @@ export class RegionState {
   readonly #rules: RegionRules;
   readonly #store: ThingStore;
   readonly #closed: ClosedConflicts;
-  readonly decider: Decider;
+  readonly conflictResolver: ConflictResolver;
   #clock: ClockReading = CLOCK_START;
   #have: VersionVector = new Map();
   #known = new Map<RegionId, VersionVector>();
@@ -77,7 +77,7 @@ export class RegionState {
     this.#rules = rules;
     this.#store = store;
     this.#closed = new ClosedConflicts(options.closedConflictsMax, rules);
-    this.decider = new Decider(options.strategy, rules);
+    this.conflictResolver = new ConflictResolver(options.strategy, rules);
     for (const region of options.others) this.#known.set(region, new Map());
   }
 
@@ -115,7 +115,7 @@ export class RegionState {
       dot: { origin: self, seq: (this.#have.get(self) ?? 0) + 1 },
       reading: this.#clock,
       seen: this.#have,
-      decider: this.decider,
+      conflictResolver: this.conflictResolver,
       how,
       lookUp: (key) => this.#store.get(key),
     });
@@ -201,8 +201,8 @@ export class RegionState {
   /** What readers see of it; an edge can be seen while both its ends can. */
   image(key: string): Image | undefined {
     const thing = this.#store.get(key);
-    if (thing === undefined || !this.decider.isAlive(thing)) return undefined;
-    const image = this.decider.image(thing);
+    if (thing === undefined || !this.conflictResolver.isAlive(thing)) return undefined;
+    const image = this.conflictResolver.image(thing);
     if (!isEdgeKey(key)) return image;
     const { from, to } = image.shape as unknown as { from: string; to: string };
     return this.#isNode(from) && this.#isNode(to) ? image : undefined;
@@ -214,12 +214,15 @@ export class RegionState {
   }
 
   conflictsOf(thing: Thing): readonly Conflict[] {
-    const own = conflictsOf(thing, this.decider);
-    if (!isEdgeKey(thing.key) || !this.decider.isAlive(thing)) return own;
-    const { from, to } = this.decider.image(thing).shape as unknown as { from: string; to: string };
+    const own = conflictsOf(thing, this.conflictResolver);
+    if (!isEdgeKey(thing.key) || !this.conflictResolver.isAlive(thing)) return own;
+    const { from, to } = this.conflictResolver.image(thing).shape as unknown as {
+      from: string;
+      to: string;
+    };
     const ends = [...new Set([from, to])].map((id) => {
       const end = this.#store.get(`n:${id}`);
-      return end === undefined ? undefined : endConflict(thing, end, this.decider);
+      return end === undefined ? undefined : endConflict(thing, end, this.conflictResolver);
     });
     return [...own, ...ends.filter((conflict) => conflict !== undefined)];
   }
@@ -235,7 +238,7 @@ export class RegionState {
 
   #isNode(id: string): boolean {
     const node = this.#store.get(`n:${id}`);
-    return node !== undefined && this.decider.isAlive(node);
+    return node !== undefined && this.conflictResolver.isAlive(node);
   }
 
   /** A deleted node stays as long as any edge, deleted or not, hangs on it. */

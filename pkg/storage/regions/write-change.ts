@@ -2,7 +2,7 @@ import { invariant, type JsonObject, type JsonValue } from "../../base/index.js"
 import { canonicalText } from "../canonical.js";
 import type { Change, PropertyWrite, ThingChange } from "./change.js";
 import { type ClosedConflict, conflictsOf } from "./conflict.js";
-import type { Decider, Image } from "./conflict-resolver.js";
+import type { ConflictResolver, Image } from "./conflict-resolver.js";
 import { EMPTY_REGISTER, isContained, type Register, type Run } from "./register.js";
 import type { ClockReading } from "./stamp.js";
 import { emptyThing, type Thing } from "./thing.js";
@@ -56,7 +56,7 @@ export interface WriteContext {
   readonly dot: Dot;
   readonly reading: ClockReading;
   readonly seen: VersionVector;
-  readonly decider: Decider;
+  readonly conflictResolver: ConflictResolver;
   readonly how: ClosedConflict["how"];
   lookUp(key: string): Thing | undefined;
 }
@@ -66,7 +66,7 @@ export function makeChange(writes: readonly ThingWrite[], context: WriteContext)
   const closed: ClosedConflict[] = [];
   const things = writes.map((write) => {
     const thing = context.lookUp(write.key) ?? emptyThing(write.key);
-    for (const conflict of conflictsOf(thing, context.decider)) {
+    for (const conflict of conflictsOf(thing, context.conflictResolver)) {
       if (ends(write, conflict.field)) closed.push({ ...conflict, how: context.how });
     }
     return changeThing(write, thing, context);
@@ -86,7 +86,7 @@ function ends(write: ThingWrite, field: string): boolean {
 function changeThing(write: ThingWrite, thing: Thing, context: WriteContext): ThingChange {
   const { key, life } = write;
   if (!life) return { key, life, labels: [], properties: [], runs: [] };
-  const fresh = write.revive !== true && !context.decider.isAlive(thing);
+  const fresh = write.revive !== true && !context.conflictResolver.isAlive(thing);
   const properties: PropertyWrite[] = [];
   for (const [name, value] of write.properties ?? []) {
     const contains = thing.properties.get(name)?.runs;

@@ -64,8 +64,8 @@ function withIncrements(
 /** Of an edge that is there, but without one of its ends. */
 function hiddenImage({ state, things }: Session, key: string): Image | undefined {
   const thing = things.get(key);
-  const isThere = thing !== undefined && state.decider.isAlive(thing);
-  return isThere ? state.decider.image(thing) : undefined;
+  const isThere = thing !== undefined && state.conflictResolver.isAlive(thing);
+  return isThere ? state.conflictResolver.image(thing) : undefined;
 }
 
 function nodeImage(node: NodeRecord | undefined): Image | undefined {
