@@ -20,6 +20,11 @@ export function hasArbiter(turn: Turn): boolean {
   return turn.options.arbiter === "peer" || (lead !== null && covered(turn, lead.leaseAt));
 }
 
+/** While this is true, the arbiter has granted no epoch to another node. */
+export function holdsLease(turn: Turn): boolean {
+  return turn.options.arbiter === "lease" && hasArbiter(turn);
+}
+
 /** It was asked for long enough, and did not answer. Right after a stall nobody knows that yet. */
 export function isArbiterSilent(turn: Turn): boolean {
   const { s, options } = turn;

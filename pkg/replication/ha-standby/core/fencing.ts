@@ -2,8 +2,9 @@ import { inWords, type NodeId } from "../../../base/index.js";
 import { note, send } from "../../core/turn.js";
 import { lastPosition } from "../../progress/index.js";
 import type { Fence, PositionQuery } from "../messages.js";
+import { holdsLease, perhapsInSync } from "./authority.js";
 import { ahead, basisOf, behind, type Decision, fail, go, missing, WAIT } from "./grounds.js";
-import { endClaim, releaseLease, stepDown } from "./roles.js";
+import { claimWithoutDelay, endClaim, releaseLease, stepDown, stepDownToReclaim } from "./roles.js";
 import type { Claim, Grounds } from "./state.js";
 import { durablePosition, setEpoch, type Turn } from "./turn.js";
 
@@ -13,7 +14,10 @@ export function onFence(turn: Turn, from: NodeId, message: Fence): void {
   const { term, votedFor } = s.hard;
   const again = message.epoch === term && votedFor === message.candidate && s.lead === null;
   const fenced = again || message.epoch > term;
-  if (message.epoch > term) {
+  if (message.epoch > term && hasLostRace(turn, message)) {
+    stepDownToReclaim(turn, `${message.candidate} sought epoch ${message.epoch}`);
+    setEpoch(turn, message.epoch, message.candidate);
+  } else if (message.epoch > term) {
     if (s.lead !== null) releaseLease(turn, term);
     stepDown(turn, `${message.candidate} fenced this node: ${message.reason}`);
     endClaim(turn, `${message.candidate} seeks epoch ${message.epoch}`);
@@ -32,8 +36,18 @@ export function onFence(turn: Turn, from: NodeId, message: Fence): void {
   });
 }
 
+/** HA-39: the candidate read the arbiter's record before this primary was granted the lease. */
+function hasLostRace(turn: Turn, { candidate, reason }: Fence): boolean {
+  if (reason !== "standby_promotion" || !holdsLease(turn)) return false;
+  return !perhapsInSync(turn).includes(candidate);
+}
+
 export function onPositionQuery(turn: Turn, from: NodeId, query: PositionQuery): void {
   const { s, options } = turn;
+  // HA-39: a candidate that asks again in the epoch it fenced this node with has failed to get it.
+  const hasFailed = s.hard.votedFor === from && query.epoch === s.hard.term;
+  const mayHoldLease = options.arbiter === "lease" && s.basis?.holder === options.id;
+  if (hasFailed && mayHoldLease) claimWithoutDelay(turn);
   const hears = s.follow !== null && s.now - s.follow.heardAt < options.ticks.failoverTicks;
   const follows = hears && s.follow?.epoch === s.hard.term && !s.follow.gone && !s.follow.yielded;
   send(turn, from, {

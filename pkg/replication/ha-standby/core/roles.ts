@@ -117,6 +117,20 @@ export function stepDown(turn: Turn, reason: string): void {
   note(turn, "became_standby", reason);
 }
 
+/** HA-39: no other node is about to be promoted, so the next tick starts a claim. */
+export function claimWithoutDelay({ s }: Turn): void {
+  s.quietSince = Number.NEGATIVE_INFINITY;
+  s.claimAfter = s.now;
+}
+
+/** HA-39: the epoch is obsolete, but no other node can take over. Damping does not count this. */
+export function stepDownToReclaim(turn: Turn, reason: string): void {
+  const { setbacks } = turn.s;
+  stepDown(turn, reason);
+  turn.s.setbacks = setbacks;
+  claimWithoutDelay(turn);
+}
+
 /** A claim ends without a promotion. */
 export function endClaim(turn: Turn, reason: string, hint?: string): void {
   const { s, options } = turn;

@@ -2,6 +2,7 @@ import { type NodeId, type Term, unreachable } from "../../../base/index.js";
 import { onApplyRefused } from "../../core/applying.js";
 import { beginTurn, finishTurn, inSeconds, note } from "../../core/turn.js";
 import type { HaMessage } from "../messages.js";
+import { holdsLease } from "./authority.js";
 import { advanceClaim, onClaimAnswer, onFenceResponse, onPositionAnswer } from "./claim.js";
 import { advanceCommit, onApplied, onApplyRetry, payOwed } from "./commit.js";
 import { onPersisted, onPersistRefused, onRecovered } from "./durability.js";
@@ -21,7 +22,7 @@ import {
   onSalvaged,
   startInstall,
 } from "./rejoin.js";
-import { stepDown } from "./roles.js";
+import { stepDown, stepDownToReclaim } from "./roles.js";
 import { RULES, type Rules } from "./rules.js";
 import { stageOf } from "./stage.js";
 import { onEchoed, onHeartbeat, onWalBatch } from "./standby.js";
@@ -171,7 +172,9 @@ function isDeposed(turn: Turn, from: NodeId, epoch: Term): boolean {
   if (epoch <= s.hard.term) return false;
   s.seen = Math.max(s.seen, epoch) as Term;
   if (s.lead !== null) {
-    stepDown(turn, `${from} knows epoch ${epoch}`);
+    const reason = `${from} knows epoch ${epoch}`;
+    if (holdsLease(turn)) stepDownToReclaim(turn, reason);
+    else stepDown(turn, reason);
     setEpoch(turn, epoch, null);
   }
   return true;
