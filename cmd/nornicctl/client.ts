@@ -1,3 +1,4 @@
+import { stringifyJson } from "../../pkg/base/index.js";
 import { connectionReason } from "../../pkg/runtime/node/index.js";
 import { readText } from "../../pkg/wiring/index.js";
 import { EXIT } from "../exit-codes.js";
@@ -115,7 +116,7 @@ export class Client {
           ...this.#headers,
           ...(ask.body ? { "content-type": "application/json" } : {}),
         },
-        ...(ask.body ? { body: JSON.stringify(ask.body) } : {}),
+        ...(ask.body ? { body: stringifyJson(ask.body) } : {}),
         signal: abort.signal,
         trust: this.#trust,
       });

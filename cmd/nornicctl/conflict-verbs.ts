@@ -1,3 +1,4 @@
+import { findRoundedInteger, stringifyJson } from "../../pkg/base/index.js";
 import { EXIT } from "../exit-codes.js";
 import { type Answer, table } from "./answer.js";
 import type { Client, Json } from "./client.js";
@@ -41,7 +42,7 @@ function row(conflict: Json): readonly string[] {
 /** Which region wrote what; a change of a whole thing is too long for a row. */
 function side({ origin, value }: Json): string {
   if (value === undefined) return `${show(origin)} (gone)`;
-  const text = JSON.stringify(value);
+  const text = stringifyJson(value);
   return `${show(origin)} ${text.length > 40 ? "(see show)" : text}`;
 }
 
@@ -68,7 +69,7 @@ export async function conflictShow(client: Client, id: string): Promise<Answer> 
 }
 
 function version(one: Json): readonly string[] {
-  const value = one.value === undefined ? "gone" : JSON.stringify(one.value);
+  const value = one.value === undefined ? "gone" : stringifyJson(one.value);
   return [dot(one), show(one.clock), value];
 }
 
@@ -117,6 +118,9 @@ function choiceOf({ keep, loser, value }: ResolveOptions): Json {
       );
     return { keep };
   }
+  const rounded = findRoundedInteger(value as string);
+  if (rounded !== undefined)
+    throw misused(`--value: the number ${rounded} would be rounded; write it as a string`);
   try {
     return { value: JSON.parse(value as string) as unknown };
   } catch (cause) {

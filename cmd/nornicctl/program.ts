@@ -1,4 +1,5 @@
 import { Argument, Command, CommanderError, InvalidArgumentError, Option } from "commander";
+import { stringifyJson } from "../../pkg/base/index.js";
 import { EXIT, type ExitCode } from "../exit-codes.js";
 import { VERSION } from "../version.js";
 import type { Answer } from "./answer.js";
@@ -52,7 +53,7 @@ export async function runProgram(args: readonly string[], io: Io): Promise<ExitC
   let exit: ExitCode = EXIT.ok;
   const say: Say = (answer) => {
     const tell = answer.isAside ? io.err : io.out;
-    tell(json ? `${JSON.stringify(answer.json)}\n` : printableLines(answer.text));
+    tell(json ? `${stringifyJson(answer.json)}\n` : printableLines(answer.text));
     exit = answer.exit;
   };
   const program = buildProgram(io, say);

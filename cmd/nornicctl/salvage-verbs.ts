@@ -1,3 +1,4 @@
+import { stringifyJson } from "../../pkg/base/index.js";
 import { EXIT } from "../exit-codes.js";
 import { type Answer, bytesText, rangeText, table, timeText } from "./answer.js";
 import { type Client, type Json, SLOW_ANSWER_MS_MAX } from "./client.js";
@@ -49,7 +50,7 @@ export async function salvageShow(client: Client, id: string): Promise<Answer> {
     show(term),
     show(request_id),
     show(at),
-    operations === undefined ? "-" : JSON.stringify(operations),
+    operations === undefined ? "-" : stringifyJson(operations),
   ]);
   const more = body.more === true ? "there are more; the salvage file on the node has all\n" : "";
   return {

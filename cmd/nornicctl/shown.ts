@@ -1,3 +1,4 @@
+import { numberLiteral, stringifyJson } from "../../pkg/base/index.js";
 import { EXIT } from "../exit-codes.js";
 import type { Client, Json } from "./client.js";
 import { Failure } from "./failure.js";
@@ -11,7 +12,8 @@ export const list = (value: unknown): readonly Json[] =>
 export function show(value: unknown): string {
   if (value === undefined || value === null) return "-";
   if (typeof value === "boolean") return value ? "yes" : "no";
-  return printable(typeof value === "object" ? JSON.stringify(value) : String(value));
+  if (typeof value === "number") return numberLiteral(value);
+  return printable(typeof value === "object" ? stringifyJson(value) : String(value));
 }
 
 export function unexpected(client: Client, path: string): Failure {

@@ -22,6 +22,13 @@ export { inWords } from "./in-words.js";
 export { InvariantViolation, invariant, unreachable } from "./invariant.js";
 export type { Awaitable, JsonObject, JsonValue } from "./json.js";
 export {
+  endOfJsonString,
+  findRoundedInteger,
+  numberLiteral,
+  stringifyJson,
+  withCanonicalIntegers,
+} from "./json-integers.js";
+export {
   beginsHistory,
   isOfHistory,
   type NewHistory,

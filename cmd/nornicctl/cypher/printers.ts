@@ -1,3 +1,4 @@
+import { numberLiteral, stringifyJson } from "../../../pkg/base/index.js";
 import { printableLines } from "../printable.js";
 import { TableDrawer } from "./table.js";
 import { valueJson, valueText } from "./values.js";
@@ -60,7 +61,7 @@ function jsonPrinter({ columns, out }: PrinterOptions): Printer {
   return {
     row: (values) => {
       const row = Object.fromEntries(columns.map((name, at) => [name, valueJson(values[at])]));
-      out(`${before}${JSON.stringify(row)}`);
+      out(`${before}${stringifyJson(row)}`);
       before = ",\n";
     },
     end: () => out(before === "[" ? "[]\n" : "]\n"),
@@ -86,5 +87,6 @@ function plainPrinter({ out }: PrinterOptions): Printer {
 function bareText(value: unknown): string {
   const json = valueJson(value);
   if (json === null) return "";
-  return typeof json === "object" ? JSON.stringify(json) : String(json);
+  if (typeof json === "number") return numberLiteral(json);
+  return typeof json === "object" ? stringifyJson(json) : String(json);
 }

@@ -1,4 +1,5 @@
 import type { Node, Path, Relationship } from "neo4j-driver";
+import { numberLiteral } from "../../../pkg/base/index.js";
 
 type Map = Readonly<Record<string, unknown>>;
 
@@ -30,7 +31,7 @@ export function nameText(name: string): string {
 export function valueText(value: unknown): string {
   if (value === null || value === undefined) return "null";
   if (typeof value === "string") return JSON.stringify(value);
-  if (typeof value === "number") return Number.isInteger(value) ? value.toFixed(1) : String(value);
+  if (typeof value === "number") return numberLiteral(value).replace(/^-?\d+$/, "$&.0");
   if (typeof value !== "object") return String(value);
   if (Array.isArray(value)) return `[${value.map(valueText).join(", ")}]`;
   if (value instanceof Int8Array) return `0x${Buffer.from(value).toString("hex")}`;

@@ -1,3 +1,4 @@
+import { findRoundedInteger } from "../../../pkg/base/index.js";
 import { type Format, type Printer, printerOf } from "../cypher/printers.js";
 import type { Column, Shown } from "./sql-link.js";
 
@@ -71,7 +72,8 @@ const NUMBERS = [20, 21, 23, 26, 700, 701, 1700];
 function toJson(text: string | null, type = 0): unknown {
   if (text === null) return null;
   if (type === BOOL) return text === "t";
-  if (JSON_TYPES.includes(type)) return JSON.parse(text);
+  if (JSON_TYPES.includes(type))
+    return findRoundedInteger(text) === undefined ? JSON.parse(text) : text;
   if (!NUMBERS.includes(type)) return text;
   const number = Number(text);
   const isExact = Number.isInteger(number) ? Number.isSafeInteger(number) : Number.isFinite(number);

@@ -1,5 +1,5 @@
 import type { FastifyReply, FastifyRequest } from "fastify";
-import { InvariantViolation } from "../../base/index.js";
+import { InvariantViolation, withCanonicalIntegers } from "../../base/index.js";
 import { type ReadAnswer, type Receipt, ReplicationError } from "../../service/index.js";
 import type { JsonFace } from "../../values/index.js";
 import { ClientGone } from "./connection-signals.js";
@@ -19,7 +19,11 @@ export function sendText(
   text: string,
   type = JSON_TYPE,
 ): void {
-  reply.code(status).header("content-type", type).header("cache-control", CACHING).send(text);
+  reply
+    .code(status)
+    .header("content-type", type)
+    .header("cache-control", CACHING)
+    .send(withCanonicalIntegers(text));
 }
 
 export function sendJson(reply: FastifyReply, status: number, value: unknown): void {

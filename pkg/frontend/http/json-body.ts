@@ -2,12 +2,12 @@ import { isAscii, isUtf8 } from "node:buffer";
 import type { IncomingHttpHeaders } from "node:http";
 import { promisify } from "node:util";
 import { brotliDecompress, gunzip, inflate } from "node:zlib";
+import { endOfJsonString, findRoundedInteger } from "../../base/index.js";
 import { ReplicationError } from "../../service/index.js";
 import type { HttpLimits } from "./limits.js";
 import { HttpRefusal } from "./problem.js";
 
 const QUOTE = 0x22;
-const BACKSLASH = 0x5c;
 const BOM = "\ufeff";
 const UTF_16_MARKS = [Buffer.from([0xff, 0xfe]), Buffer.from([0xfe, 0xff])];
 
@@ -89,11 +89,11 @@ function charsetOf(type: string | undefined): string {
  */
 function parseJson(text: string, depthMax: number): unknown {
   if (deeperThan(text, depthMax)) throw bad(`nested deeper than ${depthMax} levels`);
-  const rounded = MANY_DIGITS.test(text) ? roundedNumber(text) : undefined;
+  const rounded = findRoundedInteger(text)?.slice(0, 64);
   if (rounded !== undefined) {
     throw new ReplicationError("INVALID", `body: the number ${rounded} would be rounded`, {
       field: "body",
-      hint: "send it as a text, so that it keeps its digits",
+      hint: 'send it as a string, as {"$int": "DIGITS"} with ?types=exact, or with ".0" appended if it is a float',
     });
   }
   try {
@@ -103,40 +103,13 @@ function parseJson(text: string, depthMax: number): unknown {
   }
 }
 
-const MANY_DIGITS = /\d{16}/;
-const NUMBER = /-?\d+(\.\d+)?([eE][+-]?\d+)?/y;
-
-/**
- * Whole numbers that would come out as others; with a fraction or an exponent one is meant as a double.
- * JavaScript writes a double as the shortest digits that lead back to it, and zeros: those are no loss.
- */
-function roundedNumber(text: string): string | undefined {
-  for (let at = 0; at < text.length; at += 1) {
-    const code = text.charCodeAt(at);
-    if (code === QUOTE) at = endOfString(text, at);
-    if (code !== 0x2d && (code < 0x30 || code > 0x39)) continue;
-    NUMBER.lastIndex = at;
-    const [digits = "", fraction, exponent] = NUMBER.exec(text) ?? [];
-    const isWhole = fraction === undefined && exponent === undefined;
-    if (isWhole && digits.length > 15 && isRounded(digits)) return digits.slice(0, 64);
-    at += Math.max(0, digits.length - 1);
-  }
-  return undefined;
-}
-
-function isRounded(digits: string): boolean {
-  const number = Number(digits);
-  if (!Number.isFinite(number)) return true;
-  return BigInt(digits) !== BigInt(number) && digits !== String(number);
-}
-
 function deeperThan(text: string, depthMax: number): boolean {
   if (text.length <= depthMax * 2) return false;
   let depth = 0;
   for (let at = 0; at < text.length; at += 1) {
     const code = text.charCodeAt(at);
     if (code === QUOTE) {
-      at = endOfString(text, at);
+      at = endOfJsonString(text, at);
     } else if (code === 0x7b || code === 0x5b) {
       depth += 1;
       if (depth > depthMax) return true;
@@ -145,17 +118,6 @@ function deeperThan(text: string, depthMax: number): boolean {
     }
   }
   return false;
-}
-
-function endOfString(text: string, start: number): number {
-  let end = text.indexOf('"', start + 1);
-  while (end > 0) {
-    let slashes = 0;
-    while (text.charCodeAt(end - 1 - slashes) === BACKSLASH) slashes += 1;
-    if (slashes % 2 === 0) return end;
-    end = text.indexOf('"', end + 1);
-  }
-  return text.length;
 }
 
 function bad(what: string): ReplicationError {

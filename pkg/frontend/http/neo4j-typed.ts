@@ -1,4 +1,4 @@
-import type { JsonObject, JsonValue } from "../../base/index.js";
+import { type JsonObject, type JsonValue, numberLiteral } from "../../base/index.js";
 import { ReplicationError } from "../../service/index.js";
 import {
   constructPoint,
@@ -33,7 +33,7 @@ export function toTyped(value: JsonValue): JsonObject {
   if (typeof value === "boolean") return typed("Boolean", value);
   if (typeof value === "string") return typed("String", value);
   if (typeof value === "number")
-    return typed(Number.isSafeInteger(value) ? "Integer" : "Float", String(value));
+    return typed(Number.isSafeInteger(value) ? "Integer" : "Float", numberLiteral(value));
   if (Array.isArray(value)) return typed("List", value.map(toTyped));
   const map = value as JsonObject;
   const [only] = Object.keys(map);
@@ -96,7 +96,7 @@ export function fromTyped(json: JsonValue): Value {
     readonly $type?: unknown;
     readonly _value?: JsonValue;
   };
-  const text = String(_value);
+  const text = typeof _value === "number" ? numberLiteral(_value) : String(_value);
   switch ($type) {
     case "Null":
       return null;

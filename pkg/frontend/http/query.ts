@@ -1,4 +1,5 @@
 import { distance } from "fastest-levenshtein";
+import { findRoundedInteger } from "../../base/index.js";
 import {
   type NodeQuery,
   type PropertyRange,
@@ -168,6 +169,12 @@ function toValue(text: string): Omit<Condition, "property"> {
   if (typeof scalar === "string") return { value: scalar };
   if (typeof scalar === "object" && scalar !== null) return { value: text };
   if (typeof scalar === "number" && !Number.isFinite(scalar)) return { value: text };
+  // As a double it would match a neighbouring integer.
+  if (findRoundedInteger(text) !== undefined) {
+    const exact = BigInt(text);
+    const isInt64 = BigInt.asIntN(64, exact) === exact;
+    return isInt64 ? { value: { $int: String(exact) }, or: text } : { value: text };
+  }
   return { value: scalar as PropertyValue, or: text };
 }
 

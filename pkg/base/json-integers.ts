@@ -1,0 +1,88 @@
+/**
+ * Integer literals above 2^53 in JSON. They are stored as doubles, and a double can have two
+ * literals: its exact digits (9223372036854775808) and the shortest digits padded with zeros, which
+ * JavaScript writes (9223372036854776000). The stored form does not record which one was sent, so
+ * each double has one canonical literal: output uses it, and input must match it.
+ */
+
+const POWERS_OF_TWO_MAX = 4;
+/** From here on JavaScript writes an exponent. */
+const EXPONENT_FROM = 1e21;
+
+/**
+ * The canonical literal. Sums and differences of a few powers of two are limits and bit masks of
+ * 64-bit clients, and get their exact digits. Other doubles, such as timestamps in nanoseconds,
+ * come from decimal input and get the shortest digits.
+ */
+export function numberLiteral(value: number): string {
+  const size = Math.abs(value);
+  if (!(size > Number.MAX_SAFE_INTEGER && size < EXPONENT_FROM)) return String(value);
+  const exact = BigInt(size);
+  // The set bits of 3n XOR n are the nonzero digits of n in non-adjacent form.
+  const powers = ((3n * exact) ^ exact).toString(2).replaceAll("0", "").length;
+  return powers <= POWERS_OF_TWO_MAX ? String(BigInt(value)) : String(value);
+}
+
+/** Rewrites the large integers in the output of `JSON.stringify` to their canonical literals. */
+export function withCanonicalIntegers(json: string): string {
+  let result = "";
+  let copied = 0;
+  for (const { at, literal } of longIntegers(json)) {
+    result += json.slice(copied, at) + numberLiteral(Number(literal));
+    copied = at + literal.length;
+  }
+  return copied === 0 ? json : result + json.slice(copied);
+}
+
+/** `JSON.stringify` with canonical literals. */
+export function stringifyJson(value: unknown): string {
+  return withCanonicalIntegers(JSON.stringify(value));
+}
+
+/** @returns the first integer literal of a JSON text that would be read back with other digits */
+export function findRoundedInteger(json: string): string | undefined {
+  return longIntegers(json).find(({ literal }) => numberLiteral(Number(literal)) !== literal)
+    ?.literal;
+}
+
+interface Literal {
+  readonly at: number;
+  readonly literal: string;
+}
+
+const NONE: readonly Literal[] = [];
+const MANY_DIGITS = /\d{16}/;
+/** Excludes the digits of a fraction, so that a list of floats is not scanned. */
+const LONG_INTEGER = /(?:^|[\s:,[])-?\d{16}/;
+const NUMBER = /-?\d+(\.\d+)?([eE][+-]?\d+)?/y;
+const QUOTE = 0x22;
+const BACKSLASH = 0x5c;
+
+/** Literals of 16 characters or more, outside strings, without a fraction or an exponent. */
+function longIntegers(json: string): readonly Literal[] {
+  if (!MANY_DIGITS.test(json) || !LONG_INTEGER.test(json)) return NONE;
+  const found: Literal[] = [];
+  for (let at = 0; at < json.length; at += 1) {
+    const code = json.charCodeAt(at);
+    if (code === QUOTE) at = endOfJsonString(json, at);
+    if (code !== 0x2d && (code < 0x30 || code > 0x39)) continue;
+    NUMBER.lastIndex = at;
+    const [literal = "", fraction, exponent] = NUMBER.exec(json) ?? [];
+    const isInteger = fraction === undefined && exponent === undefined;
+    if (isInteger && literal.length > 15) found.push({ at, literal });
+    at += Math.max(0, literal.length - 1);
+  }
+  return found;
+}
+
+/** @returns the index of the quote that closes the string opened at `start` */
+export function endOfJsonString(json: string, start: number): number {
+  let end = json.indexOf('"', start + 1);
+  while (end > 0) {
+    let slashes = 0;
+    while (json.charCodeAt(end - 1 - slashes) === BACKSLASH) slashes += 1;
+    if (slashes % 2 === 0) return end;
+    end = json.indexOf('"', end + 1);
+  }
+  return json.length;
+}
