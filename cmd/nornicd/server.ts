@@ -33,6 +33,7 @@ import {
   listenSql,
   openFolders,
   openStorage,
+  originPolicyOf,
   settleIdentity,
   toPeerProof,
 } from "../../pkg/wiring/index.js";
@@ -54,7 +55,7 @@ export interface RunningServer {
   readonly failed: Promise<string>;
   /**
    * Takes over what of the settings may change in a running server, with the files that they name:
-   * who may ask, and what clients and peers are shown. Open connections go on.
+   * who may ask, and what clients and peers are shown. Connections of revoked credentials end.
    * @throws for what cannot be used, and has changed nothing then
    */
   reload(config: Config): Promise<void>;
@@ -265,7 +266,7 @@ async function listenHttp(
     boltUrl: parts.boltUrl,
     sqlUrl: parts.sqlUrl,
     address: config.http.address,
-    corsOrigins: config.http.corsOrigins,
+    ...originPolicyOf(config),
     trustedProxies: config.http.trustedProxies,
     timers: systemTimers,
     random: systemRandom,

@@ -4,6 +4,7 @@ import type { AddressInfo } from "node:net";
 import { closeInOrder } from "../../pkg/base/index.js";
 import { type Config, formatHostPort } from "../../pkg/config/index.js";
 import { PROBLEMS, toCredentials } from "../../pkg/frontend/http/index.js";
+import { OriginGuard } from "../../pkg/frontend/socket/index.js";
 import { ReplicationError } from "../../pkg/replication/index.js";
 import type { Logger } from "../../pkg/runtime/index.js";
 import { prometheusMetrics, systemClock } from "../../pkg/runtime/node/index.js";
@@ -12,6 +13,7 @@ import {
   authenticationOf,
   clientTlsOf,
   openWitness,
+  originPolicyOf,
   type RunningWitness,
 } from "../../pkg/wiring/index.js";
 import { ProcessGauges } from "./process-gauges.js";
@@ -77,6 +79,7 @@ interface Pages {
  * metrics ask for credentials where there are any.
  */
 async function listen(config: Config, { witness, metricsText, authenticator }: Pages) {
+  const guard = new OriginGuard(originPolicyOf(config), config.http.address.host, authenticator);
   const refusal = (request: IncomingMessage): ReplicationError | undefined => {
     if (request.url !== "/metrics" || !authenticator.required) return undefined;
     try {
@@ -101,18 +104,19 @@ async function listen(config: Config, { witness, metricsText, authenticator }: P
     ["/metrics", ["text/plain; version=0.0.4", metricsText]],
   ]);
   const answer: RequestListener = async (request, response) => {
+    const refused = guard.check(request.headers) ?? refusal(request);
+    if (refused !== undefined) {
+      const { status } = PROBLEMS[refused.code];
+      const ask = status === 401 ? { "www-authenticate": 'Basic realm="nornic"' } : {};
+      const { hint } = refused.details;
+      response.writeHead(status, { "content-type": "text/plain", ...ask });
+      response.end(`${refused.code}: ${refused.message}${hint ? `; ${hint}` : ""}\n`);
+      return;
+    }
     const page = pages.get(request.url ?? "");
     if (page === undefined || (request.method !== "GET" && request.method !== "HEAD")) {
       response.writeHead(404, { "content-type": "text/plain" });
       response.end(`a witness has ${[...pages.keys()].join(", ")}\n`);
-      return;
-    }
-    const refused = refusal(request);
-    if (refused !== undefined) {
-      const { status } = PROBLEMS[refused.code];
-      const ask = status === 401 ? { "www-authenticate": 'Basic realm="nornic"' } : {};
-      response.writeHead(status, { "content-type": "text/plain", ...ask });
-      response.end(`${refused.code}: ${refused.message}\n`);
       return;
     }
     const [type, text] = page;

@@ -31,6 +31,11 @@ export function parseHostPort(text: string, portMin: 0 | 1): HostPort | undefine
   return { host: plain!, port };
 }
 
+/** A DNS name or an IP address, without a port. */
+export function isHost(text: string): boolean {
+  return HOST.test(text) || isIpv6(text);
+}
+
 function isIpv4(text: string): boolean {
   const parts = text.split(".");
   return parts.length === 4 && parts.every((part) => /^\d{1,3}$/.test(part) && Number(part) < 256);

@@ -13,6 +13,8 @@ export interface EndpointConfig {
 export interface HttpConfig extends EndpointConfig {
   /** Whose pages browsers let read answers. */
   readonly corsOrigins: readonly string[];
+  /** Names accepted in the `Host` header. */
+  readonly allowedHosts: readonly string[];
   /** Whose `X-Forwarded-For` is believed. */
   readonly trustedProxies: readonly string[];
 }
@@ -179,6 +181,7 @@ export function buildConfig(v: Values, derived: Derived): Config {
     http: {
       ...endpoint(v, "http"),
       corsOrigins: v["http.cors_origins"],
+      allowedHosts: v["http.allowed_hosts"],
       trustedProxies: v["http.trusted_proxies"],
     },
     scrubIntervalMs: v.scrub_interval,

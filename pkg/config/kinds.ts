@@ -1,6 +1,12 @@
 import { isIP } from "node:net";
 import { DURATION_PATTERN, parseDurationMs, parseNodeId } from "../base/index.js";
-import { formatHostPort, type HostPort, type PeerAddress, parseHostPort } from "./address.js";
+import {
+  formatHostPort,
+  type HostPort,
+  isHost,
+  type PeerAddress,
+  parseHostPort,
+} from "./address.js";
 import { Secret } from "./secret.js";
 
 /** How one kind of value is written, read and described. */
@@ -143,6 +149,14 @@ export const origin: Kind<string> = {
   schema: { type: "string" },
   parse: (given) =>
     given === "*" || (URL.canParse(given) && new URL(given).origin === given) ? given : undefined,
+  format: String,
+};
+
+export const hostName: Kind<string> = {
+  name: "host",
+  allowed: "a host name without a port (like db.example), or *",
+  schema: { type: "string" },
+  parse: (given) => (given === "*" || isHost(given) ? given : undefined),
   format: String,
 };
 

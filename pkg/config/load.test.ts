@@ -46,6 +46,10 @@ const EXAMPLES: Record<string, { good: [string, string]; bad: string[] }> = {
     good: ["https://a.example,http://b.example:81", "*"],
     bad: ["a.example", "https://a.example/x", "null"],
   },
+  "list of host": {
+    good: ["db.example,localhost", "*"],
+    bad: ["db.example:7474", "https://db.example"],
+  },
   "list of network": {
     good: ["10.0.0.0/8,::1", "10.0.0.1"],
     bad: ["proxy", "10.0.0.0/33", "10.0.0.0/8/8", "::/129"],

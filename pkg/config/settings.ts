@@ -5,6 +5,7 @@ import {
   choice,
   count,
   duration,
+  hostName,
   type Kind,
   list,
   listenAddress,
@@ -96,7 +97,12 @@ export const SETTINGS = {
   "http.cors_origins": setting(
     list(origin),
     "",
-    "Origins whose web pages may use HTTP, like https://app.example; `*` for all.",
+    "Origins whose web pages may use HTTP and Bolt, like https://app.example; `*` for all.",
+  ),
+  "http.allowed_hosts": setting(
+    list(hostName),
+    "",
+    "Names accepted in the Host header besides localhost and IP addresses, on HTTP and Bolt over WebSocket. Once set, every request is checked.",
   ),
   "http.trusted_proxies": setting(
     list(network),

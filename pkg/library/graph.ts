@@ -1,8 +1,9 @@
 import type { LogIndex, Position } from "../base/index.js";
-import type { Queries, QueryTransaction, Summary } from "../query/index.js";
+import type { Queries, QueryTransaction, Summary, TransactionOptions } from "../query/index.js";
 import { QueryError } from "../query/index.js";
 import { type Health, ReplicationError, type Replicator } from "../replication/index.js";
 import {
+  isReadOnlyRequest,
   parseBookmark,
   type ReadOptions,
   type Service,
@@ -247,12 +248,8 @@ export class Graph implements AsyncDisposable {
     parameters: Parameters = {},
     options: QueryOptions = {},
   ): Promise<QueryAnswer<R>> {
-    const { after, ...rest } = options;
-    const position = after === undefined ? undefined : parseBookmark(after);
-    const result = await this.#parts.queries.run(text, toStored(parameters), EXACT, {
-      ...rest,
-      after: position,
-    });
+    const checked = toTransactionOptions(options);
+    const result = await this.#parts.queries.run(text, toStored(parameters), EXACT, checked);
     const { records, summary } = await allRecords(result);
     const { columns, bookmark } = result;
     return { columns, records: records as R[], summary, bookmark: toBookmark(bookmark) };
@@ -264,12 +261,8 @@ export class Graph implements AsyncDisposable {
     parameters: Parameters = {},
     options: QueryOptions = {},
   ): AsyncGenerator<R> {
-    const { after, ...rest } = options;
-    const position = after === undefined ? undefined : parseBookmark(after);
-    const result = await this.#parts.queries.run(text, toStored(parameters), EXACT, {
-      ...rest,
-      after: position,
-    });
+    const checked = toTransactionOptions(options);
+    const result = await this.#parts.queries.run(text, toStored(parameters), EXACT, checked);
     let isDone = false;
     try {
       while (!isDone) {
@@ -291,10 +284,9 @@ export class Graph implements AsyncDisposable {
     work: (transaction: Transaction) => Promise<T>,
     options: QueryOptions = {},
   ): Promise<T> {
-    const { after, ...rest } = options;
-    const position = after === undefined ? undefined : parseBookmark(after);
+    const checked = toTransactionOptions(options);
     for (let runs = 1; ; runs += 1) {
-      const open = await this.#parts.queries.begin({ ...rest, after: position });
+      const open = await this.#parts.queries.begin(checked);
       try {
         const answer = await work({ query: (text, given) => recordsOf(open, text, given) });
         await open.commit();
@@ -320,6 +312,11 @@ export class Graph implements AsyncDisposable {
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }
+}
+
+function toTransactionOptions({ after, ...rest }: QueryOptions): TransactionOptions {
+  const position = after === undefined ? undefined : parseBookmark(after);
+  return { ...rest, after: position, readOnly: isReadOnlyRequest(rest) };
 }
 
 async function recordsOf<R>(

@@ -2,6 +2,7 @@ import { createHash, timingSafeEqual } from "node:crypto";
 import { invariant } from "../base/index.js";
 import { ReplicationError } from "../replication/index.js";
 import { type Clock, type Logger, silentLogger } from "../runtime/index.js";
+import { Grant } from "./grant.js";
 import { isProven, provenKey, type ScramKeys, type ScramSalts, serverSignature } from "./scram.js";
 
 const ROLES = ["monitor", "read", "write", "admin"] as const;
@@ -43,6 +44,10 @@ export class SecretDigest {
     return timingSafeEqual(this.#sha256, secretSha256);
   }
 
+  equals(other: SecretDigest): boolean {
+    return other.matches(this.#sha256);
+  }
+
   toJSON(): string {
     return "[redacted]";
   }
@@ -77,7 +82,7 @@ export interface Scram {
   readonly keys: ReadonlyMap<string, readonly ScramEntry[]>;
 }
 
-type ScramEntry = ScramKeys & { readonly role: Role };
+type ScramEntry = ScramKeys & Pick<TokenEntry, "role" | "token">;
 
 export interface TokenEntry {
   readonly name: string;
@@ -103,10 +108,11 @@ export function parsePasswordPolicy(text: string, salts?: ScramSalts): Authentic
     });
   }
   const [user, password] = [text.slice(0, colon), text.slice(colon + 1)];
+  const token = SecretDigest.of(password);
   const keysOf = (known: ScramSalts) =>
-    ({ ...known.keysOf(user, password), role: "admin" }) as const;
+    ({ ...known.keysOf(user, password), role: "admin", token }) as const;
   const scram = salts && { salts, keys: new Map([[user, [keysOf(salts)]]]) };
-  return { kind: "password", user, password: SecretDigest.of(password), scram };
+  return { kind: "password", user, password: token, scram };
 }
 
 /**
@@ -138,9 +144,9 @@ type ReadToken = TokenEntry & { readonly text?: string | undefined };
 /** A name that has a token whose text is not in the file has no keys: its clients must send theirs. */
 function keysOfTokens(tokens: readonly ReadToken[], salts: ScramSalts): Scram["keys"] {
   const keys = new Map<string, readonly ScramEntry[]>();
-  for (const { name, text, role } of tokens) {
+  for (const { name, text, role, token } of tokens) {
     if (text !== undefined)
-      keys.set(name, [...(keys.get(name) ?? []), { ...salts.keysOf(name, text), role }]);
+      keys.set(name, [...(keys.get(name) ?? []), { ...salts.keysOf(name, text), role, token }]);
   }
   for (const { name, text } of tokens) if (text === undefined) keys.set(name, []);
   return keys;
@@ -181,7 +187,27 @@ const AUTHENTICATION_LIMITS: AuthenticationLimits = {
   sourcesMax: 10_000,
 };
 
-const EVERYBODY: Principal = { name: "everybody", role: "admin" };
+/** A client sends its secret, or proves it by SCRAM. */
+type Method = "secret" | "scram";
+
+/** A credential that a client has used, with the role it had then. */
+interface UsedCredential extends TokenEntry {
+  readonly method: Method;
+  readonly principal: Principal;
+}
+
+const hasRole = (role: Role, need: Role): boolean => ROLES.indexOf(role) >= ROLES.indexOf(need);
+
+/** Whether the credential would authenticate under `policy`, with its name and at least its role. */
+function isValid(policy: AuthenticationPolicy, used: TokenEntry, method: Method): boolean {
+  if (policy.kind === "none") return false;
+  if (policy.kind === "password")
+    return policy.user === used.name && policy.password.equals(used.token);
+  const entries = policy.tokens.filter(({ token }) => token.equals(used.token));
+  const entry =
+    method === "scram" ? entries.find(({ name }) => name === used.name) : entries.at(-1);
+  return entry?.name === used.name && hasRole(entry.role, used.role);
+}
 
 interface Failures {
   /** Of the secrets that were wrong: one that is shown again and again is an old one, not a guess. */
@@ -199,6 +225,11 @@ export class Authenticator {
   readonly #failures = new Map<string, Failures>();
   /** Digests of secrets that were right: a guess of another client does not keep these out. */
   readonly #proven = new Set<string>();
+  /** By name. All clients of one credential share a principal, and with it a grant. */
+  readonly #used = new Map<string, readonly UsedCredential[]>();
+  readonly #grants = new WeakMap<Principal, Grant>();
+  /** The principal of every client while authentication is off. */
+  #anonymous = this.#newPrincipal("everybody", "admin");
 
   constructor(
     policy: AuthenticationPolicy,
@@ -212,10 +243,32 @@ export class Authenticator {
     this.#limits = limits;
   }
 
-  /** Counts for whoever signs in from now on; sessions that are open go on. */
+  /**
+   * Replaces the policy, and revokes the grant of each credential that was removed, changed, renamed
+   * or given a lower role. A policy that requires authentication revokes anonymous access.
+   */
   renew(policy: AuthenticationPolicy): void {
     this.#policy = policy;
     this.#proven.clear();
+    if (this.required) {
+      const anonymous = this.#anonymous;
+      this.#anonymous = this.#newPrincipal(anonymous.name, anonymous.role);
+      this.grantOf(anonymous).revoke("the server now requires authentication");
+    }
+    for (const [name, all] of this.#used) {
+      const valid = all.filter((used) => isValid(policy, used, used.method));
+      if (valid.length === 0) this.#used.delete(name);
+      else this.#used.set(name, valid);
+      for (const { principal } of all.filter((used) => !valid.includes(used)))
+        this.grantOf(principal).revoke(`the credentials of ${name} were revoked or changed`);
+    }
+  }
+
+  /** @param principal - one that this authenticator returned */
+  grantOf(principal: Principal): Grant {
+    const grant = this.#grants.get(principal);
+    invariant(grant !== undefined, "a principal comes from its authenticator");
+    return grant;
   }
 
   get required(): boolean {
@@ -227,7 +280,7 @@ export class Authenticator {
    * @throws ReplicationError `UNAUTHENTICATED`; `OVERLOADED` after too many failures of `source`
    */
   authenticate(credentials: Credentials, source: string): Principal {
-    if (this.#policy.kind === "none") return EVERYBODY;
+    if (this.#policy.kind === "none") return this.#anonymous;
     if (credentials.kind === "none") {
       throw new ReplicationError("UNAUTHENTICATED", "no user and password, and no token, was sent");
     }
@@ -260,12 +313,14 @@ export class Authenticator {
         const shown = `scram ${user} ${provenKey(first, message, proof).toString("base64")}`;
         if (!this.#proven.has(shown)) this.#refuseGuessing(source);
         const right = known?.find((one) => isProven(one, provenKey(one, message, proof)));
-        if (right === undefined) {
+        // The policy may have been replaced since the challenge was sent.
+        const entry = right && { name: user, role: right.role, token: right.token };
+        if (right === undefined || entry === undefined || !isValid(this.#policy, entry, "scram")) {
           this.#countFailure(source, shown);
           throw new ReplicationError("UNAUTHENTICATED", "wrong user, password or token");
         }
         this.#proven.add(shown);
-        const principal = { name: user, role: right.role };
+        const principal = this.#principalOf(entry, "scram");
         return { principal, signature: serverSignature(right, message) };
       },
     };
@@ -273,7 +328,7 @@ export class Authenticator {
 
   /** @throws ReplicationError `FORBIDDEN` */
   authorize(principal: Principal, need: Role): void {
-    if (ROLES.indexOf(principal.role) >= ROLES.indexOf(need)) return;
+    if (hasRole(principal.role, need)) return;
     throw new ReplicationError(
       "FORBIDDEN",
       `${principal.name} has the role ${principal.role}; this needs ${need}`,
@@ -288,14 +343,32 @@ export class Authenticator {
       const right = policy.password.matches(digest);
       const user = credentials.kind === "basic" ? credentials.user : "";
       const known = SecretDigest.of(policy.user).matches(sha256(user));
-      return right && known ? { name: policy.user, role: "admin" } : undefined;
+      const entry = { name: policy.user, role: "admin", token: policy.password } as const;
+      return right && known ? this.#principalOf(entry, "secret") : undefined;
     }
     if (policy.kind === "tokens") {
-      let found: Principal | undefined;
+      let found: TokenEntry | undefined;
       for (const entry of policy.tokens) if (entry.token.matches(digest)) found = entry;
-      return found && { name: found.name, role: found.role };
+      return found && this.#principalOf(found, "secret");
     }
-    return EVERYBODY;
+    return this.#anonymous;
+  }
+
+  #principalOf({ name, role, token }: TokenEntry, method: Method): Principal {
+    const all = this.#used.get(name) ?? [];
+    const known = all.find(
+      (used) => used.role === role && used.method === method && used.token.equals(token),
+    );
+    if (known !== undefined) return known.principal;
+    const principal = this.#newPrincipal(name, role);
+    this.#used.set(name, [...all, { name, role, token, method, principal }]);
+    return principal;
+  }
+
+  #newPrincipal(name: string, role: Role): Principal {
+    const principal = { name, role };
+    this.#grants.set(principal, new Grant());
+    return principal;
   }
 
   #refuseGuessing(source: string): void {

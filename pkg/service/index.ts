@@ -31,6 +31,7 @@ export type {
   PropertyValue,
 } from "../storage/index.js";
 export { DEFINITION_TYPES, OPERATION_FIELDS } from "../storage/index.js";
+export { isReadOnlyRequest } from "./access-mode.js";
 export { Admission } from "./admission.js";
 export {
   type AuthenticationPolicy,

@@ -9,4 +9,5 @@ export { type StoredIdentity, settleIdentity } from "./node-identity.js";
 export { toPeerProof } from "./node-setup.js";
 export { openStorage, setAside } from "./open-storage.js";
 export { openWitness, type RunningWitness } from "./open-witness.js";
+export { originPolicyOf } from "./origin-policy.js";
 export { readText } from "./read-text.js";

@@ -6,6 +6,7 @@ import { ReplicationError } from "../replication/index.js";
 import type { Logger } from "../runtime/index.js";
 import { systemClock, systemTimers } from "../runtime/node/index.js";
 import type { Service } from "../service/index.js";
+import { originPolicyOf } from "./origin-policy.js";
 
 /** Leaders change: drivers ask again after so long. */
 const ROUTES_TTL_SECONDS = 10;
@@ -40,6 +41,7 @@ export async function listenBolt(
       routes: async () => ({ ...(await routes()), ttlSeconds: ROUTES_TTL_SECONDS }),
     }),
     authenticator: service.authenticator,
+    ...originPolicyOf(config),
     address: config.bolt.address,
     clock: systemClock,
     timers: systemTimers,

@@ -1,13 +1,14 @@
 import type { Duplex } from "node:stream";
 import { BoundedQueue, type Deferred, deferred, InvariantViolation } from "../../base/index.js";
 import type { Clock, Logger, Timers } from "../../runtime/index.js";
+import type { ReplicationError } from "../../service/index.js";
 import { Conversation, type ConversationParts } from "./conversation.js";
 import { Dechunker, TOO_LARGE } from "./dechunker.js";
 import { BoltError, toFailure } from "./failures.js";
 import { isReset, readRequest } from "./requests.js";
 import { agree, type BoltVersion, HELLO_BYTES, MAGIC, readChoice } from "./versions.js";
 
-export interface ConnectionParts extends Omit<ConversationParts, "flush"> {
+export interface ConnectionParts extends Omit<ConversationParts, "flush" | "onRevoked"> {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly logger: Logger;
@@ -46,6 +47,7 @@ export class BoltConnection {
   /** Since when the client has taken nothing of what waits to be sent. */
   #stalledMs: number | undefined;
   #isClosed = false;
+  #revoked: { readonly error: ReplicationError; readonly atMs: number } | undefined;
   #drain: Deferred | undefined;
 
   constructor(stream: Duplex, parts: ConnectionParts) {
@@ -74,11 +76,13 @@ export class BoltConnection {
   /** Called once in a while: ends a connection that has been silent or stuck for too long. */
   check(nowMs: number): void {
     const { signInTimeoutMs, idleTimeoutMs, stallTimeoutMs, signOfLifeMs } = this.#parts.limits;
-    const isSignedIn = this.#conversation?.isSignedIn ?? false;
+    const isSignedIn = this.#revoked !== undefined || this.#conversation?.isSignedIn === true;
     const isLate = !isSignedIn && nowMs - this.#openedMs > signInTimeoutMs;
     const isSilent = !this.#isWorking && nowMs - this.#heardMs > idleTimeoutMs;
     const isStuck = this.#stalledMs !== undefined && nowMs - this.#stalledMs > stallTimeoutMs;
-    if (isLate || isSilent || isStuck) this.stop();
+    const isWaitingForClient = !this.#isWorking || this.#drain !== undefined;
+    const isRevoked = this.#revoked !== undefined && nowMs - this.#revoked.atMs > REVOKED_MS;
+    if (isLate || isSilent || isStuck || (isRevoked && isWaitingForClient)) this.stop();
     else if (this.#isWorking && this.#drain === undefined && nowMs - this.#sentMs > signOfLifeMs)
       this.#hand(SIGN_OF_LIFE);
   }
@@ -90,6 +94,16 @@ export class BoltConnection {
     this.#drained();
     this.#stream.destroy();
     void this.#conversation?.close().catch((error: unknown) => this.#surprise(error));
+  }
+
+  /**
+   * Rolls back at once. Bolt has no unsolicited messages, so a client with open work gets the error
+   * as the response to its current or next request; an idle connection just closes.
+   */
+  #revoke(error: ReplicationError): void {
+    this.#revoked = { error, atMs: this.#parts.clock.monotonicMs() };
+    if (this.isIdle) this.stop();
+    else void this.#conversation?.close().catch((cause: unknown) => this.#surprise(cause));
   }
 
   #read(bytes: Buffer): void {
@@ -131,6 +145,7 @@ export class BoltConnection {
     this.#conversation = new Conversation(version, {
       ...this.#parts,
       flush: () => this.#send(),
+      onRevoked: (error) => this.#revoke(error),
     });
     if (rest.length > 0) this.#take(rest, this.#conversation);
   }
@@ -175,6 +190,7 @@ export class BoltConnection {
     }
     cancel();
     this.#isWorking = false;
+    if (this.#revoked !== undefined && conversation.isIdle) this.#finish();
   }
 
   async #answer(message: Waiting, conversation: Conversation): Promise<void> {
@@ -185,6 +201,9 @@ export class BoltConnection {
       const request = readRequest(message);
       if (request.name === "GOODBYE") return this.stop();
       if (this.#hasFailed) return conversation.ignored();
+      // The error of an open result says whether its statement has committed.
+      const isOfResult = request.name === "PULL" || request.name === "DISCARD";
+      if (this.#revoked !== undefined && !isOfResult) throw this.#revoked.error;
       await conversation.answer(request);
     } catch (error) {
       this.#fail(error, conversation);
@@ -205,7 +224,11 @@ export class BoltConnection {
 
   #fail(error: unknown, conversation: Conversation): void {
     this.#hasFailed = true;
-    const failure = toFailure(error);
+    let failure = toFailure(error);
+    if (this.#revoked !== undefined && failure !== undefined && ABORTED.test(failure.code)) {
+      const message = `${this.#revoked.error.message}. ${failure.message}`;
+      failure = { code: "Neo.ClientError.Security.Unauthorized", message };
+    }
     if (failure === undefined) this.#surprise(error);
     conversation.failure(
       failure ?? {
@@ -229,6 +252,7 @@ export class BoltConnection {
 
   /** Sends what is written and closes; the client cannot go on from here. */
   #finish(): void {
+    if (this.#isClosed || this.#stream.writableEnded) return;
     const writer = this.#conversation?.writer;
     this.#stream.end(writer === undefined || writer.length === 0 ? undefined : writer.take());
     this.#stream.resume();
@@ -260,6 +284,12 @@ export class BoltConnection {
     this.#drain = undefined;
   }
 }
+
+/** How long a revoked connection stays open for the request that receives the error. */
+const REVOKED_MS = 2_000;
+
+/** The codes with which work fails when its session is closed. */
+const ABORTED = /\.Transaction(Terminated|NotFound)$/;
 
 /** So long a client has for the last answer. */
 const FINISH_MS = 1_000;

@@ -11,6 +11,7 @@ import type { BoltLimits } from "./limits.js";
 import { EVERY_NOTIFICATION, notificationFilter } from "./notifications.js";
 import {
   type BoltRequest,
+  checkRunInTransaction,
   checkTarget,
   type Demand,
   demandOf,
@@ -18,7 +19,14 @@ import {
   textField,
   transactionOptions,
 } from "./requests.js";
-import type { QueryResult, QueryRunner, QuerySession, QuerySummary, RowBatch } from "./session.js";
+import type {
+  QueryResult,
+  QueryRunner,
+  QuerySession,
+  QuerySummary,
+  RowBatch,
+  TransactionOptions,
+} from "./session.js";
 import { summaryFields } from "./summary.js";
 import { type BoltVersion, formatOf, isAtLeast } from "./versions.js";
 
@@ -43,6 +51,8 @@ export interface ConversationParts {
   readonly remote: string;
   /** Sends what is written, and waits while the client takes nothing. */
   readonly flush: () => Promise<void>;
+  /** Called when a reload revokes the credentials of the session. */
+  readonly onRevoked: (error: ReplicationError) => void;
 }
 
 interface OpenResult {
@@ -62,8 +72,10 @@ export class Conversation {
   #isRouted = false;
   #format: { readonly elementIds: boolean; readonly utc: boolean };
   #session: QuerySession | undefined;
+  #unsubscribe = () => {};
   #greeted = false;
   #inTransaction = false;
+  #mode: TransactionOptions["mode"] = "write";
   readonly #results = new Map<number, OpenResult>();
   #lastResult = -1;
   /**
@@ -148,6 +160,7 @@ export class Conversation {
   async close(): Promise<void> {
     const session = this.#session;
     this.#session = undefined;
+    this.#unsubscribe();
     await session?.close();
   }
 
@@ -195,7 +208,7 @@ export class Conversation {
   }
 
   #signIn(extra: ValueMap): void {
-    const { remote, runner } = this.#parts;
+    const { authenticator, onRevoked, remote, runner } = this.#parts;
     const principal = this.#authenticate(extra);
     this.#session = runner.openSession({
       principal,
@@ -204,6 +217,7 @@ export class Conversation {
       isRouted: this.#isRouted,
       format: this.#format,
     });
+    this.#unsubscribe = authenticator.grantOf(principal).onRevoked(onRevoked);
   }
 
   /** Too many guesses are no overload: a driver must not go on by itself. */
@@ -261,7 +275,9 @@ export class Conversation {
   async #begin(request: BoltRequest): Promise<void> {
     const session = this.#ready("BEGIN");
     const extra = mapField(request, 0);
-    await session.begin(transactionOptions(extra));
+    const options = transactionOptions(extra);
+    await session.begin(options);
+    this.#mode = options.mode;
     this.#filter = notificationFilter(extra, this.#wanted);
     this.#inTransaction = true;
     this.#lastResult = -1;
@@ -280,6 +296,7 @@ export class Conversation {
     const extra = this.#inTransaction ? null : mapField(request, 2);
     if (this.#results.size >= this.#parts.limits.openResultsMax)
       throw invalidRequest(`${this.#results.size} results are open; read or discard some first`);
+    if (extra === null) checkRunInTransaction(request, this.#mode);
     const options = extra && transactionOptions(extra);
     if (extra !== null) this.#filter = notificationFilter(extra, this.#wanted);
     const result = await session.run(textField(request, 0), mapField(request, 1), options);

@@ -68,11 +68,34 @@ export function checkTarget(extra: ValueMap): void {
       "Neo.ClientError.Database.DatabaseNotFound",
       `there is no database ${JSON.stringify(database)}; this server has one, "neo4j"`,
     );
+  checkImpersonation(extra);
+}
+
+function checkImpersonation(extra: ValueMap): void {
   if ((extra.get("imp_user") ?? null) !== null)
     throw new BoltError(
       "Neo.ClientError.Security.Forbidden",
       "impersonation is not supported; sign in as the user itself",
     );
+}
+
+/** @throws BoltError for an unknown mode, which must not be taken for write access */
+function modeOf(extra: ValueMap): TransactionOptions["mode"] {
+  const mode = extra.get("mode") ?? "w";
+  if (typeof mode === "string" && /^(r|read)$/i.test(mode)) return "read";
+  if (typeof mode === "string" && /^(w|write)$/i.test(mode)) return "write";
+  throw invalidRequest('mode must be "r" or "w"');
+}
+
+/** @throws BoltError if a RUN asks for fewer rights than its open transaction has */
+export function checkRunInTransaction(
+  { fields: [, , extra] }: BoltRequest,
+  mode: TransactionOptions["mode"],
+): void {
+  if (extra === undefined || !isMap(extra)) return;
+  checkImpersonation(extra);
+  if (modeOf(extra) === "read" && mode === "write")
+    throw invalidRequest('mode "r" cannot be set inside a write transaction; send it with BEGIN');
 }
 
 /** The options of BEGIN, and of RUN without a transaction. */
@@ -87,7 +110,7 @@ export function transactionOptions(extra: ValueMap): TransactionOptions {
   const metadata = extra.get("tx_metadata") ?? new Map();
   if (!isMap(metadata)) throw invalidRequest("tx_metadata must be a map");
   return {
-    mode: extra.get("mode") === "r" ? "read" : "write",
+    mode: modeOf(extra),
     bookmarks,
     timeoutMs: timeout === null || timeout === 0 ? undefined : timeout,
     metadata,

@@ -3,14 +3,14 @@ import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { createWebSocketStream, WebSocketServer } from "ws";
 import type { Address, Cancel, Clock, Logger, Timers } from "../../runtime/index.js";
-import type { Authenticator } from "../../service/index.js";
-import { type ServerTls, SocketServer } from "../socket/index.js";
+import type { Authenticator, ReplicationError } from "../../service/index.js";
+import { OriginGuard, type OriginPolicy, type ServerTls, SocketServer } from "../socket/index.js";
 import { BoltConnection } from "./connection.js";
 import { BOLT_LIMITS, type BoltLimits } from "./limits.js";
 import type { QueryRunner } from "./session.js";
 import { MAGIC } from "./versions.js";
 
-export interface BoltServerParts {
+export interface BoltServerParts extends OriginPolicy {
   readonly runner: QueryRunner;
   readonly authenticator: Authenticator;
   /** Port 0 picks a free one. */
@@ -55,7 +55,10 @@ export class BoltServer {
       accept: (socket, isSecure) => (isSecure ? this.#sniff(socket, true) : this.#accept(socket)),
       refuse: (socket) => socket.destroy(),
     });
-    this.#http = createHttpServer((_request, response) => {
+    const guard = new OriginGuard(parts, parts.address.host, parts.authenticator);
+    this.#http = createHttpServer((request, response) => {
+      const rejection = guard.check(request.headers);
+      if (rejection !== undefined) return forbid(request.socket, rejection);
       response.writeHead(426, {
         "Content-Type": "text/plain",
         Upgrade: "websocket",
@@ -63,11 +66,13 @@ export class BoltServer {
       });
       response.end("This port speaks Bolt, also over WebSocket. HTTP has a port of its own.\n");
     });
-    this.#http.on("upgrade", (request, socket, head) =>
+    this.#http.on("upgrade", (request, socket, head) => {
+      const rejection = guard.check(request.headers);
+      if (rejection !== undefined) return forbid(socket, rejection);
       this.#webSockets.handleUpgrade(request, socket, head, (webSocket) =>
         this.#converse(createWebSocketStream(webSocket), request.socket),
-      ),
-    );
+      );
+    });
   }
 
   /** @throws the system's error (`EADDRINUSE`, …) */
@@ -132,6 +137,15 @@ export class BoltServer {
     this.#connections.add(connection);
     stream.on("close", () => this.#connections.delete(connection));
   }
+}
+
+function forbid(socket: Duplex, { message, details }: ReplicationError): void {
+  const body = `FORBIDDEN: ${message}; ${details.hint}\n`;
+  socket.end(
+    "HTTP/1.1 403 Forbidden\r\nconnection: close\r\ncontent-type: text/plain; charset=utf-8\r\n" +
+      `content-length: ${Buffer.byteLength(body)}\r\n\r\n${body}`,
+    () => socket.destroy(),
+  );
 }
 
 /** The same for a socket and the TLS on top of it. */

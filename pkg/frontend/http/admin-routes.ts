@@ -4,6 +4,7 @@ import type { AdminAction } from "../../service/index.js";
 import { sendJson } from "./answer.js";
 import type { HttpContext } from "./context.js";
 import { clusterStatus, members, raftState, replicationLag } from "./health-body.js";
+import { revocationOf } from "./principal.js";
 import { text } from "./query.js";
 import { idempotencyKey } from "./request-options.js";
 import { addRoute, type Route } from "./route.js";
@@ -110,7 +111,7 @@ function addVerification(app: FastifyInstance, context: HttpContext): void {
     answers: { 200: { type: "string", format: "binary" } },
     answerTypes: ["application/octet-stream"],
     problems: [409],
-    handle: async ({ reply }) => {
+    handle: async ({ request, reply }) => {
       const snapshot = await context.service.snapshot();
       reply.hijack();
       const { streamStallMs: stallMs, streamHeartbeatMs: heartbeatMs } = context.limits;
@@ -126,7 +127,11 @@ function addVerification(app: FastifyInstance, context: HttpContext): void {
           "nornic-snapshot-index": String(snapshot.position.index),
           "nornic-snapshot-term": String(snapshot.position.term),
         });
-        for await (const chunk of snapshot.chunks()) if (!(await out.write(chunk))) return;
+        for await (const chunk of snapshot.chunks()) {
+          const revocation = revocationOf(context, request);
+          if (revocation !== undefined) throw revocation;
+          if (!(await out.write(chunk))) return;
+        }
         out.end();
       } catch (error) {
         context.logger.log("error", "snapshot_failed", "A snapshot could not be sent to its end", {

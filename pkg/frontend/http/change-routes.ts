@@ -1,10 +1,16 @@
 import type { OutgoingHttpHeaders } from "node:http";
 import type { FastifyInstance } from "fastify";
-import { type LogIndex, type Position, toLogIndex } from "../../base/index.js";
+import {
+  type LogIndex,
+  type Position,
+  toLogIndex,
+  withCanonicalIntegers,
+} from "../../base/index.js";
 import { type Change, parseBookmark, toBookmark } from "../../service/index.js";
 import type { JsonFace } from "../../values/index.js";
 import type { HttpContext } from "./context.js";
 import { answerText } from "./plain-data.js";
+import { revocationOf } from "./principal.js";
 import { toProblem, toReplicationError } from "./problem.js";
 import { face, flag, invalid, text } from "./query.js";
 import { single } from "./request-options.js";
@@ -22,7 +28,8 @@ interface Framing {
 
 function toText(change: Change, face: JsonFace): string {
   const { index, requestId, effects } = change;
-  return answerText({ index, bookmark: toBookmark(change), requestId, effects }, face);
+  const answer = { index, bookmark: toBookmark(change), requestId, effects };
+  return withCanonicalIntegers(answerText(answer, face));
 }
 
 /** The index, as long as it says enough: clients may take it for a number. */
@@ -79,7 +86,7 @@ export function addChangeRoutes(app: FastifyInstance, context: HttpContext): voi
       const follow = flag(query, "follow") ?? true;
       const shown = face(query);
       const { closing, signals, service } = context;
-      const signal = AbortSignal.any([closing, signals.of(request.raw.socket)]);
+      const signal = AbortSignal.any([closing, signals.of(request)]);
       const batches = await service.changes({ after, follow, signal });
       await stream(context, { request, reply }, batches, shown);
     },
@@ -116,10 +123,18 @@ async function stream(
     ...(context.closing.aborted ? { connection: "close" } : {}),
   });
   reply.raw.flushHeaders();
+  const checkAccess = () => {
+    const revocation = revocationOf(context, request);
+    if (revocation !== undefined) throw revocation;
+  };
   try {
     for await (const batch of batches) {
-      for (const change of batch) if (!(await out.write(framing.change(change, shown)))) return;
+      for (const change of batch) {
+        checkAccess();
+        if (!(await out.write(framing.change(change, shown)))) return;
+      }
     }
+    checkAccess();
   } catch (thrown) {
     const problem = toProblem(toReplicationError(thrown, false), context.httpOf);
     await out.write(framing.error(JSON.stringify(problem)));

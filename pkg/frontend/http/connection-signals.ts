@@ -1,5 +1,8 @@
 import { setMaxListeners } from "node:events";
 import type { Socket } from "node:net";
+import type { FastifyRequest } from "fastify";
+import type { Authenticator, Principal } from "../../service/index.js";
+import { principalOf } from "./principal.js";
 
 /** Why waiting ends that nobody is left to be told of. */
 export class ClientGone extends Error {
@@ -8,32 +11,58 @@ export class ClientGone extends Error {
   }
 }
 
+interface Connection {
+  /** A proxy sends the requests of several principals over one connection. */
+  readonly controllers: Map<Principal | undefined, AbortController>;
+  readonly unsubscribes: (() => void)[];
+}
+
 /**
- * One abort signal a connection, not a request: what a connection waits for has no one to answer
- * to once it is gone, and keeping one signal is what makes it cheap.
+ * One abort signal per connection and principal, which is cheaper than one per request. It aborts
+ * when the connection closes or the principal's credentials are revoked.
  */
 export class ConnectionSignals {
-  readonly #controllers = new Map<Socket, AbortController>();
+  readonly #authenticator: Authenticator;
+  readonly #connections = new Map<Socket, Connection>();
   #aborted: unknown;
 
-  of(socket: Socket): AbortSignal {
-    const known = this.#controllers.get(socket);
+  constructor(authenticator: Authenticator) {
+    this.#authenticator = authenticator;
+  }
+
+  of(request: FastifyRequest): AbortSignal {
+    const { socket } = request.raw;
+    if (socket.destroyed) return AbortSignal.abort(new ClientGone());
+    const { controllers, unsubscribes } = this.#connections.get(socket) ?? this.#track(socket);
+    const principal = principalOf(request);
+    const known = controllers.get(principal);
     if (known) return known.signal;
     const controller = new AbortController();
     setMaxListeners(0, controller.signal);
-    this.#controllers.set(socket, controller);
-    socket.once("close", () => {
-      this.#controllers.delete(socket);
-      controller.abort(new ClientGone());
-    });
+    controllers.set(principal, controller);
     if (this.#aborted !== undefined) controller.abort(this.#aborted);
-    if (socket.destroyed) controller.abort(new ClientGone());
+    if (principal !== undefined) {
+      const grant = this.#authenticator.grantOf(principal);
+      unsubscribes.push(grant.onRevoked((error) => controller.abort(error)));
+    }
     return controller.signal;
   }
 
   /** Ends the waiting of every connection, also of later ones; the connections stay open. */
   abortAll(reason: unknown): void {
     this.#aborted = reason;
-    for (const controller of this.#controllers.values()) controller.abort(reason);
+    for (const { controllers } of this.#connections.values())
+      for (const controller of controllers.values()) controller.abort(reason);
+  }
+
+  #track(socket: Socket): Connection {
+    const connection: Connection = { controllers: new Map(), unsubscribes: [] };
+    this.#connections.set(socket, connection);
+    socket.once("close", () => {
+      this.#connections.delete(socket);
+      for (const unsubscribe of connection.unsubscribes) unsubscribe();
+      for (const controller of connection.controllers.values()) controller.abort(new ClientGone());
+    });
+    return connection;
   }
 }

@@ -1,6 +1,7 @@
 import type { Awaitable } from "../../base/index.js";
 import type { Logger, Random, Timers } from "../../runtime/index.js";
 import type { Service } from "../../service/index.js";
+import type { OriginGuard } from "../socket/index.js";
 import type { ClientAddressOf } from "./client-address.js";
 import type { ConnectionSignals } from "./connection-signals.js";
 import type { CrossOrigin } from "./cross-origin.js";
@@ -18,6 +19,7 @@ export interface HttpContext {
   /** Aborts when the server begins to close: streams end then. */
   readonly closing: AbortSignal;
   readonly paths: PathTable;
+  readonly guard: OriginGuard;
   readonly crossOrigin: CrossOrigin;
   /** Who asks, for the limit on guesses. */
   readonly addressOf: ClientAddressOf;

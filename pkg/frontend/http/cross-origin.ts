@@ -1,30 +1,22 @@
 import type { FastifyReply, FastifyRequest } from "fastify";
+import type { OriginGuard } from "../socket/index.js";
 
 const EXPOSED = "ETag, Location, Nornic-Bookmark, Nornic-Served-By, Retry-After";
 const PREFLIGHT_SECONDS = "600";
 
 /** Lets pages of other origins read answers, as far as a setting names those origins. */
 export class CrossOrigin {
-  readonly #origins: ReadonlySet<string>;
+  readonly #guard: OriginGuard;
 
-  /** @param origins - such as `https://app.example`; `*` for all */
-  constructor(origins: readonly string[]) {
-    this.#origins = new Set(origins.map((origin) => origin.toLowerCase().replace(/\/$/, "")));
-  }
-
-  get isOff(): boolean {
-    return this.#origins.size === 0;
-  }
-
-  allows(origin: string): boolean {
-    return this.#origins.has("*") || this.#origins.has(origin.toLowerCase());
+  constructor(guard: OriginGuard) {
+    this.#guard = guard;
   }
 
   /** Marks an answer; also one that a browser asks for ahead of the request it is about. */
   mark(request: FastifyRequest, reply: FastifyReply): void {
     const { origin } = request.raw.headers;
     reply.header("vary", "Origin");
-    if (origin === undefined || !this.allows(origin)) return;
+    if (origin === undefined || !this.#guard.isConfiguredOrigin(origin)) return;
     reply
       .header("access-control-allow-origin", origin)
       .header("access-control-expose-headers", EXPOSED);
@@ -34,7 +26,7 @@ export class CrossOrigin {
   answerPreflight(request: FastifyRequest, reply: FastifyReply, methods: readonly string[]): void {
     const { headers } = request.raw;
     const asked = headers["access-control-request-headers"];
-    if (headers.origin === undefined || !this.allows(headers.origin)) return;
+    if (headers.origin === undefined || !this.#guard.isConfiguredOrigin(headers.origin)) return;
     reply
       .header("access-control-allow-methods", methods.join(", "))
       .header("access-control-max-age", PREFLIGHT_SECONDS);

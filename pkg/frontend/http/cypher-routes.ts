@@ -1,9 +1,11 @@
 import type { OutgoingHttpHeaders } from "node:http";
 import type { FastifyInstance, FastifyReply } from "fastify";
+import { withCanonicalIntegers } from "../../base/index.js";
 import type { Queries, QueryResult } from "../../query/index.js";
 import { toBookmark } from "../../service/index.js";
 import { sendText } from "./answer.js";
 import type { HttpContext } from "./context.js";
+import { orRevocation } from "./principal.js";
 import { toProblem, toReplicationError } from "./problem.js";
 import { face } from "./query.js";
 import { addRoute, type Call } from "./route.js";
@@ -56,7 +58,7 @@ export function addCypherRoutes(
 async function answerQuery(context: HttpContext, queries: Queries, call: Call): Promise<void> {
   const { request, reply, query } = call;
   const shown = face(query);
-  const asked = toAsked(request.body, shown);
+  const asked = toAsked(request, shown);
   const format = { kind: "json", face: shown } as const;
   const options = transactionOptions(context, call, asked);
   const answer = await queries.run(asked.statement, asked.parameters, format, options);
@@ -97,7 +99,7 @@ async function stream(
         .map((row) => `${row}\n`)
         .join("");
       if (batch.summary !== undefined) text += `{"summary":${JSON.stringify(batch.summary)}}\n`;
-      const isTaken = await out.write(text);
+      const isTaken = await out.write(withCanonicalIntegers(text));
       text = "";
       if (batch.summary !== undefined) break;
       if (!isTaken) {
@@ -106,7 +108,8 @@ async function stream(
       }
     }
   } catch (error) {
-    const problem = toProblem(toReplicationError(toHttpError(error), false), context.httpOf);
+    const cause = orRevocation(context, reply.request, toHttpError(error));
+    const problem = toProblem(toReplicationError(cause, false), context.httpOf);
     await out.write(`{"error":${JSON.stringify(problem)}}\n`);
   }
   out.end();

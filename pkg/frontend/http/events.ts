@@ -1,7 +1,8 @@
 import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import { type WebSocket, WebSocketServer } from "ws";
-import { type ErrorDetails, ReplicationError } from "../../service/index.js";
+import { stringifyJson } from "../../base/index.js";
+import { type Principal, ReplicationError } from "../../service/index.js";
 import type { HttpContext } from "./context.js";
 import { replicationHealth } from "./health-body.js";
 import { toProblem, toReplicationError } from "./problem.js";
@@ -19,13 +20,14 @@ export class EventSockets {
   /** Takes over a connection that asked to be upgraded, or refuses it in HTTP. */
   onUpgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void {
     socket.on("error", () => socket.destroy());
+    let principal: Principal;
     try {
-      this.#admit(request);
+      principal = this.#admit(request);
     } catch (error) {
       refuse(socket, this.#context, error);
       return;
     }
-    this.#server.handleUpgrade(request, socket, head, (client) => this.#serve(client));
+    this.#server.handleUpgrade(request, socket, head, (client) => this.#serve(client, principal));
   }
 
   close(): void {
@@ -37,33 +39,32 @@ export class EventSockets {
     for (const client of this.#server.clients) client.terminate();
   }
 
-  #admit(request: IncomingMessage): void {
-    const { service, closing } = this.#context;
+  #admit(request: IncomingMessage): Principal {
+    const { service, closing, guard } = this.#context;
+    const { headers } = request;
+    // A browser attaches cached credentials to a WebSocket, so the origin matters with them too.
+    const rejection = guard.check(headers) ?? guard.checkOrigin(headers);
+    if (rejection !== undefined) throw rejection;
     if (closing.aborted) throw new ReplicationError("SHUTTING_DOWN", "this node is shutting down");
     const path = (request.url ?? "/").split("?", 1)[0];
     if (path !== "/events") throw new ReplicationError("NOT_FOUND", "only /events is a WebSocket");
-    const { origin, host } = request.headers;
-    const isAllowed = (from: string) =>
-      isSameOrigin(from, host) || this.#context.crossOrigin.allows(from);
-    if (origin !== undefined && !isAllowed(origin)) {
-      const details: ErrorDetails = { field: "origin" };
-      throw new ReplicationError("FORBIDDEN", "Origin: pages of other hosts may not", details);
-    }
     const { authenticator } = service;
-    if (!authenticator.required) return;
-    const source = this.#context.addressOf(request);
-    const credentials = toCredentials(request.headers.authorization);
-    authenticator.authorize(authenticator.authenticate(credentials, source), "read");
+    const credentials = toCredentials(authenticator.required ? headers.authorization : undefined);
+    const principal = authenticator.authenticate(credentials, this.#context.addressOf(request));
+    authenticator.authorize(principal, "read");
+    return principal;
   }
 
-  #serve(client: WebSocket): void {
+  #serve(client: WebSocket, principal: Principal): void {
     const { service, limits } = this.#context;
     const send = (message: unknown) => {
       if (client.readyState !== client.OPEN) return;
       if (client.bufferedAmount > limits.eventBytesMax) client.terminate();
-      else client.send(JSON.stringify(message));
+      else client.send(stringifyJson(message));
     };
     client.on("error", () => client.terminate());
+    const revoked = () => client.close(1008, "access was revoked; connect with valid credentials");
+    client.once("close", service.authenticator.grantOf(principal).onRevoked(revoked));
     try {
       const stop = service.onEvent(send);
       client.once("close", stop);
@@ -76,10 +77,6 @@ export class EventSockets {
       () => client.close(1011, "the node does not answer"),
     );
   }
-}
-
-function isSameOrigin(origin: string, host: string | undefined): boolean {
-  return URL.canParse(origin) && new URL(origin).host === host;
 }
 
 function refuse(socket: Duplex, context: HttpContext, thrown: unknown): void {

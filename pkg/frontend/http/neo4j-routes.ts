@@ -14,6 +14,7 @@ import type { HttpContext } from "./context.js";
 import { neo4jRow } from "./neo4j-json.js";
 import { AFFINITY, type Body, SharedTransactions } from "./neo4j-transactions.js";
 import { TYPED, toTyped } from "./neo4j-typed.js";
+import { orRevocation } from "./principal.js";
 import { addRoute, type Call, type Route } from "./route.js";
 import { ANY, object } from "./schemas.js";
 import {
@@ -28,7 +29,7 @@ import {
 
 const BODY = object({
   ...STATEMENT,
-  accessMode: { enum: ["READ", "WRITE"] },
+  accessMode: { enum: ["Read", "Write", "READ", "WRITE"], description: "In any case." },
   includeCounters: {},
   maxExecutionTime: { type: "number", description: "Seconds that the transaction may be open." },
 });
@@ -53,12 +54,18 @@ export function addNeo4jRoutes(app: FastifyInstance, context: HttpContext, queri
       ...(method === "POST" ? { body: BODY } : {}),
       ...(path === "" ? {} : { headers: { [AFFINITY]: { type: "string" } } }),
       answers: { [method === "POST" ? 202 : 200]: ANY },
-      handle: (call) => patiently(call, context, () => told(call, path !== "", answer)),
+      handle: (call) => patiently(call, context, () => told(context, call, path !== "", answer)),
     });
-  const run = async (transaction: QueryTransaction, call: Call, asked: Asked) =>
-    asked.statement === ""
-      ? {}
-      : dataOf(context, call, await transaction.run(asked.statement, asked.parameters, ROWS));
+  const run = async (transaction: QueryTransaction, call: Call, asked: Asked) => {
+    if (asked.statement === "") return {};
+    const result = await transaction.run(asked.statement, asked.parameters, ROWS);
+    // A read request within a write transaction. The error rolls the transaction back.
+    if (asked.readOnly && result.type !== "r") {
+      const message = "Writing is not allowed in read access mode; the transaction was rolled back";
+      throw new QueryError("Neo.ClientError.Statement.AccessMode", message);
+    }
+    return dataOf(context, call, result);
+  };
 
   add("POST", "", "The same as Neo4j's Query API", async (call, asked) => {
     const options = transactionOptions(context, call, asked);
@@ -94,6 +101,7 @@ const DATABASES = new Set(["neo4j", "nornic"]);
 
 /** Errors of queries have Neo4j's shape, those of the cluster are problems as everywhere. */
 async function told(
+  context: HttpContext,
   call: Call,
   isOptional: boolean,
   answer: (call: Call, asked: Asked) => Promise<Body>,
@@ -107,11 +115,16 @@ async function told(
       throw new QueryError("Neo.ClientError.Database.DatabaseNotFound", message);
     }
     const isTyped = request.raw.headers["content-type"]?.startsWith(TYPED) === true;
-    const asked = toAsked(request.body, isTyped ? "typed" : "readable", isOptional);
+    const asked = toAsked(request, isTyped ? "typed" : "readable", isOptional);
     const body = await answer(call, asked);
     sendText(reply, request.method === "DELETE" ? 200 : 202, JSON.stringify(body), type);
   } catch (thrown) {
-    const error = toHttpError(thrown);
+    const error = orRevocation(context, request, toHttpError(thrown));
+    if (error instanceof ReplicationError && error.details.field === "impersonatedUser") {
+      const errors = [{ code: "Neo.ClientError.Security.Forbidden", message: error.message }];
+      sendText(reply, 403, JSON.stringify({ errors }));
+      return;
+    }
     if (!(error instanceof ReplicationError && error.details.field === "statement")) throw error;
     const { hint: code } = error.details;
     const status = code === "Neo.ClientError.Request.Invalid" ? 404 : 400;

@@ -4,10 +4,12 @@ import {
   QueryError,
   type QueryTransaction,
 } from "../../query/index.js";
+import type { Principal } from "../../service/index.js";
 import type { HttpContext } from "./context.js";
+import { principalOf } from "./principal.js";
 import { single } from "./request-options.js";
 import type { Call } from "./route.js";
-import { type Asked, principalOf, transactionOptions } from "./statements.js";
+import { type Asked, transactionOptions } from "./statements.js";
 
 /** Names the node that holds a transaction; clients send it back with each request of it. */
 export const AFFINITY = "neo4j-cluster-affinity";
@@ -17,7 +19,7 @@ interface Shared {
   /** Ends what it is doing when its client goes away meanwhile. */
   readonly control: AbortController;
   /** Who began it; others do not find it. */
-  readonly owner: string | undefined;
+  readonly owner: Principal;
   isBusy: boolean;
 }
 
@@ -39,13 +41,19 @@ export class SharedTransactions {
   async begin(call: Call, asked: Asked, work: Work): Promise<Body> {
     const id = Buffer.from(this.#context.random.bytes(16)).toString("base64url");
     const control = new AbortController();
+    const owner = principalOf(call.request) as Principal;
+    let unsubscribe = () => {};
     const transaction = await this.#queries.begin({
       ...transactionOptions(this.#context, call, asked),
       signal: control.signal,
-      onEnd: () => this.#open.delete(id),
+      onEnd: () => {
+        this.#open.delete(id);
+        unsubscribe();
+      },
     });
-    const owner = principalOf(this.#context, call.request)?.name;
     this.#open.set(id, { transaction, control, owner, isBusy: false });
+    const grant = this.#context.service.authenticator.grantOf(owner);
+    unsubscribe = grant.onRevoked(() => control.abort());
     return this.#work(call, id, work);
   }
 
@@ -59,11 +67,11 @@ export class SharedTransactions {
     const { nodeId } = this.#context.service;
     reply.header(AFFINITY, Buffer.from(nodeId).toString("base64"));
     const shared = this.#open.get(id);
-    if (shared === undefined || shared.owner !== principalOf(this.#context, request)?.name)
+    if (shared === undefined || !mayContinue(principalOf(request), shared.owner))
       throw this.#notFound(call, id);
     if (shared.isBusy) throw busy();
     const { transaction, control } = shared;
-    const gone = this.#context.signals.of(request.raw.socket);
+    const gone = this.#context.signals.of(request);
     const end = () => control.abort();
     gone.addEventListener("abort", end, { once: true });
     shared.isBusy = true;
@@ -93,6 +101,11 @@ export class SharedTransactions {
     const message = `Transaction ${JSON.stringify(id)} is not on node ${service.nodeId}. ${reason}`;
     return new QueryError("Neo.ClientError.Request.Invalid", message);
   }
+}
+
+/** Tokens may share a name: one that only reads must not continue a transaction that may write. */
+function mayContinue(principal: Principal | undefined, owner: Principal): boolean {
+  return principal?.name === owner.name && (principal.role !== "read" || owner.role === "read");
 }
 
 function busy(): QueryError {

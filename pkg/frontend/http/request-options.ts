@@ -13,7 +13,7 @@ export function writeOptions(
     requestId,
     timeoutMs: timeout(query, context.service.limits.timeoutMsMax),
     durability: oneOf(query, "durability", DURABILITIES),
-    signal: context.signals.of(request.raw.socket),
+    signal: context.signals.of(request),
   };
 }
 
@@ -27,7 +27,7 @@ export function readOptions(
     after: text(query, "after"),
     maxLagEntries: whole(query, "maxLag", { min: 0, max: Number.MAX_SAFE_INTEGER }),
     timeoutMs: timeout(query, context.service.limits.timeoutMsMax),
-    signal: context.signals.of(request.raw.socket),
+    signal: context.signals.of(request),
   };
 }
 

@@ -2,6 +2,7 @@ import type { FastifyInstance, FastifyReply, FastifyRequest, FastifySchema } fro
 import { type Credentials, ReplicationError, type Role } from "../../service/index.js";
 import { sendProblem } from "./answer.js";
 import type { HttpContext } from "./context.js";
+import { orRevocation, revocationOf, setPrincipal } from "./principal.js";
 import { checkEncoding, checkQuery, type Query } from "./query.js";
 import { PROBLEM_REF, type Schema } from "./schemas.js";
 
@@ -35,6 +36,7 @@ export interface Route {
 }
 
 const NO_QUERY: Query = {};
+const NO_CREDENTIALS: Credentials = { kind: "none" };
 const COMMON_PROBLEMS = [400, 429, 503];
 const BODY_PROBLEMS = [413, 415];
 
@@ -45,7 +47,7 @@ export function addRoute(app: FastifyInstance, context: HttpContext, route: Rout
   const writes = route.method !== "GET";
   context.paths.add(route.method, route.url);
   const fail = (request: FastifyRequest, reply: FastifyReply, error: unknown) =>
-    sendProblem(context, request, reply, error, writes);
+    sendProblem(context, request, reply, orRevocation(context, request, error), writes);
   app.route({
     method: route.method,
     url: route.url,
@@ -61,6 +63,9 @@ export function addRoute(app: FastifyInstance, context: HttpContext, route: Rout
     },
     handler: (request, reply) => {
       try {
+        // A reload may have happened while the body was arriving.
+        const revocation = revocationOf(context, request);
+        if (revocation !== undefined) throw revocation;
         let query = NO_QUERY;
         const at = request.raw.url?.indexOf("?") ?? -1;
         if (at >= 0) {
@@ -91,10 +96,16 @@ function admit(
     });
   }
   const headers = request.raw.headers;
-  if (need !== "open" && service.authenticator.required) {
-    const credentials = toCredentials(headers.authorization);
-    const source = context.addressOf(request.raw);
-    service.authenticator.authorize(service.authenticator.authenticate(credentials, source), need);
+  if (need !== "open") {
+    const { authenticator } = service;
+    const principal = authenticator.required
+      ? authenticator.authenticate(
+          toCredentials(headers.authorization),
+          context.addressOf(request.raw),
+        )
+      : authenticator.authenticate(NO_CREDENTIALS, "");
+    authenticator.authorize(principal, need);
+    setPrincipal(request, principal);
   }
   if (headers["transfer-encoding"] !== undefined) {
     reserveBody(context, request, reply, limits.bodyBytesMax);
@@ -125,7 +136,7 @@ function reserveBody(
 
 /** @throws ReplicationError `UNAUTHENTICATED` for a scheme that is not known */
 export function toCredentials(header: string | undefined): Credentials {
-  if (header === undefined) return { kind: "none" };
+  if (header === undefined) return NO_CREDENTIALS;
   const [scheme = "", value = ""] = header.split(" ", 2);
   if (/^bearer$/i.test(scheme)) return { kind: "bearer", token: value };
   if (/^basic$/i.test(scheme)) {

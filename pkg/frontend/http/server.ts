@@ -6,6 +6,7 @@ import { type Awaitable, deferred } from "../../base/index.js";
 import { NEO4J_VERSION, type Queries } from "../../query/index.js";
 import type { Address, Logger, Random, Timers } from "../../runtime/index.js";
 import { ReplicationError, type Service } from "../../service/index.js";
+import { OriginGuard, type OriginPolicy } from "../socket/index.js";
 import { sendJson, sendProblem } from "./answer.js";
 import { clientAddresses } from "./client-address.js";
 import { ConnectionSignals } from "./connection-signals.js";
@@ -17,6 +18,7 @@ import { HTTP_LIMITS, type HttpLimits } from "./limits.js";
 import { TYPED } from "./neo4j-typed.js";
 import { OpenSockets } from "./open-sockets.js";
 import { PathTable } from "./path-table.js";
+import { declarePrincipal } from "./principal.js";
 import { HttpRefusal, toProblem, toReplicationError } from "./problem.js";
 import { addRoutes, NO_SCHEMAS } from "./routes.js";
 
@@ -28,7 +30,7 @@ export interface HttpTls {
   readonly minVersion?: "TLSv1.2" | "TLSv1.3" | undefined;
 }
 
-export interface HttpServerParts {
+export interface HttpServerParts extends OriginPolicy {
   readonly service: Service;
   /** For `/query`; without them there is no such route. */
   readonly queries?: Queries | undefined;
@@ -49,8 +51,6 @@ export interface HttpServerParts {
   /** Where it serves SQL (`postgresql://host:port`), if it does. */
   readonly sqlUrl?: string | null | undefined;
   readonly limits?: Partial<HttpLimits> | undefined;
-  /** Origins whose pages may read answers (`https://app.example`); `*` for all, missing: none. */
-  readonly corsOrigins?: readonly string[] | undefined;
   /** Proxies, as addresses or networks, whose `X-Forwarded-For` says who asks. */
   readonly trustedProxies?: readonly string[] | undefined;
 }
@@ -105,6 +105,7 @@ class FastifyHttpServer implements HttpServer {
   constructor(parts: HttpServerParts) {
     const { service, timers, random, logger, metricsText } = parts;
     const limits = { ...HTTP_LIMITS, ...parts.limits };
+    const guard = new OriginGuard(parts, parts.address.host, service.authenticator);
     this.#parts = parts;
     this.#context = {
       service,
@@ -113,10 +114,11 @@ class FastifyHttpServer implements HttpServer {
       logger,
       metricsText,
       limits,
-      signals: new ConnectionSignals(),
+      signals: new ConnectionSignals(service.authenticator),
       closing: this.#closing.signal,
       paths: new PathTable(),
-      crossOrigin: new CrossOrigin(parts.corsOrigins ?? []),
+      guard,
+      crossOrigin: new CrossOrigin(guard),
       addressOf: clientAddresses(parts.trustedProxies ?? []),
       httpOf: parts.httpOf ?? (() => undefined),
       findHttp: parts.findHttp ?? parts.httpOf ?? (() => undefined),
@@ -170,12 +172,13 @@ class FastifyHttpServer implements HttpServer {
         else turns.alone(read);
       });
     }
-    if (!context.crossOrigin.isOff) {
-      app.addHook("onRequest", (request, reply, done) => {
-        context.crossOrigin.mark(request, reply);
-        done();
-      });
-    }
+    declarePrincipal(app);
+    app.addHook("onRequest", (request, reply, done) => {
+      if (context.guard.hasOrigins) context.crossOrigin.mark(request, reply);
+      const rejection = context.guard.check(request.raw.headers);
+      if (rejection === undefined) done();
+      else sendProblem(context, request, reply, rejection, false);
+    });
     app.setErrorHandler((error, request, reply) =>
       sendProblem(context, request, reply, error, false),
     );

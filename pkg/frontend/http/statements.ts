@@ -1,13 +1,14 @@
 import type { FastifyRequest } from "fastify";
 import type { JsonObject, JsonValue } from "../../base/index.js";
 import { QueryError, type QueryResult, type TransactionOptions } from "../../query/index.js";
-import { type Principal, parseBookmark, ReplicationError } from "../../service/index.js";
+import { isReadOnlyRequest, parseBookmark, ReplicationError } from "../../service/index.js";
 import { fromJson, type JsonFace, toStoredMap, type ValueMap } from "../../values/index.js";
 import type { HttpContext } from "./context.js";
 import { fromTypedMap } from "./neo4j-typed.js";
+import { principalOf } from "./principal.js";
 import { invalid } from "./query.js";
 import { readOptions, writeOptions } from "./request-options.js";
-import { type Call, toCredentials } from "./route.js";
+import type { Call } from "./route.js";
 import { ANY } from "./schemas.js";
 
 /** What a request asks, whichever of the two forms it has. */
@@ -26,9 +27,13 @@ export const STATEMENT = {
   parameters: ANY,
 };
 
-export function toAsked(body: unknown, face: JsonFace | "typed", isOptional = false): Asked {
+export function toAsked(
+  { body, headers }: FastifyRequest,
+  face: JsonFace | "typed",
+  isOptional = false,
+): Asked {
   const given = (body ?? {}) as Readonly<Record<string, JsonValue | undefined>>;
-  const { statement = isOptional ? "" : undefined, mode, accessMode, bookmarks = [] } = given;
+  const { statement = isOptional ? "" : undefined, bookmarks = [] } = given;
   const { parameters = {}, maxExecutionTime: seconds = null } = given;
   if (typeof statement !== "string") throw invalid("statement", "a text is needed");
   if (parameters !== null && (typeof parameters !== "object" || Array.isArray(parameters)))
@@ -37,12 +42,14 @@ export function toAsked(body: unknown, face: JsonFace | "typed", isOptional = fa
     throw invalid("bookmarks", "a list of bookmarks is needed");
   if (seconds !== null && !(typeof seconds === "number" && seconds > 0 && seconds < 1e6))
     throw invalid("maxExecutionTime", "a number of seconds is needed");
+  // Clients of Neo4j's HTTP API send the access mode as a header.
+  const isReadHeader = isReadOnlyRequest({ "Access-Mode": headers["access-mode"] });
   const values =
     face === "typed" ? fromTypedMap(parameters) : (fromJson(parameters ?? {}, face) as ValueMap);
   return {
     statement,
     parameters: toStoredMap(values),
-    readOnly: mode === "read" || accessMode === "READ",
+    readOnly: isReadOnlyRequest(given) || isReadHeader,
     bookmarks,
     openMsMax: seconds === null ? undefined : seconds * 1_000,
   };
@@ -62,19 +69,9 @@ export function transactionOptions(
     .map((text) => parseBookmark(text))
     .sort((a, b) => a.term - b.term || a.index - b.index)
     .at(-1);
-  const readOnly = asked.readOnly || principalOf(context, request)?.role === "read";
+  const readOnly = asked.readOnly || principalOf(request)?.role === "read";
   const openMsMax = asked.openMsMax ?? timeoutMs;
   return { level, timeoutMs, openMsMax, signal, after: latest, requestId, readOnly };
-}
-
-/** Of credentials that are good: the route has let them in. Undefined where none are needed. */
-export function principalOf(
-  { service }: HttpContext,
-  request: FastifyRequest,
-): Principal | undefined {
-  const { authenticator } = service;
-  if (!authenticator.required) return undefined;
-  return authenticator.authenticate(toCredentials(request.raw.headers.authorization), "");
 }
 
 /** A query may take longer than a connection may be silent. */

@@ -60,6 +60,7 @@ export class PostgresConnection {
   #drain: Deferred | undefined;
   #stalledMs: number | undefined;
   #cancelLimit: Cancel = () => {};
+  #unsubscribe: Cancel = () => {};
   #isInTransaction = false;
   #isAtRest = true;
   #isClosed = false;
@@ -107,6 +108,7 @@ export class PostgresConnection {
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.#cancelLimit();
+    this.#unsubscribe();
     this.#session.close();
     this.#listener.close();
     this.#drained();
@@ -249,6 +251,9 @@ export class PostgresConnection {
     authenticator.authorize(principal, "read");
     signedIn();
     this.#principal = principal;
+    this.#unsubscribe = authenticator
+      .grantOf(principal)
+      .onRevoked(({ message }) => this.stop(`terminating connection: ${message}`));
     const isBehind = await isReplica();
     this.#asker = { user, database, processId, isReplica: isBehind, startedMs, settings: "[]" };
     const [major = "0"] = version.split(".");

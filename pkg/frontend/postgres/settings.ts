@@ -117,8 +117,16 @@ export class Settings {
     isLocal = false,
   ): readonly [name: string, value: string] | undefined {
     const key = name.toLowerCase();
-    // This says again what is so.
-    if (key === "session_authorization") return undefined;
+    if (key === "session_authorization") {
+      if (value === null || value === this.#given.get(key)) return undefined;
+      throw new PostgresError(
+        "42501",
+        `permission denied to set session authorization "${value}"`,
+        {
+          hint: "impersonation is not supported; connect as that user",
+        },
+      );
+    }
     const isCharacteristic = key === "transaction" || key === "session characteristics";
     // A transaction's other modes are those that all have.
     if (isCharacteristic && value === "") return undefined;

@@ -1,0 +1,105 @@
+import type { IncomingHttpHeaders } from "node:http";
+import { isIP, isIPv4 } from "node:net";
+import { type Authenticator, ReplicationError } from "../../service/index.js";
+
+export interface OriginPolicy {
+  /** Origins whose pages are trusted, such as `https://app.example`; `*` for all. */
+  readonly corsOrigins?: readonly string[] | undefined;
+  /** Names accepted in `Host`; `*` for all. If there are any, every request is checked. */
+  readonly allowedHosts?: readonly string[] | undefined;
+  /** Names that the node advertises for itself. They are always accepted in `Host`. */
+  readonly ownHosts?: readonly string[] | undefined;
+}
+
+/**
+ * Keeps web pages away from a listener that speaks HTTP or WebSocket. CORS does not stop simple
+ * requests or WebSockets, so `Origin` is checked. A page whose name was pointed at 127.0.0.1 (DNS
+ * rebinding) is same-origin, so `Host` is checked too.
+ */
+export class OriginGuard {
+  readonly #authenticator: Pick<Authenticator, "required">;
+  readonly #origins: ReadonlySet<string>;
+  readonly #hosts: ReadonlySet<string>;
+  readonly #checksEveryHost: boolean;
+  readonly #isLoopbackListener: boolean;
+
+  constructor(
+    { corsOrigins = [], allowedHosts = [], ownHosts = [] }: OriginPolicy,
+    listenHost: string,
+    authenticator: Pick<Authenticator, "required">,
+  ) {
+    this.#authenticator = authenticator;
+    this.#origins = new Set(corsOrigins.map((origin) => origin.toLowerCase().replace(/\/$/, "")));
+    // A trusted page may reach the node through a proxy under its own name.
+    const originHosts = corsOrigins.flatMap((origin) => parseUrl(origin)?.hostname ?? []);
+    const hosts = ["localhost", listenHost, ...allowedHosts, ...ownHosts, ...originHosts];
+    this.#hosts = new Set(hosts.map(normalizeHost));
+    this.#checksEveryHost = allowedHosts.length > 0;
+    const bracketed = listenHost.includes(":") ? `[${listenHost}]` : listenHost;
+    this.#isLoopbackListener = isLoopback(parseUrl(`http://${bracketed}`)?.hostname ?? "");
+  }
+
+  get hasOrigins(): boolean {
+    return this.#origins.size > 0;
+  }
+
+  isConfiguredOrigin(origin: string): boolean {
+    return this.#origins.has("*") || this.#origins.has(origin.toLowerCase());
+  }
+
+  /** @returns the `FORBIDDEN` error for a request that must be rejected */
+  check(headers: IncomingHttpHeaders): ReplicationError | undefined {
+    const isOpen = !this.#authenticator.required;
+    const checksHost =
+      this.#checksEveryHost || (isOpen && this.#isLoopbackListener && isBrowser(headers));
+    const error = checksHost ? this.#checkHost(headers.host) : undefined;
+    return error ?? (isOpen ? this.checkOrigin(headers) : undefined);
+  }
+
+  /** The `Origin` check alone, for endpoints that apply it with authentication too. */
+  checkOrigin({ origin, host }: IncomingHttpHeaders): ReplicationError | undefined {
+    if (origin === undefined || this.isConfiguredOrigin(origin)) return undefined;
+    const url = parseUrl(origin);
+    if (url !== undefined && url.host !== "") {
+      if (host !== undefined && url.host === parseUrl(`${url.protocol}//${host}`)?.host)
+        return undefined;
+      if (!this.#authenticator.required && isLoopback(url.hostname)) return undefined;
+    }
+    return new ReplicationError("FORBIDDEN", `Origin ${quoted(origin)} is not an allowed origin`, {
+      field: "origin",
+      hint: "add it to NORNICDB_HTTP_CORS_ORIGINS (http.cors_origins)",
+    });
+  }
+
+  /** HTTP/1.0 health checks send no `Host`, and a browser always sends one. */
+  #checkHost(host: string | undefined): ReplicationError | undefined {
+    if (host === undefined || this.#hosts.has("*")) return undefined;
+    const [, bracketed, plain] = /^(?:\[([^\]]+)\]|([^:]+))(?::\d*)?$/.exec(host) ?? [];
+    const name = normalizeHost(bracketed ?? plain ?? "");
+    if (isIP(name) !== 0 || this.#hosts.has(name)) return undefined;
+    return new ReplicationError("FORBIDDEN", `Host ${quoted(host)} is not an allowed host`, {
+      field: "host",
+      hint: "add the name to NORNICDB_HTTP_ALLOWED_HOSTS (http.allowed_hosts), or use an IP address",
+    });
+  }
+}
+
+/** PowerShell and uptime monitors also begin their `User-Agent` with `Mozilla/`. */
+const BROWSER_AGENT = /^Mozilla\/(?!.*(?:PowerShell\/|\(compatible; (?!MSIE)))/;
+
+/** `Sec-Fetch-Mode` is no evidence: Node's `fetch` sends it. */
+function isBrowser(headers: IncomingHttpHeaders): boolean {
+  if (headers.origin !== undefined || headers.referer !== undefined) return true;
+  return BROWSER_AGENT.test(headers["user-agent"] ?? "");
+}
+
+/** @param hostname - in the canonical form of `URL` */
+function isLoopback(hostname: string): boolean {
+  const name = normalizeHost(hostname);
+  return name === "localhost" || name === "[::1]" || (isIPv4(name) && name.startsWith("127."));
+}
+
+const parseUrl = (text: string): URL | undefined =>
+  URL.canParse(text) ? new URL(text) : undefined;
+const normalizeHost = (name: string): string => name.toLowerCase().replace(/\.$/, "");
+const quoted = (header: string): string => JSON.stringify(header.slice(0, 200));
