@@ -107,8 +107,13 @@ export interface Health {
   /** `starting`, `ready`, `read_only` (writes are refused, see `reason`), `stopping`, `failed`. */
   readonly state: "starting" | "ready" | "read_only" | "stopping" | "failed";
   readonly reason: string | null;
-  /** It is ready, and a leader is known. */
+  /** It is ready, a leader is known, and it is not catching up. */
   readonly healthy: boolean;
+  /**
+   * Why clients should not be sent here yet: the node has not applied what the leader had committed
+   * at first contact, is stalled, or its state is being replaced. null or missing: none of these.
+   */
+  readonly catchingUp?: string | null | undefined;
   readonly term: Term;
   readonly lastIndex: LogIndex;
   readonly durableIndex: LogIndex;
@@ -117,6 +122,7 @@ export interface Health {
   readonly firstIndex: LogIndex;
   readonly logBytes: number;
   readonly pendingProposals: number;
+  /** Entries that the leader is known to have committed and this node has not applied. */
   readonly lagEntries: number;
   /**
    * For how long something has been committed that is not applied here, or, where that is longer,

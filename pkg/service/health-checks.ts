@@ -69,7 +69,9 @@ async function check(
       return null;
     case "log":
       if (health.state === "failed") return health.reason ?? "the node has failed";
-      return health.state === "starting" ? "the log is being recovered" : null;
+      return health.state === "starting"
+        ? "the log is being recovered"
+        : (health.catchingUp ?? null);
     case "disk":
       return disk(health, sources);
     case "leader":

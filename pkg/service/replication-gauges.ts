@@ -1,13 +1,16 @@
 import type { Health } from "../replication/index.js";
-import type { Metrics } from "../runtime/index.js";
+import type { Gauge, Metrics } from "../runtime/index.js";
 import type { CheckResult } from "./health-checks.js";
 
 /** The gauges that one picture of the node fills; counters are kept where things happen. */
 export class ReplicationGauges {
   readonly #gauges;
+  readonly #metrics: Metrics;
+  #lagBytes: Gauge | undefined;
   #peers: ReadonlySet<string> = new Set();
 
   constructor(metrics: Metrics) {
+    this.#metrics = metrics;
     const gauge = (name: string, help: string, labels: readonly string[] = []) =>
       metrics.gauge(name, help, labels);
     this.#gauges = {
@@ -45,6 +48,20 @@ export class ReplicationGauges {
     for (const gauge of [gauges.peerHealthy, gauges.peer]) {
       for (const { id, healthy } of health.peers) gauge.set(healthy ? 1 : 0, { peer: id });
       for (const peer of before) if (!this.#peers.has(peer)) gauge.forget({ peer });
+    }
+    if (health.mode === "raft" || health.mode === "multi_region") this.#setLagBytes(health, before);
+  }
+
+  /** Only a leader knows it. A pair's primary publishes the same metric with its own. */
+  #setLagBytes({ peers }: Health, before: ReadonlySet<string>): void {
+    this.#lagBytes ??= this.#metrics.gauge(
+      "nornicdb_replication_lag_bytes",
+      "Bytes of the leader's log that a member has not acknowledged, by the mean entry size",
+      ["peer"],
+    );
+    for (const peer of before) this.#lagBytes.forget({ peer });
+    for (const { id, lagBytes } of peers) {
+      if (typeof lagBytes === "number") this.#lagBytes.set(lagBytes, { peer: id });
     }
   }
 }

@@ -83,7 +83,8 @@ export function addHealthRoutes(app: FastifyInstance, context: HttpContext): voi
 }
 
 function addBalancerRoutes(app: FastifyInstance, context: HttpContext): void {
-  const serves = ({ state }: Health) => state === "ready" || state === "read_only";
+  const serves = ({ state, catchingUp }: Health) =>
+    (state === "ready" || state === "read_only") && !catchingUp;
   const roles: readonly {
     readonly url: string;
     readonly summary: string;

@@ -10,6 +10,6 @@ export function changedHealth(health: Health, event: ReplicatorEvent): Health {
     return { ...health, leaderId, leaderAddr: null, isLeader, term };
   }
   const { state, reason } = event;
-  const healthy = state === "ready";
+  const healthy = state === "ready" && !health.catchingUp;
   return { ...health, state, reason, healthy, isLeader: health.isLeader && state !== "failed" };
 }

@@ -85,9 +85,16 @@ export interface CoreView {
   readonly isLeader: boolean;
   /** Who leads, as far as this node knows; missing where only it can. */
   readonly leaderId?: NodeId | null;
+  /** The leader's commit index as last received; null or missing: no leader is in contact. */
+  readonly leaderCommit?: LogIndex | null;
   readonly term: Term;
   readonly commitIndex: LogIndex;
   readonly appliedIndex: LogIndex;
+}
+
+/** Entries that the leader has committed and this node has not applied. */
+export function lagOf({ leaderCommit, commitIndex, appliedIndex }: CoreView): number {
+  return Math.max(0, Math.max(leaderCommit ?? 0, commitIndex) - appliedIndex);
 }
 
 export interface Step<State, E = Effect> {

@@ -1,7 +1,7 @@
 import type { Position } from "../../base/index.js";
 import type { Clock } from "../../runtime/index.js";
 import { ReplicationError } from "../errors.js";
-import type { CoreView } from "./effects.js";
+import { type CoreView, lagOf } from "./effects.js";
 import type { SettleRead } from "./mode.js";
 import { lagging, type ReadRequest, WaitingReads } from "./waiting-reads.js";
 
@@ -53,8 +53,7 @@ export class NodeReads {
 
   #lagError({ level, maxLagEntries }: ReadRequest): ReplicationError | undefined {
     if (level !== "ONE" || maxLagEntries === null) return undefined;
-    const { commitIndex, appliedIndex } = this.#parts.view();
-    const lag = commitIndex - appliedIndex;
+    const lag = lagOf(this.#parts.view());
     if (lag <= maxLagEntries) return undefined;
     return new ReplicationError("LAGGING", `this node is ${lag} entries behind`, {
       retryAfterMs: 100,

@@ -15,7 +15,7 @@ import type { LevelInForce } from "../upgrade/level-in-force.js";
 import { checkFit } from "./check-fit.js";
 import { Compaction } from "./compaction.js";
 import { Driver, type TicketAnswer } from "./driver.js";
-import type { CoreView } from "./effects.js";
+import { type CoreView, lagOf } from "./effects.js";
 import type { Mode, Order } from "./mode.js";
 import { NodeReads } from "./node-reads.js";
 import { FULL, NEARLY_FULL } from "./obstacles.js";
@@ -491,10 +491,12 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     const { identity, log, mode } = this.#parts;
     const view = this.#driver.view();
     const failed = this.#driver.failure;
-    const lag = Math.max(0, view.commitIndex - view.appliedIndex);
+    const lag = lagOf(view);
     const leaderId = this.#leaderOf(view);
     const { damage } = this.#scrubbing;
     const obstacle = failed?.message ?? view.reason;
+    const ofMode = mode.health();
+    const catchingUp = ofMode.catchingUp ?? null;
     return {
       mode: identity.mode,
       nodeId: identity.nodeId,
@@ -503,8 +505,8 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       isLeader: view.isLeader && failed === undefined,
       leaderId,
       state: failed === undefined ? view.state : "failed",
-      reason: obstacle ?? (leaderId === null ? "no leader is known" : null),
-      healthy: failed === undefined && view.state === "ready" && leaderId !== null,
+      reason: obstacle ?? (leaderId === null ? "no leader is known" : catchingUp),
+      healthy: failed === undefined && view.state === "ready" && leaderId !== null && !catchingUp,
       term: view.term,
       lastIndex: log.last.index,
       durableIndex: log.durableIndex,
@@ -515,7 +517,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       pendingProposals: this.#pendingCount,
       lagEntries: lag,
       region: null,
-      ...mode.health(),
+      ...ofMode,
       ...(damage === undefined || failed !== undefined ? {} : { healthy: false, reason: damage }),
     };
   }

@@ -5,6 +5,7 @@ import type { LogState } from "../core/state.js";
 import { ReplicationError } from "../errors.js";
 import type { FailoverLog } from "../failover-log.js";
 import type { ContentCheck, Entry, PeerConnection, PeerMessage } from "../ports/index.js";
+import { CatchUp, type ReplicaPosition } from "../progress/index.js";
 import type { Copies } from "../snapshot/index.js";
 import type { Upgrade } from "../upgrade/index.js";
 import type { Verification, VerificationHost } from "../verification/index.js";
@@ -42,6 +43,7 @@ type TickInput = { readonly kind: "tick" } | { readonly kind: "stalled" };
 export abstract class PeerMode<State extends PeerState, I> {
   readonly #parts: PeerModeParts;
   readonly #ticks: TickClock;
+  readonly #catchUp = new CatchUp();
   #host: ModeHost<State, I | TickInput> | undefined;
   #slowMs: number;
   #ticking: Cancel | undefined;
@@ -64,6 +66,7 @@ export abstract class PeerMode<State extends PeerState, I> {
   protected abstract copies(): Copies | undefined;
   /** Whose content is compared, and whose is the right one. */
   protected abstract compared(): ReturnType<VerificationHost["members"]>;
+  protected abstract position(): ReplicaPosition;
   /** The core has taken a step: what others must know of its new state. */
   protected abstract follow(): void;
   protected abstract onTick(nowMs: number): void;
@@ -84,7 +87,24 @@ export abstract class PeerMode<State extends PeerState, I> {
     if (this.#closing !== undefined) return;
     this.#passTime();
     if (input !== undefined) this.bound().input(input);
+    this.#observe();
     this.follow();
+  }
+
+  #observe(): void {
+    this.#catchUp.observe(this.position(), this.#parts.clock.monotonicMs());
+  }
+
+  /** RB-15: why this node's state is not recent enough to serve clients; null when it is. */
+  protected catchingUp(): string | null {
+    this.#observe();
+    const reason = this.#catchUp.reason(this.#parts.clock.monotonicMs());
+    return reason ?? this.verification.quarantine()?.message ?? null;
+  }
+
+  /** Whether the entry was committed before this node came into contact with its leader. */
+  protected isReplayed(index: LogIndex): boolean {
+    return index <= (this.#catchUp.target ?? 0);
   }
 
   /** Into this node's own core. */
@@ -148,7 +168,8 @@ export abstract class PeerMode<State extends PeerState, I> {
   }
 
   atMarker(marker: Entry): Promise<void> {
-    return this.verification.atMarker(marker);
+    this.#observe();
+    return this.verification.atMarker(marker, this.#catchUp.target ?? 0);
   }
 
   damaged(found: ContentCheck | undefined): void {

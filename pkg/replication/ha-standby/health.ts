@@ -1,6 +1,7 @@
-import type { LogIndex, NodeId } from "../../base/index.js";
+import type { NodeId } from "../../base/index.js";
 import type { ModeHealth } from "../driver/mode.js";
 import type { LogStore } from "../ports/index.js";
+import { lagBytes, type ReplicaPosition } from "../progress/index.js";
 import type { Health, PeerHealth } from "../replicator.js";
 import type { HaState } from "./core/state.js";
 import type { HaCore } from "./core/step.js";
@@ -44,16 +45,26 @@ export function haHealth(parts: HealthParts): HaHealth {
   };
 }
 
+/** Until its log was compared with the primary's, a standby may hold writes of a lost history. */
+export function replicaPosition(state: HaState, view: HaView): ReplicaPosition {
+  return {
+    term: view.term,
+    leads: state.lead !== null,
+    applied: view.appliedIndex,
+    leaderCommit: view.leaderCommit,
+    obstacle: rejoinObstacle(state, view),
+  };
+}
+
+function rejoinObstacle({ lead, aligned }: HaState, { stage, leaderId }: HaView): string | null {
+  if (stage === "full_sync") return "installing a snapshot from the primary";
+  const isUnaligned = lead === null && leaderId !== null && !aligned;
+  return isUnaligned ? "comparing its log with the primary's" : null;
+}
+
 /** Who is primary, as far as this node knows. */
 export function primaryOf(state: HaState, self: NodeId): NodeId | null {
   return state.lead === null ? (state.follow?.primary ?? null) : self;
-}
-
-/** Bytes of the log that this standby has not acknowledged, by the mean size of what the log holds. */
-export function lagBytes(log: LogStore, match: LogIndex): number {
-  const entries = log.last.index - log.firstIndex + 1;
-  const behind = Math.max(0, log.last.index - match);
-  return entries <= 0 ? 0 : Math.round((log.sizeBytes / entries) * Math.min(behind, entries));
 }
 
 function peerHealth(

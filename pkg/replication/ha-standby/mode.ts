@@ -16,7 +16,7 @@ import type { HaInput } from "./core/effects.js";
 import type { HaState } from "./core/state.js";
 import { EntrySender } from "./entry-sender.js";
 import { HaWrites } from "./ha-writes.js";
-import { haHealth, primaryOf } from "./health.js";
+import { haHealth, primaryOf, replicaPosition } from "./health.js";
 import { LeaseKeeper } from "./lease-keeper.js";
 import { HaMeters } from "./meters.js";
 import type { HaModeParts, HaOwnEffect } from "./mode-parts.js";
@@ -332,7 +332,7 @@ export class HaMode
   }
 
   health(): ModeHealth {
-    return haHealth({
+    const health = haHealth({
       ...this.#parts,
       state: this.bound().state(),
       lagMs: this.#meters.lagMs(),
@@ -340,6 +340,12 @@ export class HaMode
       isConnected: (id) => this.#peers.isConnected(id),
       nameOf: (id) => this.#peers.nameOf(id),
     });
+    return { ...health, catchingUp: this.catchingUp() };
+  }
+
+  protected override position() {
+    const state = this.bound().state();
+    return replicaPosition(state, this.#parts.core.view(state));
   }
 
   async beforeCut(upTo: LogIndex): Promise<LogIndex> {

@@ -1,3 +1,5 @@
+export { CatchUp, type ReplicaPosition } from "./catch-up.js";
+export { lagBytes } from "./lag-bytes.js";
 export {
   appended,
   compacted,

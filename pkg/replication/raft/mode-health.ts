@@ -1,5 +1,6 @@
 import type { LogIndex, NodeId, Term } from "../../base/index.js";
 import type { ModeHealth } from "../driver/mode.js";
+import type { ReplicaPosition } from "../progress/index.js";
 import type { PeerHealth, ReplicatorEvent } from "../replicator.js";
 import { type Membership, memberIds } from "./core/membership.js";
 import type { RaftState } from "./core/state.js";
@@ -16,6 +17,8 @@ export interface ModeHealthParts {
   addressOf(id: NodeId): string | undefined;
   /** For how long something after that index has been committed, in milliseconds. */
   behindMs(index: LogIndex): number;
+  /** Bytes of the log after that index. */
+  behindBytes(index: LogIndex): number;
 }
 
 /** A link silent for longer counts as unhealthy, in ticks of the core. */
@@ -59,6 +62,7 @@ function peerHealth(parts: ModeHealthParts): readonly PeerHealth[] {
         healthy: !seen.isCutOff && seen.silentTicks < HEALTHY_SILENT_TICKS,
         lag: seen.isHeard ? view.lastIndex - seen.match : null,
         lagMs: seen.isHeard ? parts.behindMs(seen.match) : null,
+        lagBytes: seen.isHeard ? parts.behindBytes(seen.match) : null,
         state: seen.isHeard || connected ? seen.phase : "unreachable",
         lastContactMs: seen.silentTicks * tickMs,
       };
@@ -68,6 +72,16 @@ function peerHealth(parts: ModeHealthParts): readonly PeerHealth[] {
 function roleOf({ settledVoters, leaderId }: RaftView, id: NodeId): string {
   if (id === leaderId) return "leader";
   return settledVoters.includes(id) ? "follower" : "learner";
+}
+
+export function replicaPosition(state: RaftState, view: RaftView): ReplicaPosition {
+  return {
+    term: view.term,
+    leads: state.lead !== null,
+    applied: view.appliedIndex,
+    leaderCommit: view.leaderCommit,
+    obstacle: state.installing === null ? null : "installing a snapshot from the leader",
+  };
 }
 
 /** A leader that misses a heartbeat is not silent yet. */

@@ -13,6 +13,7 @@ import {
   type PeerConnection,
   type PeerMessage,
 } from "../ports/index.js";
+import { lagBytes } from "../progress/index.js";
 import type { ReadLevel } from "../replicator.js";
 import { Upgrade } from "../upgrade/index.js";
 import { VERIFY_LIMITS, type Verification } from "../verification/index.js";
@@ -25,7 +26,7 @@ import { isChanging } from "./core/view.js";
 import { KeptMembers } from "./kept-members.js";
 import { LeaderWrites } from "./leader-writes.js";
 import { toAppend } from "./messages.js";
-import { membersEvent, modeHealth, silentMs } from "./mode-health.js";
+import { membersEvent, modeHealth, replicaPosition, silentMs } from "./mode-health.js";
 import type { RaftModeParts } from "./mode-parts.js";
 import { noLeader } from "./no-leader.js";
 import { KEPT_NOTES, NOTES } from "./notes.js";
@@ -67,6 +68,8 @@ export class RaftMode
   protected readonly upgrade: Upgrade;
   #snapshots: RaftSnapshots | undefined;
   #configs: readonly ConfigEntry[] | undefined;
+  /** Index of the membership that listeners know of. */
+  #announced: LogIndex | undefined;
   readonly #keptMembers: KeptMembers;
   #leader: NodeId | null = null;
 
@@ -299,17 +302,24 @@ export class RaftMode
 
   health(): ModeHealth {
     const state = this.bound().state();
-    const { own, timing, clock } = this.#parts;
+    const { own, timing, clock, log } = this.#parts;
     const nowMs = clock.monotonicMs();
-    return modeHealth({
+    const health = modeHealth({
       view: this.core.view(state),
       own,
       tickMs: timing.tickMs,
       isConnected: (id) => this.#peers.isConnected(id),
       addressOf: (id) => this.#peers.addressOf(id),
       behindMs: (index) => this.#commitTimes.behindMs(index, nowMs),
+      behindBytes: (index) => lagBytes(log, index),
       leaderSilentMs: silentMs(state, timing),
     });
+    return { ...health, catchingUp: this.catchingUp() };
+  }
+
+  protected override position() {
+    const state = this.bound().state();
+    return replicaPosition(state, this.core.view(state));
   }
 
   async beforeCut(upTo: LogIndex): Promise<LogIndex> {
@@ -350,19 +360,26 @@ export class RaftMode
   protected override follow(): void {
     const state = this.bound().state();
     if (state.configs !== this.#configs) {
-      const before = this.#configs?.at(-1);
+      if (this.#configs === undefined) this.#announced = state.configs.at(-1)?.index;
       this.#configs = state.configs;
       const members = this.#membership();
       this.#peers.setMembers([...members.voters, ...members.outgoing, ...members.learners]);
-      if (before !== undefined && before.index !== state.configs.at(-1)?.index) {
-        const at = this.#parts.clock.wallMs();
-        this.bound().tell(membersEvent(members, state.hard.term, at));
-      }
     }
+    this.#announceMembers(state);
     if (state.leader === this.#leader) return;
     this.#leader = state.leader;
     this.#writes.retry();
     this.#reads.retry();
+  }
+
+  /** RB-11: memberships that a node passes through while it catches up are history, not events. */
+  #announceMembers({ configs, log, hard }: RaftState): void {
+    const before = this.#announced;
+    const newest = configs.at(-1)?.index;
+    if (newest === before || this.isReplayed((log.last + 1) as LogIndex)) return;
+    this.#announced = newest;
+    if (before === undefined) return;
+    this.bound().tell(membersEvent(this.#membership(), hard.term, this.#parts.clock.wallMs()));
   }
 
   protected override onTick(nowMs: number): void {
@@ -370,7 +387,8 @@ export class RaftMode
     this.#leaderWrites.tick();
     this.orders.tick();
     this.#reads.retry();
-    this.#commitTimes.note(this.bound().state().hard.commit, nowMs);
+    const { hard, leaderCommit } = this.bound().state();
+    this.#commitTimes.note(Math.max(hard.commit, leaderCommit) as LogIndex, nowMs);
   }
 
   protected override onSlowTick(nowMs: number): void {

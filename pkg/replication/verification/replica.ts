@@ -132,10 +132,20 @@ export class Replica {
   }
 
   /** VF-1: nothing is applied until it resolves. */
-  atMarker(entry: Entry): Promise<void> {
+  atMarker(entry: Entry, replayedUpTo: number): Promise<void> {
     if (!this.#started || this.#closed) return Promise.resolve();
-    this.#barrier = this.#atMarker(entry);
+    const isReplayed = entry.index <= replayedUpTo;
+    this.#barrier = isReplayed ? this.#replay(entry.index, replayedUpTo) : this.#atMarker(entry);
     return this.#barrier;
+  }
+
+  /**
+   * VF-17: a repair is ordered only for a replica that has answered, so one from before this contact
+   * is over. The comparison at a recent marker may still be under way, and is answered.
+   */
+  async #replay(index: LogIndex, replayedUpTo: number): Promise<void> {
+    const isAsked = this.#waiting.some((one) => one.index <= index);
+    if (isAsked || replayedUpTo - index <= VERIFY_LIMITS.gapEntriesMax) await this.#fix(index);
   }
 
   async #atMarker(entry: Entry): Promise<void> {
@@ -228,7 +238,7 @@ export class Replica {
   }
 
   async #reach(index: LogIndex): Promise<void> {
-    if (this.#fixed !== undefined && this.#fixed.index >= index) return;
+    if (Math.max(this.#fixed?.index ?? 0, this.#parts.host.applied()) >= index) return;
     if (this.#waiting.length >= VERIFY_LIMITS.waitingMax) throw new Error("too many questions");
     const reached = deferred();
     const one = { index, reached };

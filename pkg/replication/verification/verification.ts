@@ -155,9 +155,12 @@ export class Verification {
     this.#replica.start();
   }
 
-  /** A marker was applied; nothing after it is before the promise resolves. */
-  atMarker(entry: Entry): Promise<void> {
-    return this.#replica.atMarker(entry);
+  /**
+   * A marker was applied; nothing after it is before the promise resolves.
+   * @param replayedUpTo - what the leader had committed when this node came into contact with it
+   */
+  atMarker(entry: Entry, replayedUpTo = 0): Promise<void> {
+    return this.#replica.atMarker(entry, replayedUpTo);
   }
 
   /** See `Replica.setDamage`. */

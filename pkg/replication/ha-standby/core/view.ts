@@ -29,6 +29,7 @@ export interface HaView extends CoreView {
   readonly role: "primary" | "standby" | "fenced";
   readonly stage: Stage;
   readonly leaderId: NodeId | null;
+  readonly leaderCommit: LogIndex | null;
   readonly epoch: Term;
   readonly lastIndex: LogIndex;
   readonly durableIndex: LogIndex;
@@ -67,6 +68,7 @@ export function viewOf(parts: CoreParts, s: HaState): HaView {
     commitIndex: s.hard.commit,
     appliedIndex: s.applied,
     leaderId: s.lead !== null ? options.id : followed(parts, s),
+    leaderCommit: leaderCommitOf(parts, s),
     lastIndex: s.log.last,
     durableIndex: s.durable,
     baseIndex: s.log.base.index,
@@ -74,7 +76,7 @@ export function viewOf(parts: CoreParts, s: HaState): HaView {
     splitBrainPossible: options.arbiter === "peer" && options.policy === "availability",
     retainFrom: retainFrom(parts, s),
     silentTicks: s.lead !== null || s.follow === null ? null : s.now - s.follow.heardAt,
-    lagEntries: s.lead !== null ? 0 : Math.max(0, (s.follow?.last ?? 0) - s.applied),
+    lagEntries: s.lead !== null ? 0 : Math.max(0, primaryEnd(s) - s.applied),
     switchoverTo: s.lead?.switchover?.target ?? null,
     refusal,
     lost: s.lost,
@@ -92,6 +94,16 @@ function stateOf(s: HaState, obstacle: string | null, failed: boolean): CoreView
 function followed({ options }: CoreParts, s: HaState): NodeId | null {
   if (s.follow === null || s.follow.epoch !== s.hard.term) return null;
   return s.now - s.follow.heardAt < options.ticks.failoverTicks ? s.follow.primary : null;
+}
+
+function leaderCommitOf(parts: CoreParts, s: HaState): LogIndex | null {
+  if (s.lead !== null) return s.hard.commit;
+  return followed(parts, s) === null ? null : (s.follow?.commit ?? null);
+}
+
+/** Between two heartbeats only batches arrive, which carry the commit index alone. */
+function primaryEnd({ follow }: HaState): number {
+  return follow === null ? 0 : Math.max(follow.last, follow.commit);
 }
 
 /**

@@ -26,7 +26,7 @@ export function onAppend(turn: Turn, from: NodeId, message: Append): void {
     note(turn, "message_refused", `entries of ${from} do not follow each other`);
     return;
   }
-  heardLeader(turn, from, message.term);
+  heardLeader(turn, from, message.term, message.commit);
   if (s.installing !== null || s.lost) return;
   const skipped = Math.min(
     message.entries.length,
@@ -135,7 +135,7 @@ export function onHeartbeat(turn: Turn, from: NodeId, message: Heartbeat): void 
       note(turn, "message_refused", `${from} claims to lead the term that this node leads`);
       return;
     }
-    heardLeader(turn, from, message.term);
+    heardLeader(turn, from, message.term, message.commit);
     checkIntact(turn, message);
     if (!s.lost && s.installing === null) followCommit(turn, message.commit);
   }

@@ -35,6 +35,7 @@ export function becomeFollower(
   if (term > s.hard.term || leader !== s.leader) {
     s.verified = 0 as LogIndex;
     s.told = 0 as LogIndex;
+    s.leaderCommit = 0 as LogIndex;
     s.acked = -1;
     s.ackOwed = false;
     endForwarded(turn, "the leader changed");
@@ -106,11 +107,12 @@ export function becomeQuiet(turn: Turn, reason: string): void {
 }
 
 /** A valid word of the leader of this term (section 5.2). */
-export function heardLeader(turn: Turn, from: NodeId, term: Term): void {
+export function heardLeader(turn: Turn, from: NodeId, term: Term, commit: LogIndex): void {
   const { s } = turn;
   if (term > s.hard.term || s.role !== "follower" || s.leader !== from) {
     becomeFollower(turn, term, from, `${from} leads`);
   }
+  s.leaderCommit = Math.max(s.leaderCommit, commit) as LogIndex;
   s.electionElapsed = 0;
   s.sinceLeader = 0;
   s.lastLeader = from;

@@ -96,6 +96,8 @@ export interface RaftState extends LogState<RaftMessage> {
   readonly verified: LogIndex;
   /** The highest commit that `leader` told in this term. */
   readonly told: LogIndex;
+  /** The same, also from messages whose entries did not fit or came during a snapshot install. */
+  readonly leaderCommit: LogIndex;
   /** Highest match told to `leader` in this term; -1: none. */
   readonly acked: number;
   readonly ackOwed: boolean;
@@ -133,6 +135,7 @@ export const INITIAL_RAFT_STATE: RaftState = {
   configs: [],
   verified: ZERO,
   told: ZERO,
+  leaderCommit: ZERO,
   acked: -1,
   ackOwed: false,
   electionElapsed: 0,
@@ -181,6 +184,7 @@ export function copyState(s: RaftState): RaftState {
     configs: s.configs,
     verified: s.verified,
     told: s.told,
+    leaderCommit: s.leaderCommit,
     acked: s.acked,
     ackOwed: s.ackOwed,
     electionElapsed: s.electionElapsed,

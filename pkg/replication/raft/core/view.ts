@@ -30,6 +30,7 @@ export interface PeerView {
 
 export interface RaftView extends CoreView {
   readonly leaderId: NodeId | null;
+  readonly leaderCommit: LogIndex | null;
   readonly lastIndex: LogIndex;
   readonly durableIndex: LogIndex;
   readonly baseIndex: LogIndex;
@@ -82,6 +83,11 @@ class StateView implements RaftView {
     this.#s = s;
   }
 
+  get leaderCommit() {
+    const { lead, leader, hard, leaderCommit } = this.#s;
+    if (lead !== null) return hard.commit;
+    return leader === null ? null : leaderCommit;
+  }
   get lastIndex() {
     return this.#s.log.last;
   }

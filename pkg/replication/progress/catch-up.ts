@@ -1,0 +1,58 @@
+import type { LogIndex, Term } from "../../base/index.js";
+
+/** A follower that lags and applies nothing for this long is stalled, in milliseconds. */
+const STALL_MS = 5_000;
+
+/** A node's position relative to its leader. */
+export interface ReplicaPosition {
+  readonly term: Term;
+  readonly leads: boolean;
+  readonly applied: LogIndex;
+  /** The leader's commit index as last received; null while no leader is in contact. */
+  readonly leaderCommit: LogIndex | null;
+  /** Why the applied index does not describe the state now, such as a snapshot install. */
+  readonly obstacle: string | null;
+}
+
+/**
+ * RB-15: decides whether a node's state is recent enough to serve clients. Contact with a leader
+ * fixes a target, the leader's commit index at that moment. The target does not move with later
+ * writes, so a follower becomes ready under any load that it can keep up with.
+ */
+export class CatchUp {
+  #position: ReplicaPosition | undefined;
+  /** Term of the current contact; null: there is none. */
+  #contactTerm: Term | null = null;
+  #target: LogIndex | null = null;
+  #progressMs = 0;
+
+  /** Called after every step of the core. */
+  observe(position: ReplicaPosition, nowMs: number): void {
+    const { term, applied, leaderCommit } = position;
+    const before = this.#position;
+    const wasLagging = before !== undefined && before.applied < (before.leaderCommit ?? 0);
+    if (!wasLagging || applied !== before.applied) this.#progressMs = nowMs;
+    if (leaderCommit !== null && term !== this.#contactTerm) this.#target = leaderCommit;
+    this.#contactTerm = leaderCommit === null ? null : term;
+    this.#position = position;
+  }
+
+  /** What the leader had committed at first contact. Entries up to here are replayed history. */
+  get target(): LogIndex | null {
+    return this.#target;
+  }
+
+  /** @returns why this node is not ready; null when it is */
+  reason(nowMs: number): string | null {
+    if (this.#position === undefined) return null;
+    const { leads, applied, leaderCommit, obstacle } = this.#position;
+    if (obstacle !== null) return obstacle;
+    if (this.#target === null) return applied === 0 ? "empty: waiting for a leader" : null;
+    const idleMs = nowMs - this.#progressMs;
+    if (!leads && applied < (leaderCommit ?? 0) && idleMs >= STALL_MS) {
+      const seconds = Math.floor(idleMs / 1_000);
+      return `stalled at entry ${applied} for ${seconds} s; the leader has committed ${leaderCommit}`;
+    }
+    return applied < this.#target ? `catching up: applied ${applied} of ${this.#target}` : null;
+  }
+}
