@@ -5,13 +5,17 @@ import { onTestFinished } from "vitest";
 import { runProgram } from "./program.js";
 
 /** Runs the program in this process; for tests. @param input - what standard input holds */
-export async function run(args: readonly string[], env: Record<string, string> = {}, input = "") {
+export async function run(
+  args: readonly string[],
+  env: Record<string, string> = {},
+  input: string | Buffer = "",
+) {
   let out = "";
   let err = "";
   const sent: Uint8Array[] = [];
   const exit = await runProgram(args, {
     env,
-    input: Readable.from([input]),
+    input: Readable.from([Buffer.from(input)], { objectMode: false }),
     out: (text) => {
       out += text;
     },

@@ -28,7 +28,7 @@ afterAll(async () => {
   rmSync(folder, { recursive: true });
 });
 
-const sql = (args: readonly string[], input?: string, token = "ada:0123456789abcdef") =>
+const sql = (args: readonly string[], input?: string | Buffer, token = "ada:0123456789abcdef") =>
   run(["sql", "--endpoint", server.url, "--token", token, ...args], {}, input);
 
 const ROWS = `SELECT n, n = 1 AS first, nullif('a b', 'a b' || repeat('c', n - 1)) AS text, n * 1.5 AS x
@@ -89,4 +89,13 @@ it("NC-62 takes the first address that answers, and says what is wrong with othe
   expect([stranger.exit, stranger.err]).toEqual([1, expect.stringContaining("--token")]);
   const reader = await sql(["CREATE TABLE t (n int)"], "", "eve:0123456789fedcba");
   expect([reader.exit, reader.err.startsWith("42501: ")]).toEqual([1, true]);
+});
+
+it("stops a script at invalid UTF-8, and accepts a genuine U+FFFD", async () => {
+  const script = Buffer.concat([
+    Buffer.from("CREATE TABLE encoded (v text);\nINSERT INTO encoded VALUES ('\ufffd ü');\n"),
+    Buffer.from("INSERT INTO encoded VALUES ('Müller');\nDELETE FROM encoded;", "latin1"),
+  ]);
+  expect((await sql([], script)).err).toContain("line 3 is not valid UTF-8");
+  expect((await sql(["SELECT v FROM encoded", "--format", "plain"])).out).toBe("\ufffd ü\n");
 });

@@ -17,7 +17,7 @@ beforeAll(async () => {
 });
 afterAll(() => server.close());
 
-const cypher = (args: readonly string[], input?: string) =>
+const cypher = (args: readonly string[], input?: string | Buffer) =>
   run(["cypher", "--endpoint", server.http, ...args], {}, input);
 
 const PEOPLE = "MATCH (p:Person) RETURN p.name AS name, p.born AS born ORDER BY name";
@@ -148,4 +148,14 @@ it("NC-31 over TLS the given authority counts for Bolt too", async () => {
     await secure.close();
     rmSync(folder, { recursive: true });
   }
+});
+
+it("stops a script at invalid UTF-8, and accepts a genuine U+FFFD", async () => {
+  const script = Buffer.concat([
+    Buffer.from("CREATE (:Encoded {name: '\ufffd ü'});\r\nCREATE (:Encoded\n"),
+    Buffer.from("{name: 'Müller'});\nCREATE (:Encoded {name: 'later'});", "latin1"),
+  ]);
+  expect((await cypher([], script)).err).toContain("line 3 is not valid UTF-8");
+  const names = await cypher(["MATCH (n:Encoded) RETURN n.name", "--format", "plain"]);
+  expect(names.out).toBe("\ufffd ü\n");
 });

@@ -1,9 +1,9 @@
 import { homedir } from "node:os";
 import path from "node:path";
-import { createInterface } from "node:readline";
 import { EXIT } from "../../exit-codes.js";
 import { Client, type ClientOptions } from "../client.js";
 import { Failure } from "../failure.js";
+import { checkArguments, scriptLines } from "../input-text.js";
 import type { Io } from "../io.js";
 import { CypherSession } from "./cypher-session.js";
 import { History } from "./history.js";
@@ -28,6 +28,7 @@ export async function cypher(
   io: Io,
   say: (failure: Failure) => void,
 ): Promise<void> {
+  checkArguments([text, ...options.param]);
   const link = await Link.open(await boltAddress(options, io), {
     token: options.token ?? io.env.NORNICDB_TOKEN,
     caFile: options.caFile ?? io.env.NORNICDB_CA_FILE,
@@ -77,7 +78,7 @@ async function boltAddress(options: ClientOptions, io: Io): Promise<string> {
 }
 
 function inputLines({ input }: Io): AsyncIterable<string> {
-  if (input !== undefined) return createInterface({ input, crlfDelay: Infinity });
+  if (input !== undefined) return scriptLines(input);
   throw new Failure(EXIT.usage, "USAGE", "no statement was given", `nornicctl cypher "RETURN 1"`);
 }
 

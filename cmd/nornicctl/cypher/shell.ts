@@ -1,5 +1,6 @@
 import { createInterface, type Interface } from "node:readline";
 import type { Failure } from "../failure.js";
+import { watchEncoding } from "../input-text.js";
 import type { Terminal } from "../io.js";
 import { complete } from "./completion.js";
 import type { CypherSession } from "./cypher-session.js";
@@ -45,6 +46,7 @@ type Completed = (error: null, found: Completion) => void;
 class Shell {
   readonly #parts: ShellParts;
   readonly #reader: StatementReader;
+  readonly #checkEncoding: (statement: string) => void;
   #isRunning = false;
   /** What the arrow keys walk through. */
   #recalled: string[] = [];
@@ -52,6 +54,7 @@ class Shell {
   constructor(parts: ShellParts, reader: StatementReader) {
     this.#parts = parts;
     this.#reader = reader;
+    this.#checkEncoding = watchEncoding(parts.terminal.input);
   }
 
   prompt(lines: Interface): void {
@@ -90,6 +93,7 @@ class Shell {
     this.#recall();
     this.#isRunning = true;
     try {
+      this.#checkEncoding(piece.short);
       await session.run(piece);
     } catch (error) {
       say(link.toFailure(error));

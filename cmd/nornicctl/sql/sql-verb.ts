@@ -7,6 +7,7 @@ import { Client, type ClientOptions } from "../client.js";
 import { History } from "../cypher/history.js";
 import type { Format } from "../cypher/printers.js";
 import { Failure } from "../failure.js";
+import { checkArguments, scriptLines, watchEncoding } from "../input-text.js";
 import type { Io, Terminal } from "../io.js";
 import { ResultPrinter } from "./result-printer.js";
 import { type Place, SqlLink } from "./sql-link.js";
@@ -27,6 +28,7 @@ export async function sql(
   io: Io,
   say: (failure: Failure) => void,
 ): Promise<void> {
+  checkArguments([text]);
   const { places, isSecure } = await addressOf(options, io);
   const caFile = options.caFile ?? io.env.NORNICDB_CA_FILE;
   const link = await SqlLink.open({
@@ -111,7 +113,7 @@ function placesOf(given: string) {
 const DEFAULT_PORT = 5432;
 
 function inputLines({ input }: Io): AsyncIterable<string> {
-  if (input !== undefined) return createInterface({ input, crlfDelay: Infinity });
+  if (input !== undefined) return scriptLines(input);
   throw new Failure(EXIT.usage, "USAGE", "no statement was given", `nornicctl sql "SELECT 1"`);
 }
 
@@ -142,6 +144,7 @@ interface ShellParts {
 /** Asks for statements until the end; what fails is said, and the shell goes on. */
 async function runShell({ link, run, history, say, terminal }: ShellParts): Promise<void> {
   const cutter = new StatementCutter();
+  const checkEncoding = watchEncoding(terminal.input);
   const lines = createInterface({ ...terminal, terminal: true, history: [...history.entries] });
   let isRunning = false;
   const prompt = () => {
@@ -162,6 +165,7 @@ async function runShell({ link, run, history, say, terminal }: ShellParts): Prom
       history.add(`${piece.text.trim().replaceAll("\n", " ")};`);
       isRunning = true;
       try {
+        checkEncoding(piece.text);
         await run(piece);
       } catch (error) {
         if (!(error instanceof Failure)) throw error;
