@@ -1,4 +1,12 @@
 export type { Notice } from "../cypher/index.js";
+export {
+  ENCODINGS_HINT,
+  type Encoding,
+  encodingNamed,
+  ISOLATION_LEVELS,
+  parseSearchPath,
+  UTF8,
+} from "../sql/index.js";
 export { QueryError } from "./error.js";
 export { QUERY_LIMITS } from "./limits.js";
 export { NEO4J_VERSION } from "./neo4j-version.js";
@@ -10,6 +18,7 @@ export { SQL_LIMITS } from "./sql/limits.js";
 export type { NoticeListener, SqlNotice } from "./sql/notice-feed.js";
 export { type OpenSqlParts, openSql, type Sql } from "./sql/open-sql.js";
 export type {
+  SettingChange,
   SqlAction,
   SqlArguments,
   SqlBatch,

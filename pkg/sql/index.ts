@@ -1,4 +1,5 @@
 export { Catalog } from "./catalog/catalog.js";
+export { parseSearchPath } from "./catalog/search-path.js";
 export { COLUMNS_MAX as CATALOG_COLUMNS_MAX } from "./catalog/tables.js";
 export { UnknownColumn } from "./compile/scope.js";
 export type { Column } from "./compile/typed.js";
@@ -19,13 +20,21 @@ export {
   prepareRows,
   prepareWriting,
 } from "./prepare.js";
-export { copyHeader, copyRows, dataRows, type Format, type RowEncoder } from "./row-encoder.js";
-export { parseStatements, type Statement } from "./syntax/commands.js";
+export {
+  copyEncoding,
+  copyHeader,
+  copyRows,
+  dataRows,
+  type Format,
+  type RowEncoder,
+} from "./row-encoder.js";
+export { ISOLATION_LEVELS, parseStatements, type Statement } from "./syntax/commands.js";
 export type {
   Command,
   CopyIn,
   CopyOptions,
   DefinitionCommand,
+  TransactionModes,
   WriteCommand,
 } from "./syntax/tree.js";
 export { insertOfCopy, readCopied } from "./tables/copied-rows.js";
@@ -42,6 +51,7 @@ export { runDefinition } from "./tables/run-definition.js";
 export { runWrite } from "./tables/run-write.js";
 export { viewRelation } from "./tables/views.js";
 export { fromBinary } from "./types/binary.js";
+export { ENCODINGS_HINT, type Encoding, encodingNamed, UTF8 } from "./types/encodings.js";
 export type { Cell } from "./types/items.js";
 export { typeModifier } from "./types/modifiers.js";
 export { fromText } from "./types/text.js";

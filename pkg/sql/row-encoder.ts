@@ -1,6 +1,7 @@
 import type { Column } from "./compile/typed.js";
 import type { CopyOptions } from "./syntax/tree.js";
 import { toBinary } from "./types/binary.js";
+import { type Encoding, encodingNamed } from "./types/encodings.js";
 import type { Cell } from "./types/items.js";
 import { withZeros } from "./types/numbers.js";
 import { type TextContext, toText } from "./types/text.js";
@@ -20,13 +21,14 @@ export function dataRows(
   formats: readonly Format[],
   context: TextContext,
 ): RowEncoder {
+  const { encoding } = context;
   return (row) => {
     const fields = columns.map(({ type, scale }, at) => {
       const cell = row[at] as Cell;
       if (cell === null) return null;
       return formats[at] === 1
         ? toBinary(cell, type, context, scale)
-        : Buffer.from(withZeros(toText(cell, type, context), scale));
+        : encoding.encode(withZeros(toText(cell, type, context), scale));
     });
     const size = fields.reduce((sum, field) => sum + 4 + (field?.length ?? 0), 6);
     const message = Buffer.allocUnsafe(size + 1);
@@ -47,6 +49,7 @@ export function copyRows(
   options: CopyOptions,
   context: TextContext,
 ): RowEncoder {
+  const encoding = copyEncoding(options, context);
   const write = options.format === "csv" ? csvField : textField;
   return (row) => {
     const fields = columns.map(({ type, scale }, at) => {
@@ -54,19 +57,32 @@ export function copyRows(
       if (cell === null) return options.null;
       return write(withZeros(toText(cell, type, context), scale), options);
     });
-    return copyLine(fields, options);
+    return copyLine(fields, options, encoding);
   };
 }
 
-export function copyHeader(columns: readonly Column[], options: CopyOptions): Buffer {
+export function copyHeader(
+  columns: readonly Column[],
+  options: CopyOptions,
+  context: TextContext,
+): Buffer {
   return copyLine(
     columns.map(({ name }) => csvField(name, options)),
     options,
+    copyEncoding(options, context),
   );
 }
 
-function copyLine(fields: readonly string[], { delimiter }: CopyOptions): Buffer {
-  const content = Buffer.from(`${fields.join(delimiter)}\n`);
+/** The `ENCODING` option of a COPY overrides the client encoding. */
+export const copyEncoding = (options: CopyOptions, context: TextContext): Encoding =>
+  encodingNamed(options.encoding ?? "") ?? context.encoding;
+
+function copyLine(
+  fields: readonly string[],
+  { delimiter }: CopyOptions,
+  encoding: Encoding,
+): Buffer {
+  const content = encoding.encode(`${fields.join(delimiter)}\n`);
   const head = Buffer.allocUnsafe(5);
   head[0] = COPY_DATA;
   head.writeInt32BE(content.length + 4, 1);

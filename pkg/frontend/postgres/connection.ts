@@ -204,7 +204,9 @@ export class PostgresConnection {
         this.#results.get(step.result)?.close();
         return this.#results.delete(step.result);
       case "begin":
-        return this.#session.begin(step.keepsView);
+        return this.#session.begin();
+      case "keep-snapshot":
+        return this.#session.keepSnapshot();
       case "finish":
         return step.isCommit ? this.#session.commit() : this.#session.rollBack();
       case "listen":
@@ -243,7 +245,8 @@ export class PostgresConnection {
     const result = await this.#session.open(statement, given, this.#asking(settings));
     this.#lastResult += 1;
     this.#results.set(this.#lastResult, result);
-    return { result: this.#lastResult, columns: result.columns, head: result.head };
+    const { columns, head, settingChanges } = result;
+    return { result: this.#lastResult, columns, head, settingChanges };
   }
 
   async #welcome({ principal, user, database }: SignedIn): Promise<Welcome> {

@@ -1,4 +1,11 @@
-import type { SqlAction, SqlArguments, SqlColumn, SqlStatement } from "../../query/index.js";
+import type {
+  SqlAction,
+  SqlArguments,
+  SqlBatch,
+  SqlColumn,
+  SqlNotice,
+  SqlStatement,
+} from "../../query/index.js";
 import { type Failure, PostgresError, protocolViolation, toFailure } from "./failures.js";
 import type { Frame } from "./frames.js";
 import type { PostgresLimits } from "./limits.js";
@@ -23,7 +30,7 @@ import {
   warning,
 } from "./messages.js";
 import { type Request, readRequest } from "./requests.js";
-import type { Settings } from "./settings.js";
+import type { Settings, SettingsState } from "./settings.js";
 import { signIn } from "./sign-in.js";
 import { type Opened, send, type Talk, take } from "./steps.js";
 
@@ -48,6 +55,8 @@ interface Portal {
   isAtEnd: boolean;
   /** Of a statement that has written: what its client is told at its end. */
   tag?: string;
+  /** It has written in autocommit mode. */
+  isCommitted?: boolean;
 }
 
 const NOTHING_GIVEN: SqlArguments = { values: [], formats: [], resultFormats: [] };
@@ -55,8 +64,17 @@ const NOTHING_GIVEN: SqlArguments = { values: [], formats: [], resultFormats: []
 /** Statements that a failed transaction still takes. */
 const ENDS: readonly SqlAction["kind"][] = ["commit", "rollback", "rollback-to"];
 
-const isOfTransaction = (kind: SqlAction["kind"]) =>
-  kind === "begin" || kind === "savepoint" || ENDS.includes(kind);
+/** Statements that take a snapshot, after which the isolation level is fixed. */
+const QUERIES: readonly SqlAction["kind"][] = ["select", "write", "copy", "declare"];
+
+/** Statements whose effects an error later in the same message must undo. */
+const CHANGES: readonly SqlAction["kind"][] = ["write", "listen", "unlisten"];
+
+/** The code is the one that clients must not retry blindly, whatever the cause was. */
+function failedAfterCommit(tag: string, cause: Error): PostgresError {
+  const message = `the statement was committed (${tag}), but its result could not be sent: ${cause.message}`;
+  return new PostgresError("08007", message, { hint: "do not run the statement again" });
+}
 
 /** @param isWanted - by the client itself */
 function readOnly(isWanted: boolean): PostgresError {
@@ -76,6 +94,7 @@ class Conversation {
     readonly name: string;
     readonly number: number;
     readonly wanted: ReadonlySet<string>;
+    readonly settings: SettingsState;
   }[] = [];
   /** Channels, and those that its transaction would leave it with. */
   #listening: ReadonlySet<string> = new Set();
@@ -84,10 +103,19 @@ class Conversation {
   #ahead: Frame | undefined;
   /** Statements that were sent together, without BEGIN, take effect together. */
   #isTogether = false;
+  /** The current Query message has several statements, which form an implicit transaction block. */
+  #isInImplicitBlock = false;
+  /** Whether the open transaction has written, and whether a write was committed since the last ReadyForQuery. */
+  #hasWritten = false;
+  #hasCommitted = false;
+  /** What the client knows from ParameterStatus messages, as of this `Settings.text`. */
+  #reported: { readonly text: string; readonly values: ReadonlyMap<string, string> };
 
   constructor(limits: PostgresLimits, settings: Settings) {
     this.#limits = limits;
     this.#settings = settings;
+    settings.start();
+    this.#reported = { text: settings.text, values: new Map(settings.reported) };
   }
 
   /** Until the client says that it goes. */
@@ -97,7 +125,7 @@ class Conversation {
       const { type, content } = yield* this.#read();
       if (type === "X") return;
       try {
-        yield* this.#answer(readRequest(type, content));
+        yield* this.#answer(readRequest(type, content, this.#settings.encoding));
       } catch (error) {
         yield* this.#fail(error);
         // What was sent before the client could hear of the error does not count.
@@ -128,7 +156,12 @@ class Conversation {
     if (failure === undefined) throw error;
     yield* take({ kind: "limit", ms: 0 });
     if (this.#isTogether) yield* this.#endTogether(false);
-    yield* send(errorResponse(failure));
+    if (this.#state === "I") this.#settings.end(false);
+    const committed = "A write earlier in this request was committed and is not rolled back.";
+    const detail = this.#hasCommitted
+      ? `${failure.detail ?? ""} ${committed}`.trim()
+      : failure.detail;
+    yield* send(errorResponse({ ...failure, detail }, "ERROR", this.#settings.encoding));
     if (this.#state === "T") this.#state = "E";
   }
 
@@ -136,16 +169,48 @@ class Conversation {
   *#ready(): Talk {
     const isListening = this.#state === "I" && this.#listening.size > 0;
     if (this.#state === "I") yield* this.#closePortals();
+    if (this.#state === "I") this.#settings.end(true);
+    this.#isInImplicitBlock = false;
+    this.#hasCommitted = false;
+    yield* this.#report();
     if (isListening) yield* this.#tell("own");
     yield* take({ kind: "rest", isInTransaction: this.#state !== "I" });
     yield* send(readyForQuery(this.#state));
     while (isListening && (yield* this.#tell("any")));
   }
 
+  /** Sends what changes of settings have for the client: a warning, and new values of reported ones. */
+  *#report(): Talk {
+    const caveat = this.#settings.takeWarning();
+    if (caveat !== undefined) yield* this.#warn(caveat);
+    if (this.#settings.text === this.#reported.text) return;
+    const { text, reported, encoding } = this.#settings;
+    for (const [name, value] of reported)
+      if (this.#reported.values.get(name) !== value)
+        yield* send(parameterStatus(name, value, encoding));
+    this.#reported = { text, values: new Map(reported) };
+  }
+
+  *#warn(failure: Failure): Talk {
+    if (this.#settings.wantsWarnings) yield* send(warning(failure, this.#settings.encoding));
+  }
+
+  #notification(notice: SqlNotice): Buffer {
+    const { encoding } = this.#settings;
+    try {
+      return notification(notice, encoding);
+    } catch (error) {
+      const failure = toFailure(error);
+      if (failure === undefined) throw error;
+      const detail = `A notification on channel "${notice.channel}" was not delivered.`;
+      return warning({ ...failure, detail }, encoding);
+    }
+  }
+
   /** Clients are told between their transactions. @returns whether there was something */
   *#tell(until: "own" | "any"): Talk<boolean> {
     const notices = yield* take({ kind: "notices", until });
-    if (notices.length > 0) yield* send(...notices.map(notification));
+    if (notices.length > 0) yield* send(...notices.map((notice) => this.#notification(notice)));
     return notices.length > 0;
   }
 
@@ -159,9 +224,12 @@ class Conversation {
   /** Channels count from before a commit: a transaction hears what it has sent itself. */
   *#end(isCommit: boolean): Talk {
     const before = this.#listening;
+    const hasWritten = this.#hasWritten;
+    this.#hasWritten = false;
     yield* this.#listen(isCommit ? this.#wanted : before);
     try {
       yield* take({ kind: "finish", isCommit });
+      this.#hasCommitted ||= isCommit && hasWritten;
     } catch (error) {
       yield* this.#listen(before);
       throw error;
@@ -198,19 +266,20 @@ class Conversation {
     yield* take({ kind: "limit", ms: this.#settings.statementTimeoutMs });
     const statements = yield* take({ kind: "parse", text });
     if (statements.length === 0) yield* send(emptyQuery());
-    const kinds = statements.map(({ action }) => action.kind);
-    const isChange = (kind: string) => ["write", "listen", "unlisten"].includes(kind);
-    if (kinds.length > 1 && kinds.some(isChange) && !kinds.some(isOfTransaction))
-      yield* this.#beginTogether();
-    for (const statement of statements) {
+    this.#isInImplicitBlock = statements.length > 1;
+    const lastChange = statements.findLastIndex(({ action }) => CHANGES.includes(action.kind));
+    for (const [at, statement] of statements.entries()) {
+      // Again after each COMMIT or ROLLBACK in the message.
+      if (this.#isInImplicitBlock && at <= lastChange) yield* this.#beginTogether();
       this.#checkState(statement);
       const portal = yield* this.#open(statement, NOTHING_GIVEN);
       const columns = this.#columnsOf(portal);
       if (columns !== null && statement.action.kind !== "copy")
-        yield* send(rowDescription(columns));
+        yield* send(rowDescription(columns, this.#settings.encoding));
       if (statement.action.kind === "write") {
         yield* this.#write(portal);
-        if (portal.opened !== undefined) yield* send(rowDescription(portal.opened.columns));
+        if (portal.opened !== undefined)
+          yield* send(rowDescription(portal.opened.columns, this.#settings.encoding));
       }
       yield* this.#run(portal, 0);
       if (portal.opened !== undefined && !this.#isKept(portal))
@@ -224,7 +293,14 @@ class Conversation {
   *#beginTogether(): Talk {
     if (this.#state !== "I" || this.#isTogether) return;
     this.#isTogether = true;
-    yield* take({ kind: "begin", keepsView: false });
+    yield* take({ kind: "begin" });
+  }
+
+  /** The first query of a transaction, explicit or implicit, puts its isolation level into effect. */
+  *#startQuery({ action }: SqlStatement): Talk {
+    if (!QUERIES.includes(action.kind) || !this.#settings.startQuery()) return;
+    yield* this.#beginTogether();
+    yield* take({ kind: "keep-snapshot" });
   }
 
   *#endTogether(isCommit: boolean): Talk {
@@ -258,6 +334,7 @@ class Conversation {
     if (statement === undefined) this.#statements.set(name, null);
     else {
       this.#checkState(statement);
+      yield* this.#startQuery(statement);
       const settings = this.#settings.text;
       const described = yield* take({ kind: "describe", statement, types, settings });
       this.#statements.set(name, described);
@@ -300,12 +377,25 @@ class Conversation {
     if (kind === "fetch" && given.resultFormats.includes(1))
       throw new PostgresError("0A000", "FETCH in the binary format: not supported");
     const hasRows = kind === "select" || kind === "copy" || kind === "show";
-    const settings = this.#settings.text;
+    if (statement !== null) yield* this.#startQuery(statement);
     const opened =
-      hasRows && statement !== null
-        ? yield* take({ kind: "open", statement, given, settings })
-        : undefined;
+      hasRows && statement !== null ? yield* this.#openRows(statement, given) : undefined;
     return { statement, given, opened, isAtEnd: false };
+  }
+
+  *#openRows(statement: SqlStatement, given: SqlArguments): Talk<Opened> {
+    const opened = yield* take({ kind: "open", statement, given, settings: this.#settings.text });
+    try {
+      for (const { name, value, isLocal } of opened.settingChanges) this.#set(name, value, isLocal);
+    } catch (error) {
+      yield* take({ kind: "close", result: opened.result });
+      throw error;
+    }
+    return opened;
+  }
+
+  #set(name: string, value: string | null, isLocal = false): void {
+    this.#settings.set(name, value, { isLocal, hasSavepoint: this.#savepoints.length > 0 });
   }
 
   #columnsOf({ statement, opened }: Portal): readonly SqlColumn[] | null {
@@ -321,7 +411,11 @@ class Conversation {
       const portal = this.#portalNamed(name);
       const columns = this.#columnsOf(portal);
       const isRows = columns !== null && portal.statement?.action.kind !== "copy";
-      return yield* send(isRows ? rowDescription(columns, portal.given.resultFormats) : noData());
+      return yield* send(
+        isRows
+          ? rowDescription(columns, this.#settings.encoding, portal.given.resultFormats)
+          : noData(),
+      );
     }
     const statement = this.#statementNamed(name);
     const isFetch = statement?.action.kind === "fetch";
@@ -332,7 +426,7 @@ class Conversation {
         : statement?.columns;
     yield* send(
       parameterDescription(statement?.parameters ?? []),
-      columns ? rowDescription(columns) : noData(),
+      columns ? rowDescription(columns, this.#settings.encoding) : noData(),
     );
   }
 
@@ -362,6 +456,8 @@ class Conversation {
     const { action } = statement;
     // What builds on no rows may come from any node.
     const isFree = action.kind === "write" && (action.what === "notify" || action.what === "call");
+    if (isReadOnly === true && action.kind === "write" && action.needsWriteAccess)
+      throw readOnly(true);
     if (!isFree && (isReadOnly ?? !(yield* take({ kind: "leads" }))))
       throw readOnly(isReadOnly !== undefined);
     const settings = this.#settings.text;
@@ -370,6 +466,9 @@ class Conversation {
     const written = yield* take({ kind: "write", statement, given, settings });
     const { result, columns, tag } = written;
     portal.tag = tag;
+    portal.isCommitted = this.#state === "I" && !this.#isTogether;
+    if (portal.isCommitted) this.#hasCommitted = true;
+    else this.#hasWritten = true;
     if (columns === null) yield* take({ kind: "close", result });
     else portal.opened = { result, columns, head: undefined };
   }
@@ -426,15 +525,22 @@ class Conversation {
    */
   *#rows(portal: Portal, rowsMax: number, isSilent = false): Talk<number> {
     let sent = 0;
-    const { result } = portal.opened as Opened;
     while (!portal.isAtEnd && (rowsMax === 0 || sent < rowsMax)) {
       const left = rowsMax === 0 ? 0 : rowsMax - sent;
-      const { bytes, rows, isLast } = yield* take({ kind: "next", result, rowsMax: left });
+      const { bytes, rows, isLast } = yield* this.#nextBatch(portal, left);
       if (bytes.length > 0 && !isSilent) yield* send(bytes);
       sent += rows;
       portal.isAtEnd = isLast;
     }
     return sent;
+  }
+
+  *#nextBatch({ opened, tag = "", isCommitted }: Portal, rowsMax: number): Talk<SqlBatch> {
+    try {
+      return yield* take({ kind: "next", result: (opened as Opened).result, rowsMax });
+    } catch (error) {
+      throw isCommitted && error instanceof Error ? failedAfterCommit(tag, error) : error;
+    }
   }
 
   /** What concerns the session, not the data. */
@@ -449,11 +555,17 @@ class Conversation {
       case "release":
       case "rollback-to":
         return yield* this.#savepoint(action);
-      case "set": {
-        const told = this.#settings.set(action.setting, action.value, action.isLocal);
-        if (told !== undefined) yield* send(parameterStatus(...told));
+      case "set":
+        if (action.isLocal) yield* this.#warnOutsideBlock("SET LOCAL");
+        this.#set(action.setting, action.value, action.isLocal);
+        yield* this.#report();
         return yield* send(commandComplete(action.value === null ? "RESET" : "SET"));
-      }
+      case "set-transaction":
+        if (!action.isDefault) yield* this.#warnOutsideBlock("SET TRANSACTION");
+        for (const [name, value] of action.modes)
+          this.#set(action.isDefault ? `default_${name}` : name, value, action.isLocal);
+        yield* this.#report();
+        return yield* send(commandComplete("SET"));
       case "declare":
         return yield* this.#declare(action, portal);
       case "fetch":
@@ -462,6 +574,14 @@ class Conversation {
       default:
         return yield* this.#forget(action);
     }
+  }
+
+  *#warnOutsideBlock(command: string): Talk {
+    if (this.#state !== "I" || this.#isInImplicitBlock) return;
+    yield* this.#warn({
+      code: "25P01",
+      message: `${command} can only be used in transaction blocks`,
+    });
   }
 
   *#forget(action: SqlAction): Talk {
@@ -482,6 +602,7 @@ class Conversation {
         else if (this.#portalNamed(action.name)) yield* this.#closePortal(action.name);
         return yield* send(commandComplete(`CLOSE CURSOR${action.name === null ? " ALL" : ""}`));
       case "discard":
+        if (action.what !== "ALL") return yield* send(commandComplete(`DISCARD ${action.what}`));
         if (this.#state !== "I")
           throw new PostgresError("25001", "DISCARD ALL cannot run inside a transaction block");
         this.#settings.resetAll();
@@ -503,40 +624,35 @@ class Conversation {
     yield* send(commandComplete(kind.toUpperCase()));
   }
 
-  *#begin({ keepsView, isReadOnly }: Extract<SqlAction, { readonly kind: "begin" }>): Talk {
-    if (this.#state !== "I") {
-      const message = "there is already a transaction in progress";
-      return yield* this.#warned({ code: "25001", message }, "BEGIN");
-    }
-    if (this.#isTogether) yield* this.#endTogether(true);
-    this.#settings.begin(isReadOnly);
+  /** Earlier statements of an implicit transaction become part of the block. */
+  *#begin({ modes }: Extract<SqlAction, { readonly kind: "begin" }>): Talk {
+    if (this.#state !== "I")
+      yield* this.#warn({ code: "25001", message: "there is already a transaction in progress" });
+    for (const [name, value] of modes) this.#set(name, value);
+    yield* this.#beginTogether();
+    this.#isTogether = false;
     this.#state = "T";
-    yield* take({ kind: "begin", keepsView });
+    yield* this.#report();
     yield* send(commandComplete("BEGIN"));
-  }
-
-  *#warned(failure: Failure, tag: string): Talk {
-    yield* send(warning(failure), commandComplete(tag));
   }
 
   *#finish({ kind, chain }: Extract<SqlAction, { readonly kind: "commit" | "rollback" }>): Talk {
     const isCommit = kind === "commit" && this.#state !== "E";
     const tag = isCommit ? "COMMIT" : "ROLLBACK";
-    if (this.#state === "I")
-      return yield* this.#warned(
-        { code: "25P01", message: "there is no transaction in progress" },
-        tag,
-      );
-    yield* this.#closePortals();
-    this.#settings.end(isCommit);
+    const isBlock = this.#state !== "I";
+    if (chain && !isBlock)
+      throw new PostgresError("25P01", `${tag} AND CHAIN can only be used in transaction blocks`);
+    if (isBlock) yield* this.#closePortals();
+    else yield* this.#warn({ code: "25P01", message: "there is no transaction in progress" });
+    const inherited = chain ? this.#settings.characteristics : undefined;
     this.#savepoints = [];
     this.#state = "I";
-    yield* this.#end(isCommit);
+    if (isBlock || this.#isTogether) yield* this.#endTogether(isCommit);
+    this.#settings.end(isCommit, inherited);
     yield* send(commandComplete(tag));
     if (!chain) return;
-    this.#settings.begin(null);
     this.#state = "T";
-    yield* take({ kind: "begin", keepsView: false });
+    yield* take({ kind: "begin" });
   }
 
   /** Where a failed transaction can go on, without what it wrote since. */
@@ -551,7 +667,7 @@ class Conversation {
       if (this.#savepoints.length >= this.#limits.statementsMax)
         throw new PostgresError("53000", `more than ${this.#limits.statementsMax} savepoints`);
       const number = yield* take({ kind: "savepoint" });
-      this.#savepoints.push({ name, number, wanted: this.#wanted });
+      this.#savepoints.push({ name, number, wanted: this.#wanted, settings: this.#settings.state });
       return yield* send(commandComplete(tag));
     }
     const at = this.#savepoints.findLastIndex((one) => one.name === name);
@@ -559,7 +675,10 @@ class Conversation {
     if (found === undefined) throw new PostgresError("3B001", `savepoint "${name}" does not exist`);
     const step = kind === "release" ? "release" : "roll-back-to";
     yield* take({ kind: step, savepoint: found.number });
-    if (kind === "rollback-to") this.#wanted = found.wanted;
+    if (kind === "rollback-to") {
+      this.#wanted = found.wanted;
+      this.#settings.restore(found.settings);
+    } else this.#settings.release(found.settings);
     this.#savepoints.length = kind === "release" ? at : at + 1;
     this.#state = "T";
     yield* send(commandComplete(tag));
@@ -574,14 +693,8 @@ class Conversation {
       throw new PostgresError("25P01", "DECLARE CURSOR can only be used in transaction blocks");
     if (this.#portals.has(name))
       throw new PostgresError("42P03", `cursor "${name}" already exists`);
-    const settings = this.#settings.text;
     const rows = { ...(statement as SqlStatement), columns: null };
-    const opened = yield* take({
-      kind: "open",
-      statement: rows,
-      given: { ...given, resultFormats: [] },
-      settings,
-    });
+    const opened = yield* this.#openRows(rows, { ...given, resultFormats: [] });
     this.#portals.set(name, { statement, given, opened, isAtEnd: false });
     yield* send(commandComplete("DECLARE CURSOR"));
   }

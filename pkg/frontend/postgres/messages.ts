@@ -1,4 +1,4 @@
-import type { SqlColumn, SqlNotice } from "../../query/index.js";
+import { type Encoding, type SqlColumn, type SqlNotice, UTF8 } from "../../query/index.js";
 import type { Failure } from "./failures.js";
 
 /** What the server sends, as bytes: a letter, the length with itself, and the content. */
@@ -15,6 +15,9 @@ function message(type: string, ...parts: readonly (Buffer | string | number)[]):
   );
   return Buffer.concat([head, ...content]);
 }
+
+/** Names and messages must reach the client even if its encoding lacks one of their characters. */
+const label = (text: string, encoding: Encoding): Buffer => encoding.encode(`${text}\0`, "?");
 
 function int32(value: number): Buffer {
   const bytes = Buffer.alloc(4);
@@ -34,7 +37,8 @@ export const askSasl = (...mechanisms: readonly string[]) => message("R", 10, ..
 export const saslContinue = (text: string) => message("R", 11, Buffer.from(text));
 export const saslFinal = (text: string) => message("R", 12, Buffer.from(text));
 
-export const parameterStatus = (name: string, value: string) => message("S", name, value);
+export const parameterStatus = (name: string, value: string, encoding: Encoding = UTF8) =>
+  message("S", name, label(value, encoding));
 export const backendKey = (processId: number, secret: number) => message("K", processId, secret);
 
 /** `I`: no transaction; `T`: in one; `E`: in one that has failed. */
@@ -55,8 +59,9 @@ export const portalSuspended = () => message("s");
 export const copyDone = () => message("c");
 export const commandComplete = (tag: string) => message("C", tag);
 
-export const notification = ({ channel, payload, processId }: SqlNotice) =>
-  message("A", processId, channel, payload);
+/** @throws SqlError `22P05` for a character that the encoding lacks */
+export const notification = ({ channel, payload, processId }: SqlNotice, encoding: Encoding) =>
+  message("A", processId, encoding.encode(`${channel}\0${payload}\0`));
 
 export const parameterDescription = (types: readonly number[]) =>
   message("t", int16(types.length), ...types);
@@ -64,11 +69,20 @@ export const parameterDescription = (types: readonly number[]) =>
 /** @param formats - one for each column, or one for all */
 export function rowDescription(
   columns: readonly SqlColumn[],
+  encoding: Encoding,
   formats: readonly number[] = [],
 ): Buffer {
   const fields = columns.flatMap(({ name, typeOid, typeSize, typeModifier }, at) => {
     const format = formats.length === 1 ? formats[0] : formats[at];
-    return [name, 0, int16(0), typeOid, int16(typeSize), typeModifier, int16(format ?? 0)];
+    return [
+      label(name, encoding),
+      0,
+      int16(0),
+      typeOid,
+      int16(typeSize),
+      typeModifier,
+      int16(format ?? 0),
+    ];
   });
   return message("T", int16(columns.length), ...fields);
 }
@@ -81,7 +95,7 @@ export const copyIn = () => message("G", Buffer.of(0), int16(0));
 
 type Severity = "ERROR" | "FATAL" | "WARNING";
 
-function fields(severity: Severity, failure: Failure) {
+function fields(severity: Severity, failure: Failure, encoding: Encoding) {
   const {
     code,
     message: text,
@@ -108,12 +122,16 @@ function fields(severity: Severity, failure: Failure) {
   ];
   const given = all.filter(([, value]) => value !== undefined);
   return [
-    ...given.map(([letter, value]) => `${letter}${value}`.replaceAll("\0", "")),
+    ...given.map(([letter, value]) => label(`${letter}${value}`.replaceAll("\0", ""), encoding)),
     Buffer.of(0),
   ];
 }
 
-export const errorResponse = (failure: Failure, severity: "ERROR" | "FATAL" = "ERROR") =>
-  message("E", ...fields(severity, failure));
+export const errorResponse = (
+  failure: Failure,
+  severity: "ERROR" | "FATAL" = "ERROR",
+  encoding: Encoding = UTF8,
+) => message("E", ...fields(severity, failure, encoding));
 
-export const warning = (failure: Failure) => message("N", ...fields("WARNING", failure));
+export const warning = (failure: Failure, encoding: Encoding) =>
+  message("N", ...fields("WARNING", failure, encoding));

@@ -1,4 +1,4 @@
-import type { SqlArguments } from "../../query/index.js";
+import { type Encoding, type SqlArguments, UTF8 } from "../../query/index.js";
 import { protocolViolation } from "./failures.js";
 
 /** What clients send once they have signed in. */
@@ -23,9 +23,11 @@ export type Request =
 /** Reads the fields of a message. */
 export class Fields {
   readonly #bytes: Buffer;
+  readonly #encoding: Encoding;
   #at = 0;
 
-  constructor(bytes: Buffer) {
+  constructor(bytes: Buffer, encoding: Encoding = UTF8) {
+    this.#encoding = encoding;
     this.#bytes = bytes;
   }
 
@@ -33,11 +35,11 @@ export class Fields {
     return this.#at === this.#bytes.length;
   }
 
-  /** @throws PostgresError `08P01`, like all of these */
+  /** @throws PostgresError `08P01`, like all of these; SqlError for bytes that are invalid in the encoding */
   text(): string {
     const end = this.#bytes.indexOf(0, this.#at);
     if (end < 0) throw protocolViolation("invalid string in message");
-    const text = this.#bytes.toString("utf8", this.#at, end);
+    const text = this.#encoding.decode(this.#bytes.subarray(this.#at, end));
     this.#at = end + 1;
     return text;
   }
@@ -82,10 +84,10 @@ const EMPTY: Readonly<Record<string, Request["kind"]>> = {
 };
 
 /** @throws PostgresError `08P01` for a message that is no request */
-export function readRequest(type: string, content: Buffer): Request {
+export function readRequest(type: string, content: Buffer, encoding: Encoding): Request {
   const known = EMPTY[type];
   if (known !== undefined) return { kind: known } as Request;
-  const fields = new Fields(content);
+  const fields = new Fields(content, encoding);
   const request = readFields(type, fields);
   fields.end();
   return request;

@@ -1,10 +1,20 @@
-import { PostgresError } from "./failures.js";
+import {
+  ENCODINGS_HINT,
+  type Encoding,
+  encodingNamed,
+  ISOLATION_LEVELS,
+  parseSearchPath,
+  UTF8,
+} from "../../query/index.js";
+import { type Failure, PostgresError } from "./failures.js";
 
 interface Setting {
   readonly name: string;
   readonly value: string;
   /** What a client may set it to; missing: nothing. */
   readonly allowed?: RegExp;
+  /** In place of `allowed`: gives the canonical form of a value, or undefined for an invalid one. */
+  readonly parse?: (value: string) => string | undefined;
   /** Clients are told of it at once. */
   readonly isReported?: boolean;
   readonly hint?: string;
@@ -12,7 +22,8 @@ interface Setting {
 
 const READ_ONLY_DEFAULT = "default_transaction_read_only";
 const READ_ONLY = "transaction_read_only";
-const SWITCH = /^(on|true|yes|1|off|false|no|0)$/i;
+const ISOLATION_DEFAULT = "default_transaction_isolation";
+const ISOLATION = "transaction_isolation";
 const ANY = /^/;
 const NUMBER = /^-?\d+(\.\d+)?( ?(us|ms|s|min|h|d|kB|MB|GB))?$/;
 
@@ -22,9 +33,26 @@ const fixed = (text: string): Setting => {
   return { name, value, allowed: new RegExp(`^${value.replace(/[.]/g, "\\.")}$`, "i") };
 };
 
+function parseSwitch(value: string): string | undefined {
+  if (/^(on|t|true|y|yes|1)$/i.test(value)) return "on";
+  return /^(off|f|false|n|no|0)$/i.test(value) ? "off" : undefined;
+}
+
+const LEVEL: Omit<Setting, "name"> = {
+  value: "read committed",
+  parse: (value) => ISOLATION_LEVELS.find((level) => level === value.toLowerCase()),
+  hint: `Available values: ${ISOLATION_LEVELS.join(", ")}.`,
+};
+
 const SETTINGS: readonly Setting[] = [
   { name: "application_name", value: "", allowed: ANY, isReported: true },
-  { name: "client_encoding", value: "UTF8", allowed: /^(utf-?8|unicode)$/i, isReported: true },
+  {
+    name: "client_encoding",
+    value: "UTF8",
+    parse: (value) => encodingNamed(value)?.name,
+    isReported: true,
+    hint: ENCODINGS_HINT,
+  },
   { name: "DateStyle", value: "ISO, MDY", allowed: /^iso(, ?[mdy]{3})?$/i, isReported: true },
   { name: "IntervalStyle", value: "postgres", allowed: /^postgres$/i, isReported: true },
   {
@@ -34,12 +62,17 @@ const SETTINGS: readonly Setting[] = [
     isReported: true,
     hint: "times are shown in UTC; AT TIME ZONE converts them",
   },
-  { name: READ_ONLY_DEFAULT, value: "off", allowed: SWITCH, isReported: true },
-  { name: READ_ONLY, value: "off", allowed: SWITCH },
-  { name: "transaction_isolation", value: "repeatable read", allowed: ANY },
-  { name: "default_transaction_isolation", value: "repeatable read", allowed: ANY },
+  { name: READ_ONLY_DEFAULT, value: "off", parse: parseSwitch, isReported: true },
+  { name: READ_ONLY, value: "off", parse: parseSwitch },
+  { name: ISOLATION, ...LEVEL },
+  { name: ISOLATION_DEFAULT, ...LEVEL },
   { name: "statement_timeout", value: "0", allowed: NUMBER },
-  { name: "search_path", value: "public", allowed: ANY },
+  {
+    name: "search_path",
+    value: "public",
+    parse: (value) => parseSearchPath(value) && value,
+    hint: "List syntax is invalid.",
+  },
   { name: "extra_float_digits", value: "1", allowed: NUMBER },
   { name: "client_min_messages", value: "notice", allowed: ANY },
   { name: "bytea_output", value: "hex", allowed: /^hex$/i },
@@ -58,67 +91,158 @@ const SETTINGS: readonly Setting[] = [
 
 const BY_NAME = new Map(SETTINGS.map((setting) => [setting.name.toLowerCase(), setting]));
 
-/** `SET` of a transaction does not count if it is rolled back. */
+type Values = ReadonlyMap<string, string>;
+
+/** What the client has set, by names in lower case. Immutable, so that a savepoint can keep it. */
+export interface SettingsState {
+  readonly session: Values;
+  /** Ends with the transaction: `SET LOCAL`, and the transaction's characteristics. */
+  readonly local: Values;
+}
+
+const NONE: Values = new Map();
+
+function changed(values: Values, key: string, value: string | undefined): Values {
+  const copy = new Map(values);
+  if (value === undefined) copy.delete(key);
+  else copy.set(key, value);
+  return copy;
+}
+
+const SNAPSHOT_ONLY: Failure = {
+  code: "01000",
+  message:
+    "SERIALIZABLE is not implemented: transactions run under snapshot isolation (REPEATABLE READ)",
+  detail: "Lost updates are prevented, but write skew is possible.",
+  hint: "lock the rows that a decision depends on with SELECT ... FOR UPDATE",
+};
+
+/**
+ * The settings of one session. As in PostgreSQL a transaction is always open, implicitly or by BEGIN: `end` commits or
+ * rolls back its changes and begins the next one.
+ */
 export class Settings {
-  #values: Map<string, string>;
-  readonly #given: ReadonlyMap<string, string>;
-  #before: ReadonlyMap<string, string> | undefined;
-  #wasReadOnly: boolean | undefined;
-  readonly #local = new Set<string>();
-  /** What the client has said of writing; undefined: nothing. */
-  #isReadOnly: boolean | undefined;
+  /** Built-in defaults, and what the server says of itself. */
+  readonly #defaults: Map<string, string>;
+  /** From the startup message, to which RESET returns; undefined until `start`. */
+  #startup: Values | undefined;
+  /** The session's values when the transaction began. */
+  #committed = NONE;
+  #state: SettingsState = { session: NONE, local: NONE };
+  #text: string | undefined;
+  #warning: Failure | undefined;
+  #hasQueried = false;
 
   /** @param given - what the server says of itself and the client at its start, by name */
-  constructor(given: ReadonlyMap<string, string>) {
-    this.#given = given;
-    this.#values = new Map(SETTINGS.map(({ name, value }) => [name.toLowerCase(), value]));
-    for (const [name, value] of given) this.#values.set(name.toLowerCase(), value);
+  constructor(given: Values) {
+    this.#defaults = new Map(SETTINGS.map(({ name, value }) => [name.toLowerCase(), value]));
+    for (const [name, value] of given) this.#defaults.set(name.toLowerCase(), value);
+  }
+
+  /** What was set so far came with the startup message. */
+  start(): void {
+    this.#startup = this.#state.session;
+    this.end(true);
+  }
+
+  /** undefined: the client has not set it. */
+  #chosen(key: string): string | undefined {
+    const { session, local } = this.#state;
+    const value = local.get(key) ?? session.get(key);
+    if (value !== undefined) return value;
+    if (key === ISOLATION) return this.#committed.get(ISOLATION_DEFAULT);
+    if (key !== READ_ONLY) return undefined;
+    // Forwarding writes to the leader can be enabled in the transaction that needs it.
+    const isForwarding = this.#chosen(READ_ONLY_DEFAULT) === "off";
+    return this.#committed.get(READ_ONLY_DEFAULT) ?? (isForwarding ? "off" : undefined);
+  }
+
+  #get(key: string): string {
+    return this.#chosen(key) ?? this.#defaults.get(key) ?? "";
   }
 
   /** All of them, as `SqlEnvironment` has them. */
   get text(): string {
-    return JSON.stringify([...this.#values]);
+    this.#text ??= JSON.stringify([...this.#defaults.keys()].map((key) => [key, this.#get(key)]));
+    return this.#text;
   }
 
-  /** What a client is told at its start. */
+  /** What a client is told at its start, and whenever it changes. */
   get reported(): readonly (readonly [name: string, value: string])[] {
     const own = SETTINGS.filter(({ isReported }) => isReported).map(({ name }) => name);
-    return [...own, ...TOLD].map((name) => [name, this.#values.get(name.toLowerCase()) ?? ""]);
+    return [...own, ...TOLD].map((name) => [name, this.#get(name.toLowerCase())]);
   }
 
   get statementTimeoutMs(): number {
     const [, count = "0", unit = "ms"] =
-      /^(\d+(?:\.\d+)?) ?(\w+)?$/.exec(this.#values.get("statement_timeout") ?? "") ?? [];
+      /^(\d+(?:\.\d+)?) ?(\w+)?$/.exec(this.#get("statement_timeout")) ?? [];
     return Math.ceil(Number(count) * (UNITS_MS[unit] ?? 1));
+  }
+
+  get encoding(): Encoding {
+    const name = this.#chosen("client_encoding");
+    return name === undefined ? UTF8 : (encodingNamed(name) as Encoding);
   }
 
   /** Whether the client wants to write; undefined: it has not said so, and the node decides. */
   get isReadOnly(): boolean | undefined {
-    return this.#isReadOnly;
+    const value = this.#chosen(READ_ONLY);
+    return value === undefined ? undefined : value === "on";
   }
 
-  #setReadOnly(value: string | null, isDefault: boolean): string {
-    const isOn = value === null ? undefined : /^(on|true|yes|1|read only)$/i.test(value);
-    const shown = isOn === undefined ? (this.#given.get(READ_ONLY_DEFAULT) ?? "off") : onOff(isOn);
-    this.#isReadOnly = isOn;
-    this.#values.set(READ_ONLY, shown);
-    if (isDefault) this.#values.set(READ_ONLY_DEFAULT, shown);
-    return shown;
+  get wantsWarnings(): boolean {
+    return this.#get("client_min_messages").toLowerCase() !== "error";
+  }
+
+  /** The characteristics that the next transaction inherits with `AND CHAIN`. */
+  get characteristics(): Values {
+    return new Map(
+      [ISOLATION, READ_ONLY].flatMap((key) => {
+        const value = this.#chosen(key);
+        return value === undefined ? [] : [[key, value] as const];
+      }),
+    );
+  }
+
+  get state(): SettingsState {
+    return this.#state;
+  }
+
+  /** Also rolls back to a savepoint. */
+  restore(state: SettingsState): void {
+    this.#state = state;
+    this.#text = undefined;
+  }
+
+  /** A savepoint is released: READ ONLY ends with it, other settings stay. */
+  release(saved: SettingsState): void {
+    const { session, local } = this.#state;
+    if (local.get(READ_ONLY) !== saved.local.get(READ_ONLY))
+      this.restore({ session, local: changed(local, READ_ONLY, saved.local.get(READ_ONLY)) });
+  }
+
+  /** Fixes the isolation level. @returns whether this is the first query of a transaction that keeps its snapshot */
+  startQuery(): boolean {
+    const isFirst = !this.#hasQueried;
+    this.#hasQueried = true;
+    return isFirst && !this.#get(ISOLATION).startsWith("read ");
+  }
+
+  /** @returns what the client should know about the values set since the last call */
+  takeWarning(): Failure | undefined {
+    const warning = this.#warning;
+    this.#warning = undefined;
+    return warning;
   }
 
   /**
    * @param value - null: as it was at the start
-   * @returns what the client is to be told
-   * @throws PostgresError for a name or value that is not supported
+   * @throws PostgresError for a name or value that is not supported, or `25001` if it is too late for the change
    */
-  set(
-    name: string,
-    value: string | null,
-    isLocal = false,
-  ): readonly [name: string, value: string] | undefined {
+  set(name: string, value: string | null, { isLocal = false, hasSavepoint = false } = {}): void {
     const key = name.toLowerCase();
     if (key === "session_authorization") {
-      if (value === null || value === this.#given.get(key)) return undefined;
+      if (value === null || value === this.#defaults.get(key)) return;
       throw new PostgresError(
         "42501",
         `permission denied to set session authorization "${value}"`,
@@ -127,64 +251,80 @@ export class Settings {
         },
       );
     }
-    const isCharacteristic = key === "transaction" || key === "session characteristics";
-    // A transaction's other modes are those that all have.
-    if (isCharacteristic && value === "") return undefined;
-    const isReadOnlyDefault = key === READ_ONLY_DEFAULT || key === "session characteristics";
-    if (
-      isCharacteristic ||
-      ((isReadOnlyDefault || key === READ_ONLY) && (value === null || SWITCH.test(value)))
-    ) {
-      const shown = this.#setReadOnly(value, isReadOnlyDefault);
-      return isReadOnlyDefault ? [READ_ONLY_DEFAULT, shown] : undefined;
+    const isCharacteristic = key === ISOLATION || key === READ_ONLY;
+    // The startup message precedes all transactions.
+    if (isCharacteristic && this.#startup === undefined) {
+      this.set(`default_${key}`, value);
+      return;
     }
-    const known = BY_NAME.get(key);
-    if (known === undefined && !key.includes(".")) {
-      const isFixed = this.#values.has(key);
-      const message = isFixed
-        ? `parameter "${name}" cannot be changed`
-        : `unrecognized configuration parameter "${name}"`;
-      throw new PostgresError(isFixed ? "55P02" : "42704", message);
-    }
-    const wanted = value ?? this.#given.get(key) ?? known?.value ?? "";
-    if (value !== null && known?.allowed?.test(value) === false)
-      throw new PostgresError("0A000", `${known.name} = ${value}: not supported`, {
-        hint: known.hint,
+    const wanted = this.#validated(name, value) ?? this.#startup?.get(key);
+    if (isCharacteristic) this.#checkChange(key, wanted, hasSavepoint);
+    if (!this.#defaults.has(key)) this.#defaults.set(key, "");
+    const { session, local } = this.#state;
+    if (isCharacteristic) this.restore({ session, local: changed(local, key, wanted) });
+    else if (isLocal)
+      this.restore({ session, local: changed(local, key, wanted ?? this.#defaults.get(key)) });
+    else
+      this.restore({
+        session: changed(session, key, wanted),
+        local: changed(local, key, undefined),
       });
+    if (key.endsWith(ISOLATION) && wanted === "serializable") this.#warning = SNAPSHOT_ONLY;
+  }
+
+  #validated(name: string, value: string | null): string | null {
+    const key = name.toLowerCase();
+    const known = BY_NAME.get(key);
+    if (known === undefined) {
+      if (key.includes(".")) return value;
+      if (this.#defaults.has(key))
+        throw new PostgresError("55P02", `parameter "${name}" cannot be changed`);
+      throw new PostgresError("42704", `unrecognized configuration parameter "${name}"`);
+    }
+    if (value === null) return null;
+    const { parse, allowed, hint } = known;
+    if (parse !== undefined) {
+      const parsed = parse(value);
+      if (parsed !== undefined) return parsed;
+      throw new PostgresError("22023", `invalid value for parameter "${key}": "${value}"`, {
+        hint,
+      });
+    }
+    if (allowed?.test(value) === false)
+      throw new PostgresError("0A000", `${known.name} = ${value}: not supported`, { hint });
     // What may be spelled in several ways is one value.
-    const isOne = known !== undefined && known.allowed !== ANY && known.allowed !== NUMBER;
-    const shown = isOne ? (this.#given.get(key) ?? known.value) : wanted;
-    this.#values.set(key, shown);
-    if (isLocal) this.#local.add(key);
-    return known?.isReported ? [known.name, shown] : undefined;
+    return allowed === ANY || allowed === NUMBER ? value : known.value;
+  }
+
+  /** @param wanted - undefined: the session's default */
+  #checkChange(key: string, wanted: string | undefined, hasSavepoint: boolean): void {
+    if (!this.#hasQueried && !hasSavepoint) return;
+    const value = wanted ?? this.#committed.get(`default_${key}`) ?? this.#defaults.get(key);
+    const isAllowed =
+      key === ISOLATION ? value === this.#get(key) : value === "on" || this.isReadOnly !== true;
+    if (isAllowed) return;
+    const what =
+      key === ISOLATION ? "SET TRANSACTION ISOLATION LEVEL" : "SET TRANSACTION READ WRITE";
+    const rule = this.#hasQueried
+      ? "be called before any query"
+      : "not be called in a subtransaction";
+    throw new PostgresError("25001", `${what} must ${rule}`);
   }
 
   resetAll(): void {
-    for (const { name, allowed } of SETTINGS) if (allowed !== undefined) this.set(name, null);
+    const kept = [...this.#state.local].filter(([key]) => key === ISOLATION || key === READ_ONLY);
+    this.restore({ session: this.#startup ?? NONE, local: new Map(kept) });
   }
 
-  /** @param isReadOnly - null: as the session has it */
-  begin(isReadOnly: boolean | null): void {
-    this.#before = new Map(this.#values);
-    this.#wasReadOnly = this.#isReadOnly;
-    this.#local.clear();
-    if (isReadOnly !== null) this.#setReadOnly(onOff(isReadOnly), false);
-  }
-
-  end(isCommit: boolean): void {
-    const before = this.#before;
-    this.#before = undefined;
-    if (before === undefined) return;
-    const readOnly = this.#values.get(READ_ONLY_DEFAULT);
-    const isSetForAll = isCommit && readOnly !== before.get(READ_ONLY_DEFAULT);
-    if (!isSetForAll) this.#isReadOnly = this.#wasReadOnly;
-    this.#values.set(READ_ONLY, readOnly ?? "off");
-    if (!isCommit) this.#values = new Map(before);
-    else for (const key of this.#local) this.#values.set(key, before.get(key) ?? "");
+  /** @param inherited - the characteristics of the next transaction */
+  end(isCommit: boolean, inherited: Values = NONE): void {
+    this.#hasQueried = false;
+    const { session, local } = this.#state;
+    if (session === this.#committed && local === inherited) return;
+    if (isCommit) this.#committed = session;
+    this.restore({ session: this.#committed, local: inherited });
   }
 }
-
-const onOff = (isOn: boolean) => (isOn ? "on" : "off");
 
 /** Settings that the server gives, beside those that clients may set. */
 const TOLD = ["server_version", "in_hot_standby", "session_authorization"];

@@ -1,4 +1,5 @@
 import type {
+  SettingChange,
   SqlArguments,
   SqlBatch,
   SqlColumn,
@@ -46,7 +47,9 @@ export type Step =
     }
   | { readonly kind: "next"; readonly result: number; readonly rowsMax: number }
   | { readonly kind: "close"; readonly result: number }
-  | { readonly kind: "begin"; readonly keepsView: boolean }
+  | { readonly kind: "begin" }
+  /** The rest of the transaction reads the state that its next statement sees. */
+  | { readonly kind: "keep-snapshot" }
   /** Everything of the transaction takes effect, or nothing. */
   | { readonly kind: "finish"; readonly isCommit: boolean }
   /** From now on notices of these channels are heard, and no others. */
@@ -105,7 +108,7 @@ interface Answers {
   readonly "signed-in": Welcome;
   readonly parse: readonly SqlStatement[];
   readonly describe: SqlStatement;
-  readonly open: Opened;
+  readonly open: Opened & { readonly settingChanges: readonly SettingChange[] };
   readonly next: SqlBatch;
   readonly notices: readonly SqlNotice[];
   readonly savepoint: number;

@@ -1,4 +1,4 @@
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from "vitest";
 import { ask, messageOf, settle, signIn } from "../../../test/support/sql/bare-connection.js";
 import { openSqlRoom, type SqlRoom } from "../../../test/support/sql/sql-room.js";
 
@@ -178,4 +178,34 @@ it("PW-20 who asks for a transaction that only reads gets one", async () => {
     "C ZI E25006 ZI S C ZI",
   );
   expect(await say("delete from acc")).toBe("C ZI");
+});
+
+describe("an error after a commit", () => {
+  it("says that the statement was committed if its rows are lost", async () => {
+    const { send, received, letters } = await signedIn();
+    const failed = { code: "57014", message: "its thread was ended", details: {} };
+    const next = vi.spyOn(room.host, "next").mockReturnValueOnce({ failed });
+    await send("insert into acc values (3, 30) returning n");
+    next.mockRestore();
+    expect(`${received[1]?.content}`).toContain("the statement was committed (INSERT 0 1)");
+    expect(letters()).toBe("T E08007 ZI");
+    expect(state()).toBe("1|10 2|20 3|30");
+  });
+
+  it("says that an earlier write of the message was committed", async () => {
+    const { send, received } = await signedIn();
+    await send("begin; delete from acc where id = 1; commit; select 1 / 0");
+    expect(`${received.at(-2)?.content}`).toContain("earlier in this request was committed");
+    await send("select 1 / 0");
+    expect(`${received.at(-2)?.content}`).not.toContain("committed");
+    expect(state()).toBe("2|20");
+  });
+});
+
+it("COPY names the line with invalid UTF-8", async () => {
+  const { send, received } = await signedIn();
+  const data = messageOf("d", Buffer.from("3,30\n4,ü\n", "latin1"));
+  await send("copy acc from stdin csv", data, messageOf("c"));
+  expect(`${received[1]?.content}`).toMatch(/22021.*"UTF8": 0xfc.*line 2/);
+  expect(state()).toBe("1|10 2|20");
 });

@@ -52,7 +52,7 @@ export class Catalogs {
         ? tableRelation(table, rows.spaces.has(table.space))
         : viewRelation(table),
     );
-    const catalog = new Catalog(
+    const catalog = Catalog.of(
       [...relations, ...graphViews(shapes, tables)],
       schemas.map(({ schema }) => schema as string),
     );

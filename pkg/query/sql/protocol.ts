@@ -41,6 +41,8 @@ export type SqlAction =
   | {
       readonly kind: "write";
       readonly what: (WriteCommand | DefinitionCommand)["kind"] | "call" | "notify" | "copy-in";
+      /** False for notifications, which a read-only transaction may send. */
+      readonly needsWriteAccess: boolean;
     }
   | { readonly kind: "select" }
   | { readonly kind: "copy"; readonly options: CopyOptions }
@@ -95,11 +97,19 @@ export interface SqlWriting {
   readonly drawn: Drawn;
 }
 
+/** A call of `set_config`; a null value resets the setting. */
+export interface SettingChange {
+  readonly name: string;
+  readonly value: string | null;
+  readonly isLocal: boolean;
+}
+
 /** A statement that has begun. */
 export interface SqlBegun {
   readonly columns: readonly SqlColumn[];
   /** Of a COPY with a header. */
   readonly head: Uint8Array | undefined;
+  readonly settingChanges: readonly SettingChange[];
   /** All of its rows, if they are few; undefined: they are asked for. */
   readonly whole: SqlBatch | undefined;
 }

@@ -2,6 +2,7 @@ import {
   type Cell,
   type Changes,
   type CopyIn,
+  copyEncoding,
   type DefinitionCommand,
   insertOfCopy,
   type PreparedRows,
@@ -67,7 +68,8 @@ export function runCopying(
   const { catalog } = view.look();
   const { command, relations, width } = insertOfCopy(copy, catalog);
   const prepared = prepareWriting(command, { relations, text: view.context, types: [] });
-  const lines = readCopied(Buffer.from(sent ?? []).toString(), copy.options, width);
+  const encoding = copyEncoding(copy.options, view.context);
+  const lines = readCopied(Buffer.from(sent ?? []), encoding, copy.options, width);
   const written = runWriting(view, prepared, { copied: JSON.stringify(lines) }, newName);
   const tag = `COPY ${lines.length}`;
   return { ...written, tag, columns: null, encode: () => Buffer.alloc(0), ready: [] };

@@ -528,9 +528,21 @@ export class SqlHost {
       cancel,
     };
     this.#cursors.set(id, cursor);
-    const head = options?.hasHeader ? copyHeader(prepared.columns, options) : undefined;
-    for (let size = 0; size < SQL_LIMITS.batchBytes && !cursor.hasEnded; ) size += readRow(cursor);
-    return { columns, head, whole: cursor.hasEnded ? this.#read(id, cursor, 0) : undefined };
+    const head = options?.hasHeader
+      ? copyHeader(prepared.columns, options, view.context)
+      : undefined;
+    return view.withSettingChanges((settingChanges) => {
+      // A statement that changes settings runs to its end, so that the session gets all changes at once.
+      const needsMore = (size: number) => size < SQL_LIMITS.batchBytes || settingChanges.length > 0;
+      for (let size = 0; needsMore(size) && !cursor.hasEnded; ) size += readRow(cursor);
+      const isWhole = cursor.hasEnded && settingChanges.length === 0;
+      return {
+        columns,
+        head,
+        settingChanges,
+        whole: isWhole ? this.#read(id, cursor, 0) : undefined,
+      };
+    });
   }
 
   #read(id: number, cursor: Cursor, rowsMax: number): SqlBatch {
@@ -609,7 +621,11 @@ const OTHER_WRITES: readonly Command["kind"][] = [
 function toStatement(command: Command, text: string, place: number): SqlStatement {
   const isWriting = isWrite(command) || OTHER_WRITES.includes(command.kind);
   const { select: _, ...rest } = { select: undefined, ...command };
-  const action = (isWriting ? { kind: "write", what: command.kind } : rest) as SqlAction;
+  const needsWriteAccess =
+    command.kind === "call" ? command.needsWriteAccess : command.kind !== "notify";
+  const action = (
+    isWriting ? { kind: "write", what: command.kind, needsWriteAccess } : rest
+  ) as SqlAction;
   return { action, text, place, types: [], columns: null, parameters: [] };
 }
 
@@ -651,7 +667,9 @@ function argumentsOf(
     const value = values[at] as Uint8Array | null;
     const bytes = value && Buffer.from(value.buffer, value.byteOffset, value.byteLength);
     const read =
-      all[at] === 1 ? fromBinary : (text: Buffer) => fromText(text.toString(), type, context);
+      all[at] === 1
+        ? fromBinary
+        : (text: Buffer) => fromText(context.encoding.decode(text), type, context);
     named[`p${at + 1}`] = bytes && read(bytes, type, context);
   }
   return named;

@@ -9,6 +9,7 @@ import { type NumberSupply, NumbersMissing } from "./numbers.js";
 import {
   CANCEL,
   type Drawn,
+  type SettingChange,
   type SharedNumbers,
   type SqlAction,
   type SqlAnswer,
@@ -52,6 +53,7 @@ export interface SqlResult {
   readonly columns: readonly SqlColumn[];
   /** Of a COPY with a header. */
   readonly head: Uint8Array | undefined;
+  readonly settingChanges: readonly SettingChange[];
   /** @param rowsMax 0: as many as a batch holds */
   next(rowsMax: number): Promise<SqlBatch>;
   /** Idempotent. */
@@ -92,6 +94,8 @@ export class SqlSession {
   #view: SqlPlace | undefined;
   #isInTransaction = false;
   #keepsView = false;
+  /** The next call takes the snapshot that the transaction keeps. */
+  #needsSnapshot = false;
   /** The next call looks at the newest state, behind what the transaction has written. */
   #isRenewed = false;
   /** Why the transaction cannot go on. */
@@ -147,10 +151,10 @@ export class SqlSession {
   async open(statement: SqlStatement, given: SqlArguments, asker: SqlAsker): Promise<SqlResult> {
     const thread = await this.#thread();
     const request = this.#request(statement, given, asker);
-    const { columns, head, whole } = await this.#call<SqlBegun>(thread, "open", request);
+    const { whole, ...begun } = await this.#call<SqlBegun>(thread, "open", request);
     this.#isFresh = false;
     const rows = whole === undefined ? this.#cursor(thread, request.cursor) : readyRows(whole);
-    return { columns, head, ...rows };
+    return { ...begun, ...rows };
   }
 
   /**
@@ -337,12 +341,18 @@ export class SqlSession {
     return result;
   }
 
-  /** @param keepsView - however long nothing is asked; else the next statement may see newer data */
-  begin(keepsView: boolean): void {
+  /** Begins a READ COMMITTED transaction; see `keepSnapshot`. */
+  begin(): void {
     this.#isInTransaction = true;
     this.#isFresh = true;
-    this.#keepsView = keepsView;
+    this.#keepsView = false;
     this.#startedMs = this.#parts.clock.wallMs();
+  }
+
+  /** Snapshot isolation: the rest of the transaction reads the state that its next statement sees. */
+  keepSnapshot(): void {
+    this.#keepsView = true;
+    this.#needsSnapshot = true;
   }
 
   /** @throws SqlError `40001`: another node has changed its rows, and nothing of it has happened */
@@ -430,9 +440,11 @@ export class SqlSession {
     const { threads, ready, id } = this.#parts;
     if (this.#view?.isLost) this.#lose(threadLost());
     if (this.#lost !== undefined) throw this.#lost;
-    this.#isRenewed = this.#view !== undefined && !this.#keepsView;
-    if (this.#view !== undefined && this.#keepsView) return this.#view;
+    const isKept = this.#keepsView && !this.#needsSnapshot;
+    this.#isRenewed = this.#view !== undefined && !isKept;
+    if (this.#view !== undefined && isKept) return this.#view;
     await ready(after);
+    this.#needsSnapshot = false;
     if (this.#view !== undefined) return this.#view;
     const thread = threads.pick();
     if (!this.#isInTransaction) return thread;

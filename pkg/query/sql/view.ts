@@ -4,23 +4,35 @@ import {
   CATALOG_COLUMNS_MAX,
   type Catalog,
   type Cell,
+  type Encoding,
+  encodingNamed,
   type FunctionContext,
   functionLibrary,
+  parseSearchPath,
   propertyFunctions,
   SqlError,
   TABLE_FUNCTIONS,
+  UTF8,
 } from "../../sql/index.js";
 import { SqlReader } from "../../storage/index.js";
 import type { Catalogs, KnownCatalog } from "./catalogs.js";
 import type { ChosenRows } from "./chosen-rows.js";
 import type { Notices } from "./notices.js";
 import type { Numbers } from "./numbers.js";
-import { CANCEL, type SqlEnvironment } from "./protocol.js";
+import { CANCEL, type SettingChange, type SqlEnvironment } from "./protocol.js";
 
 export interface SqlHostParts {
   readonly path: string;
   readonly clock: Clock;
   readonly random: Random;
+}
+
+/** `SqlEnvironment.settings`, parsed. */
+interface SessionSettings {
+  readonly text: string;
+  readonly map: Map<string, string>;
+  readonly encoding: Encoding;
+  readonly searchPath: readonly string[];
 }
 
 const MICROS = 1_000n;
@@ -35,7 +47,9 @@ export class View {
   #known: KnownCatalog | undefined;
   #environment: SqlEnvironment | undefined;
   #cancel: Int32Array | undefined;
-  #settings: { readonly text: string; readonly map: ReadonlyMap<string, string> } | undefined;
+  #settings: SessionSettings | undefined;
+  /** Calls of `set_config`; undefined while they cannot be passed on to the session. */
+  #settingChanges: SettingChange[] | undefined;
   /** The transaction, and statements whose rows are still read. */
   users = 1;
 
@@ -78,18 +92,56 @@ export class View {
 
   /** As it is now. Functions inside of a statement use what it began with: the connection is busy then. */
   look(): KnownCatalog {
-    this.#known = this.#catalogs.of(this.reader);
+    const known = this.#catalogs.of(this.reader);
+    const { user } = this.#now();
+    const names = this.#settingsNow().searchPath.map((name) => (name === "$user" ? user : name));
+    const catalog = known.catalog.withSearchPath(names);
+    const stamp = `${known.stamp} ${JSON.stringify(catalog.searchPath)}`;
+    this.#known = { ...known, catalog, stamp };
     return this.#known;
+  }
+
+  /** Runs `read` with `set_config` allowed. The list that it is given grows with each call. */
+  withSettingChanges<T>(read: (changes: readonly SettingChange[]) => T): T {
+    const changes: SettingChange[] = [];
+    this.#settingChanges = changes;
+    try {
+      return read(changes);
+    } finally {
+      this.#settingChanges = undefined;
+      // The session validates the changes, and sends the result with its next statement.
+      if (changes.length > 0) this.#settings = undefined;
+    }
+  }
+
+  #setConfig(name: string, value: string | null, isLocal: boolean): void {
+    const { map } = this.#settingsNow();
+    const key = name.toLowerCase();
+    if (this.#settingChanges !== undefined) {
+      this.#settingChanges.push({ name, value, isLocal });
+      map.set(key, value ?? "");
+    } else if (map.get(key) !== value)
+      throw new SqlError(
+        "0A000",
+        "set_config in a statement that writes or returns many rows: not supported",
+        {
+          hint: "call it in a SELECT of its own",
+        },
+      );
   }
 
   get #catalog(): Catalog {
     return (this.#known ?? this.look()).catalog;
   }
 
-  #settingsNow(): ReadonlyMap<string, string> {
+  #settingsNow(): SessionSettings {
     const { settings: text } = this.#now();
-    if (this.#settings?.text !== text) this.#settings = { text, map: new Map(JSON.parse(text)) };
-    return this.#settings.map;
+    if (this.#settings?.text === text) return this.#settings;
+    const map = new Map<string, string>(JSON.parse(text));
+    const encoding = encodingNamed(map.get("client_encoding") ?? "") ?? UTF8;
+    const searchPath = parseSearchPath(map.get("search_path") ?? "public") ?? [];
+    this.#settings = { text, map, encoding, searchPath };
+    return this.#settings;
   }
 
   #now(): SqlEnvironment {
@@ -121,8 +173,15 @@ export class View {
         return view.#now().channels ?? [];
       },
       get settings() {
-        return view.#settingsNow();
+        return view.#settingsNow().map;
       },
+      get encoding() {
+        return view.#settingsNow().encoding;
+      },
+      get searchPath() {
+        return view.#catalog.searchPath;
+      },
+      setConfig: (name, value, isLocal) => view.#setConfig(name, value, isLocal),
       nameOf: (type, oid) => view.#catalog.nameOf(type, oid),
       oidOf: (type, name) => view.#catalog.oidOf(type, name),
       viewText: (oid) => view.#catalog.viewText(oid),
@@ -144,7 +203,7 @@ export class View {
       parameters: ["relation"],
       *rows(relation: Cell): Iterable<readonly Cell[]> {
         const { database, user } = view.#now();
-        const source = { database, user, settings: view.#settingsNow() };
+        const source = { database, user, settings: view.#settingsNow().map };
         for (const row of view.#catalog.rows(relation as string, source))
           yield [...row, ...Array(CATALOG_COLUMNS_MAX - row.length).fill(null)];
       },

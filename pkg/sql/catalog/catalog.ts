@@ -1,12 +1,13 @@
-import type { Relation, Relations } from "../compile/relations.js";
+import { DEFAULT_PATH, type Relation, type Relations } from "../compile/relations.js";
 import { oneNamed } from "../compile/scope.js";
 import { quoteText } from "../compile/typed.js";
 import { SqlError } from "../errors.js";
 import type { Name } from "../syntax/tree.js";
-import { sequenceName, type TableDefinition, titleOf } from "../tables/definition.js";
+import { type TableDefinition, titleOf } from "../tables/definition.js";
 import { factsOf, type SqlType, typeNamed, typeOfOid } from "../types/types.js";
 import { CATALOG_OIDS } from "./oids.js";
 import { CATALOG_ROWS } from "./rows.js";
+import { quoteName } from "./search-path.js";
 import type { CatalogSource, TablePart } from "./source.js";
 import { partsOf, partText } from "./table-parts.js";
 import { catalogTable, type Row, toCells } from "./tables.js";
@@ -27,49 +28,74 @@ function oidOf(name: string, taken: ReadonlyMap<number, unknown>): number {
   return oid;
 }
 
-/** What relations there are: the graph's views and the catalogs that describe them. */
-export class Catalog implements Relations {
-  readonly #views: readonly Relation[];
-  readonly #schemas = new Map([
+/** What a catalog knows regardless of the search path. */
+interface Contents {
+  readonly views: readonly Relation[];
+  readonly schemas: ReadonlyMap<string, number>;
+  readonly byOid: ReadonlyMap<number, Relation>;
+  /** Indexes, constraints and sequences of tables. */
+  readonly parts: ReadonlyMap<number, TablePart>;
+  /** Of relations, indexes and sequences, by `keyOf`. */
+  readonly oids: ReadonlyMap<string, number>;
+}
+
+const keyOf = (schema: string | undefined, title: string) => `${schema ?? "public"}\0${title}`;
+
+function contentsOf(relations: readonly Relation[], ownSchemas: readonly string[]): Contents {
+  const taken = new Map<number, unknown>();
+  const numberOf = (name: string) => {
+    const oid = oidOf(name, taken);
+    taken.set(oid, name);
+    return oid;
+  };
+  const views = relations.map((view) => ({ ...view, oid: numberOf(view.name) }));
+  const schemas = new Map([
     ["pg_catalog", 11],
     ["public", 2200],
     ["information_schema", 13_000],
+    ...ownSchemas.map((name) => [name, numberOf(`schema ${name}`)] as const),
   ]);
-  readonly #byOid = new Map<number, Relation>();
-  readonly #oids = new Map<string, number>();
-  /** Indexes and constraints of tables. */
-  readonly #parts = new Map<number, TablePart>();
+  const parts = views.flatMap((view) => partsOf(view, view.oid, numberOf));
+  const oids = new Map([
+    ...parts
+      .filter(({ kind }) => kind !== "constraint")
+      .map(({ table, name, oid }) => [keyOf(table.schema, name), oid] as const),
+    ...views.map((view) => [keyOf(view.schema, titleOf(view)), view.oid] as const),
+  ]);
+  const byOid = new Map(views.map((view) => [view.oid, view]));
+  return { views, schemas, byOid, parts: new Map(parts.map((part) => [part.oid, part])), oids };
+}
 
-  /** @param schemas - beside those that are always there */
-  constructor(views: readonly Relation[], schemas: readonly string[] = []) {
-    for (const view of views) {
-      const oid = oidOf(view.name, this.#byOid);
-      this.#byOid.set(oid, view);
-      this.#oids.set(view.name, oid);
-    }
-    this.#views = views.map((view) => ({ ...view, oid: this.#oids.get(view.name) }));
-    const taken = new Map<number, unknown>(this.#byOid);
-    for (const name of schemas) {
-      const oid = oidOf(`schema ${name}`, taken);
-      taken.set(oid, name);
-      this.#schemas.set(name, oid);
-    }
-    const numberOf = (name: string) => {
-      const oid = oidOf(name, taken);
-      taken.set(oid, name);
-      return oid;
-    };
-    for (const [oid, view] of this.#byOid)
-      for (const part of partsOf(view, oid, numberOf)) this.#parts.set(part.oid, part);
+/** What relations there are: the graph's views and the catalogs that describe them. */
+export class Catalog implements Relations {
+  readonly #contents: Contents;
+  /** The schemas of the search path that exist, in its order. */
+  readonly searchPath: readonly string[];
+
+  private constructor(contents: Contents, searchPath: readonly string[]) {
+    this.#contents = contents;
+    this.searchPath = [...new Set(searchPath)].filter((name) => contents.schemas.has(name));
   }
 
-  find(path: readonly Name[], position: number): Relation {
+  /** @param schemas - beside those that are always there */
+  static of(views: readonly Relation[], schemas: readonly string[]): Catalog {
+    return new Catalog(contentsOf(views, schemas), ["public"]);
+  }
+
+  withSearchPath(searchPath: readonly string[]): Catalog {
+    return new Catalog(this.#contents, searchPath);
+  }
+
+  find(given: readonly Name[], position: number): Relation {
+    const isStored = given[0]?.text === DEFAULT_PATH;
+    const path = isStored ? given.slice(1) : given;
     const name = path.at(-1) as Name;
-    const schema = path.length > 1 ? path.at(-2)?.text : undefined;
-    const found =
-      schema === undefined
-        ? (this.#own(name) ?? catalogRelation("pg_catalog", name.text))
-        : (this.#own(name, schema) ?? catalogRelation(schema, name.text));
+    const schema = path.at(-2)?.text;
+    const searchPath = isStored ? ["public"] : this.searchPath;
+    const found = this.#relation(
+      name,
+      schema === undefined ? [...searchPath, "pg_catalog"] : [schema],
+    );
     if (found !== undefined) return found;
     const full = path.map(({ text }) => text).join(".");
     const isCatalog = schema === "pg_catalog" || schema === "information_schema";
@@ -80,11 +106,29 @@ export class Catalog implements Relations {
     });
   }
 
-  #own(name: Name, schema = "public"): Relation | undefined {
-    const known = this.#views.filter((view) => (view.schema ?? "public") === schema);
-    if (schema === "public") return oneNamed(known, name);
-    const titles = known.map((view) => ({ name: titleOf(view), view }));
-    return oneNamed(titles, name)?.view;
+  /** An exact match in any of the schemas wins over one that differs in case. */
+  #relation(name: Name, schemas: readonly string[]): Relation | undefined {
+    const { views, byOid, oids } = this.#contents;
+    for (const schema of schemas) {
+      const exact =
+        byOid.get(oids.get(keyOf(schema, name.text)) ?? 0) ?? catalogRelation(schema, name.text);
+      if (exact !== undefined) return exact;
+    }
+    for (const schema of schemas) {
+      const titles = views
+        .filter((view) => (view.schema ?? "public") === schema)
+        .map((view) => ({ name: titleOf(view), view }));
+      const similar = oneNamed(titles, name);
+      if (similar !== undefined) return similar.view;
+    }
+    return undefined;
+  }
+
+  /** Of the relation, index or sequence with exactly this name in the first schema that has one. */
+  #oidIn(schemas: readonly string[], title: string): number | undefined {
+    const { oids } = this.#contents;
+    const schema = schemas.find((one) => oids.has(keyOf(one, title)));
+    return schema === undefined ? undefined : oids.get(keyOf(schema, title));
   }
 
   /** Rows of a catalog, each with all its columns. */
@@ -93,9 +137,14 @@ export class Catalog implements Relations {
     const found = catalogTable(schema, name);
     const make = CATALOG_ROWS[table];
     if (found === undefined || make === undefined) return;
-    const views = [...this.#byOid].map(([oid, view]) => ({ oid, view }));
-    const parts = [...this.#parts.values()];
-    for (const row of make({ ...source, views, parts, schemas: this.#schemas }) as Iterable<Row>)
+    const views = [...this.#contents.byOid].map(([oid, view]) => ({ oid, view }));
+    const parts = [...this.#contents.parts.values()];
+    for (const row of make({
+      ...source,
+      views,
+      parts,
+      schemas: this.#contents.schemas,
+    }) as Iterable<Row>)
       yield toCells(found, row);
   }
 
@@ -106,20 +155,20 @@ export class Catalog implements Relations {
       return known === undefined ? String(oid) : factsOf(known).title;
     }
     if (type === "regnamespace")
-      return [...this.#schemas].find(([, known]) => known === oid)?.[0] ?? String(oid);
+      return [...this.#contents.schemas].find(([, known]) => known === oid)?.[0] ?? String(oid);
     if (type !== "regclass") return String(oid);
-    const view = this.#byOid.get(oid);
-    const part = this.#parts.get(oid);
+    const view = this.#contents.byOid.get(oid);
+    const part = this.#contents.parts.get(oid);
     const name = view === undefined ? (part?.name ?? CATALOG_NAMES.get(oid)) : titleOf(view);
     if (name === undefined) return String(oid);
-    const schema = view === undefined ? part?.table.schema : view.schema;
-    return schema === undefined ? quoted(name) : `${quoted(schema)}.${quoted(name)}`;
+    const owner = view ?? part?.table;
+    const isVisible = owner === undefined || this.#oidIn(this.searchPath, name) === oid;
+    return isVisible ? quoteName(name) : qualified(owner.schema, name);
   }
 
   /** @throws SqlError for a name that nothing has */
   oidOf(type: SqlType, text: string): number {
-    const parts = text.match(/"(?:[^"]|"")*"|[^.]+/g) ?? [];
-    const last = parts.at(-1) ?? "";
+    const { last, schema } = splitName(text);
     const name = unquoted(last);
     if (type === "regtype") {
       const isList = name.startsWith("_") || name.endsWith("[]");
@@ -128,73 +177,83 @@ export class Catalog implements Relations {
       throw new SqlError("42704", `type "${text}" does not exist`);
     }
     if (type === "regnamespace") {
-      const known = this.#schemas.get(name);
+      const known = this.#contents.schemas.get(name);
       if (known !== undefined) return known;
       throw new SqlError("3F000", `schema "${text}" does not exist`);
     }
     if (type === "regclass") {
       const spelled = last.startsWith('"') ? { text: name } : { text: name, raw: last };
-      const own = this.#own(spelled, unquoted(parts.at(-2) ?? "public"));
+      const schemas = schema === undefined ? this.searchPath : [schema];
       const oid =
-        own === undefined
-          ? (this.#partNamed(name) ?? CATALOG_OIDS.get(name))
-          : this.#oids.get(own.name);
+        this.#oidIn(schemas, name) ??
+        this.#relation(spelled, schemas)?.oid ??
+        CATALOG_OIDS.get(name);
       if (oid !== undefined) return oid;
       throw new SqlError("42P01", `relation "${text}" does not exist`);
     }
     throw new SqlError("42704", `"${text}" does not exist`);
   }
 
-  /** An index or a sequence. */
-  #partNamed(name: string): number | undefined {
-    for (const part of this.#parts.values())
-      if (part.kind !== "constraint" && part.name === name) return part.oid;
-    return undefined;
-  }
-
   /** Of the column's numbers, as \`nextval\` takes it. @throws SqlError for a table or column that is not there */
   sequenceOfColumn(table: string, column: string): string | undefined {
     const oid = this.oidOf("regclass", table);
-    const known = this.#byOid.get(oid);
+    const known = this.#contents.byOid.get(oid);
     const place = known?.columns.findIndex(({ name }) => name === column) ?? -1;
     if (place < 0) {
       const message = `column "${column}" of relation "${known?.name ?? table}" does not exist`;
       throw new SqlError("42703", message);
     }
-    for (const part of this.#parts.values())
+    for (const part of this.#contents.parts.values())
       if (part.kind === "sequence" && part.tableOid === oid && part.column === place)
-        return `public.${this.nameOf("regclass", part.oid)}`;
+        return qualified(part.table.schema, part.name);
     return undefined;
   }
 
   /** @returns what the sequence is called inside. @throws SqlError for a name that nothing has */
   sequenceOf(name: string): string {
-    const last = name.split(".").at(-1);
-    for (const { table } of this.#views)
-      for (const column of table?.columns ?? []) {
-        const isIt =
-          column.sequence === name || sequenceName(table as TableDefinition, column) === last;
-        if (isIt && column.sequence !== undefined) return column.sequence;
-      }
+    for (const { table } of this.#contents.views)
+      if (table?.columns.some(({ sequence }) => sequence === name)) return name;
+    const part = this.#sequence(name);
+    const sequence = part?.table.columns[part.column ?? -1]?.sequence;
+    if (sequence !== undefined) return sequence;
     throw new SqlError("42P01", `relation "${name}" does not exist`);
+  }
+
+  /** @returns the name of a sequence with its schema; undefined if there is no such sequence */
+  qualifiedSequence(name: string): string | undefined {
+    const part = this.#sequence(name);
+    return part && qualified(part.table.schema, part.name);
+  }
+
+  #sequence(text: string): TablePart | undefined {
+    const { last, schema } = splitName(text);
+    const schemas = schema === undefined ? this.searchPath : [schema];
+    const oid = this.#oidIn(schemas, unquoted(last)) ?? this.#oidIn(schemas, last);
+    if (oid !== undefined) return this.#contents.parts.get(oid);
+    if (schema !== undefined || this.searchPath.join() !== "public") return undefined;
+    // Column defaults stored by earlier releases name sequences of other schemas without the schema.
+    const [only, ...others] = [...this.#contents.parts.values()].filter(
+      ({ kind, name }) => kind === "sequence" && name === last,
+    );
+    return others.length === 0 ? only : undefined;
   }
 
   /** @param column - 0: of the whole */
   comment(oid: number, column: number): string | undefined {
-    const definition = this.#byOid.get(oid)?.definition;
+    const definition = this.#contents.byOid.get(oid)?.definition;
     return column === 0 ? definition?.comment : definition?.columns[column - 1]?.comment;
   }
 
   /** Of an index or a constraint; with a column from 1 on its name. */
   partText(oid: number, column = 0): string | undefined {
-    const part = this.#parts.get(oid);
+    const part = this.#contents.parts.get(oid);
     const tableNamed = (name: string) =>
-      this.#views.find((view) => view.name === name)?.table as TableDefinition;
+      this.#contents.views.find((view) => view.name === name)?.table as TableDefinition;
     return part && partText(part, tableNamed, column);
   }
 
   viewText(oid: number): string | undefined {
-    const view = this.#byOid.get(oid);
+    const view = this.#contents.byOid.get(oid);
     if (view === undefined || view.table !== undefined) return undefined;
     if (view.view !== undefined) return ` ${view.view.text};`;
     if (view.name === "nodes" || view.name === "edges") return ` SELECT ${view.name} of the graph;`;
@@ -202,8 +261,15 @@ export class Catalog implements Relations {
   }
 }
 
-const quoted = (name: string) =>
-  /^[a-z_][a-z0-9_]*$/.test(name) ? name : `"${name.replaceAll('"', '""')}"`;
+const qualified = (schema: string | undefined, title: string) =>
+  `${quoteName(schema ?? "public")}.${quoteName(title)}`;
+
+/** `last` is as it was written, with its quotes. */
+function splitName(text: string): { readonly last: string; readonly schema: string | undefined } {
+  const parts = text.match(/"(?:[^"]|"")*"|[^.]+/g) ?? [];
+  const schema = parts.at(-2);
+  return { last: parts.at(-1) ?? "", schema: schema && unquoted(schema) };
+}
 
 const unquoted = (name: string) =>
   name.startsWith('"') ? name.slice(1, -1).replaceAll('""', '"') : name.toLowerCase();
@@ -214,5 +280,6 @@ function catalogRelation(schema: string, name: string): Relation | undefined {
   const list = table.columns.map((_, at) => `c${at + 1}`).join(", ");
   const sql = `SELECT ${list} FROM _catalog(${quoteText(`${schema}.${name}`)})`;
   const oid = CATALOG_OIDS.get(name);
-  return { name, columns: table.columns, sql, keys: [], isWatched: false, oid };
+  const catalogSchema = schema === "pg_catalog" ? undefined : schema;
+  return { name, columns: table.columns, sql, keys: [], isWatched: false, oid, catalogSchema };
 }

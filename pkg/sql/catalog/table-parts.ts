@@ -9,6 +9,7 @@ import {
   titleOf,
 } from "../tables/definition.js";
 import { factsOf } from "../types/types.js";
+import { quoteName } from "./search-path.js";
 import type { CatalogSource, TablePart } from "./source.js";
 import type { Row } from "./tables.js";
 
@@ -76,24 +77,23 @@ export function partsOf(
   ];
 }
 
-const quoted = (name: string) =>
-  /^[a-z_][a-z0-9_]*$/.test(name) ? name : `"${name.replaceAll('"', '""')}"`;
-
 const shown = (table: TableDefinition) =>
   pathOf(table)
     .slice(table.schema === undefined ? 1 : 0)
-    .map(({ text }) => quoted(text))
+    .map(({ text }) => quoteName(text))
     .join(".");
 
 const columnList = ({ table, index, foreign }: TablePart) =>
   ((index ?? foreign)?.columns ?? [])
-    .map((place) => quoted(table.columns[place]?.name ?? ""))
+    .map((place) => quoteName(table.columns[place]?.name ?? ""))
     .join(", ");
 
 const ACTIONS = { none: "", cascade: " CASCADE", null: " SET NULL" };
 
 function foreignText(part: TablePart, foreign: ForeignKey, parent: TableDefinition): string {
-  const columns = foreign.parentColumns.map((place) => quoted(parent.columns[place]?.name ?? ""));
+  const columns = foreign.parentColumns.map((place) =>
+    quoteName(parent.columns[place]?.name ?? ""),
+  );
   const on = (what: string, action: ForeignKey["onDelete"]) =>
     action === "none" ? "" : ` ON ${what}${ACTIONS[action]}`;
   const actions = on("UPDATE", foreign.onUpdate) + on("DELETE", foreign.onDelete);
@@ -120,9 +120,9 @@ export function partText(
     return `${part.isPrimary ? "PRIMARY KEY" : "UNIQUE"} (${columnList(part)})`;
   const unique = part.isUnique ? "UNIQUE " : "";
   const { name, table, index } = part;
-  const on = `${quoted(table.schema ?? "public")}.${quoted(titleOf(table))}`;
+  const on = `${quoteName(table.schema ?? "public")}.${quoteName(titleOf(table))}`;
   const where = index?.where === undefined ? "" : ` WHERE ${inParentheses(index.where)}`;
-  return `CREATE ${unique}INDEX ${quoted(name)} ON ${on} USING btree (${columnList(part)})${where}`;
+  return `CREATE ${unique}INDEX ${quoteName(name)} ON ${on} USING btree (${columnList(part)})${where}`;
 }
 
 export const isIndex = ({ kind }: TablePart) => kind === "index";

@@ -11,9 +11,11 @@ import {
   type SqlType,
 } from "../types/types.js";
 import { assign, type CastContext, cast, decide, shorten, typeOf } from "./casts.js";
-import { checkSortable, commonType, compare, operate, sortable } from "./operators.js";
+import { checkSortable, commonType, comparable, compare, operate, sortable } from "./operators.js";
+import { quantifiedSql } from "./quantified.js";
 import type { Scope } from "./scope.js";
 import { type Column, quoteText, type Typed } from "./typed.js";
+import { isVolatile, perRow } from "./volatile.js";
 
 /** A select in the words of SQLite; its columns are called `c1`, `c2`, … */
 export interface Query {
@@ -215,20 +217,24 @@ export abstract class ExpressionCompiler {
       throw new SqlError("42601", `subquery has ${columns.length} columns, not ${values.length}`, {
         position,
       });
-    const decided = values.map((value, at) => {
-      const column = columns[at] as Column;
-      compare("=", value, { sql: "1", type: column.type }, this.context, position);
-      return decide(value, column.type, this.context).sql;
-    });
-    const left = decided.length === 1 ? decided[0] : `(${decided.join(", ")})`;
-    return { sql: `(${left} ${word} (${sql}))`, type: "bool" };
+    const pairs = values.map((value, at) =>
+      comparable("=", value, outputOf(columns, at), this.context, position),
+    );
+    const [left, right] = [0, 1].map((side) => pairs.map((pair) => pair[side]).join(", "));
+    return { sql: `((${left}) ${word} (SELECT ${right} FROM (${sql})))`, type: "bool" };
   }
 
   #each({ operator, left, right, isAll, position }: Of<"each">, scope: Scope): Typed {
-    const isIn = (operator === "=" && !isAll) || (operator === "<>" && isAll);
+    const quantified = (value: Typed, items: string, item: Typed) =>
+      quantifiedSql({ operator, isAll, left: value, items, item, position }, this.context);
     if ("body" in right) {
-      if (!isIn) throw unsupported(`${operator} ANY or ALL of a subquery`, position, "use EXISTS");
-      return this.#inQuery(isAll ? "NOT IN" : "IN", left, right, scope, position);
+      if (operator === (isAll ? "<>" : "="))
+        return this.#inQuery(isAll ? "NOT IN" : "IN", left, right, scope, position);
+      const value = this.compile(left, scope);
+      const { sql, columns } = this.subquery(right, scope);
+      if (columns.length !== 1)
+        throw new SqlError("42601", `subquery has ${columns.length} columns, not 1`, { position });
+      return { sql: quantified(value, `(${sql})`, outputOf(columns, 0)), type: "bool" };
     }
     const value = this.compile(left, scope);
     const element: SqlType = value.type === "unknown" ? "text" : value.type;
@@ -238,31 +244,27 @@ export abstract class ExpressionCompiler {
       throw new SqlError("42809", "op ANY/ALL (array) requires array on right side", { position });
     const array = isVector ? `_vector_items(${list.sql})` : list.sql;
     const item: Typed = { sql: "value", type: isVector ? "int4" : elementOf(list.type) };
-    const found = operate(operator, value, item, this.context, position).sql;
-    if (isIn) {
-      const given = decide(value, item.type, this.context).sql;
-      const word = isAll ? "NOT IN" : "IN";
-      const sql = `(${given} ${word} (SELECT value FROM json_each(${array})))`;
-      return { sql: `iif(${array} IS NULL, NULL, ${sql})`, type: "bool" };
-    }
-    const [pick, empty] = isAll ? ["min", 1] : ["max", 0];
-    const sql = `coalesce((SELECT ${pick}(${found}) FROM json_each(${array})), ${empty})`;
+    const sql = quantified(value, `json_each(${array})`, item);
     return { sql: `iif(${array} IS NULL, NULL, ${sql})`, type: "bool" };
   }
 
   #case({ of, branches, otherwise, position }: Of<"case">, scope: Scope): Typed {
     const subject = of && this.compile(of, scope);
-    const whens = branches.map(({ when }) =>
-      subject === null
-        ? this.condition(when, scope, "CASE/WHEN")
-        : compare("=", subject, this.compile(when, scope), this.context, position).sql,
-    );
+    const once = subject !== null && isVolatile(subject.sql) ? subject : undefined;
+    const whens = branches.map(({ when }) => {
+      if (subject === null) return this.condition(when, scope, "CASE/WHEN");
+      const value = this.compile(when, scope);
+      const { sql } = compare("=", subject, value, this.context, position);
+      if (once === undefined) return sql;
+      return sortable(isNumber(value.type) ? value : cast(value, once.type, this.context));
+    });
     const results = branches.map(({ result }) => this.compile(result, scope));
     if (otherwise !== null) results.push(this.compile(otherwise, scope));
     const [type, values] = this.unified(results, "CASE", position);
     const parts = whens.map((when, at) => `WHEN ${when} THEN ${values[at]}`);
     const last = otherwise === null ? "" : ` ELSE ${values.at(-1)}`;
-    return { sql: `CASE ${parts.join(" ")}${last} END`, type };
+    const head = once === undefined ? "CASE" : `CASE ${sortable(once)}`;
+    return { sql: `${head} ${parts.join(" ")}${last} END`, type };
   }
 
   /** Values that must be of one type, as that type. */
@@ -307,7 +309,8 @@ export abstract class ExpressionCompiler {
       throw new SqlError("42804", `cannot subscript type ${factsOf(list.type).title}`, {
         position: of.position,
       });
-    const sql = `(SELECT value FROM json_each(${list.sql}) WHERE key = ${at} - 1)`;
+    // The subscript is evaluated once: it may be volatile.
+    const sql = `(${list.sql} ->> nullif(max(${at} - 1, -1), -1))`;
     return { sql, type: elementOf(list.type) };
   }
 
@@ -357,7 +360,7 @@ export abstract class ExpressionCompiler {
     if (kind === "scalar") {
       const more = call.isDistinct || call.order.length > 0 || call.filter !== null;
       if (more) throw new SqlError("42809", `${name} is not an aggregate function`, { position });
-      return value;
+      return perRow(value, scope.rowTables);
     }
     scope.uses.length = uses;
     return this.#aggregate(call, scope);
@@ -479,6 +482,12 @@ export abstract class ExpressionCompiler {
       })
       .join(", ");
   }
+}
+
+/** A column of a subquery, as a select over that subquery names it. */
+function outputOf(columns: readonly Column[], at: number): Typed {
+  const { type } = columns[at] as Column;
+  return { sql: `c${at + 1}`, type };
 }
 
 /** Errors that do not say where they are get the place. */

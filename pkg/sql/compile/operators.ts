@@ -62,13 +62,24 @@ export function compare(
   context: CastContext,
   position: number,
 ): Typed {
+  const [a, b] = comparable(operator, left, right, context, position);
+  return { sql: `(${a} ${operator} ${b})`, type: "bool" };
+}
+
+/** Both operands of a comparison, converted so that SQLite compares them as PostgreSQL does. */
+export function comparable(
+  operator: string,
+  left: Typed,
+  right: Typed,
+  context: CastContext,
+  position: number,
+): readonly [left: string, right: string] {
   const type = commonType(left.type, right.type);
   const isEquality = operator === "=" || operator === "<>" || operator.startsWith("IS");
   if (type === undefined || type === "json") throw noOperator(operator, left, right, position);
   if (!isEquality && (UNORDERED.has(type) || isArray(type)))
     throw unsupported(`The order of ${factsOf(type).title}`, position, "compare its parts");
-  const [a, b] = [left, right].map((side) => sortable(asType(side, type, context)));
-  return { sql: `(${a} ${operator} ${b})`, type: "bool" };
+  return [sortable(asType(left, type, context)), sortable(asType(right, type, context))];
 }
 
 /** Numbers and texts compare as they are, whatever their sizes. */

@@ -15,6 +15,8 @@ export interface Relation extends Named {
   readonly oid?: number | undefined;
   /** Place of what is 0 for a row that is new, from 0: `RETURNING xmax = 0`. */
   readonly xmax?: number;
+  /** The schema of a system catalog that is not in `pg_catalog`. */
+  readonly catalogSchema?: string | undefined;
   /** Of what can be written. */
   readonly table?: TableDefinition;
   /** Of tables and views that SQL has made. */
@@ -32,4 +34,15 @@ export interface Relation extends Named {
 export interface Relations {
   /** @throws SqlError `42P01` for a name that nothing has */
   find(path: readonly Name[], position: number): Relation;
+}
+
+/** In place of a schema: the name is resolved under the default search path, not the session's. */
+export const DEFAULT_PATH = "\0default";
+
+/** The text of a view qualifies every relation outside of `public`, so it means the same in all sessions. */
+export function inStoredView(relations: Relations): Relations {
+  return {
+    find: (path, position) =>
+      relations.find(path.length === 1 ? [{ text: DEFAULT_PATH }, ...path] : path, position),
+  };
 }

@@ -35,6 +35,8 @@ export interface Table {
 /** What the names of one select mean, and of those around it. */
 export class Scope {
   tables: readonly Table[] = [];
+  /** The tables for whose rows the current clause is evaluated; none for arguments of a function in FROM. */
+  rowTables: readonly Table[] = [];
   readonly outer: Scope | undefined;
   /** Columns that were named and are neither grouped by nor inside an aggregate. */
   readonly uses: { readonly name: string; readonly position: number }[] = [];

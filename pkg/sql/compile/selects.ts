@@ -18,11 +18,12 @@ import { type CastContext, cast } from "./casts.js";
 import { direction, ExpressionCompiler, type Query } from "./expressions.js";
 import { lockedRows, withKeyed } from "./locked-rows.js";
 import { checkSortable, commonType, sortable } from "./operators.js";
-import type { Relations } from "./relations.js";
+import { inStoredView, type Relations } from "./relations.js";
 import { Scope } from "./scope.js";
 import { compileFrom, type KnownQuery, readOnce } from "./sources.js";
 import { givesRows } from "./table-functions.js";
 import { type Column, columnOf, quoteText, type Typed } from "./typed.js";
+import { isVolatile } from "./volatile.js";
 
 type Known = ReadonlyMap<string, KnownQuery>;
 
@@ -115,7 +116,8 @@ export class SelectCompiler extends ExpressionCompiler {
       });
     if (!isOfItself) add(columns);
     const list = columns.map((_, at) => `c${at + 1}`).join(", ");
-    const how = materialized === null ? "" : materialized ? "MATERIALIZED " : "NOT MATERIALIZED ";
+    const isStored = !isOfItself && isVolatile(sql) ? true : materialized;
+    const how = isStored === null ? "" : isStored ? "MATERIALIZED " : "NOT MATERIALIZED ";
     return `${sqlName}(${list}) AS ${how}(${sql})`;
   }
 
@@ -216,7 +218,8 @@ export class SelectCompiler extends ExpressionCompiler {
       relations: this.#relations,
       named: this.#known,
       subquery: (inner, around) => this.select(inner, around),
-      view: (inner) => new SelectCompiler(this.context, this.#relations).select(inner, undefined),
+      view: (inner) =>
+        new SelectCompiler(this.context, inStoredView(this.#relations)).select(inner, undefined),
       nextName: () => this.#nextName("r"),
     });
     const where = this.#where(core, scope, from.isWatched);

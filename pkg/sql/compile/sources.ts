@@ -7,6 +7,7 @@ import type { Relation, Relations } from "./relations.js";
 import { type Field, oneNamed, type Scope, type Table } from "./scope.js";
 import { givesRows, type Rows, rowsOf } from "./table-functions.js";
 import { type Column, columnOf, type Typed } from "./typed.js";
+import { unflattened } from "./volatile.js";
 
 /** Part of a FROM clause in SQLite, and what can be named in it. */
 export interface From {
@@ -47,6 +48,7 @@ export function compileFrom(sources: readonly Source[], scope: Scope, parts: Sou
     };
     scope.tables = all.tables;
   }
+  scope.rowTables = all.tables;
   const names = all.tables.map(({ name }) => name);
   const twice = names.find((name, at) => name !== "" && names.indexOf(name) !== at);
   if (twice !== undefined)
@@ -83,7 +85,7 @@ function compileSource(source: Source, scope: Scope, parts: SourceParts): From {
     if (source.isLateral) return compileLateral(source, scope, parts);
     const { sql, columns } = parts.subquery(source.select, scope.outer);
     const table = tableOf(source.alias, "", columns, alias, source.position);
-    return { sql: `(${sql}) AS ${alias}`, tables: [table], isWatched: false };
+    return { sql: `(${unflattened(sql)}) AS ${alias}`, tables: [table], isWatched: false };
   }
   const name = source.path.at(-1) as Name;
   const known = source.path.length === 1 ? parts.named.get(name.text) : undefined;
@@ -101,7 +103,7 @@ function compileSource(source: Source, scope: Scope, parts: SourceParts): From {
       source.position,
     );
     const sql = viewSql(relation.view, parts.view(relation.view.select));
-    return { sql: `(${sql}) AS ${alias}`, tables: [table], isWatched: false };
+    return { sql: `(${unflattened(sql)}) AS ${alias}`, tables: [table], isWatched: false };
   }
   const { keys, isWatched, columns, sql } = relation;
   const own = tableOf(source.alias, titleOf(relation), columns, alias, source.position);
@@ -288,7 +290,9 @@ function compileJoin(
   const tables = [...left.tables, ...right.tables];
   scope.tables = [...before, ...tables];
   if (join.using !== null) return { ...joinUsing(join, left, right, sql), isWatched: false };
+  scope.rowTables = tables;
   const on = join.on === null ? "" : ` ON ${onSql(join.on, scope, parts)}`;
+  scope.rowTables = [];
   return { sql: sql + on, tables, isWatched: false };
 }
 

@@ -14,6 +14,10 @@ export interface FunctionContext extends TextContext {
   /** What the session listens to. */
   readonly channels: readonly string[];
   readonly settings: ReadonlyMap<string, string>;
+  /** The schemas of `search_path` that exist. */
+  readonly searchPath: readonly string[];
+  /** @param value - null: the default. @throws SqlError in a statement that cannot change settings */
+  setConfig(name: string, value: string | null, isLocal: boolean): void;
   /** The statement that makes a view; undefined for what is none. */
   viewText(oid: number): string | undefined;
   /** Of an index or a constraint of a table; with a column from 1 on its name. */

@@ -1,3 +1,4 @@
+import { checkWellFormed } from "../types/encodings.js";
 import type { Cell } from "../types/items.js";
 import type { FunctionContext, SqlFunction } from "./function.js";
 import { JSON_CHANGES } from "./json-changes.js";
@@ -12,6 +13,7 @@ const CHANGING = new Set([
   "gen_random_uuid",
   "nextval",
   "setval",
+  "set_config",
   "pg_notify",
   "listening_channels",
 ]);
@@ -45,6 +47,7 @@ export function functionLibrary(
         for (const one of given) if (one === null) return null;
         const result = call(...given);
         if (typeof result === "boolean") return result ? 1n : 0n;
+        if (typeof result === "string") checkWellFormed(result);
         return result ?? null;
       },
     };

@@ -169,15 +169,15 @@ jsonb_pretty(jsonb) text
 version() text
 current_database() name
 current_catalog() name = _current_database()
-current_schema() name = 'public'
-current_schemas(bool) name[] = iif($1, '["pg_catalog","public"]', '["public"]')
+current_schema() name
+current_schemas(bool) name[]
 current_user() name
 session_user() name = _current_user()
 current_role() name = _current_user()
 user() name = _current_user()
 current_setting(text) text
 current_setting(text, bool) text
-set_config(text, text, bool) text
+set_config(text, text, bool) text = _set_config($1, json_array($2), coalesce($3, 0))
 pg_backend_pid() int4
 pg_is_in_recovery() bool
 pg_postmaster_start_time() timestamptz
@@ -189,7 +189,7 @@ inet_client_addr() text = NULL
 pg_get_userbyid(oid) name
 pg_encoding_to_char(int4) name = iif($1 = 6, 'UTF8', '')
 pg_char_to_encoding(name) int4 = iif(lower($1) IN ('utf8', 'utf-8', 'unicode'), 6, -1)
-pg_client_encoding() name = 'UTF8'
+pg_client_encoding() name
 getdatabaseencoding() name = 'UTF8'
 format_type(oid, int4) text = _format_type($1, coalesce($2, -1))
 to_regclass(text) regclass

@@ -113,7 +113,11 @@ function catalogFunctions(context: FunctionContext): Readonly<Record<string, Sql
     },
     pg_get_serial_sequence: (table: string, column: string) =>
       context.sequenceOfColumn(table, column) ?? null,
-    pg_table_is_visible: (oid: bigint) => !context.nameOf("regclass", Number(oid)).includes("."),
+    pg_table_is_visible: (oid: bigint) =>
+      !context
+        .nameOf("regclass", Number(oid))
+        .replace(/"[^"]*"/g, "")
+        .includes("."),
     format_type: (oid: bigint, modifier: bigint) => {
       const type = typeOfOid(Number(oid));
       if (type === undefined || type === "unknown") return "???";
@@ -172,10 +176,19 @@ export function systemFunctions(context: FunctionContext): Readonly<Record<strin
     current_database: () => context.database,
     current_user: () => context.user,
     current_setting: setting,
-    set_config: (name: string, value: string) => {
-      if (setting(name, 1n) === value || value === "") return value;
-      throw new SqlError("0A000", "set_config: not supported", { hint: "use SET" });
+    /** @param boxed - the value in a JSON array, since it may be NULL */
+    set_config: (name: string, boxed: string, isLocal: bigint) => {
+      const [value] = JSON.parse(boxed) as [string | null];
+      context.setConfig(name, value, isLocal === 1n);
+      return value ?? "";
     },
+    current_schema: () => context.searchPath[0] ?? null,
+    current_schemas: (withImplicit: bigint) => {
+      const { searchPath } = context;
+      const isAdded = withImplicit === 1n && !searchPath.includes("pg_catalog");
+      return JSON.stringify(isAdded ? ["pg_catalog", ...searchPath] : searchPath);
+    },
+    pg_client_encoding: () => context.encoding.name,
     pg_backend_pid: () => BigInt(context.processId),
     pg_is_in_recovery: () => context.isReplica,
     pg_postmaster_start_time: () => context.startedMicros,

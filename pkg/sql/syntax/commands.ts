@@ -1,6 +1,8 @@
+import { quoteName } from "../catalog/search-path.js";
 import { SqlError, syntaxError, unsupported } from "../errors.js";
+import { ENCODINGS_HINT, encodingNamed } from "../types/encodings.js";
 import { DefinitionParser } from "./definition-parser.js";
-import type { Command, CopyOptions, Expression, Name, Select } from "./tree.js";
+import type { Command, CopyOptions, Expression, Name, Select, TransactionModes } from "./tree.js";
 
 export interface Statement {
   readonly command: Command;
@@ -40,6 +42,7 @@ class CommandParser extends DefinitionParser {
 
   #command(): Command {
     this.hasEffects = false;
+    this.needsWriteAccess = false;
     const { kind, text, position } = this.token;
     if (this.isWord("with")) {
       const named = this.withClause();
@@ -58,7 +61,8 @@ class CommandParser extends DefinitionParser {
   }
 
   #reading(select: Select): Command {
-    return { kind: this.hasEffects ? "call" : "select", select };
+    if (!this.hasEffects) return { kind: "select", select };
+    return { kind: "call", select, needsWriteAccess: this.needsWriteAccess };
   }
 
   readonly #readers: Readonly<Record<string, () => Command>> = {
@@ -99,9 +103,9 @@ class CommandParser extends DefinitionParser {
       return { kind: "deallocate", name: this.#nameOrAll() };
     },
     discard: () => {
-      if (this.takeOneOf("all", "plans", "temp", "sequences") === undefined)
-        throw this.unexpected();
-      return { kind: "discard" };
+      const what = this.takeOneOf("all", "plans", "temp", "temporary", "sequences");
+      if (what === undefined) throw this.unexpected();
+      return { kind: "discard", what: what === "temporary" ? "TEMP" : what.toUpperCase() };
     },
     listen: () => ({ kind: "listen", channel: this.#channel() }),
     unlisten: () => ({
@@ -130,27 +134,24 @@ class CommandParser extends DefinitionParser {
 
   #begin(): Command {
     this.takeOneOf("work", "transaction");
-    return { kind: "begin", ...this.#transactionModes() };
+    return { kind: "begin", modes: this.#transactionModes() };
   }
 
-  #transactionModes(): Pick<Extract<Command, { kind: "begin" }>, "keepsView" | "isReadOnly"> {
-    let keepsView = false;
-    let isReadOnly: boolean | null = null;
+  #transactionModes(): TransactionModes {
+    const modes: TransactionModes[number][] = [];
     for (;;) {
       this.takeSymbol(",");
       if (this.takeWord("read")) {
-        isReadOnly = !this.takeWord("write");
+        const isReadOnly = !this.takeWord("write");
         if (isReadOnly) this.expectWord("only");
+        modes.push(["transaction_read_only", isReadOnly ? "on" : "off"]);
       } else if (this.takeWord("isolation", "level")) {
-        if (this.takeWord("read")) {
-          if (this.takeOneOf("committed", "uncommitted") === undefined) throw this.unexpected();
-        } else {
-          if (!this.takeWord("repeatable", "read")) this.expectWord("serializable");
-          keepsView = true;
-        }
+        const level = ISOLATION_LEVELS.find((one) => this.takeWord(...one.split(" ")));
+        if (level === undefined) throw this.unexpected();
+        modes.push(["transaction_isolation", level]);
       } else if (this.takeWord("not", "deferrable") || this.takeWord("deferrable")) {
         // There is nothing to wait for.
-      } else return { keepsView, isReadOnly };
+      } else return modes;
     }
   }
 
@@ -179,13 +180,13 @@ class CommandParser extends DefinitionParser {
 
   #set(): Command {
     const isLocal = this.takeOneOf("session", "local") === "local";
-    const isSession = this.takeWord("characteristics", "as", "transaction");
-    if (isSession || this.takeWord("transaction")) {
-      const setting = isSession ? "session characteristics" : "transaction";
-      const { isReadOnly } = this.#transactionModes();
-      const value = isReadOnly === null ? "" : isReadOnly ? "read only" : "read write";
-      return { kind: "set", setting, value, isLocal };
-    }
+    const isDefault =
+      this.takeWord("characteristics", "as", "transaction") ||
+      this.takeWord("session", "characteristics", "as", "transaction");
+    if (isDefault || this.takeWord("transaction"))
+      return { kind: "set-transaction", modes: this.#transactionModes(), isDefault, isLocal };
+    if (this.takeWord("schema"))
+      return { kind: "set", setting: "search_path", value: quoteName(this.#value()), isLocal };
     if (this.takeWord("time", "zone")) {
       const isDefault = this.takeOneOf("default", "local") !== undefined;
       this.takeWord("interval");
@@ -193,12 +194,17 @@ class CommandParser extends DefinitionParser {
       this.takeWord("hour", "to", "minute");
       return { kind: "set", setting: "timezone", value, isLocal };
     }
-    if (this.takeWord("names"))
-      return { kind: "set", setting: "client_encoding", value: this.#value(), isLocal };
+    if (this.takeWord("names")) {
+      const value = this.takeWord("default") ? null : this.#value();
+      return { kind: "set", setting: "client_encoding", value, isLocal };
+    }
     const setting = this.#setting();
     if (!this.takeSymbol("=")) this.expectWord("to");
     if (this.takeWord("default")) return { kind: "set", setting, value: null, isLocal };
-    return { kind: "set", setting, value: this.list(() => this.#value()).join(", "), isLocal };
+    const values = this.list(() => this.#value());
+    // Each value is one schema name, even a string with commas.
+    const items = setting.toLowerCase() === "search_path" ? values.map(quoteName) : values;
+    return { kind: "set", setting, value: items.join(", "), isLocal };
   }
 
   #value(): string {
@@ -302,6 +308,13 @@ function relation(
   return { body, with: [], isRecursive: false, order: [], limit: null, offset: null };
 }
 
+export const ISOLATION_LEVELS: readonly string[] = [
+  "serializable",
+  "repeatable read",
+  "read committed",
+  "read uncommitted",
+];
+
 const NAME_BYTES_MAX = 63;
 const BACKWARD = ["prior", "first", "last", "absolute", "relative", "backward"];
 /** `freeze` is about locks of rows that are not here. */
@@ -311,8 +324,9 @@ function toCopyOptions(given: ReadonlyMap<string, string>): CopyOptions {
   const format = given.get("format") ?? "text";
   if (format !== "text" && format !== "csv")
     throw unsupported(`COPY in the format ${format}`, undefined, "use text or csv");
-  const encoding = given.get("encoding") ?? "utf8";
-  if (!/^(utf-?8|unicode)$/i.test(encoding)) throw unsupported(`The encoding ${encoding}`);
+  const encoding = given.get("encoding") ?? null;
+  if (encoding !== null && encodingNamed(encoding) === undefined)
+    throw unsupported(`The encoding ${encoding}`, undefined, ENCODINGS_HINT);
   const delimiter = given.get("delimiter") ?? (format === "csv" ? "," : "\t");
   const quote = given.get("quote") ?? '"';
   if (delimiter.length !== 1 || quote.length !== 1)
@@ -322,6 +336,7 @@ function toCopyOptions(given: ReadonlyMap<string, string>): CopyOptions {
     throw new SqlError("0A000", "COPY … HEADER: supported with the format csv alone");
   return {
     format,
+    encoding,
     delimiter,
     quote,
     null: given.get("null") ?? (format === "csv" ? "" : "\\N"),

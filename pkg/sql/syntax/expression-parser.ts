@@ -58,6 +58,8 @@ const LONG_TYPES: readonly (readonly [words: readonly string[], name: string])[]
 export abstract class ExpressionParser extends TokenCursor {
   /** The statement at hand calls a function that does more than read. */
   protected hasEffects = false;
+  /** It changes a sequence or locks rows, which a read-only transaction must not. */
+  protected needsWriteAccess = false;
 
   abstract select(): Select;
 
@@ -231,7 +233,9 @@ export abstract class ExpressionParser extends TokenCursor {
   #match(left: Expression, isNot: boolean, position: number): Expression {
     const { text } = this.next();
     const found = this.#matching(text, left, isNot, position);
-    return found.kind === "in" || !isNot ? found : { kind: "not", of: found, position };
+    // `NOT LIKE ALL` negates the operator, not the quantified result.
+    const isNegated = found.kind === "in" || found.kind === "each";
+    return isNegated || !isNot ? found : { kind: "not", of: found, position };
   }
 
   #matching(word: string, left: Expression, isNot: boolean, position: number): Expression {
@@ -248,8 +252,8 @@ export abstract class ExpressionParser extends TokenCursor {
     }
     const quantifier = this.isSymbol("(", 1) ? this.takeOneOf("any", "some", "all") : undefined;
     if (quantifier !== undefined) {
-      const right = this.inParentheses(() => this.expression());
-      const operator = word === "like" ? "~~" : "~~*";
+      const right = this.inParentheses(() => (this.isSelect() ? this.select() : this.expression()));
+      const operator = (isNot ? "!" : "") + (word === "like" ? "~~" : "~~*");
       return { kind: "each", operator, left, right, isAll: quantifier === "all", position };
     }
     return call(word, [left, ...this.#pattern()], position);
@@ -509,6 +513,7 @@ export abstract class ExpressionParser extends TokenCursor {
 
   functionCall(name: string, position: number): FunctionCall {
     this.hasEffects ||= WITH_EFFECTS.has(name);
+    this.needsWriteAccess ||= name === "nextval" || name === "setval";
     this.expectSymbol("(");
     const isStar = this.takeSymbol("*");
     const isDistinct = this.takeWord("distinct");

@@ -64,6 +64,7 @@ export class SelectParser extends ExpressionParser {
     const isSkipping = this.takeWord("skip", "locked");
     const wait = isSkipping ? "skip" : this.takeWord("nowait") ? "nowait" : "wait";
     this.hasEffects = true;
+    this.needsWriteAccess = true;
     return { of, isShared, wait, position };
   }
 

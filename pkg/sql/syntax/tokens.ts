@@ -1,4 +1,5 @@
 import { syntaxError, unsupported } from "../errors.js";
+import { decodeByteEscapes, hasUnpairedSurrogate } from "../types/encodings.js";
 
 /** `word` is a name or key word in lower case, `quoted` a name as it stands. */
 export interface Token {
@@ -16,6 +17,7 @@ const NUMBER = /(?:\d+(?:\.(?!\.)\d*)?|\.\d+)(?:[eE][+-]?\d+)?/y;
 const PARAMETER = /\$(\d+)/y;
 const DOLLARS = /\$(?:[\p{L}_][\p{L}\p{N}_]*)?\$/uy;
 const OPERATOR = /[+\-*/<>=~!@#%^&|`?]+/y;
+const BYTE_ESCAPES = /(?:x[0-9a-fA-F]{1,2}|[0-7]{1,3})(?:\\(?:x[0-9a-fA-F]{1,2}|[0-7]{1,3}))*/y;
 const PUNCTUATION = /::|:=|\.\.|[()[\],;.:]/y;
 
 /** @throws SqlError `42601` for what is no token */
@@ -152,20 +154,23 @@ class Reader {
 
   #checked(content: string, quote: string, start: number): string {
     if (content.includes("\0")) throw syntaxError("a text cannot hold the character 0", start + 1);
+    if (hasUnpairedSurrogate(content))
+      throw syntaxError("invalid Unicode surrogate pair", start + 1);
     if (quote === '"' && content === "")
       throw syntaxError("zero-length delimited identifier", start + 1);
     return content;
   }
 
   #escape(): string {
-    const code = this.#take(/x[0-9a-fA-F]{1,2}|u[0-9a-fA-F]{4}|U[0-9a-fA-F]{8}|[0-7]{1,3}/y);
+    const bytes = this.#take(BYTE_ESCAPES);
+    if (bytes !== undefined) return decodeByteEscapes(`\\${bytes}`);
+    const code = this.#take(/u[0-9a-fA-F]{4}|U[0-9a-fA-F]{8}/y);
     if (code === undefined) {
       const character = this.#text[this.#at] ?? "";
       this.#at += 1;
       return ESCAPES[character] ?? character;
     }
-    const isOctal = /^\d/.test(code);
-    const point = Number.parseInt(isOctal ? code : code.slice(1), isOctal ? 8 : 16);
+    const point = Number.parseInt(code.slice(1), 16);
     if (point > 0x10ffff) throw syntaxError("invalid Unicode escape value", this.#at);
     return String.fromCodePoint(point);
   }

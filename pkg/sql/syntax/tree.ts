@@ -400,6 +400,8 @@ export interface CopyOptions {
   readonly delimiter: string;
   readonly null: string;
   readonly hasHeader: boolean;
+  /** null: the client encoding. */
+  readonly encoding: string | null;
   readonly quote: string;
 }
 
@@ -412,10 +414,16 @@ export interface CopyIn extends At {
   readonly options: CopyOptions;
 }
 
+/** Transaction characteristics in the order given, as names and values of their settings. */
+export type TransactionModes = readonly (readonly [
+  setting: "transaction_isolation" | "transaction_read_only",
+  value: string,
+])[];
+
 export type Command =
   | CopyIn
   /** A function in it does more than read, or it locks rows. */
-  | { readonly kind: "call"; readonly select: Select }
+  | { readonly kind: "call"; readonly select: Select; readonly needsWriteAccess: boolean }
   | { readonly kind: "notify"; readonly channel: string; readonly payload: string }
   | WriteCommand
   | DefinitionCommand
@@ -429,18 +437,20 @@ export type Command =
       readonly value: string | null;
       readonly isLocal: boolean;
     }
+  | { readonly kind: "begin"; readonly modes: TransactionModes }
   | {
-      readonly kind: "begin";
-      /** It must see one state, however long it takes. */
-      readonly keepsView: boolean;
-      /** null: as the session has it. */
-      readonly isReadOnly: boolean | null;
+      readonly kind: "set-transaction";
+      readonly modes: TransactionModes;
+      /** `SET SESSION CHARACTERISTICS`: the defaults for later transactions. */
+      readonly isDefault: boolean;
+      readonly isLocal: boolean;
     }
   | { readonly kind: "commit" | "rollback"; readonly chain: boolean }
   | { readonly kind: "savepoint" | "release" | "rollback-to"; readonly name: string }
   /** Forgets prepared statements and portals, or all that a session has set; null: all of them. */
   | { readonly kind: "deallocate" | "close"; readonly name: string | null }
-  | { readonly kind: "discard" | "reset-all" }
+  | { readonly kind: "discard"; readonly what: string }
+  | { readonly kind: "reset-all" }
   | { readonly kind: "listen"; readonly channel: string }
   /** null: all channels. */
   | { readonly kind: "unlisten"; readonly channel: string | null }

@@ -18,6 +18,7 @@ import { type DefinitionWorld, exists, isIndexName, isTaken, shapeOf } from "./d
 import { checkExpressions, fitRows } from "./fit-rows.js";
 import { defaultOf } from "./prepare-write.js";
 import { putTable } from "./put-table.js";
+import { withQualifiedSequences } from "./qualified-names.js";
 import { checkUnreferred, forget, referTo } from "./references.js";
 import { renamedExpression } from "./renamed-expression.js";
 import { type RewrittenColumn, rewriteRows } from "./rewrite-rows.js";
@@ -41,7 +42,8 @@ export function alterTable(
         hint: "drop the view first",
       },
     );
-  const after = steps.reduce<TableDefinition>((known, step) => altered(known, step, world), table);
+  const result = steps.reduce<TableDefinition>((known, step) => altered(known, step, world), table);
+  const after = withQualifiedSequences(result, table, world.relations);
   checkExpressions(after, world);
   putTable(table, after, world.changes);
   forget(table, new Set(), world);

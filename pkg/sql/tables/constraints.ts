@@ -1,11 +1,10 @@
 import { typeOf } from "../compile/casts.js";
 import { SqlError, unsupported } from "../errors.js";
-import type { ColumnSpec, ConstraintSpec, TypeRef } from "../syntax/tree.js";
+import type { ColumnSpec, ConstraintSpec, Name, TypeRef } from "../syntax/tree.js";
 import type { SqlType } from "../types/types.js";
 import {
   type ForeignKey,
   indexesOf,
-  nameIn,
   type TableColumn,
   type TableDefinition,
   type TableIndex,
@@ -16,6 +15,8 @@ import { checkKeyColumn } from "./row-text.js";
 export interface ShapeWorld {
   /** A name that no space has or had. */
   readonly newSpace: (kind: "t" | "u") => string;
+  /** The stored name of a table. @param own - the table being defined. @throws SqlError `42P01` */
+  readonly resolve: (path: readonly Name[], own: string) => string;
   /** The table as the statement has left it so far. @throws SqlError `42P01` */
   readonly current: (name: string, position: number) => TableDefinition;
 }
@@ -132,7 +133,7 @@ type Foreign = Extract<ConstraintSpec, { readonly kind: "foreign" }>;
 
 function foreignKey(table: TableDefinition, spec: Foreign, world: ShapeWorld): ForeignKey {
   const { position } = spec;
-  const name = nameIn(spec.parent.at(-2)?.text, spec.parent.at(-1)?.text as string);
+  const name = world.resolve(spec.parent, table.name);
   const parent = name === table.name ? table : world.current(name, position);
   const places = placesOf(table, spec.columns, position);
   const wanted =

@@ -1,6 +1,7 @@
 import type { Relation, Relations } from "../compile/relations.js";
 import { SqlError } from "../errors.js";
 import type { CopyIn, CopyOptions, Expression, WriteCommand } from "../syntax/tree.js";
+import { decodeByteEscapes, type Encoding } from "../types/encodings.js";
 import { elementOf, isArray } from "../types/types.js";
 import { writable } from "./prepare-write.js";
 
@@ -54,8 +55,35 @@ export function insertOfCopy(
   };
 }
 
-/** @throws SqlError `22P04` for a line with more or fewer fields */
-export function readCopied(text: string, options: CopyOptions, width: number): readonly Line[] {
+/** Adds the line of the input to an encoding error. */
+function onLine<T>(index: number, convert: () => T): T {
+  try {
+    return convert();
+  } catch (error) {
+    if (!(error instanceof SqlError)) throw error;
+    const detail = `COPY input, line ${index + 1}. No rows were written.`;
+    throw new SqlError(error.code, error.message, { ...error.details, detail });
+  }
+}
+
+function decodeInput(bytes: Buffer, encoding: Encoding): string {
+  try {
+    return encoding.decode(bytes);
+  } catch (error) {
+    for (const [index, line] of bytes.toString("latin1").split("\n").entries())
+      onLine(index, () => encoding.decode(Buffer.from(`${line}\n`, "latin1")));
+    throw error;
+  }
+}
+
+/** @throws SqlError `22P04` for a line with more or fewer fields, `22021` or `22P05` for bytes that are no text */
+export function readCopied(
+  bytes: Buffer,
+  encoding: Encoding,
+  options: CopyOptions,
+  width: number,
+): readonly Line[] {
+  const text = decodeInput(bytes, encoding);
   const lines = options.format === "csv" ? csvLines(text, options) : textLines(text, options);
   const rows = options.hasHeader ? lines.slice(1) : lines;
   const wrong = rows.findIndex((line) => line.length !== width);
@@ -79,14 +107,19 @@ function textLines(text: string, { delimiter, null: nothing }: CopyOptions): rea
   const lines = text.split(/\r?\n/);
   const end = lines.indexOf("\\.");
   const all = end < 0 ? lines.slice(0, lines.at(-1) === "" ? -1 : undefined) : lines.slice(0, end);
-  return all.map((line) =>
-    fieldsOf(line, delimiter).map((field) =>
-      field === nothing
-        ? null
-        : field.replace(/\\([\s\S])/g, (_, one: string) => ESCAPED[one] ?? one),
+  return all.map((line, index) =>
+    onLine(index, () =>
+      fieldsOf(line, delimiter).map((field) => (field === nothing ? null : unescaped(field))),
     ),
   );
 }
+
+const unescaped = (field: string): string =>
+  field.replace(
+    /(?:\\(?:x[0-9a-fA-F]{1,2}|[0-7]{1,3}))+|\\([\s\S])/g,
+    (escapes, one: string | undefined) =>
+      one === undefined ? decodeByteEscapes(escapes) : (ESCAPED[one] ?? one),
+  );
 
 /** A delimiter behind a backslash is none. */
 function fieldsOf(line: string, delimiter: string): readonly string[] {

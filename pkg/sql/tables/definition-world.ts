@@ -1,10 +1,12 @@
+import type { Catalog } from "../catalog/catalog.js";
 import type { CastContext } from "../compile/casts.js";
-import type { Relations } from "../compile/relations.js";
 import { SqlError } from "../errors.js";
+import type { Name } from "../syntax/tree.js";
 import type { ShapeWorld } from "./constraints.js";
 import {
   indexesOf,
   type KnownTable,
+  nameIn,
   readDefinition,
   TABLES,
   type TableDefinition,
@@ -13,7 +15,7 @@ import { writable } from "./prepare-write.js";
 import type { RowChanges, RowSource } from "./row-changes.js";
 
 export interface DefinitionWorld extends Pick<ShapeWorld, "newSpace"> {
-  readonly relations: Relations;
+  readonly relations: Catalog;
   readonly tables: readonly KnownTable[];
   /** Beside `public`. */
   readonly schemas: readonly KnownTable[];
@@ -23,17 +25,41 @@ export interface DefinitionWorld extends Pick<ShapeWorld, "newSpace"> {
 }
 
 /** Tables as the statement has left them so far. */
-export function shapeOf({ changes, newSpace, relations, tables }: DefinitionWorld): ShapeWorld {
+export function shapeOf(world: DefinitionWorld): ShapeWorld {
+  const { changes, newSpace, relations, tables } = world;
   return {
     newSpace,
+    resolve: (path, own) => resolveName(path, world, own) ?? missingName(path, world),
     current: (name, position) => {
       const data = changes.get(TABLES, name);
       if (data !== null) return readDefinition(data, 0);
       const known = tables.find((one) => one.name === name);
-      return known ?? writable(relations, { path: [{ text: name }], position }).table;
+      return (
+        known ?? writable(relations, { path: [{ text: "public" }, { text: name }], position }).table
+      );
     },
   };
 }
+
+/**
+ * The stored name of the relation or index that a statement means; undefined if no schema of the search path has it.
+ * @param own - a table that the statement is creating
+ */
+export function resolveName(
+  path: readonly Name[],
+  world: DefinitionWorld,
+  own?: string,
+): string | undefined {
+  const title = path.at(-1)?.text as string;
+  if (path.length > 1) return nameIn(path.at(-2)?.text, title);
+  return world.relations.searchPath
+    .map((schema) => nameIn(schema, title))
+    .find((name) => name === own || isTaken(name, world) || isIndexName(name, world.tables));
+}
+
+/** For a name without an exact match: one that differs in case, or the error of the catalog. */
+const missingName = (path: readonly Name[], { relations }: DefinitionWorld): string =>
+  writable(relations, { path, position: 1 }).table.name;
 
 export function isTaken(
   name: string,
@@ -48,8 +74,12 @@ export function isTaken(
   }
 }
 
+/** Index names are unique within a schema. @param name - with the schema, as `nameIn` gives it */
+export const tableOfIndex = <T extends TableDefinition>(name: string, tables: readonly T[]) =>
+  tables.find((table) => indexesOf(table).some((one) => nameIn(table.schema, one.name) === name));
+
 export const isIndexName = (name: string, tables: readonly TableDefinition[]) =>
-  tables.some((table) => indexesOf(table).some((one) => one.name === name));
+  tableOfIndex(name, tables) !== undefined;
 
 export const exists = (name: string, position: number) =>
   new SqlError("42P07", `relation "${name}" already exists`, { position });

@@ -10,7 +10,6 @@ import { alterTable } from "./alter-table.js";
 import { constrained, freeName, newColumn, newLookUp, placesOf } from "./constraints.js";
 import {
   definitionText,
-  indexesOf,
   type KnownTable,
   nameIn,
   pathOf,
@@ -21,11 +20,20 @@ import {
   type TableIndex,
   titleOf,
 } from "./definition.js";
-import { type DefinitionWorld, exists, isIndexName, isTaken, shapeOf } from "./definition-world.js";
+import {
+  type DefinitionWorld,
+  exists,
+  isIndexName,
+  isTaken,
+  resolveName,
+  shapeOf,
+  tableOfIndex,
+} from "./definition-world.js";
 import { emptyTables } from "./empty-tables.js";
 import { checkExpressions, fitRows } from "./fit-rows.js";
 import { writable } from "./prepare-write.js";
 import { putTable } from "./put-table.js";
+import { withQualifiedSequences } from "./qualified-names.js";
 import { checkUnreferred, forget, referTo } from "./references.js";
 import { checkKeyColumn } from "./row-text.js";
 import { newView } from "./views.js";
@@ -82,10 +90,15 @@ export function runDefinition(command: DefinitionCommand, world: DefinitionWorld
 function named(
   path: readonly Name[],
   position: number,
-  { schemas, changes }: Pick<DefinitionWorld, "schemas" | "changes">,
+  { schemas, changes, relations }: DefinitionWorld,
 ): Pick<TableDefinition, "name" | "schema"> {
   const title = path.at(-1)?.text as string;
-  const schema = path.at(-2)?.text ?? "public";
+  const schema = path.at(-2)?.text ?? relations.searchPath[0];
+  if (schema === undefined)
+    throw new SqlError("3F000", "no schema has been selected to create in", {
+      position,
+      hint: "create a schema that search_path names, or qualify the name",
+    });
   if (schema === "public") return { name: title };
   const known = schemas.find((one) => one.schema === schema);
   if (known === undefined)
@@ -145,14 +158,15 @@ function found(
   return paths.flatMap((path) => {
     const isLost = ifExists && path.length > 1 && !isSchemaThere(path.at(-2), world);
     if (isLost) return [];
-    const { name } = named(path, position, world);
+    const { name } =
+      path.length > 1 ? named(path, position, world) : { name: resolveName(path, world) };
     const table = tables.find((one) => one.name === name);
     if (table !== undefined && (table.view !== undefined) !== isView) {
       const message = `"${name}" is not a ${isView ? "view" : "table"}`;
       throw new SqlError("42809", message, { position });
     }
     if (table !== undefined) return [table];
-    if (ifExists && !isTaken(name, world)) return [];
+    if (ifExists && (name === undefined || !isTaken(name, world))) return [];
     // Says why it is none.
     return writable(relations, { path, position }).table as KnownTable;
   });
@@ -198,7 +212,7 @@ function createTable(command: Of<"create-table">, world: DefinitionWorld): void 
   );
   const table = ordered.reduce<TableDefinition>(
     (known, one) => constrained(known, one, shape),
-    bare,
+    withQualifiedSequences(bare, undefined, world.relations),
   );
   checkExpressions(table, world);
   putTable(undefined, table, world.changes);
@@ -211,7 +225,8 @@ function createIndex(command: Of<"create-index">, world: DefinitionWorld): void 
   const names = command.columns.map(({ text }) => text);
   const columns = placesOf(table, names, position);
   const name = command.name ?? freeName(table, [titleOf(table), ...names, "idx"].join("_"));
-  if (isIndexName(name, world.tables) || isTaken(name, world)) {
+  const stored = nameIn(table.schema, name);
+  if (isIndexName(stored, world.tables) || isTaken(stored, world)) {
     if (ifNotExists) return;
     throw exists(name, position);
   }
@@ -310,12 +325,13 @@ function dropTables(command: DropCommand, world: DefinitionWorld): void {
 function renameIndex(command: Of<"rename-index">, world: DefinitionWorld): void {
   const { path, ifExists, name, position } = command;
   const before = path.at(-1)?.text;
-  const table = world.tables.find((one) => indexesOf(one).some((index) => index.name === before));
+  const table = tableOfIndex(resolveName(path, world) ?? "", world.tables);
   if (table === undefined) {
     if (ifExists) return;
     throw new SqlError("42P01", `relation "${before}" does not exist`, { position });
   }
-  if (isIndexName(name, world.tables) || isTaken(name, world)) throw exists(name, position);
+  const stored = nameIn(table.schema, name);
+  if (isIndexName(stored, world.tables) || isTaken(stored, world)) throw exists(name, position);
   const named = <I extends TableIndex>(index: I): I =>
     index.name === before ? { ...index, name } : index;
   const { primary, unique, indexes } = table;
@@ -330,7 +346,7 @@ function dropIndex(
 ): void {
   const name = path.at(-1)?.text;
   const isIt = (index: TableIndex) => index.name === name;
-  const table = world.tables.find((one) => indexesOf(one).some(isIt));
+  const table = tableOfIndex(resolveName(path, world) ?? "", world.tables);
   if (table === undefined) {
     if (ifExists) return;
     throw new SqlError("42704", `index "${name}" does not exist`, { position });

@@ -5,13 +5,17 @@ import { SqlError } from "../errors.js";
 import { parseStatements } from "../syntax/commands.js";
 import type { CreateView, Select } from "../syntax/tree.js";
 import type { TableDefinition } from "./definition.js";
+import { type Binding, withQualifiedRelations } from "./qualified-names.js";
+
+function selectOf(text: string): Select {
+  const command = parseStatements(text)[0]?.command;
+  return (command as { readonly select: Select }).select;
+}
 
 /** A view to be read: its select is translated where it is used. */
 export function viewRelation(table: TableDefinition): Relation {
   const { text = "", outputs = [] } = table.view ?? {};
-  const command = parseStatements(text)[0]?.command;
-  const select = (command as { readonly select: Select }).select;
-  const view = { select, text, outputs };
+  const view = { select: selectOf(text), text, outputs };
   const { name, schema, columns } = table;
   const own = { name, schema, columns, view, definition: table };
   return { ...own, sql: "", keys: [], isWatched: false };
@@ -24,14 +28,21 @@ export function newView(
   { relations, context }: { readonly relations: Relations; readonly context: CastContext },
 ): TableDefinition {
   const uses = new Set<string>();
+  const bindings: Binding[] = [];
   const recording: Relations = {
     find: (path, at) => {
       const found = relations.find(path, at);
       if (found.table !== undefined || found.view !== undefined) uses.add(found.name);
+      const [name] = path;
+      const schema = found.catalogSchema ?? found.schema;
+      if (path.length === 1 && name !== undefined && schema !== undefined)
+        bindings.push({ position: at, name: name.text, schema });
       return found;
     },
   };
-  const { columns } = new SelectCompiler(context, recording).select(select, undefined);
+  // Errors have positions in the statement, bindings in the text of the select.
+  const { columns } = new SelectCompiler(context, relations).select(select, undefined);
+  new SelectCompiler(context, recording).select(selectOf(text), undefined);
   if (names.length > columns.length)
     throw new SqlError("42601", "CREATE VIEW specifies more column names than columns", {
       position,
@@ -49,6 +60,6 @@ export function newView(
     if (twice !== undefined)
       throw new SqlError("42701", `column "${twice}" specified more than once`, { position });
   }
-  const view = { text, outputs, uses: [...uses] };
+  const view = { text: withQualifiedRelations(text, bindings), outputs, uses: [...uses] };
   return { ...named, columns: own, primary: null, unique: [], indexes: [], checks: [], view };
 }

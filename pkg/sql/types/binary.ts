@@ -51,7 +51,7 @@ export function toBinary(
     case "interval":
       return intervalToBinary(cell as string);
     case "jsonb":
-      return Buffer.concat([Buffer.of(1), Buffer.from(toText(cell, type, context))]);
+      return Buffer.concat([Buffer.of(1), context.encoding.encode(toText(cell, type, context))]);
     case "bytea":
       return Buffer.from(cell as Uint8Array);
     case "uuid":
@@ -64,7 +64,7 @@ export function toBinary(
     case "regrole":
       return sized(4, (b) => b.writeUInt32BE(Number(cell)));
     default:
-      return Buffer.from(toText(cell, type, context));
+      return context.encoding.encode(toText(cell, type, context));
   }
 }
 
@@ -196,13 +196,13 @@ export function fromBinary(
     }
     case "jsonb":
       if (bytes[0] !== 1) throw malformed();
-      return fromText(bytes.toString("utf8", 1), type, context);
+      return fromText(context.encoding.decode(bytes.subarray(1)), type, context);
     case "bytea":
       return bytes;
     case "uuid":
       return fromText(bytes.toString("hex"), type, context);
     default:
-      return fromText(bytes.toString("utf8"), type, context);
+      return fromText(context.encoding.decode(bytes), type, context);
   }
 }
 

@@ -1,4 +1,5 @@
 import { SqlError, unsupported } from "../errors.js";
+import type { Encoding } from "./encodings.js";
 import {
   clockText,
   intervalText,
@@ -24,6 +25,8 @@ export type { Cell } from "./items.js";
 
 /** What turns names of relations and types into numbers and back, and what time it is. */
 export interface TextContext {
+  /** The client encoding. */
+  readonly encoding: Encoding;
   nameOf(type: BaseType, oid: number): string;
   /** @throws SqlError for a name that nothing has */
   oidOf(type: BaseType, name: string): number;
