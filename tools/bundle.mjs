@@ -60,9 +60,9 @@ const EXTERNAL = [
   "light-my-request",
 ];
 
-/** Packages in CommonJS ask for the system's modules by `require`. */
+/** Packages in CommonJS ask for the system's modules by `require`. An application's CommonJS bundle has no `import.meta`. */
 const BANNER =
-  'import { createRequire as requireFrom } from "node:module"; const require = requireFrom(import.meta.url);';
+  'import { createRequire as requireFrom } from "node:module"; const require = requireFrom(import.meta.url ?? __filename);';
 
 /** @param root - of the checkout; everything is written anew below its `dist` */
 export async function bundle(root) {

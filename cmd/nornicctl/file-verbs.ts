@@ -3,6 +3,7 @@ export { configCheck, configShow } from "./config-verbs.js";
 export { damageList, damageRepair } from "./damage-verbs.js";
 export { doctor } from "./doctor.js";
 export { recover } from "./recover.js";
+export { regionRevert } from "./region-revert.js";
 export { report } from "./report.js";
 export { foldersOf, settingsFrom } from "./settings.js";
 export { snapshotInfo } from "./snapshot-file.js";

@@ -385,6 +385,13 @@ function addRegionVerbs(program: Command, io: Io, say: Say): void {
   plain("adopt", "makes a node that was copied from another region its own region", regionAdopt);
   other("give-up", "stops keeping changes for a region that is lost", regionGiveUp);
   other("readmit", "lets a region that was given up go on from where it stopped", regionReadmit);
+  withSettings(region.command("revert"))
+    .description("converts a stopped node's data back from the format of a region")
+    .option("--force", "also if it has run in mode multi_region, as the only region")
+    .action(async (options: SettingsOptions & { force?: boolean }) => {
+      const { regionRevert, settingsFrom } = await fileVerbs();
+      say(await regionRevert(settingsFrom(options, io), options.force === true, io));
+    });
 }
 
 function addConflictVerbs(program: Command, io: Io, say: Say): void {

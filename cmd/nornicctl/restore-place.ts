@@ -5,6 +5,7 @@ import type { FileLock, FileSystem } from "../../pkg/runtime/index.js";
 import { type DataFolders, databaseFile, logFolder } from "../../pkg/wiring/index.js";
 
 const IDENTITY = "node.json";
+const GATE_FORMAT = "a restore is under way";
 const STAGE = "restoring.tmp";
 
 /** One folder of the node, and what of it a restore replaces. */
@@ -55,11 +56,20 @@ export class RestorePlace {
 
   /** The node that the directory was of, also in the middle of a restore. */
   nodeId(): NodeId | undefined {
+    const { node_id } = this.#readIdentity();
+    return typeof node_id === "string" ? parseNodeId(node_id) : undefined;
+  }
+
+  /** Whether a restore was killed while it exchanged the contents. */
+  isInterrupted(): boolean {
+    return this.#readIdentity().format === GATE_FORMAT;
+  }
+
+  #readIdentity(): Readonly<Record<string, unknown>> {
     try {
-      const { node_id } = Object(JSON.parse(readFileSync(this.#identity, "utf8")));
-      return typeof node_id === "string" ? parseNodeId(node_id) : undefined;
+      return Object(JSON.parse(readFileSync(this.#identity, "utf8")));
     } catch {
-      return undefined;
+      return {};
     }
   }
 
@@ -129,7 +139,7 @@ export class RestorePlace {
     const draft = `${this.#identity}.gate`;
     if (fileSystem.exists(draft)) fileSystem.remove(draft);
     const file = fileSystem.open(draft, "create");
-    const text = { format: "a restore is under way", node_id: nodeId };
+    const text = { format: GATE_FORMAT, node_id: nodeId };
     file.write(Buffer.from(`${JSON.stringify(text)}\n`), 0);
     await file.sync();
     file.close();

@@ -12,6 +12,7 @@ import { decodeSnapshot, type SnapshotManifest } from "../../pkg/replication/sna
 import { type FileSystem, noMetrics, silentLogger } from "../../pkg/runtime/index.js";
 import { nodeFileSystem, systemClock, systemRandom } from "../../pkg/runtime/node/index.js";
 import {
+  isRegionFileError,
   openRegionStorage,
   openSqliteStorage,
   renameCluster,
@@ -46,30 +47,41 @@ export interface RestoreOptions {
  * everything new is on disk and proven, the directory is as it was.
  */
 export async function snapshotRestore(options: RestoreOptions, io: Io): Promise<Answer> {
-  const { file, loaded, force, newCluster } = options;
+  const { file, loaded, newCluster } = options;
   if (newCluster !== undefined) checkNewCluster(newCluster, loaded);
   const folders = foldersOf(loaded);
   const { manifest } = await proveSnapshot(file, io);
   if (manifest.storage !== "sqlite") throw foreign(manifest);
-  const fileSystem = nodeFileSystem();
-  const place = new RestorePlace(folders, fileSystem);
+  const place = new RestorePlace(folders, nodeFileSystem());
   const lock = await place.lock();
   try {
+    const { nodeId, kept } = await restoreLocked(options, place, io);
+    return restored({ folders, manifest, nodeId, kept, loaded, newCluster });
+  } finally {
+    lock.release();
+  }
+}
+
+/** The restore itself, for a caller that holds the lock of `place`. */
+export async function restoreLocked(
+  { file, loaded, force, newCluster }: RestoreOptions,
+  place: RestorePlace,
+  io: Io,
+): Promise<Pick<Restored, "nodeId" | "kept">> {
+  try {
     const present = place.contents();
-    if (present.length > 0 && !force) throw notEmpty(folders, present);
+    if (present.length > 0 && !force) throw notEmpty(foldersOf(loaded), present);
     const wanted = loaded.config.nodeId ?? place.nodeId() ?? null;
     await place.clearStage();
     io.progress(`restoring ${file}`);
     const joins = newCluster === undefined && joinsOthers(loaded);
     const founds = newCluster === undefined ? undefined : foundingOf(newCluster, loaded);
     const building = { file, stage: place.stage, wanted, joins, founds };
-    const nodeId = await buildEither(loaded, building, place, fileSystem);
+    const nodeId = await buildEither(loaded, building, place, nodeFileSystem());
     const stamp = new Date(systemClock.wallMs()).toISOString().replace(/[-:]/g, "");
-    const kept = await place.exchange(nodeId, stamp);
-    return restored({ folders, manifest, nodeId, kept, loaded, newCluster });
+    return { nodeId, kept: await place.exchange(nodeId, stamp) };
   } finally {
     await place.clearStage();
-    lock.release();
   }
 }
 
@@ -131,7 +143,9 @@ async function buildEither(
   try {
     return await build(building, likely, fileSystem);
   } catch (error) {
-    if (!(error instanceof StateMachineError)) throw error;
+    // A retry as a region after any other failure would convert a graph's snapshot.
+    const retries = isRegion ? error instanceof StateMachineError : isRegionFileError(error);
+    if (!retries) throw error;
     await place.clearStage();
     return build(building, other, fileSystem).catch(() => Promise.reject(error));
   }

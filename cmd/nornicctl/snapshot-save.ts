@@ -2,10 +2,10 @@ import { existsSync, renameSync, rmSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { dirname } from "node:path";
 import type { LoadedConfig } from "../../pkg/config/index.js";
-import { StateMachineError } from "../../pkg/replication/ports/index.js";
 import { encodeSnapshot } from "../../pkg/replication/snapshot/index.js";
 import { nodeFileSystem, systemClock } from "../../pkg/runtime/node/index.js";
 import {
+  isRegionFileError,
   openRegionStorage,
   openSqliteStorage,
   type SqliteStorage,
@@ -47,19 +47,8 @@ export async function snapshotSaveOffline(
     const { clusterId } = loaded.config.cluster;
     const storage = await openStored(path, clusterId);
     try {
-      const reader = await storage.snapshot();
-      const manifest = {
-        clusterId,
-        nodeId: place.nodeId() ?? loaded.config.nodeId ?? "unknown",
-        position: reader.position,
-        createdAt: systemClock.wallMs(),
-        storage: "sqlite",
-      };
-      try {
-        return await save(async () => encodeSnapshot(manifest, reader.chunks()), file, io);
-      } finally {
-        await reader.close();
-      }
+      const nodeId = place.nodeId() ?? loaded.config.nodeId ?? "unknown";
+      return await saveStorage(storage, { clusterId, nodeId }, file, io);
     } finally {
       await storage.close();
     }
@@ -68,14 +57,35 @@ export async function snapshotSaveOffline(
   }
 }
 
-/** A region's storage would make a region's file of a graph's, so that one is tried last. */
+/** Saves a snapshot of a storage that this process has open. */
+export async function saveStorage(
+  storage: SqliteStorage,
+  origin: { readonly clusterId: string; readonly nodeId: string },
+  file: string,
+  io: Io,
+): Promise<Answer> {
+  const reader = await storage.snapshot();
+  const manifest = {
+    ...origin,
+    position: reader.position,
+    createdAt: systemClock.wallMs(),
+    storage: "sqlite",
+  };
+  try {
+    return await save(async () => encodeSnapshot(manifest, reader.chunks()), file, io);
+  } finally {
+    await reader.close();
+  }
+}
+
+/** Opens a store as what it is: opening a graph's store as a region's would convert it. */
 export async function openStored(path: string, clusterId: string): Promise<SqliteStorage> {
   const options = { path, threads: "single", clusterId } as const;
   try {
     return await openSqliteStorage(options);
   } catch (error) {
-    if (error instanceof StateMachineError && error.code === "STORAGE_DAMAGED") throw error;
-    return openRegionStorage(options).catch(() => Promise.reject(error));
+    if (!isRegionFileError(error)) throw error;
+    return openRegionStorage(options);
   }
 }
 

@@ -7,6 +7,11 @@ import type { FrontEndAddresses } from "./front-end-addresses.js";
 /** The address where everybody listens who was not told another one. */
 const DEFAULT_PORT = 7687;
 
+/** Whether a start fails if the Bolt port is in use. */
+export function isBoltRequired({ bolt }: Config): boolean {
+  return bolt.enabled && bolt.address.port !== DEFAULT_PORT;
+}
+
 /**
  * Serves Bolt. A second node on a machine goes on without it if the port that neither was told to
  * take is in use: nodes that know only HTTP go on as they were.
@@ -23,7 +28,7 @@ export async function startBolt(
     return await listenBolt(config, { ...parts, routes }, logger);
   } catch (error) {
     const { code } = Object((error as Error).cause) as { readonly code?: unknown };
-    if (code !== "EADDRINUSE" || config.bolt.address.port !== DEFAULT_PORT) throw error;
+    if (code !== "EADDRINUSE" || isBoltRequired(config)) throw error;
     const where = formatHostPort(config.bolt.address);
     logger.log("warn", "bolt_off", `Bolt is off: ${where} is taken. Set NORNICDB_BOLT_ADDR`);
     return null;

@@ -28,17 +28,18 @@ import { createService, type ReplicasReport, type Service } from "../../pkg/serv
 import type { SqliteStorage } from "../../pkg/storage/index.js";
 import {
   authenticationOf,
+  checkThreadPrograms,
   clientTlsOf,
   createReplicator,
   listenSql,
   openFolders,
   openStorage,
   originPolicyOf,
-  settleIdentity,
+  preflight,
   toPeerProof,
 } from "../../pkg/wiring/index.js";
 import { clusterActions, nodeActions, pairActions, regionActions } from "./admin-actions.js";
-import { startBolt } from "./bolt.js";
+import { isBoltRequired, startBolt } from "./bolt.js";
 import { FrontEndAddresses } from "./front-end-addresses.js";
 import { MetricsText } from "./metrics-text.js";
 import { ProcessGauges } from "./process-gauges.js";
@@ -72,15 +73,15 @@ export async function startServer(
   logger: Logger,
   network?: Network,
 ): Promise<RunningServer> {
+  checkThreadPrograms(config);
   const fileSystem = nodeFileSystem();
   const folders = { dataDir: config.dataDir, replicationDir: config.cluster.dataDir };
   const lock = await openFolders(folders, fileSystem, logger);
   const opened: (() => void | PromiseLike<void>)[] = [() => lock.release()];
   const close = () => closeInOrder([...opened].reverse());
   try {
-    const wanted = { nodeId: config.nodeId, clusterId: config.cluster.clusterId };
-    const ports = { fileSystem, random: systemRandom };
-    const { nodeId } = await settleIdentity(wanted, config.cluster.dataDir, ports);
+    const listeners = requiredListeners(config);
+    const nodeId = await preflight(config, { listeners, bindsClusterPort: network === undefined });
     const lines = logger.child({ node: nodeId, mode: config.mode });
     const parts = await openParts({ ...config, nodeId }, lines, fileSystem, network);
     opened.push(...parts.closing);
@@ -130,6 +131,15 @@ export async function startServer(
     await close().catch(() => {});
     throw error;
   }
+}
+
+function requiredListeners(config: Config) {
+  const required = {
+    bolt: isBoltRequired(config),
+    sql: config.sql.enabled,
+    http: config.http.enabled,
+  };
+  return (["bolt", "sql", "http"] as const).filter((name) => required[name]);
 }
 
 interface Parts {

@@ -9,13 +9,14 @@ import { nodeFileSystem, systemClock, systemRandom, systemTimers } from "../runt
 import { createService } from "../service/index.js";
 import {
   authenticationOf,
+  checkThreadPrograms,
   clientTlsOf,
   createReplicator,
   type ListeningBolt,
   listenBolt,
   openFolders,
   openStorage,
-  settleIdentity,
+  preflight,
 } from "../wiring/index.js";
 import { Graph } from "./graph.js";
 
@@ -59,12 +60,15 @@ async function openIn(
 ): Promise<Graph> {
   const served = address === undefined ? {} : { "bolt.addr": address };
   const loaded = loadConfig({ overrides: { data_dir: dataDir, ...settings, ...served } }).config;
+  checkThreadPrograms(loaded);
   const folders = { dataDir, replicationDir: loaded.cluster.dataDir };
   const lock = await openFolders(folders, nodeFileSystem(), logger);
-  const { config, storage } = await openData(loaded, logger).catch((error: unknown) => {
-    lock.release();
-    throw error;
-  });
+  const { config, storage } = await openData(loaded, address !== undefined, logger).catch(
+    (error: unknown) => {
+      lock.release();
+      throw error;
+    },
+  );
   const replicator = createReplicator(config, storage, { logger });
   const world = { clock: systemClock, timers: systemTimers, logger };
   const readLevel = config.cluster.readConsistency;
@@ -113,11 +117,11 @@ async function openIn(
   }
 }
 
-async function openData(loaded: Config, logger: Logger) {
-  const { nodeId, cluster } = loaded;
-  const ports = { fileSystem: nodeFileSystem(), random: systemRandom };
-  const wanted = { nodeId, clusterId: cluster.clusterId };
-  const identity = await settleIdentity(wanted, cluster.dataDir, ports);
-  const config = { ...loaded, nodeId: identity.nodeId };
+async function openData(loaded: Config, servesBolt: boolean, logger: Logger) {
+  const listeners = servesBolt ? (["bolt"] as const) : undefined;
+  const config = {
+    ...loaded,
+    nodeId: await preflight(loaded, { listeners, bindsClusterPort: true }),
+  };
   return { config, storage: await openStorage(config, logger) };
 }

@@ -1,6 +1,7 @@
-import { MessageChannel, Worker } from "node:worker_threads";
+import { MessageChannel, type Worker } from "node:worker_threads";
 import { ReplicationError } from "../replication/index.js";
 import type { Logger } from "../runtime/index.js";
+import { startThread, threadProgram } from "../runtime/node/index.js";
 import type { SchemaDefinition } from "../storage/index.js";
 import { CallClient } from "../storage/index.js";
 import type {
@@ -92,9 +93,9 @@ export class ThreadHost implements QueryHost {
 
   #start(): Thread {
     const { port1, port2 } = new MessageChannel();
-    const url = new URL("./query-worker.js", import.meta.url);
+    const url = threadProgram("query-worker", import.meta.url);
     const workerData: QueryWorkerData = { ...this.#files, port: port2 };
-    const worker = new Worker(url, { workerData, transferList: [port2], name: "query" });
+    const worker = startThread(url, { workerData, transferList: [port2], name: "query" });
     // The port closes before the thread says why it ended: the next query gets a new one at once.
     port1.on("close", () => {
       if (this.#thread === thread) this.#thread = undefined;

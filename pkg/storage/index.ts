@@ -37,6 +37,7 @@ export { checkBookmark } from "./graph/queries.js";
 export { DEFINITION_TYPES, type SchemaDefinition } from "./graph/schema-definition.js";
 export { inspectOperations, validateOperations } from "./graph/validate.js";
 export type { GraphSource, SourceEdge, SourceNode } from "./graph-source.js";
+export { containsCommand, inspectStore, type StoreInfo, storeProblem } from "./inspect-store.js";
 export { STORAGE_LIMITS } from "./limits.js";
 export {
   createMemoryStorage,
@@ -88,10 +89,12 @@ export type { ConflictPage, EndedConflict } from "./regions/region-reader.js";
 export { type RegionSettings, STRATEGIES, type StrategyName } from "./regions/region-settings.js";
 export type { Choice } from "./regions/resolve-conflict.js";
 export { KEY_REUSED } from "./request-memory.js";
+export { copyRegionAsGraph, dropRegionTables } from "./revert-region.js";
 export { sqliteVersion } from "./sqlite/connection.js";
 export { type GraphSnapshot, GraphSnapshots } from "./sqlite/graph-snapshots.js";
 export { renameCluster } from "./sqlite/rename-cluster.js";
 export type { OwnRow, OwnSteps, RowOverlay } from "./sqlite/row-overlay.js";
+export { isRegionFileError } from "./sqlite/schema.js";
 export { type SqlExtensions, SqlReader, type SqlRows } from "./sqlite/sql-reader.js";
 export type { SqliteStorage, SqliteStorageOptions } from "./sqlite/sqlite-storage.js";
 export type { Storage } from "./storage.js";

@@ -22,7 +22,7 @@ import { latestRegionLog } from "./sqlite/region-log.js";
 import { SingleThreadStorage } from "./sqlite/single-storage.js";
 import type { SqliteStorage, SqliteStorageOptions } from "./sqlite/sqlite-storage.js";
 import type { WriterPortSource } from "./threads/state-machine-port.js";
-import { WorkerStorage } from "./threads/worker-storage.js";
+import { checkStorageThreads, WorkerStorage } from "./threads/worker-storage.js";
 
 /** What operators read beside the graph; all of it as of what is applied. */
 export interface ConflictReads {
@@ -74,6 +74,7 @@ export async function openRegionStorage(options: RegionStorageOptions): Promise<
       'a resolver is a function, which cannot cross to another thread: open the storage with threads "single"',
     );
   }
+  if (options.threads === "worker") checkStorageThreads();
   return openFile<RegionStorage>(options.path, (lock) => {
     return options.threads === "worker" ? openThreads(options, lock) : openHere(options, lock);
   });

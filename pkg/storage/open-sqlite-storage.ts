@@ -6,7 +6,7 @@ import { SingleThreadStorage } from "./sqlite/single-storage.js";
 import { SqliteReader } from "./sqlite/sqlite-reader.js";
 import type { SqliteStorage, SqliteStorageOptions } from "./sqlite/sqlite-storage.js";
 import type { WriterPortSource } from "./threads/state-machine-port.js";
-import { WorkerStorage } from "./threads/worker-storage.js";
+import { checkStorageThreads, WorkerStorage } from "./threads/worker-storage.js";
 
 /**
  * Opens or makes a storage, which holds `<path>.lock` until it is closed.
@@ -18,6 +18,7 @@ export async function openSqliteStorage(
 ): Promise<SqliteStorage & WriterPortSource>;
 export async function openSqliteStorage(options: SqliteStorageOptions): Promise<SqliteStorage>;
 export async function openSqliteStorage(options: SqliteStorageOptions): Promise<SqliteStorage> {
+  if (options.threads === "worker") checkStorageThreads();
   return openFile(options.path, (lock) => openLocked(options, lock));
 }
 

@@ -1,5 +1,6 @@
 export { arbiterSettings } from "./arbiter-settings.js";
 export { authenticationOf } from "./authentication.js";
+export { hasRegionHistory } from "./check-store-mode.js";
 export { clientTlsOf } from "./client-tls.js";
 export { type CreateReplicatorOptions, createReplicator } from "./create-replicator.js";
 export { type DataFolders, databaseFile, logFolder, openFolders } from "./data-layout.js";
@@ -10,4 +11,5 @@ export { toPeerProof } from "./node-setup.js";
 export { openStorage, setAside } from "./open-storage.js";
 export { openWitness, type RunningWitness } from "./open-witness.js";
 export { originPolicyOf } from "./origin-policy.js";
+export { checkThreadPrograms, preflight } from "./preflight.js";
 export { readText } from "./read-text.js";

@@ -1,10 +1,12 @@
 import { ReplicationError } from "../replication/index.js";
-import type { LogStore } from "../replication/ports/index.js";
 import { MembersFile } from "../replication/raft/index.js";
 import type { FileSystem } from "../runtime/index.js";
+import type { LogView } from "../storage/log/index.js";
 import { addressAsName } from "./ha-setup.js";
 import type { StoredIdentity } from "./node-identity.js";
 import type { NodeSetup } from "./node-setup.js";
+
+type LogSummary = Pick<LogView, "base" | "last" | "hardState" | "outline">;
 
 /**
  * WI-5: the mode may have been another when this directory was written.
@@ -12,7 +14,7 @@ import type { NodeSetup } from "./node-setup.js";
  */
 export function checkModeChange(
   { raft, ha, directory, identity }: NodeSetup,
-  log: LogStore,
+  log: LogSummary,
   fileSystem: FileSystem,
 ): void {
   const kept = new MembersFile(fileSystem, directory).read();
@@ -70,7 +72,7 @@ export function checkModeChange(
 }
 
 /** A standby's entries must be the primary's: those of another history cannot be told from them. */
-function checkPair(mayHaveEntries: boolean, directory: string, { last, base }: LogStore): void {
+function checkPair(mayHaveEntries: boolean, directory: string, { last, base }: LogSummary): void {
   if (mayHaveEntries || last.index === base.index) return;
   throw new ReplicationError(
     "INVALID",
@@ -97,7 +99,7 @@ function wrongMode(message: string, right: string): ReplicationError {
 function pairRole(
   address: string,
   { nodeId }: StoredIdentity,
-  { hardState: { votedFor, term, epoch }, last }: LogStore,
+  { hardState: { votedFor, term, epoch }, last }: LogSummary,
 ): "none" | "primary" | "standby" | "unclear" {
   if (epoch === 0 || (votedFor === null && last.term === term)) return "none";
   if (votedFor === null || last.term !== term) return "unclear";

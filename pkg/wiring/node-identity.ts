@@ -14,7 +14,7 @@ export interface StoredIdentity {
 
 /**
  * The identity that a data directory has for ever: given or generated at the first start, stored
- * durably before anything else, and from then on only confirmed.
+ * durably before the log is created, and from then on only confirmed.
  * @throws ReplicationError `INVALID` when the directory belongs to another node or cluster (FC-050)
  */
 export async function settleIdentity(
@@ -23,6 +23,18 @@ export async function settleIdentity(
   { fileSystem, random }: { readonly fileSystem: FileSystem; readonly random: Random },
 ): Promise<StoredIdentity> {
   await fileSystem.makeDirectory(directory);
+  const identity = resolveIdentity(wanted, directory, { fileSystem, random });
+  if (!fileSystem.exists(`${directory}/${FILE}`))
+    await writeIdentity(fileSystem, directory, identity);
+  return identity;
+}
+
+/** The stored identity, or a new one that is not stored yet. Throws as `settleIdentity` does. */
+export function resolveIdentity(
+  wanted: { readonly nodeId: string | null; readonly clusterId: string },
+  directory: string,
+  { fileSystem, random }: { readonly fileSystem: FileSystem; readonly random: Random },
+): StoredIdentity {
   const path = `${directory}/${FILE}`;
   if (fileSystem.exists(path)) return confirm(wanted, readIdentity(fileSystem, path), path);
   const nodeId = parseNodeId(
@@ -35,9 +47,7 @@ export async function settleIdentity(
     });
   }
   const diskId = Buffer.from(random.bytes(8)).toString("hex");
-  const identity = { nodeId, clusterId: wanted.clusterId, diskId };
-  await writeIdentity(fileSystem, directory, identity);
-  return identity;
+  return { nodeId, clusterId: wanted.clusterId, diskId };
 }
 
 function confirm(
@@ -84,7 +94,7 @@ function readIdentity(fileSystem: FileSystem, path: string): StoredIdentity {
       "INVALID",
       `${path}, which holds the name of this node, is damaged or of a newer version`,
       {
-        hint: "put the file back from a backup, or restore the node: nornicctl snapshot restore FILE --force",
+        hint: "if nornicctl snapshot restore or region revert was interrupted, run it again; otherwise put the file back from a backup, or restore the node: nornicctl snapshot restore FILE --force",
       },
       { cause },
     );

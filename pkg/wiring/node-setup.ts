@@ -1,5 +1,5 @@
 import { readFileSync } from "node:fs";
-import { parseNodeId, parseRegionId, type RegionId } from "../base/index.js";
+import { type NodeId, parseNodeId, parseRegionId, type RegionId } from "../base/index.js";
 import type { Config, Secret } from "../config/index.js";
 import { formatHostPort } from "../config/index.js";
 import type { ArbiterSettings } from "../replication/arbiter/index.js";
@@ -84,6 +84,18 @@ function regionSettings({ region }: Config): MultiRegionSettings {
     tombstoneMs: region.tombstoneMs,
     keptChangesMax: region.keptChangesMax,
   };
+}
+
+/**
+ * WI-7: nodes of two regions may have the same name, and must not push each other out of a place.
+ * @throws ReplicationError `INVALID` when the two names together are too long for one
+ */
+export function nameAbroad({ self }: Pick<MultiRegionSettings, "self">, nodeId: NodeId): NodeId {
+  const name = parseNodeId(`${self}.${nodeId}`);
+  if (name !== undefined) return name;
+  throw new ReplicationError("INVALID", `${self}.${nodeId} is too long for a name`, {
+    field: "NORNICDB_CLUSTER_REGION_ID",
+  });
 }
 
 function toRegion(name: string, field: string): RegionId {

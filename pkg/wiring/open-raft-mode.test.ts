@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { parseNodeId, parseRegionId } from "../base/index.js";
-import { nameAbroad } from "./open-raft-mode.js";
+import { nameAbroad } from "./node-setup.js";
 
 const region = (name: string) => ({ self: parseRegionId(name) as never });
 const node = (name: string) => parseNodeId(name) as never;

@@ -1,5 +1,3 @@
-import { type NodeId, parseNodeId } from "../base/index.js";
-import { ReplicationError } from "../replication/index.js";
 import { type MultiRegionSettings, openMultiRegion } from "../replication/multi-region/index.js";
 import type { LogStore, StateMachine } from "../replication/ports/index.js";
 import { openRaft } from "../replication/raft/index.js";
@@ -7,7 +5,7 @@ import type { LevelInForce } from "../replication/upgrade/index.js";
 import type { Logger, Metrics } from "../runtime/index.js";
 import { encodeRegionOperation, keysOfCommand } from "../storage/index.js";
 import type { ClusterLinks } from "./cluster-links.js";
-import type { NodeSetup, RaftSetup } from "./node-setup.js";
+import { type NodeSetup, nameAbroad, type RaftSetup } from "./node-setup.js";
 import type { NodeSystem } from "./node-system.js";
 
 export interface OpenRaftModeParts {
@@ -46,18 +44,6 @@ export function openRegionMode(
     region,
     links,
     encode: encodeRegionOperation,
-  });
-}
-
-/**
- * WI-7: nodes of two regions may have the same name, and must not push each other out of a place.
- * @throws ReplicationError `INVALID` when the two names together are too long for one
- */
-export function nameAbroad({ self }: Pick<MultiRegionSettings, "self">, nodeId: NodeId): NodeId {
-  const name = parseNodeId(`${self}.${nodeId}`);
-  if (name !== undefined) return name;
-  throw new ReplicationError("INVALID", `${self}.${nodeId} is too long for a name`, {
-    field: "NORNICDB_CLUSTER_REGION_ID",
   });
 }
 

@@ -4,7 +4,7 @@ import type { Config } from "../config/index.js";
 import { ReplicationError } from "../replication/index.js";
 import { StateMachineError } from "../replication/ports/index.js";
 import type { Logger } from "../runtime/index.js";
-import { nodeFileSystem, systemClock, systemTimers } from "../runtime/node/index.js";
+import { nodeFileSystem, systemClock, systemTimers, threadProgram } from "../runtime/node/index.js";
 import { openRegionStorage, openSqliteStorage, type SqliteStorage } from "../storage/index.js";
 import { firstIndexOf } from "../storage/log/index.js";
 import { databaseFile, logFolder } from "./data-layout.js";
@@ -12,8 +12,7 @@ import { databaseFile, logFolder } from "./data-layout.js";
 /**
  * The storage of the configured mode. Data that cannot be read is set aside when the log still holds
  * everything, which the start then applies anew, and in a cluster, whose other nodes send a copy.
- * @throws ReplicationError `INVALID` for a region's data in any other mode, `STORAGE_FAILED` for damaged
- * data of a node alone
+ * @throws ReplicationError `STORAGE_FAILED` for damaged data of a node alone
  */
 export async function openStorage(config: Config, logger: Logger): Promise<SqliteStorage> {
   try {
@@ -56,30 +55,7 @@ async function open(config: Config, logger: Logger): Promise<SqliteStorage> {
     logger,
   };
   if (config.mode === "multi_region") return openRegionStorage(options);
-  try {
-    const writerProgram = new URL("./node-worker.js", import.meta.url);
-    return await openSqliteStorage({ ...options, writerProgram });
-  } catch (error) {
-    const isDamage = error instanceof StateMachineError && error.code === "STORAGE_DAMAGED";
-    if (isDamage || !(await isOfRegion(options.path, config))) throw error;
-    throw new ReplicationError(
-      "INVALID",
-      `${options.path} belongs to one of several regions; in mode ${config.mode} the others would not get its writes`,
-      {
-        field: "NORNICDB_CLUSTER_MODE",
-        hint: "set it to multi_region; with NORNICDB_CLUSTER_REMOTE_REGIONS empty the region goes on alone",
-      },
-    );
-  }
-}
-
-/** Only what could not be opened as a graph is asked: a graph would become a region's by it. */
-async function isOfRegion(path: string, config: Config): Promise<boolean> {
-  try {
-    const { clusterId } = config.cluster;
-    await (await openRegionStorage({ path, threads: "single", clusterId })).close();
-    return true;
-  } catch {
-    return false;
-  }
+  const writerProgram =
+    options.threads === "worker" ? threadProgram("node-worker", import.meta.url) : undefined;
+  return openSqliteStorage({ ...options, writerProgram });
 }

@@ -1,4 +1,4 @@
-import { MessageChannel, type MessagePort, Worker } from "node:worker_threads";
+import { MessageChannel, type MessagePort } from "node:worker_threads";
 import type {
   FromNode,
   NodeChannel,
@@ -7,7 +7,7 @@ import type {
 } from "../replication/index.js";
 import type { StateMachine } from "../replication/ports/index.js";
 import type { Cancel, Logger, Timers } from "../runtime/index.js";
-import { THREAD_LIMITS } from "../runtime/node/index.js";
+import { startThread, THREAD_LIMITS, threadProgram } from "../runtime/node/index.js";
 import { serveStateMachine, type WriterPortSource } from "../storage/index.js";
 import type { NodeSetup } from "./node-setup.js";
 import type { FromWorker, ReplicationWorkerData } from "./worker-messages.js";
@@ -65,8 +65,8 @@ class WorkerChannel implements NodeChannel {
     const port = stateMachine.writerPort?.() ?? serveHere(stateMachine);
     const applyAheadMax = stateMachine.applyAheadMax ?? 1;
     const workerData: ReplicationWorkerData = { setup, limits, stateMachine: port, applyAheadMax };
-    const program = new URL("./replication-worker.js", import.meta.url);
-    const worker = new Worker(program, {
+    const program = threadProgram("replication-worker", import.meta.url);
+    const worker = startThread(program, {
       workerData,
       transferList: [port],
       name: "replication",
@@ -118,7 +118,7 @@ class WorkerChannel implements NodeChannel {
     this.#over = true;
     const error = {
       code: "STORAGE_FAILED",
-      message: `the replication thread is gone: ${reason}`,
+      message: `the replication thread ${this.#heard ? "is gone" : "did not start"}: ${reason}`,
       details: { hint: "restart the process; the log holds every acknowledged write" },
     } as const;
     this.#logger.log("error", "replication_thread_lost", `[replication] ${error.message}`);

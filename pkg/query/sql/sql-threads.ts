@@ -1,7 +1,7 @@
-import { MessageChannel, Worker } from "node:worker_threads";
+import { MessageChannel, type Worker } from "node:worker_threads";
 import { ReplicationError } from "../../replication/index.js";
 import type { Logger } from "../../runtime/index.js";
-import { THREAD_LIMITS } from "../../runtime/node/index.js";
+import { startThread, THREAD_LIMITS, threadProgram } from "../../runtime/node/index.js";
 import { CallClient } from "../../storage/index.js";
 import { SQL_LIMITS } from "./limits.js";
 import type { SqlWorkerData } from "./sql-worker.js";
@@ -26,9 +26,9 @@ class SqlThread implements SqlPlace {
 
   constructor(path: string, logger: Logger, onEnd: (thread: SqlThread) => void) {
     const { port1, port2 } = new MessageChannel();
-    const url = new URL("./sql-worker.js", import.meta.url);
+    const url = threadProgram("sql-worker", import.meta.url);
     const workerData: SqlWorkerData = { path, port: port2 };
-    this.#worker = new Worker(url, {
+    this.#worker = startThread(url, {
       workerData,
       transferList: [port2],
       name: "sql",

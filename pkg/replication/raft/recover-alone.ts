@@ -21,7 +21,7 @@ export interface Standing {
 }
 
 export interface StandingParts {
-  readonly log: LogStore;
+  readonly log: Pick<LogStore, "base" | "last" | "hardState" | "outline" | "read">;
   /** Of the members' file. */
   readonly directory: string;
   readonly fileSystem: FileSystem;
@@ -61,7 +61,7 @@ export async function makeOnlyVoter(log: LogStore, self: Member, nowMs: number):
   return { index, term };
 }
 
-function newestInLog(log: LogStore): ConfigEntry | undefined {
+function newestInLog(log: StandingParts["log"]): ConfigEntry | undefined {
   const index = log.outline().configs.at(-1);
   if (index === undefined) return undefined;
   const [entry] = log.read(index, index, 1);

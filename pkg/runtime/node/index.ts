@@ -22,5 +22,6 @@ export {
   THREAD_LIMITS,
   WIDE_THREAD_LIMITS,
 } from "./thread-limits.js";
+export { startThread, threadProgram } from "./threads.js";
 export { systemClock, systemTimers, whenDone } from "./time.js";
 export { freeBytes, lockObstacle, volumeBytes } from "./volume.js";

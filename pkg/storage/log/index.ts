@@ -10,4 +10,5 @@ export {
 } from "./inspect.js";
 export { LOG_LIMITS } from "./limits.js";
 export { openSegmentedLog } from "./open-log.js";
+export { type LogView, readLog } from "./read-log.js";
 export { SegmentedLog, type SegmentedLogOptions } from "./segmented-log.js";

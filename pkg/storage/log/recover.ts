@@ -2,7 +2,7 @@ import type { FileSystem, Logger } from "../../runtime/index.js";
 import { HEADER_BYTES } from "./format.js";
 import { LOG_LIMITS } from "./limits.js";
 import {
-  damaged,
+  assertNoDamage,
   type Identity,
   listSegments,
   type Problem,
@@ -24,10 +24,7 @@ export async function recoverLog(
 ): Promise<Walk> {
   const walk = walkLog(fileSystem, listSegments(fileSystem, directory), identity);
   const { problem } = walk;
-  if (problem?.proof !== undefined) {
-    const { name } = walk.segments[problem.at] as Segment;
-    throw damaged(name, problem.offset, `${problem.reason}; ${problem.proof}`);
-  }
+  assertNoDamage(walk);
   for (const segment of walk.voided) {
     fileSystem.remove(segment.path);
     await fileSystem.syncDirectory(directory);

@@ -87,6 +87,13 @@ export function damaged(segment: string, offset: number, reason: string): LogErr
   );
 }
 
+/** @throws LogError `LOG_DAMAGED` if the walk ended at corruption rather than at a torn tail */
+export function assertNoDamage({ problem, segments }: Walk): void {
+  if (problem?.proof === undefined) return;
+  const { name } = segments[problem.at] as Segment;
+  throw damaged(name, problem.offset, `${problem.reason}; ${problem.proof}`);
+}
+
 /** Told before the records of a segment are read; without a header that is intact, there is none. */
 type OnSegment = (segment: Segment, header: SegmentHeader | undefined) => void;
 

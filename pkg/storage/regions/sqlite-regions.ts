@@ -28,6 +28,13 @@ CREATE TABLE region_changes (
 );
 `;
 
+export const REGION_TABLE_NAMES = [
+  "region_things",
+  "region_ends",
+  "region_notes",
+  "region_changes",
+] as const;
+
 export const THING_COLUMNS = "key AS id, text, version, hash";
 export const NOTE_COLUMNS = "id, text, version, hash";
 

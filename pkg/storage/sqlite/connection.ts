@@ -1,3 +1,4 @@
+import { existsSync } from "node:fs";
 import Database from "better-sqlite3";
 import { StateMachineError } from "../../replication/ports/index.js";
 import { toStateMachineError } from "./sqlite-error.js";
@@ -84,12 +85,21 @@ export function closeWithoutMoving(connection: Connection, path: string): void {
   }
 }
 
-/** Whether a process other than this has the database open, also one in another container. */
+/**
+ * Whether a process other than this has the database open, also one in another container.
+ * Takes an exclusive lock and releases it, without checkpointing the -wal file.
+ */
 export function isOpenElsewhere(path: string): boolean {
+  const hasWal = existsSync(`${path}-wal`);
   const connection = new Database(path, { timeout: 0 });
+  const read = () => connection.prepare("SELECT count(*) FROM sqlite_schema").get();
   try {
-    connection.pragma("locking_mode = exclusive");
-    connection.prepare("SELECT count(*) FROM sqlite_schema").get();
+    // Exclusive mode can only be left again if the first read was in normal mode.
+    read();
+    connection.exec("PRAGMA locking_mode = exclusive; BEGIN IMMEDIATE; ROLLBACK");
+    connection.pragma("locking_mode = normal");
+    read();
+    if (hasWal) closeWithoutMoving(connection, path);
     return false;
   } catch (error) {
     // Whatever else is wrong with it, opening it says better.

@@ -1,4 +1,12 @@
-import { chmodSync, closeSync, existsSync, openSync, readFileSync } from "node:fs";
+import {
+  chmodSync,
+  closeSync,
+  existsSync,
+  openSync,
+  readFileSync,
+  rmSync,
+  statSync,
+} from "node:fs";
 import { dirname } from "node:path";
 import type { Awaitable } from "../../base/index.js";
 import { StateMachineError } from "../../replication/ports/index.js";
@@ -22,11 +30,13 @@ export async function openFile<T>(
   if (!existsSync(folder)) await nodeFileSystem().makeDirectory(folder);
   await refuseOlderVersion(path);
   const lock = takeLock(path);
+  const isNew = !existsSync(path);
   try {
     removeLeftovers(path);
     makePrivate(path);
     return await open(lock);
   } catch (error) {
+    if (isNew && statSync(path, { throwIfNoEntry: false })?.size === 0) rmSync(path);
     lock.release();
     throw error;
   }

@@ -55,7 +55,7 @@ function prepareTables(connection: Connection, identity: StoreIdentity, model: T
     connection.transaction(() => {
       connection.exec(COMMON_TABLES);
       connection.exec(model.tables);
-      writeMeta(connection, "model", identity.model);
+      writeModel(connection, identity.model);
       writeMeta(connection, FORMAT_KEY, LEVEL_FIRST);
       writeMeta(connection, "remembered_requests_max", identity.rememberedRequestsMax);
       if (identity.clusterId !== undefined) writeClusterId(connection, identity.clusterId);
@@ -64,21 +64,35 @@ function prepareTables(connection: Connection, identity: StoreIdentity, model: T
   }
   const { growsFrom } = model;
   const grows = growsFrom !== undefined && storedModel(connection) === growsFrom.name;
-  const expected = grows ? { ...identity, model: growsFrom.name } : identity;
-  const problem =
-    identityProblem(connection, expected) ?? (grows ? growthProblem(connection) : undefined);
+  const problem = openProblem(connection, identity, growsFrom?.name);
   if (problem !== undefined) throw new StateMachineError("STORAGE_FAILED", problem);
   connection.transaction(() => {
     if (grows) {
       connection.exec(growsFrom.tables);
-      writeMeta(connection, "model", identity.model);
+      writeModel(connection, identity.model);
     }
     if (identity.clusterId !== undefined) writeClusterId(connection, identity.clusterId);
   })();
 }
 
+/**
+ * @param growsFrom - the name of a model that opening converts to `identity.model`
+ * @returns why an existing file cannot be opened, if it cannot
+ */
+export function openProblem(
+  connection: Connection,
+  identity: StoreIdentity,
+  growsFrom: string | undefined,
+): string | undefined {
+  if (storedModel(connection) !== growsFrom) return identityProblem(connection, identity);
+  return (
+    identityProblem(connection, { ...identity, model: growsFrom as string }) ??
+    growthProblem(connection)
+  );
+}
+
 /** @returns what keeps a graph's file from becoming one of another model, if anything */
-export function growthProblem(connection: Connection): string | undefined {
+function growthProblem(connection: Connection): string | undefined {
   const hasRows = (space: string) =>
     connection.prepare(`SELECT 1 FROM ${tableOfSpace(space)} LIMIT 1`).get() !== undefined;
   if (!spacesOf(connection).some(hasRows)) return undefined;
@@ -91,10 +105,7 @@ export function storedModel(connection: Connection): unknown {
 }
 
 /** @returns what speaks against using the file for `identity`, if anything */
-export function identityProblem(
-  connection: Connection,
-  identity: StoreIdentity,
-): string | undefined {
+function identityProblem(connection: Connection, identity: StoreIdentity): string | undefined {
   const format = readMeta(connection, FORMAT_KEY);
   // Every version writes one.
   if (!Number.isInteger(format)) throw damaged("the record of what the file was made for");
@@ -103,7 +114,7 @@ export function identityProblem(
   }
   const model = storedModel(connection);
   if (model !== identity.model) {
-    return `the file holds ${String(model)}, not ${identity.model}`;
+    return otherModel(String(model), identity.model);
   }
   const window = readMeta(connection, "remembered_requests_max");
   // Nobody ever wrote such a number.
@@ -120,13 +131,28 @@ export function identityProblem(
   return undefined;
 }
 
+const otherModel = (stored: string, wanted: string) => `the file holds ${stored}, not ${wanted}`;
+
+/** Whether a graph's storage refused a file or a snapshot because it is a region's, and for no other reason. */
+export function isRegionFileError(error: unknown): boolean {
+  return error instanceof StateMachineError && error.message === otherModel("region", "graph");
+}
+
 /** How many entries the file keeps rows of. */
 export function rememberedRequests(connection: Connection): number {
   return readMeta(connection, "remembered_requests_max") as number;
 }
 
 export function writeClusterId(connection: Connection, clusterId: string): void {
-  writeMeta(connection, "cluster_id", clusterId);
+  if (storedClusterId(connection) !== clusterId) writeMeta(connection, "cluster_id", clusterId);
+}
+
+export function storedClusterId(connection: Connection): string | undefined {
+  return readMeta(connection, "cluster_id") as string | undefined;
+}
+
+export function writeModel(connection: Connection, model: string): void {
+  writeMeta(connection, "model", model);
 }
 
 function writeMeta(connection: Connection, key: string, value: unknown): void {

@@ -14,13 +14,7 @@ import type { StateRules } from "../state-engine.js";
 import { checkStore } from "./check-store.js";
 import { type Connection, openConnection } from "./connection.js";
 import type { SqliteModel } from "./model.js";
-import {
-  growthProblem,
-  identityProblem,
-  readState,
-  type StoreIdentity,
-  storedModel,
-} from "./schema.js";
+import { openProblem, readState, type StoreIdentity, storedModel } from "./schema.js";
 
 const CHUNK_BYTES = 1024 * 1024;
 
@@ -133,8 +127,7 @@ async function snapshotProblem(
       const check = copy.pragma("quick_check(1)", { simple: true });
       if (check !== "ok") return `the snapshot is damaged: ${String(check)}`;
       const grows = growsFrom !== undefined && storedModel(copy) === growsFrom.name;
-      const expected = grows ? { ...identity, model: growsFrom.name } : identity;
-      const problem = identityProblem(copy, expected) ?? (grows ? growthProblem(copy) : undefined);
+      const problem = openProblem(copy, identity, growsFrom?.name);
       if (problem !== undefined) return problem;
       if (readState(copy) === undefined) return "the snapshot holds no state";
       const found = await checkStore(copy, grows ? growsFrom : { check: checkModel }, pause);

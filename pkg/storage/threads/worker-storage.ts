@@ -1,4 +1,4 @@
-import { MessageChannel, type MessagePort, Worker } from "node:worker_threads";
+import { MessageChannel, type MessagePort, type Worker } from "node:worker_threads";
 import {
   type Awaitable,
   closeInOrder,
@@ -17,7 +17,13 @@ import {
   StateMachineError,
 } from "../../replication/ports/index.js";
 import type { Cancel, FileLock, Logger, Timers } from "../../runtime/index.js";
-import { NODE_THREAD_LIMITS, THREAD_LIMITS, WIDE_THREAD_LIMITS } from "../../runtime/node/index.js";
+import {
+  NODE_THREAD_LIMITS,
+  startThread,
+  THREAD_LIMITS,
+  threadProgram,
+  WIDE_THREAD_LIMITS,
+} from "../../runtime/node/index.js";
 import type { DecodedCommand } from "../graph/commands.js";
 import type {
   Change,
@@ -48,6 +54,11 @@ import type {
 
 /** A thread that has not opened the file after this long counts as one that cannot be made. */
 const START_MS_MAX = 600_000;
+
+/** Call before any file is created. @throws Error if the programs of the threads are missing */
+export function checkStorageThreads(): void {
+  for (const name of ["writer-worker", "reader-worker"]) threadProgram(name, import.meta.url);
+}
 
 export interface WorkerStorageOptions {
   readonly settings: StoreSettings;
@@ -86,6 +97,8 @@ export class WorkerStorage extends OfflineWrites implements SqliteStorage, Write
   /** Settles when a restore has put its copy in place; nothing is read until then. */
   #suspension: Deferred<void> | undefined;
   #failure: Error | undefined;
+  /** The first uncaught error of any thread. */
+  #threadError: Error | undefined;
   #closing: Promise<void> | undefined;
 
   protected constructor(options: WorkerStorageOptions) {
@@ -130,12 +143,18 @@ export class WorkerStorage extends OfflineWrites implements SqliteStorage, Write
   protected async opened(): Promise<this> {
     const giveUp = this.#limitStart();
     try {
+      // The writer touches the file only once the other thread is known to run.
+      await this.#keeper.call("release", []);
       await this.#control.call("open", []);
       this.#committed = await this.#machine.getWALPosition();
       return this;
     } catch (error) {
+      // A thread's ports close before its error arrives; after `terminate` it has arrived.
       await this.#terminate();
-      throw error;
+      const cause = this.#threadError;
+      if (cause === undefined) throw error;
+      const message = `a storage thread did not start: ${cause.message}`;
+      throw new StateMachineError("STORAGE_FAILED", message, { cause });
     } finally {
       giveUp?.();
     }
@@ -360,7 +379,7 @@ export class WorkerStorage extends OfflineWrites implements SqliteStorage, Write
 
   #start(program: "writer" | "reader", workerData: WriterWorkerData | ReaderWorkerData): Worker {
     const own = program === "writer" ? this.#options.writerProgram : undefined;
-    const url = own ?? new URL(`./${program}-worker.js`, import.meta.url);
+    const url = own ?? threadProgram(`${program}-worker`, import.meta.url);
     const transferList =
       "ports" in workerData
         ? [...workerData.ports]
@@ -368,7 +387,7 @@ export class WorkerStorage extends OfflineWrites implements SqliteStorage, Write
     const name = `storage-${program}`;
     const isWide = program === "writer" && threadModel(this.#options.settings).hasLargeCommands;
     const limits = own === undefined ? THREAD_LIMITS : NODE_THREAD_LIMITS;
-    const worker = new Worker(url, {
+    const worker = startThread(url, {
       workerData,
       transferList,
       name,
@@ -377,7 +396,10 @@ export class WorkerStorage extends OfflineWrites implements SqliteStorage, Write
     worker.on("message", (line: WorkerLogLine) => {
       this.#options.logger.log(line.level, line.event, line.message, line.fields);
     });
-    worker.on("error", (error) => this.#onDeath(`${program} thread: ${error.message}`));
+    worker.on("error", (error) => {
+      this.#threadError ??= error;
+      this.#onDeath(`${program} thread: ${error.message}`);
+    });
     worker.on("exit", (code) => this.#onDeath(`the ${program} thread ended with ${code}`));
     return worker;
   }

@@ -1,7 +1,7 @@
-import { MessageChannel, Worker } from "node:worker_threads";
+import { MessageChannel, type Worker } from "node:worker_threads";
 import type { Position } from "../../base/index.js";
 import { type StateMachine, StateMachineError } from "../../replication/ports/index.js";
-import { THREAD_LIMITS } from "../../runtime/node/index.js";
+import { startThread, THREAD_LIMITS, threadProgram } from "../../runtime/node/index.js";
 import type { DecodedCommand } from "../graph/commands.js";
 import type { OperationResult } from "../graph/graph.js";
 import { APPLY_AHEAD_MAX, connectStateMachine } from "./state-machine-port.js";
@@ -30,7 +30,7 @@ export class WritingApart implements Writing {
       owner: toOwner.port2,
       keeper: toKeeper.port2,
     };
-    this.#worker = new Worker(new URL("./writer-worker.js", import.meta.url), {
+    this.#worker = startThread(threadProgram("writer-worker", import.meta.url), {
       workerData,
       transferList: [control.port2, toOwner.port2, toKeeper.port2],
       name: "storage-writer",

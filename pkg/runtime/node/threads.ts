@@ -1,0 +1,28 @@
+import { existsSync } from "node:fs";
+import { Worker, type WorkerOptions } from "node:worker_threads";
+import { systemError } from "./system-error.js";
+
+/**
+ * Locates the program of a thread, `<name>.js` beside the calling module.
+ * @param moduleUrl - the caller's `import.meta.url`, which a CommonJS bundle leaves undefined
+ * @throws Error code `ENOENT` if the file is missing, as it is in an application's bundle
+ */
+export function threadProgram(name: string, moduleUrl: string | undefined): URL {
+  const program = moduleUrl === undefined ? undefined : new URL(`./${name}.js`, moduleUrl);
+  if (program !== undefined && existsSync(program)) return program;
+  throw systemError(
+    "ENOENT",
+    `a thread did not start: its program ${program ?? `${name}.js`} is missing. ` +
+      "If the application is bundled, mark the package nornic-replication as external " +
+      "(esbuild: --external:nornic-replication); otherwise reinstall the package",
+  );
+}
+
+/**
+ * Starts a thread that inherits the Node.js options of the process, such as loaders and permissions.
+ * Node.js refuses a file as the entry point under `--input-type`, so a `data:` module imports it.
+ */
+export function startThread(program: URL, options: WorkerOptions): Worker {
+  const source = `import ${JSON.stringify(program.href)};`;
+  return new Worker(new URL(`data:text/javascript,${encodeURIComponent(source)}`), options);
+}

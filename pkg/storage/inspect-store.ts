@@ -1,0 +1,83 @@
+import { existsSync, statSync } from "node:fs";
+import Database from "better-sqlite3";
+import { NO_POSITION, type Position } from "../base/index.js";
+import { decodeLevel, type Entry } from "../replication/ports/index.js";
+import { decodeEnvelope } from "./envelope.js";
+import { STORAGE_LIMITS } from "./limits.js";
+import { REGION_NOTE } from "./regions/region-record.js";
+import type { Connection } from "./sqlite/connection.js";
+import { openProblem, readState, storedClusterId, storedModel } from "./sqlite/schema.js";
+import { toStateMachineError } from "./sqlite/sqlite-error.js";
+
+export interface StoreInfo {
+  /** `graph` or `region` for the store of a node. */
+  readonly model: string;
+  readonly clusterId: string | undefined;
+  /** The last applied entry. */
+  readonly position: Position;
+  /** A region has been bootstrapped in it. Until then a region's store holds a plain graph. */
+  readonly isBootstrapped: boolean;
+}
+
+/**
+ * Reads what a store holds without changing the database or its -wal file.
+ * @returns undefined if there is no store yet
+ * @throws StateMachineError for a file that cannot be read
+ */
+export function inspectStore(path: string): StoreInfo | undefined {
+  if (!existsSync(path) || statSync(path).size === 0) return undefined;
+  return readStore(path, (connection) => {
+    if (connection.prepare("SELECT 1 FROM sqlite_schema").get() === undefined) return undefined;
+    const model = String(storedModel(connection));
+    const note = "SELECT 1 FROM region_notes WHERE id = ?";
+    return {
+      model,
+      clusterId: storedClusterId(connection),
+      position: readState(connection)?.position ?? NO_POSITION,
+      isBootstrapped: model === "region" && connection.prepare(note).get(REGION_NOTE) !== undefined,
+    };
+  });
+}
+
+/** Why opening the existing store as `model` would be refused, if it would; changes nothing. */
+export function storeProblem(
+  path: string,
+  model: "graph" | "region",
+  clusterId: string,
+): string | undefined {
+  const identity = {
+    model,
+    clusterId,
+    rememberedRequestsMax: STORAGE_LIMITS.rememberedRequestsMax,
+  };
+  const growsFrom = model === "region" ? "graph" : undefined;
+  return readStore(path, (connection) => openProblem(connection, identity, growsFrom));
+}
+
+/**
+ * On close, a read-write connection checkpoints an existing -wal file, and a read-only one leaves
+ * behind the -wal and -shm files that it created. Each is used where it leaves no trace.
+ */
+export function readStore<T>(path: string, read: (connection: Connection) => T): T {
+  let connection: Connection | undefined;
+  try {
+    connection = new Database(path, { readonly: existsSync(`${path}-wal`), fileMustExist: true });
+    return read(connection);
+  } catch (error) {
+    throw toStateMachineError(error, path);
+  } finally {
+    connection?.close();
+  }
+}
+
+/** Whether any of the entries is a command of that type. */
+export function containsCommand(batches: Iterable<readonly Entry[]>, type: number): boolean {
+  const matches = ({ kind, payload }: Entry) => {
+    // An entry that raises the format level may carry a command.
+    const command =
+      kind === "level" ? decodeLevel(payload)?.command : kind === "command" && payload;
+    return command instanceof Uint8Array && decodeEnvelope(command).type === type;
+  };
+  for (const batch of batches) if (batch.some(matches)) return true;
+  return false;
+}

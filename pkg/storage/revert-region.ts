@@ -1,0 +1,85 @@
+import { closeSync, openSync } from "node:fs";
+import { ReplicationError } from "../replication/errors.js";
+import type { Entry } from "../replication/ports/index.js";
+import { assertSound } from "./damage.js";
+import { readStore } from "./inspect-store.js";
+import { openRegionStorage } from "./open-region-storage.js";
+import { openSqliteStorage } from "./open-sqlite-storage.js";
+import type { Region } from "./regions/region-record.js";
+import { REGION_TABLE_NAMES } from "./regions/sqlite-regions.js";
+import { openConnection } from "./sqlite/connection.js";
+import { graphModel } from "./sqlite/graph-model.js";
+import { openFile } from "./sqlite/open-file.js";
+import { writeModel } from "./sqlite/schema.js";
+import type { SqliteStorage } from "./sqlite/sqlite-storage.js";
+
+/**
+ * Turns a region's store into a graph's, in one durable transaction. Exact for a store in which no
+ * region was bootstrapped: its region tables are empty.
+ * @throws StateMachineError `STORAGE_FAILED` naming the process that has it open
+ */
+export function dropRegionTables(path: string): Promise<void> {
+  return openFile(path, (lock) => {
+    const connection = openConnection(path, "write");
+    try {
+      connection.pragma("synchronous = FULL");
+      connection.transaction(() => {
+        for (const table of REGION_TABLE_NAMES) connection.exec(`DROP TABLE ${table}`);
+        writeModel(connection, graphModel.name);
+      })();
+    } finally {
+      connection.close();
+    }
+    lock.release();
+  });
+}
+
+/**
+ * Copies a bootstrapped region's store to `target`, applies the rest of its log to the copy, and
+ * makes that a graph's store. The source is only read.
+ * @param unapplied - the log entries after the position of the store
+ * @returns the copy, open
+ * @throws ReplicationError `CONFLICT` if the region replicates with others, or has their writes
+ */
+export async function copyRegionAsGraph(
+  path: string,
+  target: string,
+  unapplied: Iterable<readonly Entry[]>,
+): Promise<SqliteStorage> {
+  closeSync(openSync(target, "wx", 0o600));
+  readStore(path, (connection) => connection.prepare("VACUUM INTO ?").run(target));
+  const source = await openRegionStorage({ path: target });
+  try {
+    for (const batch of unapplied) await source.applyBatch(batch);
+    assertNoOtherRegions(source.region());
+    // Recomputing the digest below would hide existing corruption.
+    const found = await source.content?.check?.();
+    if (found !== undefined) assertSound(found);
+  } finally {
+    await source.close();
+  }
+  await dropRegionTables(target);
+  const graph = await openSqliteStorage({ path: target, threads: "single" });
+  try {
+    // The stored digest still includes the dropped tables.
+    await graph.content?.repair([]);
+    return graph;
+  } catch (error) {
+    await graph.close();
+    throw error;
+  }
+}
+
+function assertNoOtherRegions(region: Region | undefined): void {
+  if (region === undefined) return;
+  const { self, others } = region.settings;
+  const origins = [...region.meta.have].filter(([, count]) => count > 0).map(([origin]) => origin);
+  const peers = new Set([...others, ...region.meta.lost, ...origins]);
+  peers.delete(self);
+  if (peers.size === 0) return;
+  throw new ReplicationError(
+    "CONFLICT",
+    `the data belongs to region ${self}, which replicates with ${[...peers].join(", ")}; nothing was changed`,
+    { hint: "start the node with NORNICDB_CLUSTER_MODE=multi_region" },
+  );
+}

@@ -1,0 +1,106 @@
+import { createSecureContext } from "node:tls";
+import { closeInOrder, type NodeId } from "../base/index.js";
+import type { Config, HostPort } from "../config/index.js";
+import { describeFailure, fromErrorData, ReplicationError } from "../replication/index.js";
+import { StateMachineError } from "../replication/ports/index.js";
+import type { Listener, TlsOptions } from "../runtime/index.js";
+import { threadProgram } from "../runtime/node/index.js";
+import { readLog } from "../storage/log/index.js";
+import { authenticationOf } from "./authentication.js";
+import { checkStoreMode } from "./check-store-mode.js";
+import { clientTlsOf } from "./client-tls.js";
+import { toHaSetup } from "./ha-setup.js";
+import { checkModeChange } from "./mode-change.js";
+import { resolveIdentity } from "./node-identity.js";
+import { type NodeSetup, nameAbroad, toNodeSetup } from "./node-setup.js";
+import { nodeSystem } from "./node-system.js";
+
+const PROTOCOLS = { bolt: "Bolt", sql: "SQL", http: "HTTP" } as const;
+const ADDRESS_ERRORS: readonly unknown[] = ["EADDRINUSE", "EACCES", "EADDRNOTAVAIL"];
+
+export interface PreflightOptions {
+  /** The client listeners without which the start fails; undefined if no clients are served. */
+  readonly listeners: readonly (keyof typeof PROTOCOLS)[] | undefined;
+  /** False if the cluster port is on an injected network. */
+  readonly bindsClusterPort: boolean;
+}
+
+/** Call before the data directory is created. @throws Error if the package's thread programs are missing */
+export function checkThreadPrograms({ cluster }: Config): void {
+  if (cluster.threads === "worker") threadProgram("node-worker", import.meta.url);
+}
+
+/**
+ * WI-10: finds what would make a start fail, and writes nothing. Opening the storage or the log
+ * recovers, converts or sets aside files, so it comes after this. The caller holds the directory lock.
+ * @returns the stored node id, or the one that the replicator will store when it starts
+ * @throws the error that the start would have ended with
+ */
+export async function preflight(config: Config, options: PreflightOptions): Promise<NodeId> {
+  const system = nodeSystem();
+  const wanted = { nodeId: config.nodeId, clusterId: config.cluster.clusterId };
+  const identity = resolveIdentity(wanted, config.cluster.dataDir, system);
+  const setup =
+    config.mode === "ha_standby" ? toHaSetup(config, identity) : toNodeSetup(config, identity);
+  if (setup.raft?.region !== undefined) nameAbroad(setup.raft.region, identity.nodeId);
+  if (options.listeners !== undefined) {
+    authenticationOf(config);
+    const tls = clientTlsOf(config);
+    if (tls !== undefined) createSecureContext(tls);
+  }
+  try {
+    const { fileSystem } = system;
+    const log = readLog({ directory: setup.logDirectory, fileSystem }, identity.clusterId);
+    checkStoreMode(config, log);
+    checkModeChange(setup, log, fileSystem);
+  } catch (error) {
+    throw error instanceof StateMachineError ? error : asStartFailure(error);
+  }
+  await checkPorts(config, setup, options);
+  return identity.nodeId;
+}
+
+/** All ports are held together, so that two listeners with one address fail too. */
+async function checkPorts(
+  config: Config,
+  setup: NodeSetup,
+  options: PreflightOptions,
+): Promise<void> {
+  const held: Listener[] = [];
+  const bind = async (address: HostPort, tls?: TlsOptions) => {
+    const listenOptions = { tls, handshakeTimeoutMs: 1_000 };
+    held.push(
+      await nodeSystem().network.listen(address, listenOptions, (stream) => stream.destroy()),
+    );
+  };
+  try {
+    for (const name of options.listeners ?? []) {
+      await bind(config[name].address).catch((error: Error) => {
+        throw cannotListen(name, error);
+      });
+    }
+    const port = (setup.raft ?? setup.ha)?.port;
+    if (port === undefined || !options.bindsClusterPort) return;
+    await bind(port.listen, port.tls).catch((error: unknown) => {
+      throw asStartFailure(error);
+    });
+  } finally {
+    await closeInOrder(held.map((listener) => () => listener.close()));
+  }
+}
+
+function cannotListen(name: keyof typeof PROTOCOLS, error: Error): Error {
+  const cause = (error.cause ?? error) as NodeJS.ErrnoException;
+  if (!ADDRESS_ERRORS.includes(cause.code)) return cause;
+  const details = {
+    field: `NORNICDB_${name.toUpperCase()}_ADDR`,
+    hint: "choose another address, or port 0 for a free one",
+  };
+  const message = `${PROTOCOLS[name]} cannot listen: ${cause.message}`;
+  return new ReplicationError("INVALID", message, details, { cause });
+}
+
+/** The error as `Replicator.start` reports it. */
+function asStartFailure(error: unknown): Error {
+  return fromErrorData(describeFailure(error));
+}
