@@ -1,13 +1,11 @@
 import { existsSync, statSync } from "node:fs";
-import Database from "better-sqlite3";
 import { NO_POSITION, type Position } from "../base/index.js";
 import { decodeLevel, type Entry } from "../replication/ports/index.js";
 import { decodeEnvelope } from "./envelope.js";
 import { STORAGE_LIMITS } from "./limits.js";
 import { REGION_NOTE } from "./regions/region-record.js";
-import type { Connection } from "./sqlite/connection.js";
+import { readStore } from "./sqlite/connection.js";
 import { openProblem, readState, storedClusterId, storedModel } from "./sqlite/schema.js";
-import { toStateMachineError } from "./sqlite/sqlite-error.js";
 
 export interface StoreInfo {
   /** `graph` or `region` for the store of a node. */
@@ -52,22 +50,6 @@ export function storeProblem(
   };
   const growsFrom = model === "region" ? "graph" : undefined;
   return readStore(path, (connection) => openProblem(connection, identity, growsFrom));
-}
-
-/**
- * On close, a read-write connection checkpoints an existing -wal file, and a read-only one leaves
- * behind the -wal and -shm files that it created. Each is used where it leaves no trace.
- */
-export function readStore<T>(path: string, read: (connection: Connection) => T): T {
-  let connection: Connection | undefined;
-  try {
-    connection = new Database(path, { readonly: existsSync(`${path}-wal`), fileMustExist: true });
-    return read(connection);
-  } catch (error) {
-    throw toStateMachineError(error, path);
-  } finally {
-    connection?.close();
-  }
 }
 
 /** Whether any of the entries is a command of that type. */

@@ -86,6 +86,23 @@ export function closeWithoutMoving(connection: Connection, path: string): void {
 }
 
 /**
+ * Reads a database without changing it or its -wal file.
+ * On close, a read-write connection checkpoints an existing -wal file, and a read-only one leaves
+ * behind the -wal and -shm files that it created. Each is used where it leaves no trace.
+ */
+export function readStore<T>(path: string, read: (connection: Connection) => T): T {
+  let connection: Connection | undefined;
+  try {
+    connection = new Database(path, { readonly: existsSync(`${path}-wal`), fileMustExist: true });
+    return read(connection);
+  } catch (error) {
+    throw toStateMachineError(error, path);
+  } finally {
+    connection?.close();
+  }
+}
+
+/**
  * Whether a process other than this has the database open, also one in another container.
  * Takes an exclusive lock and releases it, without checkpointing the -wal file.
  */
