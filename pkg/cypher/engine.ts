@@ -5,6 +5,7 @@ import {
   type CompiledQuery,
   compileExpressionQuery,
   compileQuery,
+  hasTransactions,
   isWriting,
 } from "./compile/queries.js";
 import { Frame, Scope } from "./compile/scope.js";
@@ -105,7 +106,7 @@ export class PreparedQuery {
     this.#compiled = query && compileWhole(compiler, query, new Scope(this.#frame), text);
     this.columns = this.#compiled?.columns.map(({ name }) => name) ?? [];
     this.writes = command !== undefined || (query !== undefined && isWriting(compiler, query));
-    this.commitsItself = query !== undefined && hasTransactions(query);
+    this.commitsItself = query?.parts.some(({ clauses }) => hasTransactions(clauses)) ?? false;
   }
 
   /** Begins to run it; nothing happens before the first `advance`. */
@@ -145,10 +146,4 @@ function compileWhole(c: Compiler, query: Query, scope: Scope, text: string): Co
     if (error instanceof RangeError) throw tooDeep();
     throw error;
   }
-}
-
-function hasTransactions(query: Query): boolean {
-  return query.parts.some(({ clauses }) =>
-    clauses.some((clause) => clause.kind === "subquery-call" && clause.transactions !== undefined),
-  );
 }

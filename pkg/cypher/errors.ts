@@ -42,6 +42,8 @@ const STATUS_CODES: Record<ErrorKind, string> = {
 /** Where one kind covers several of Neo4j's codes, the detail decides. */
 const DETAIL_CODES: Readonly<Record<string, string>> = {
   SchemaExists: "Neo.ClientError.Schema.EquivalentSchemaRuleAlreadyExists",
+  ConstraintExists: "Neo.ClientError.Schema.ConstraintAlreadyExists",
+  IndexDropFailed: "Neo.DatabaseError.Schema.IndexDropFailed",
   ProcedureNotFound: "Neo.ClientError.Procedure.ProcedureNotFound",
   DivisionByZero: "Neo.ClientError.Statement.ArithmeticError",
   ExternalResourceFailed: "Neo.ClientError.Statement.ExternalResourceFailed",

@@ -6,7 +6,7 @@ import type { Frame } from "./compile/scope.js";
 import { CypherError } from "./errors.js";
 import { single } from "./match/run-steps.js";
 import type { Counters } from "./run/context.js";
-import type { Row, Rows, Running } from "./run/running.js";
+import type { CommitFailure, Row, Rows, Running } from "./run/running.js";
 import { settled } from "./run/things.js";
 import { refuseDangling } from "./run/writes.js";
 
@@ -75,9 +75,9 @@ export class Execution {
     }
   }
 
-  /** Tells a statement with ON ERROR CONTINUE or BREAK why its batch was not committed. */
-  commitFailed(error: Error): void {
-    this.#running.commitError = error;
+  /** Reports that the batch was not committed. Call `Draft.abandonBatch` first. */
+  commitFailed(failure: CommitFailure): void {
+    this.#running.commitFailure = failure;
   }
 
   /** Stops it; safe at any time. */

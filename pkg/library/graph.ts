@@ -10,6 +10,7 @@ import {
   toBookmark,
   type WriteAnswer,
   type WriteOptions,
+  withStoredNames,
 } from "../service/index.js";
 import type {
   Change,
@@ -24,7 +25,7 @@ import type {
   PropertyRange,
   PropertyValue,
 } from "../storage/index.js";
-import { fromPlain, type Plain, toStoredMap, type ValueMap } from "../values/index.js";
+import { fromPlain, type Plain, storedName, toStoredMap, type ValueMap } from "../values/index.js";
 import { fieldsOf, type PlainRecord, toRecords } from "./plain-rows.js";
 
 /** What a query answers: each record is an object by column. */
@@ -241,7 +242,7 @@ export class Graph implements AsyncDisposable {
 
   /**
    * Runs one openCypher statement. A whole `number` is an INTEGER, a `Date` a datetime.
-   * @throws QueryError with the place in the text; nothing has happened then
+   * @throws QueryError with the place in the text; its `outcome` says whether anything was committed
    */
   async query<R = PlainRecord>(
     text: string,
@@ -250,7 +251,9 @@ export class Graph implements AsyncDisposable {
   ): Promise<QueryAnswer<R>> {
     const checked = toTransactionOptions(options);
     const result = await this.#parts.queries.run(text, toStored(parameters), EXACT, checked);
-    const { records, summary } = await allRecords(result);
+    const { records, summary } = await allRecords(result).catch((error: unknown) => {
+      throw result.withOutcome(error);
+    });
     const { columns, bookmark } = result;
     return { columns, records: records as R[], summary, bookmark: toBookmark(bookmark) };
   }
@@ -270,6 +273,8 @@ export class Graph implements AsyncDisposable {
         isDone = batch.summary !== undefined;
         yield* toRecords(result.columns, batch) as R[];
       }
+    } catch (error) {
+      throw result.withOutcome(error);
     } finally {
       // What failed has ended its transaction.
       if (!isDone) await result.discard().catch(() => {});
@@ -336,7 +341,8 @@ async function allRecords(result: Pick<Awaited<ReturnType<Queries["run"]>>, "col
   }
 }
 
-function toStoredOperation(operation: PlainOperation): unknown {
+function toStoredOperation(given: PlainOperation): unknown {
+  const operation = withStoredNames(given) as PlainOperation;
   if (!("properties" in operation) || operation.op === "create_schema") return operation;
   if (operation.properties === undefined) return operation;
   return { ...operation, properties: toStored(operation.properties as PlainProperties) };
@@ -366,8 +372,6 @@ function toOrder(orderBy: NonNullable<FindQuery["orderBy"]>): NodeQuery["orderBy
   const order = typeof orderBy === "string" ? { property: orderBy } : orderBy;
   return { ...order, property: storedName(order.property) };
 }
-
-const storedName = (property: string) => Object.keys(toStored({ [property]: null }))[0] ?? property;
 
 /** Values as they are stored. */
 function toCondition({ property, ...values }: Condition): StoredCondition {

@@ -1,9 +1,7 @@
 import type { Catalog, CatalogRow } from "../cypher/index.js";
 import type { GraphSource } from "../storage/graph-source.js";
-import type { Value, ValueMap } from "../values/index.js";
-
-/** Of an index that was created without a name. */
-export const indexName = (label: string, property: string) => `index_${label}_${property}`;
+import { plainName, type Value, type ValueMap } from "../values/index.js";
+import { hasSameSchema, isIneffective, type SchemaRule, schemaRules } from "./schema-rules.js";
 
 const CONSTRAINT_TYPES = {
   unique: "UNIQUENESS",
@@ -27,28 +25,26 @@ const OPTIONS: ValueMap = new Map<string, Value>([
 export function catalogOf(source: GraphSource): Catalog {
   return {
     indexes: () => {
-      const named = source.definitions().filter(({ type }) => type !== "exists");
+      const rules = schemaRules(source).filter(({ type }) => type !== "exists");
       const filling = source.filling();
-      const known = new Set(named.map(({ label, properties }) => `${label}\0${properties.join()}`));
-      const plain = source
-        .indexes()
-        .filter(({ label, property }) => !known.has(`${label}\0${property}`));
-      return [
-        ...plain.map(({ label, property }) => {
-          const part = filling.find((one) => one.label === label && one.property === property);
-          const name = indexName(label, property);
-          return indexRow({ name, label, properties: [property] }, null, part?.percent);
-        }),
-        ...named.map((one) => {
-          const part = filling.find(({ name }) => name === one.name);
-          return indexRow(one, one.type === "index" ? null : one.name, part?.percent);
-        }),
-      ].map((row, at) => ({ id: at + 1, ...row }));
+      const isShown = (rule: SchemaRule) =>
+        rule.isNamed || !rules.some((other) => other.isNamed && hasSameSchema(rule, other));
+      return rules.filter(isShown).map((rule, at) => {
+        const part = filling.find(({ name, label, property }) =>
+          rule.isNamed
+            ? name === rule.name
+            : label === rule.label && property === rule.properties[0],
+        );
+        const row = indexRow(shown(rule), rule.type === "index" ? null : rule.name, part?.percent);
+        return { id: at + 1, ...row, ...(isIneffective(rule) ? FAILED : {}) };
+      });
     },
     constraints: () =>
       source
         .definitions()
-        .flatMap((one, at) => (one.type === "index" ? [] : [constraintRow(one, one.type, at + 1)])),
+        .flatMap((one, at) =>
+          one.type === "index" ? [] : [constraintRow(shown(one), one.type, at + 1)],
+        ),
     databases: () => [
       {
         name: "neo4j",
@@ -67,6 +63,18 @@ interface Named {
   readonly label: string;
   readonly properties: readonly string[];
 }
+
+const shown = ({ name, label, properties }: Named): Named => ({
+  name,
+  label,
+  properties: properties.map(plainName),
+});
+
+const FAILED = {
+  state: "FAILED",
+  failureMessage:
+    "An earlier version created it on a property whose name begins with $, and it has no effect. Remove any duplicates and run its CREATE statement again",
+};
 
 /** @param percent - of its nodes that it has; missing: all */
 function indexRow(index: Named, owningConstraint: string | null, percent?: number): CatalogRow {

@@ -1,3 +1,4 @@
+import type { Outcome } from "../replication/index.js";
 import type { FailedQuery } from "./protocol.js";
 
 /** A transaction met a rival once too often, or took too long; running it again may succeed. */
@@ -17,11 +18,21 @@ export class QueryError extends Error {
   /** Something was committed before it failed, which the message names and which stays. */
   readonly hasWritten: boolean;
 
-  constructor(code: string, message: string, failure?: FailedQuery, hasWritten = false) {
+  /** `applied`: all of its writes are committed; `partial`: some batches of `IN TRANSACTIONS` are. */
+  readonly outcome: Exclude<Outcome, "unknown">;
+
+  /** @param committed - true means `applied` */
+  constructor(
+    code: string,
+    message: string,
+    failure?: FailedQuery,
+    committed: boolean | "applied" | "partial" = false,
+  ) {
     super(message);
     this.code = code;
     this.failure = failure;
-    this.hasWritten = hasWritten;
+    this.hasWritten = committed !== false;
+    this.outcome = committed === true ? "applied" : committed || "not_applied";
   }
 
   static of(failure: FailedQuery): QueryError {

@@ -1,7 +1,7 @@
 import { CypherError } from "../cypher/index.js";
 import type { Clock } from "../runtime/index.js";
 import type { GraphSnapshots } from "../storage/index.js";
-import { indexName } from "./catalog.js";
+import { indexName } from "./schema-rules.js";
 
 /** A statement that waits until indexes have all nodes: its own snapshot would never tell. */
 export class IndexWait {

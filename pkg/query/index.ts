@@ -28,6 +28,7 @@ export type {
 export type { SqlAsker, SqlResult, SqlSession } from "./sql/sql-session.js";
 export { ThreadHost } from "./thread-host.js";
 export type {
+  CommittedResult,
   PlaceOptions,
   QueriesParts,
   QueryResult,

@@ -10,6 +10,8 @@ export const QUERY_LIMITS = {
   operationsMax: 100_000,
   /** A refused commit is replayed so often before the client hears of it. */
   replaysMax: 20,
+  /** Retries of one batch of `IN TRANSACTIONS` after write conflicts, before the batch fails. */
+  batchRetriesMax: 100,
   /** Transactions that took effect, whose clients were asked to run them again to be told so. */
   retoldMax: 1_000,
   /** Longest that a transaction waits for a thing that another one has written, in milliseconds. */

@@ -24,6 +24,7 @@ import type {
   Begun,
   Draftwork,
   FailedQuery,
+  Part,
   PartFailure,
   QueryHost,
   Replayed,
@@ -151,18 +152,20 @@ class Transaction {
     this.#statements.push(run);
     await run.start();
     const { columns, type } = run;
-    if (run.isPart) return { columns, type, written: [], first: NO_ROWS, part: this.changes() };
+    if (run.isPart) return { columns, type, written: [], first: NO_ROWS, part: this.#part() };
     const changes = this.#start.isStatement && type !== "r" ? this.changes() : undefined;
     return { columns, type, written: this.#writtenKeys(), first: await run.first(), changes };
   }
 
-  async proceed(failure: PartFailure | undefined): Promise<Draftwork | undefined> {
+  async proceed(failure: PartFailure | undefined): Promise<Part | undefined> {
     const run = this.#at(this.#statements.length - 1);
     const snapshot = this.#parts.snapshots.open();
-    this.#draft?.reset(snapshot.source);
-    this.#merged.clear();
+    if (failure === undefined) {
+      this.#draft?.reset(snapshot.source);
+      this.#merged.clear();
+    } else this.#draft?.abandonBatch(snapshot.source);
     await run.proceed(snapshot, failure);
-    return run.isPart ? this.changes() : undefined;
+    return run.isPart ? this.#part() : undefined;
   }
 
   fetch(statement: number): Promise<Batch> {
@@ -191,7 +194,8 @@ class Transaction {
       const run = this.#begin(statement);
       this.#statements.push(run);
       await run.start();
-      const isSame = await run.repeats(shown[at] ?? NOTHING_SHOWN);
+      // A replay cannot commit batches, which the first run had no rows for.
+      const isSame = !run.isPart && (await run.repeats(shown[at] ?? NOTHING_SHOWN));
       if (!isSame) return { same: false, written: [] };
       await run.keepRest();
     }
@@ -200,6 +204,10 @@ class Transaction {
 
   end(): void {
     for (const run of this.#statements) run.end();
+  }
+
+  #part(): Part {
+    return { ...this.changes(), written: this.#writtenKeys() };
   }
 
   #at(statement: number): StatementRun {
@@ -224,7 +232,8 @@ class Transaction {
       const context = this.#context(statement, this.#draft, wait);
       const { cancel } = this.#start;
       const parts = { ...this.#parts, statement, prepared, context, snapshot, cancel, wait };
-      return new StatementRun(parts);
+      const pendingSchema = this.#statements.flatMap(({ schema }) => schema);
+      return new StatementRun({ ...parts, pendingSchema });
     } catch (error) {
       snapshot.close();
       throw error;
@@ -235,13 +244,14 @@ class Transaction {
     const random = seededNumbers(statement.seed);
     const { startedMs } = this.#start;
     // Ids of one statement follow each other: rows that belong together lie together.
-    let next = ID_FIRST + Math.floor(random() * 2 ** 32) * 2 ** 19 + Math.floor(random() * 2 ** 19);
+    let next: number | undefined;
     return {
       draft,
       parameters: parametersOf(statement),
       clock: { statement: nanos(statement.nowMs), transaction: nanos(startedMs) },
       random,
       newId: (kind) => {
+        next ??= ID_FIRST + Math.floor(random() * (ID_END - ID_FIRST));
         for (;;) {
           next = next >= ID_END ? ID_FIRST : next + 1;
           if (!draft.isTaken(kind, String(next))) return String(next);

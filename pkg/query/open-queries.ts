@@ -1,9 +1,10 @@
 import type { ReadLevel, Replicator } from "../replication/index.js";
-import type { Clock, Logger, Random, Timers } from "../runtime/index.js";
+import { type Clock, delay, type Logger, type Random, type Timers } from "../runtime/index.js";
 import type { Service } from "../service/index.js";
 import { checkBookmark, GraphSnapshots, type SqliteStorage } from "../storage/index.js";
 import type { LocalHost } from "./local-host.js";
 import { Queries } from "./queries.js";
+import { needsSchemaRepair, repairSchema } from "./schema-repair.js";
 import { ThreadHost } from "./thread-host.js";
 
 export interface OpenQueriesParts {
@@ -25,20 +26,46 @@ export interface OpenQueriesParts {
 /** Queries over a storage and its replicator, neither of which they own. */
 export async function openQueries(parts: OpenQueriesParts): Promise<Queries> {
   const { replicator, storage, service, readLevel, clock, timers, random } = parts;
+  const host = parts.threads === "worker" ? threadHost(parts) : await localHost(parts);
+  const closing = new AbortController();
+  let repair = startSchemaRepair(parts, closing.signal)?.then(() => {
+    repair = undefined;
+  });
   return new Queries({
-    host: parts.threads === "worker" ? threadHost(parts) : await localHost(parts),
+    host,
     read: async ({ level, ...options }) => {
       const at = await replicator.read(level ?? readLevel, options);
       await checkBookmark(storage, options.after, at);
       return at;
     },
     committed: (at) => storage.committed(at),
-    write: async (operations, options) =>
-      (await service.write(operations, { ...options, isQuery: true })).receipt,
+    write: async (operations, options) => {
+      if (repair !== undefined) await Promise.race([repair, delay(timers, REPAIR_WAIT_MS)]);
+      return (await service.write(operations, { ...options, isQuery: true })).receipt;
+    },
     allowsNewer: () => service.allows("note"),
+    onClose: () => closing.abort(),
     clock,
     timers,
     random,
+  });
+}
+
+/** How long a commit waits for the repair, so that it meets the rebuilt constraints. */
+const REPAIR_WAIT_MS = 1_000;
+
+function startSchemaRepair(
+  { replicator, storage, service, timers, logger }: OpenQueriesParts,
+  signal: AbortSignal,
+): Promise<void> | undefined {
+  if (!needsSchemaRepair(storage.path)) return undefined;
+  return repairSchema({
+    path: storage.path,
+    catchUp: async () => storage.committed(await replicator.read("LEADER", { signal })),
+    write: (operations) => service.write(operations, { signal }),
+    timers,
+    logger,
+    signal,
   });
 }
 

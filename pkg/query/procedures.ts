@@ -1,6 +1,13 @@
 import type { Procedure, ProcedureField, QueryContext } from "../cypher/index.js";
 import type { GraphSource, SourceEdge, SourceNode } from "../storage/graph-source.js";
-import { EdgeValue, NodeValue, parseStoredMap, typeName, type Value } from "../values/index.js";
+import {
+  EdgeValue,
+  NodeValue,
+  parseStoredMap,
+  plainName,
+  typeName,
+  type Value,
+} from "../values/index.js";
 import { NEO4J_VERSION } from "./neo4j-version.js";
 
 const PAGE = 256;
@@ -130,11 +137,14 @@ function* paged<T>(
 function* schemaGraph(source: GraphSource): Rows {
   const labels = source.labels();
   const idOf = new Map(labels.map((label, at) => [label, String(-1 - at)]));
+  const definitions = source
+    .definitions()
+    .map((one) => ({ ...one, properties: one.properties.map(plainName) }));
   const indexes = [
     ...source.indexes().map(({ label, property }) => ({ label, properties: [property] })),
-    ...source.definitions().filter(({ type }) => type === "index"),
+    ...definitions.filter(({ type }) => type === "index"),
   ];
-  const constraints = source.definitions().filter(({ type }) => type !== "index");
+  const constraints = definitions.filter(({ type }) => type !== "index");
   const nodes = labels.map((label) => {
     const textsOf = (
       all: readonly { readonly label: string; readonly properties: readonly string[] }[],

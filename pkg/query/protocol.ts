@@ -23,7 +23,7 @@ export interface StatementText {
 /** Fixed when a statement first runs, so that running it again gives the same. */
 export interface StatementWorld {
   readonly nowMs: number;
-  readonly seed: number;
+  readonly seed: string;
 }
 
 export interface TransactionStart {
@@ -49,7 +49,7 @@ export interface Begun {
   /** Keys (`n:` or `e:` and the id) of existing things that it wrote, and of merged ones. */
   readonly written: readonly string[];
   /** The statement waits until this part of its work is committed; then `proceed`. */
-  readonly part?: Draftwork | undefined;
+  readonly part?: Part | undefined;
 }
 
 /** Rows one after the other. `ends` says where each one ends: in bytes, or in characters of JSON. */
@@ -94,12 +94,16 @@ export interface Draftwork {
   readonly operations: readonly Operation[];
 }
 
-/** Why a part of a statement was not committed. */
-export interface PartFailure {
-  readonly message: string;
-  /** A constraint does not hold, which running it again would not change. */
-  readonly isConstraint: boolean;
+/** The write set of one batch of `IN TRANSACTIONS`. */
+export interface Part extends Draftwork {
+  /** See `Begun.written`. */
+  readonly written: readonly string[];
 }
+
+/** Why a batch was not committed. With `retry` it runs again on a newer snapshot. */
+export type PartFailure =
+  | { readonly kind: "retry" }
+  | { readonly kind: "constraint" | "conflict"; readonly message: string };
 
 /** A `CypherError` as data. */
 export interface FailedQuery {
@@ -151,7 +155,7 @@ export interface QueryHost {
    * @param failure why the last part was not committed
    * @returns the next part; undefined when the statement has come to its end
    */
-  proceed(transaction: number, failure?: PartFailure): Promise<Answer<Draftwork | undefined>>;
+  proceed(transaction: number, failure?: PartFailure): Promise<Answer<Part | undefined>>;
   changes(transaction: number): Promise<Answer<Draftwork>>;
   /**
    * Runs all statements again over what is committed now: a rival was there first. Their next rows

@@ -57,6 +57,7 @@ export class Queries {
   }
 
   async close(): Promise<void> {
+    this.#parts.onClose?.();
     for (const transaction of [...this.#open]) transaction.rollback();
     await this.#parts.host.close();
   }

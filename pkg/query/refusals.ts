@@ -47,13 +47,13 @@ export function lockTimeout(): QueryError {
 export function tookEffect(): QueryError {
   const message =
     "The transaction took effect before its answer was lost; run it again to hear what it found";
-  return transient("Neo.TransientError.Transaction.Outdated", message);
+  return new QueryError("Neo.TransientError.Transaction.Outdated", message, undefined, "applied");
 }
 
 export function isUntold(): QueryError {
   const message =
     "The transaction took effect before its answer was lost, and what it returned is not kept: read it";
-  return new QueryError(PARTLY, message, undefined, true);
+  return new QueryError(PARTLY, message, undefined, "applied");
 }
 
 export function cannotBeNamed(): QueryError {

@@ -1,10 +1,31 @@
-/** Numbers from 0 up to but not including 1; the same seed gives the same ones. */
-export function seededNumbers(seed: number): () => number {
-  let state = seed >>> 0;
+import { hash } from "node:crypto";
+import type { Random } from "../runtime/index.js";
+
+const SEED_WORDS = 8;
+const BYTES_PER_NUMBER = 7;
+
+/** 256 random bits. */
+export function newSeed(random: Random): string {
+  return Array.from({ length: SEED_WORDS }, () => random.below(2 ** 32).toString(36)).join(" ");
+}
+
+/**
+ * Uniform numbers in [0, 1) with 53 random bits each, from SHA-512 in counter mode. The same seed
+ * gives the same sequence, so a retry reproduces its statement's UUIDs and ids.
+ */
+export function seededNumbers(seed: string): () => number {
+  let block = Buffer.alloc(0);
+  let counter = 0;
+  let offset = 0;
   return () => {
-    state = (state + 0x9e3779b9) >>> 0;
-    let mixed = Math.imul(state ^ (state >>> 16), 0x21f0aaad);
-    mixed = Math.imul(mixed ^ (mixed >>> 15), 0x735a2d97);
-    return ((mixed ^ (mixed >>> 15)) >>> 0) / 2 ** 32;
+    if (offset + BYTES_PER_NUMBER > block.length) {
+      block = hash("sha512", `${seed}:${counter}`, "buffer") as Buffer<ArrayBuffer>;
+      counter += 1;
+      offset = 0;
+    }
+    const high = block.readUIntBE(offset, 3) >>> 3;
+    const low = block.readUInt32BE(offset + 3);
+    offset += BYTES_PER_NUMBER;
+    return (high * 2 ** 32 + low) / 2 ** 53;
   };
 }

@@ -22,6 +22,7 @@ import {
 import { NOTHING_SHOWN, showMore, splitBatch } from "./row-batches.js";
 import { type RowWriter, rowWriter } from "./row-writer.js";
 import { schemaCounters, schemaOperations } from "./schema-operations.js";
+import { schemaRules, withPending } from "./schema-rules.js";
 
 /** How often a statement that waits for others looks again. */
 const WAIT_MS = 100;
@@ -37,6 +38,8 @@ interface RunParts {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly wait: IndexWait;
+  /** Schema changes of earlier statements in the transaction. */
+  readonly pendingSchema: readonly Operation[];
 }
 
 /** One statement under way. What writes runs to its end at once; what reads, as far as it is asked. */
@@ -65,9 +68,9 @@ export class StatementRun {
     const { prepared, context } = parts;
     if (prepared.command === undefined) this.#execution = prepared.start(context);
     else {
-      const { source } = parts.snapshot;
-      this.schema = schemaOperations(prepared.command, source);
-      this.#schemaCounters = schemaCounters(this.schema, source);
+      const rules = withPending(schemaRules(parts.snapshot.source), parts.pendingSchema);
+      this.schema = schemaOperations(prepared.command, rules);
+      this.#schemaCounters = schemaCounters(this.schema, rules);
       this.#finish();
     }
   }
@@ -206,10 +209,11 @@ export function terminated(): CypherError {
   return new CypherError("Cancelled", "Terminated", message, { phase: "runtime" });
 }
 
-function partFailed({ message, isConstraint }: PartFailure): CypherError {
-  return isConstraint
-    ? new CypherError("ConstraintValidationFailed", "ConstraintViolated", message, RUNTIME)
-    : new CypherError("Cancelled", "Outdated", message, RUNTIME);
+function partFailed(failure: PartFailure): CypherError | "retry" {
+  if (failure.kind === "retry") return "retry";
+  return failure.kind === "constraint"
+    ? new CypherError("ConstraintValidationFailed", "ConstraintViolated", failure.message, RUNTIME)
+    : new CypherError("Cancelled", "Outdated", failure.message, RUNTIME);
 }
 
 const RUNTIME = { phase: "runtime" } as const;

@@ -9,6 +9,7 @@ import type {
   Batch,
   Begun,
   Draftwork,
+  Part,
   PartFailure,
   QueryHost,
   Replayed,
@@ -55,7 +56,7 @@ export class ThreadHost implements QueryHost {
     return this.#call("discard", id, statement);
   }
 
-  proceed(id: number, failure?: PartFailure): Promise<Answer<Draftwork | undefined>> {
+  proceed(id: number, failure?: PartFailure): Promise<Answer<Part | undefined>> {
     return this.#call("proceed", id, failure);
   }
 

@@ -4,14 +4,16 @@ import type { Cancel, Clock, Random, Timers } from "../runtime/index.js";
 import type { Operation } from "../storage/index.js";
 import { ConstraintBuilds } from "./constraint-builds.js";
 import { QueryError } from "./error.js";
-import type { KeyLocks } from "./key-locks.js";
+import type { KeyLocks, LockOutcome } from "./key-locks.js";
 import { QUERY_LIMITS } from "./limits.js";
 import { isNewer, withoutNewer } from "./operations-of-draft.js";
+import { afterCommit } from "./outcome.js";
 import {
   type Batch,
   type Begun,
   type Draftwork,
   NO_SUMMARY,
+  type Part,
   type PartFailure,
   type QueryHost,
   type RowFormat,
@@ -25,7 +27,6 @@ import {
   isUntold,
   lockTimeout,
   outdated,
-  PARTLY,
   TERMINATED,
   terminated,
   tookEffect,
@@ -44,6 +45,7 @@ import {
   toTold,
 } from "./retelling.js";
 import { ClientRows } from "./row-batches.js";
+import { newSeed } from "./seeded.js";
 import { settled } from "./settled.js";
 
 export interface QueriesParts {
@@ -56,6 +58,7 @@ export interface QueriesParts {
   readonly write: (operations: readonly Operation[], options: CommitOptions) => Promise<Written>;
   /** Whether every member knows the operations of format level 2. */
   readonly allowsNewer: () => Promise<boolean>;
+  readonly onClose?: (() => void) | undefined;
   readonly clock: Clock;
   readonly timers: Timers;
   readonly random: Random;
@@ -100,7 +103,11 @@ export interface QueryResult {
 }
 
 /** Its bookmark says where the statement's effect is. */
-export type CommittedResult = QueryResult & { readonly bookmark: Position };
+export interface CommittedResult extends QueryResult {
+  readonly bookmark: Position;
+  /** For an error that arises while the result is delivered: adds what was committed. */
+  withOutcome(error: unknown): unknown;
+}
 
 /** An open transaction. One call at a time; an error ends it, and nothing of it has happened. */
 export interface QueryTransaction {
@@ -131,6 +138,13 @@ interface OpenParts extends QueriesParts {
 
 interface Statement extends Pick<Told, "asked" | "columns" | "type" | "format"> {
   readonly rows: ClientRows;
+}
+
+/** The attempts to commit one batch. */
+interface PartTries {
+  count: number;
+  /** A violated constraint is retried once: MERGE may then find the concurrent write. */
+  hasViolated: boolean;
 }
 
 /** Shown rows that are kept to be told again, in characters or bytes, of one statement. */
@@ -192,7 +206,8 @@ export class OpenTransaction implements QueryTransaction {
       const result = await this.#run(text, parameters, format);
       if (result.type !== "r") await this.#write(true);
       this.#isCommitted = result.type !== "r";
-      return { ...this.#endingWith(result), bookmark: this.#position };
+      const withOutcome = (error: unknown) => this.#withOutcome(error);
+      return { ...this.#endingWith(result), bookmark: this.#position, withOutcome };
     });
   }
 
@@ -223,8 +238,10 @@ export class OpenTransaction implements QueryTransaction {
     const isNamed = options.requestId !== undefined;
     const asked = isNamed ? askedSum(text, parameters, this.#statements.at(-1)?.asked ?? 0) : 0;
     if (this.#retold !== undefined) return this.#runAgain(this.#retold, asked, format);
-    await this.#parts.committed(this.#position);
-    const world = { nowMs: clock.wallMs(), seed: random.below(2 ** 32) };
+    // An autocommit statement follows the barrier of its BEGIN directly.
+    if (options.isStatement) await this.#parts.committed(this.#position);
+    else await this.#catchUp(options.level);
+    const world = { nowMs: clock.wallMs(), seed: newSeed(random) };
     const statement = this.#statements.length;
     if (this.#hasEnded) throw terminated();
     const start = this.#isInHost ? undefined : this.#start;
@@ -284,29 +301,23 @@ export class OpenTransaction implements QueryTransaction {
 
   /** Whatever fails ends the transaction, so that its locks are free. */
   async #used<T>(use: () => Promise<T>): Promise<T> {
-    if (this.#hasEnded) throw this.#why ?? hasEnded();
+    if (this.#hasEnded) throw this.#withOutcome(this.#why ?? hasEnded());
     this.#cancelIdle();
     try {
       return await use();
     } catch (error) {
       this.rollback();
       const isStopped = error instanceof QueryError && error.code === TERMINATED;
-      throw this.#told((isStopped && this.#why) || error);
+      throw this.#withOutcome((isStopped && this.#why) || error);
     } finally {
       if (!this.#hasEnded) this.#awaitUse();
     }
   }
 
-  /** What was committed before the failure stays: says so, and lets nobody run it again unasked. */
-  #told(error: unknown): unknown {
-    if (!(error instanceof QueryError) || !(this.#isCommitted || this.#partsWritten > 0)) {
-      return error;
-    }
-    const what = this.#isCommitted
-      ? "What it wrote"
-      : `What its first ${this.#partsWritten} parts wrote`;
-    const code = error.isTransient ? PARTLY : error.code;
-    return new QueryError(code, `${error.message}. ${what} is committed`, error.failure, true);
+  #withOutcome(error: unknown): unknown {
+    if (this.#isCommitted) return afterCommit(error, "applied", "What it wrote");
+    if (this.#partsWritten === 0) return error;
+    return afterCommit(error, "partial", `What its first ${this.#partsWritten} parts wrote`);
   }
 
   #awaitUse(): void {
@@ -405,24 +416,45 @@ export class OpenTransaction implements QueryTransaction {
     throw tookEffect();
   }
 
-  /** What a statement commits by itself stays, whatever becomes of the rest. */
-  async #writeParts(first: Draftwork): Promise<void> {
-    const { host, id, options } = this.#parts;
+  /** Commits the batches of `IN TRANSACTIONS`. Each stays, whatever happens to the later ones. */
+  async #writeParts(first: Part): Promise<void> {
+    const { host, id, locks, options } = this.#parts;
     if (options.requestId !== undefined) throw cannotBeNamed();
-    let part: Draftwork | undefined = first;
-    while (part !== undefined) {
-      let failure: PartFailure | undefined;
-      try {
-        if (part.operations.length > 0) {
-          this.#position = await this.#replicate(part.operations);
-          this.#partsWritten += 1;
-        }
-      } catch (error) {
-        if (!mayPassAgain(error, 0)) throw error;
-        failure = { message: error.message, isConstraint: error.code === "CONSTRAINT_VIOLATED" };
+    let tries: PartTries = { count: 0, hasViolated: false };
+    for (let part: Part | undefined = first; part !== undefined; ) {
+      const failure = await this.#writePart(part, tries);
+      if (failure?.kind === "retry") await this.#catchUp("LEADER");
+      else {
+        locks.release(id);
+        tries = { count: 0, hasViolated: false };
+        await this.#parts.committed(this.#position);
       }
-      await this.#parts.committed(this.#position);
       part = settled(await host.proceed(id, failure));
+    }
+  }
+
+  /** A batch keeps its locks while it is retried, so that a steady writer cannot starve it. */
+  async #writePart(part: Part, tries: PartTries): Promise<PartFailure | undefined> {
+    if (part.operations.length === 0) return undefined;
+    tries.count += 1;
+    const conflict = (message: string): PartFailure =>
+      tries.count > QUERY_LIMITS.batchRetriesMax
+        ? { kind: "conflict", message }
+        : { kind: "retry" };
+    const outcome = await this.#acquire(part.written);
+    if (outcome === "timeout") return { kind: "conflict", message: lockTimeout().message };
+    if (outcome === "deadlock") this.#parts.locks.release(this.#parts.id);
+    if (outcome !== "free") return conflict(outdated(undefined).message);
+    try {
+      this.#position = await this.#replicate(part.operations);
+      this.#partsWritten += 1;
+      return undefined;
+    } catch (error) {
+      if (!mayPassAgain(error, 0)) throw error;
+      if (error.code !== "CONSTRAINT_VIOLATED") return conflict(outdated(error).message);
+      if (tries.hasViolated) return { kind: "constraint", message: error.message };
+      tries.hasViolated = true;
+      return { kind: "retry" };
     }
   }
 
@@ -438,13 +470,8 @@ export class OpenTransaction implements QueryTransaction {
 
   /** Waits for others that write the same things; if there were any, looks again at what they left. */
   async #lock(keys: readonly string[]): Promise<void> {
-    const { locks, id } = this.#parts;
     for (let wanted = keys; wanted.length > 0; ) {
-      const outcome = await locks.acquire(id, wanted, QUERY_LIMITS.lockWaitMs);
-      if (this.#hasEnded) {
-        locks.release(id);
-        throw terminated();
-      }
+      const outcome = await this.#acquire(wanted);
       if (outcome === "free") return;
       if (outcome === "deadlock") throw deadlock();
       if (outcome === "timeout") throw lockTimeout();
@@ -452,11 +479,24 @@ export class OpenTransaction implements QueryTransaction {
     }
   }
 
-  async #replay(refusal?: ReplicationError): Promise<readonly string[]> {
-    const { host, id, options } = this.#parts;
-    const { timeoutMs, signal } = options;
-    this.#position = await this.#parts.read({ level: "LEADER", timeoutMs, signal });
+  async #acquire(keys: readonly string[]): Promise<LockOutcome> {
+    const { locks, id } = this.#parts;
+    const outcome = await locks.acquire(id, keys, QUERY_LIMITS.lockWaitMs);
+    if (!this.#hasEnded) return outcome;
+    locks.release(id);
+    throw terminated();
+  }
+
+  /** A read barrier: the next snapshot has every write that a read at this level must see. */
+  async #catchUp(level: ReadLevel | undefined): Promise<void> {
+    const { timeoutMs, signal } = this.#parts.options;
+    this.#position = await this.#parts.read({ level, timeoutMs, signal });
     await this.#parts.committed(this.#position);
+  }
+
+  async #replay(refusal?: ReplicationError): Promise<readonly string[]> {
+    const { host, id } = this.#parts;
+    await this.#catchUp("LEADER");
     const shown = this.#statements.map(({ rows }) => rows.shown);
     const { same, written, changes } = settled(await host.replay(id, shown));
     for (const { rows } of this.#statements) rows.forget();

@@ -31,12 +31,17 @@ export const ERROR_CODES = [
 
 export type ErrorCode = (typeof ERROR_CODES)[number];
 
-/** What is known about the write: it did not happen, or nobody can say. */
-export type Outcome = "not_applied" | "unknown";
+/**
+ * What is known about the write. `applied` and `partial` occur only for queries: the statement failed
+ * after its commit, or after some of its batches were committed.
+ */
+export type Outcome = "not_applied" | "unknown" | "applied" | "partial";
 
 export interface ErrorDetails {
   readonly leader?: { readonly id: NodeId; readonly address: string } | undefined;
   readonly retryAfterMs?: number | undefined;
+  /** Set when the error follows a commit. */
+  readonly outcome?: "applied" | "partial" | undefined;
   /** What to type or change next. */
   readonly hint?: string | undefined;
   /** `COMMIT_UNKNOWN` alone: it has taken effect there; what is unknown is whether others have it. */
@@ -64,8 +69,9 @@ export class ReplicationError extends Error {
     super(message, options);
   }
 
-  /** `unknown` for `COMMIT_UNKNOWN` alone: every other code means that nothing happened. */
+  /** Decide on a retry by this, not by the code. */
   get outcome(): Outcome {
+    if (this.details.outcome !== undefined) return this.details.outcome;
     return this.code === "COMMIT_UNKNOWN" ? "unknown" : "not_applied";
   }
 }

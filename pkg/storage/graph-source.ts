@@ -26,9 +26,11 @@ export interface GraphSource {
   propertyKeys(): readonly string[];
   /** Whether any node or edge has the property; looks through all if none has. */
   usesProperty(key: string): boolean;
-  /** Of one property each, whatever they are called. */
+  /** Usable indexes of one property each, whatever they are called. */
   indexes(): readonly SourceIndex[];
-  /** Named indexes and constraints. */
+  /** Indexes that were created without a name, with the stored names of their properties. */
+  unnamedIndexes(): readonly SourceIndex[];
+  /** Named indexes and constraints, with the stored names of their properties. */
   definitions(): readonly SchemaDefinition[];
   /** Indexes that do not have all nodes yet. */
   filling(): readonly Filling[];

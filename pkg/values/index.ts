@@ -23,9 +23,12 @@ export { SORT_KEY_BYTES_KEPT, sortKey } from "./sort-key.js";
 export {
   edgeFromStored,
   fromStored,
+  isUnescaped,
   nodeFromStored,
   parseStoredMap,
+  plainName,
   setOwn,
+  storedName,
   storedText,
   toStored,
   toStoredMap,

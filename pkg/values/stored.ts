@@ -49,7 +49,7 @@ export function toStored(value: Value): JsonValue {
 
 export function toStoredMap(map: ValueMap): JsonObject {
   const stored: Record<string, JsonValue> = {};
-  for (const [key, item] of map) setOwn(stored, storedKey(key), toStored(item));
+  for (const [key, item] of map) setOwn(stored, storedName(key), toStored(item));
   return stored;
 }
 
@@ -65,7 +65,15 @@ export function setOwn<T>(target: Record<string, T>, key: string, value: T): voi
     });
 }
 
-const storedKey = (key: string) => (key.startsWith("$") ? `$${key}` : key);
+/** The name under which a property or map key is stored. */
+export const storedName = (name: string): string => (name.startsWith("$") ? `$${name}` : name);
+
+/** The inverse of `storedName`. */
+export const plainName = (stored: string): string =>
+  stored.startsWith("$$") ? stored.slice(1) : stored;
+
+/** Whether a name lacks the escape, so that no property is stored under it. */
+export const isUnescaped = (stored: string): boolean => /^\$(?!\$)/.test(stored);
 
 function tagged(value: Value): readonly [Tag, JsonValue] {
   if (typeof value === "bigint") return ["$int", String(value)];
@@ -100,7 +108,7 @@ export function storedText(value: Value): string {
   if (!isMap(value)) return JSON.stringify(toStored(value));
   const keys = [...value.keys()].sort();
   const parts = keys.map(
-    (key) => `${JSON.stringify(storedKey(key))}:${storedText(value.get(key) as Value)}`,
+    (key) => `${JSON.stringify(storedName(key))}:${storedText(value.get(key) as Value)}`,
   );
   return `{${parts.join(",")}}`;
 }
@@ -120,8 +128,7 @@ export function fromStored(stored: JsonValue): Value {
 
 function mapFrom(map: JsonObject, keys: readonly string[]): ValueMap {
   const values = new Map<string, Value>();
-  for (const key of keys)
-    values.set(key.startsWith("$$") ? key.slice(1) : key, fromStored(map[key] as JsonValue));
+  for (const key of keys) values.set(plainName(key), fromStored(map[key] as JsonValue));
   return values;
 }
 

@@ -4,8 +4,8 @@ import type { CallExpression, Expression, ProjectionItem } from "../syntax/ast.j
 import { checkCount, findFunction } from "./calls.js";
 import type { Compiled, Compiler, Operator } from "./compiler.js";
 import { expectKinds } from "./failures.js";
-import { fingerprint, rewrite } from "./names.js";
-import { Scope } from "./scope.js";
+import { fingerprint, patternVariables, rewrite } from "./names.js";
+import { type Binding, Scope } from "./scope.js";
 import { INTEGER } from "./types.js";
 
 /**
@@ -25,7 +25,7 @@ export class Aggregation {
     this.#c = c;
     this.#scope = scope;
     this.#items = items;
-    this.#after = new Scope(scope.frame);
+    this.#after = scope.projected();
     this.isNeeded = items.some(({ expression }) => hasAggregate(c, expression));
   }
 
@@ -33,16 +33,19 @@ export class Aggregation {
     const keys: { slot: number; compiled: Compiled }[] = [];
     /** Hidden variables of the grouped rows, by what they stand for. */
     const known = new Map<string, string>();
-    const inner = new Scope(this.#scope.frame);
+    const constants = [...this.#scope.imports].filter(([name]) => this.#scope.isImport(name));
+    const inner = new Scope(this.#scope.frame, new Map(constants));
     for (const { expression, name } of this.#items) {
       if (hasAggregate(this.#c, expression)) continue;
       const compiled = this.#c.expression(expression, this.#scope);
-      const binding = this.#after.declare(name, compiled.type);
+      const binding = this.#declareKey(name, expression, compiled);
       keys.push({ slot: binding.slot, compiled });
       if (!isSimple(expression)) continue;
       const hidden = ` key ${known.size}`;
       known.set(fingerprint(expression), hidden);
       inner.alias(hidden, binding);
+      // Patterns and subqueries are not rewritten: they refer to the key by its variable.
+      if (expression.kind === "variable") inner.alias(expression.name, binding);
     }
     const sets: { slot: number; compiled: Compiled }[] = [];
     for (const { expression, name } of this.#items) {
@@ -51,8 +54,17 @@ export class Aggregation {
       const compiled = this.#compileGrouped(this.#replace(expression, known, inner), inner);
       sets.push({ slot: this.#after.declare(name, compiled.type).slot, compiled });
     }
-    const group = aggregateRows(this.#scope.frame, keys, this.#calls, details);
+    const group = aggregateRows(this.#scope, keys, this.#calls, details);
     return { operators: [group, projectRows(sets, "")], after: this.#after };
+  }
+
+  /** An import that is grouped by under its own name stays that import. */
+  #declareKey(name: string, expression: Expression, { type }: Compiled): Binding {
+    const isItself = expression.kind === "variable" && expression.name === name;
+    if (!isItself || !this.#scope.isImport(name)) return this.#after.declare(name, type);
+    const binding = this.#scope.use(name, expression.at);
+    this.#after.alias(name, binding);
+    return binding;
   }
 
   /** Aggregates of a list's own variable would have no rows to go over. */
@@ -117,6 +129,10 @@ export class Aggregation {
 
   /** A variable that is left over belongs to no group. */
   #compileGrouped(expression: Expression, inner: Scope): Compiled {
+    // In a pattern an unknown name raises no error: it would silently match every node.
+    for (const name of patternVariables(expression)) {
+      if (this.#scope.has(name) && !inner.has(name)) throw ambiguous(name, expression.at);
+    }
     try {
       return this.#c.expression(expression, inner);
     } catch (error) {

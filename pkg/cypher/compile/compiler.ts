@@ -68,6 +68,8 @@ export interface FunctionDefinition {
   /** Called with nulls too; otherwise one null argument gives null. */
   readonly takesNull?: boolean;
   readonly aggregating?: boolean;
+  /** Its result differs with each call. */
+  readonly volatile?: boolean;
   call(values: readonly Value[], run: Running): Value;
 }
 

@@ -1,6 +1,7 @@
 import type { Row, Running } from "../run/running.js";
 import type { Clause, LabelExpression, PathPattern } from "../syntax/ast.js";
 import type { Operator } from "./compiler.js";
+import { patternVariables } from "./names.js";
 import type { Column } from "./projection.js";
 
 type Count = (run: Running) => number;
@@ -8,12 +9,14 @@ type Count = (run: Running) => number;
 /**
  * `MATCH (n:Label) RETURN count(n)` and the same for relationships are read from the graph's own
  * counts, as long as the transaction has written nothing.
+ * @param outer - the variables that are bound before the clauses
  * @returns undefined for all other queries
  */
 export function countFromStore(
   clauses: readonly Clause[],
   operators: readonly Operator[],
   columns: readonly Column[],
+  outer: readonly string[],
 ): Operator | undefined {
   const [match, result, more] = clauses;
   if (match?.kind !== "match" || result?.kind !== "return" || more !== undefined) return undefined;
@@ -23,6 +26,7 @@ export function countFromStore(
   const { skip, limit, star } = result.projection;
   const isPlain = !match.optional && !match.where && !skip && !limit && !star;
   if (!isPlain || pattern === undefined || other || !item || second || !column) return undefined;
+  if (outer.some((name) => patternVariables(pattern).has(name))) return undefined;
   const call = item.expression;
   if (call.kind !== "call" || call.name.toLowerCase() !== "count" || call.distinct)
     return undefined;

@@ -60,7 +60,7 @@ export class Creation {
       return this.#edge(edge, ends, slots?.edges[at]);
     });
     if (pattern.variable === undefined || slots !== undefined) return;
-    if (this.#scope.has(pattern.variable)) throw alreadyBound(pattern.variable, pattern.at);
+    if (this.#scope.isDeclared(pattern.variable)) throw alreadyBound(pattern.variable, pattern.at);
     this.#paths.push({ slot: this.#scope.declare(pattern.variable, PATH).slot, nodes, edges });
   }
 

@@ -77,6 +77,8 @@ export function compileExpression(c: Compiler, expression: Expression, scope: Sc
       return compileCall(c, expression, scope);
     case "case":
       return compileCase(c, expression, scope);
+    case "case-subject":
+      return compileExpression(c, { kind: "variable", name: SUBJECT, at: expression.at }, scope);
     default:
       return compileScoped(c, expression, scope);
   }
@@ -281,9 +283,15 @@ function compileLabelTest(
   };
 }
 
+/** The hidden variable that holds the subject of a simple CASE, which is evaluated once. */
+const SUBJECT = " subject";
+
 function compileCase(c: Compiler, expression: ExpressionOf<"case">, scope: Scope): Compiled {
+  const subject = expression.subject && c.expression(expression.subject, scope);
+  const tests = scope.inner();
+  const slot = subject === undefined ? -1 : tests.declare(SUBJECT, subject.type).slot;
   const branches = expression.branches.map(({ when, result }) => ({
-    when: c.predicate(when, scope),
+    when: c.predicate(when, tests),
     result: c.expression(result, scope),
   }));
   const otherwise = expression.otherwise && c.expression(expression.otherwise, scope);
@@ -291,6 +299,7 @@ function compileCase(c: Compiler, expression: ExpressionOf<"case">, scope: Scope
   return {
     type: [...types, otherwise?.type ?? NULL].reduce(common, NULL),
     evaluate: (row, run) => {
+      if (subject !== undefined) row[slot] = subject.evaluate(row, run);
       for (const { when, result } of branches) {
         if (when.evaluate(row, run) === true) return result.evaluate(row, run);
       }

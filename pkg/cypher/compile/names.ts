@@ -1,4 +1,4 @@
-import type { Expression } from "../syntax/ast.js";
+import type { Expression, PathPattern } from "../syntax/ast.js";
 
 /**
  * All names that a part of the tree mentions: its variables and those that it declares itself. Who
@@ -11,6 +11,19 @@ export function namesIn(part: unknown, found = new Set<string>()): ReadonlySet<s
   if (typeof variable === "string") found.add(variable);
   if (typeof own === "string") found.add(own);
   for (const inner of Object.values(part)) namesIn(inner, found);
+  return found;
+}
+
+/** The variables of all node and relationship patterns in a part of the tree. */
+export function patternVariables(part: unknown, found = new Set<string>()): ReadonlySet<string> {
+  if (typeof part !== "object" || part === null || part instanceof Map) return found;
+  if ("nodes" in part && "edges" in part) {
+    const { nodes, edges } = part as PathPattern;
+    for (const element of [...nodes, ...edges]) {
+      if ("variable" in element && element.variable !== undefined) found.add(element.variable);
+    }
+  }
+  for (const inner of Object.values(part)) patternVariables(inner, found);
   return found;
 }
 

@@ -10,6 +10,15 @@ import { describeExpression } from "./describe.js";
 import { typeMismatch } from "./failures.js";
 import { fingerprint, namesIn, rewrite } from "./names.js";
 import { Scope } from "./scope.js";
+import { isVolatile } from "./volatility.js";
+
+/** What a projection knows about the operators that produce its rows. */
+export interface InputTraits {
+  /** Whether the rows arrive ordered by the first sort key. */
+  readonly isInOrder?: ((run: Running) => boolean) | undefined;
+  /** Producing rows commits batches, so a limit must not stop it. */
+  readonly commitsBatches?: boolean;
+}
 
 /** `ORDER BY`, `SKIP` and `LIMIT`. */
 export function compileOrdering(
@@ -18,7 +27,7 @@ export function compileOrdering(
   items: readonly ProjectionItem[],
   visible: Scope,
   before: Scope,
-  isInOrder?: (run: Running) => boolean,
+  { isInOrder, commitsBatches = false }: InputTraits,
 ): readonly Operator[] {
   const operators: Operator[] = [];
   const skip = compileCount(c, projection.skip, "SKIP", before);
@@ -33,7 +42,8 @@ export function compileOrdering(
       .join(", ");
     operators.push(sortRows(keys, skip, limit, details, isInOrder));
   }
-  if (skip !== undefined || limit !== undefined) operators.push(limitRows(skip, limit));
+  if (skip !== undefined || limit !== undefined)
+    operators.push(limitRows(skip, limit, commitsBatches));
   return operators;
 }
 
@@ -115,7 +125,17 @@ function compileCount(
     const message = `${what} takes a number that is not negative, not ${constant}`;
     throw syntaxError("NegativeIntegerArgument", message, expression.at);
   }
-  return { ...compiled, evaluate: checkedCount(compiled, what, expression.at) };
+  const evaluate = checkedCount(compiled, what, expression.at);
+  return { ...compiled, evaluate: isVolatile(c, expression) ? once(evaluate) : evaluate };
+}
+
+/** The sort and the limit after it must agree on a count such as `toInteger(rand() * 10)`. */
+function once(evaluate: Compiled["evaluate"]): Compiled["evaluate"] {
+  return (row, run) => {
+    const count = run.constants.get(evaluate) ?? evaluate(row, run);
+    run.constants.set(evaluate, count);
+    return count;
+  };
 }
 
 function checkedCount({ evaluate }: Compiled, what: string, at: number): Compiled["evaluate"] {

@@ -21,6 +21,7 @@ import { labelTest } from "./labels.js";
 import { namesIn } from "./names.js";
 import type { Binding, Scope } from "./scope.js";
 import { EDGE, listOf, NODE, PATH, type StaticType } from "./types.js";
+import { isVolatile } from "./volatility.js";
 
 /** Turns the patterns and WHERE of one MATCH into what the planner works with. */
 export function compilePatterns(
@@ -71,7 +72,7 @@ class PatternReader implements MatchSpec {
       throw syntaxError("InvalidArgumentType", message, pattern.at);
     }
     if (pattern.variable === undefined) return;
-    if (this.#scope.has(pattern.variable)) throw alreadyBound(pattern.variable, pattern.at);
+    if (this.#scope.isDeclared(pattern.variable)) throw alreadyBound(pattern.variable, pattern.at);
     const { slot } = this.#scope.declare(pattern.variable, PATH);
     this.fills.add(slot);
     for (const node of nodes) (this.nodes.get(node) as NodeSpec).inPath = true;
@@ -129,7 +130,7 @@ class PatternReader implements MatchSpec {
       };
       const label = labels.kind === "name" ? { label: labels.name } : {};
       const slots = this.#own([slot, ...this.#slotsOf(labels)]);
-      this.conditions.push({ slots, test: has, text, ...label });
+      this.#add(labels, { slots, test: has, text, ...label });
     }
     this.#propertyConditions(properties, slot, variable ?? "");
     for (const part of where === undefined ? [] : conjuncts(where)) this.#condition(part);
@@ -143,7 +144,7 @@ class PatternReader implements MatchSpec {
     for (const { key, value } of properties.entries) {
       const { evaluate } = this.#c.expression(value, this.#scope);
       const needed = this.#slotsOf(value);
-      this.conditions.push({
+      this.#add(value, {
         slots: this.#own([slot, ...needed]),
         test: (row, run) =>
           equals(propertyOf(row[slot] as Value, key, run), evaluate(row, run)) === true,
@@ -156,7 +157,7 @@ class PatternReader implements MatchSpec {
   /** `(n $map)` where it is allowed, and maps that are made elsewhere. */
   #mapCondition(properties: Expression, slot: number, name: string): void {
     const { evaluate } = this.#c.expression(properties, this.#scope);
-    this.conditions.push({
+    this.#add(properties, {
       slots: this.#own([slot, ...this.#slotsOf(properties)]),
       test: (row, run) => hasAll(row[slot] as Value, evaluate(row, run), run),
       text: `${name} has ${describeExpression(properties)}`,
@@ -225,7 +226,7 @@ class PatternReader implements MatchSpec {
 
   #typeCondition(types: LabelExpression, slot: number): void {
     const test = labelTest(this.#c, types, this.#scope);
-    this.conditions.push({
+    this.#add(types, {
       slots: this.#own([slot, ...this.#slotsOf(types)]),
       test: (row, run) => test([(row[slot] as EdgeValue).type], row, run),
       text: `:${describeLabels(types)}`,
@@ -302,13 +303,21 @@ class PatternReader implements MatchSpec {
 
   // ---- conditions ----
 
+  /** No index answers a volatile condition: the seek and the test would see different values. */
+  #add(source: Expression | LabelExpression, condition: Condition): void {
+    const { slots, test, text } = condition;
+    this.conditions.push(
+      isVolatile(this.#c, source) ? { slots, test, text, isVolatile: true } : condition,
+    );
+  }
+
   #condition(expression: Expression): void {
     const { evaluate } = this.#c.predicate(expression, this.#scope);
     const { at } = expression;
     const seek = this.#seekOf(expression);
     const bounds = seek === undefined ? this.#boundsOf(expression) : [];
     const either = this.#eitherOf(expression);
-    this.conditions.push({
+    this.#add(expression, {
       slots: this.#own(this.#slotsOf(expression)),
       test: (row, run) => truth(evaluate(row, run), at) === true,
       text: describeExpression(expression),

@@ -230,7 +230,7 @@ function compileYield(
       const message = `${procedure.name} has no column ${field}: it has ${known}`;
       throw syntaxError("UndefinedVariable", message, at);
     }
-    if (scope.has(name)) throw alreadyBound(name, at);
+    if (scope.isDeclared(name)) throw alreadyBound(name, at);
     return { name, slot: scope.declare(name, ANY).slot, place };
   });
 }

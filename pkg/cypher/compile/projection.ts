@@ -1,13 +1,12 @@
 import { syntaxError } from "../errors.js";
 import { distinctRows, filterRows, projectRows } from "../run/row-operators.js";
-import type { Running } from "../run/running.js";
 import type { Expression, Projection, ProjectionItem } from "../syntax/ast.js";
 import { Aggregation, hasAggregate } from "./aggregation.js";
 import type { Compiled, Compiler, Operator } from "./compiler.js";
 import { describeExpression } from "./describe.js";
 import { fingerprint, namesIn, rewrite } from "./names.js";
-import { compileOrdering } from "./ordering.js";
-import { Scope } from "./scope.js";
+import { compileOrdering, type InputTraits } from "./ordering.js";
+import type { Scope } from "./scope.js";
 
 export interface Projected {
   readonly operators: readonly Operator[];
@@ -27,9 +26,9 @@ export function compileProjection(
   projection: Projection,
   scope: Scope,
   isReturn: boolean,
-  isInOrder?: (run: Running) => boolean,
+  input: InputTraits = {},
 ): Projected {
-  const projected = project(c, projection, scope, isReturn, isInOrder);
+  const projected = project(c, projection, scope, isReturn, input);
   checkAliases(projection, isReturn);
   return projected;
 }
@@ -39,13 +38,13 @@ function project(
   projection: Projection,
   scope: Scope,
   isReturn: boolean,
-  isInOrder: ((run: Running) => boolean) | undefined,
+  input: InputTraits,
 ): Projected {
   const items = allItems(projection, scope, isReturn);
   checkNames(items);
   const aggregation = new Aggregation(c, scope, items);
-  if (aggregation.isNeeded) return aggregated(c, projection, scope, items, aggregation);
-  const after = new Scope(scope.frame);
+  if (aggregation.isNeeded) return aggregated(c, projection, scope, items, aggregation, input);
+  const after = scope.projected();
   const sets: { slot: number; compiled: Compiled }[] = [];
   for (const item of items) {
     const { expression } = item;
@@ -62,7 +61,7 @@ function project(
   if (projection.distinct) operators.push(distinctRows(columns.map(({ slot }) => slot)));
   // Without DISTINCT the old variables can still be sorted by and filtered on.
   const visible = projection.distinct ? after : scope.inner().adopt(after);
-  operators.push(...compileOrdering(c, projection, items, visible, scope, isInOrder));
+  operators.push(...compileOrdering(c, projection, items, visible, scope, input));
   operators.push(...compileWhere(c, projection, items, visible, scope));
   return { operators, scope: after, columns };
 }
@@ -73,11 +72,12 @@ function aggregated(
   scope: Scope,
   items: readonly ProjectionItem[],
   aggregation: Aggregation,
+  input: InputTraits,
 ): Projected {
   const { operators, after } = aggregation.compile(describeItems(items));
   const columns = columnsOf(items, after);
   if (projection.distinct) operators.push(distinctRows(columns.map(({ slot }) => slot)));
-  operators.push(...compileOrdering(c, projection, items, after, scope));
+  operators.push(...compileOrdering(c, projection, items, after, scope, input));
   operators.push(...compileWhere(c, projection, items, after, scope));
   return { operators, scope: after, columns };
 }
@@ -135,8 +135,12 @@ function checkAliases(projection: Projection, isReturn: boolean): void {
 /** With `*` written out. */
 function allItems(projection: Projection, scope: Scope, isReturn: boolean): ProjectionItem[] {
   const { at, star } = projection;
-  const names = star ? scope.names.filter((name) => !name.startsWith(" ")).sort() : [];
-  if (star && names.length === 0 && projection.items.length === 0 && isReturn) {
+  const visible = star ? scope.names.filter((name) => !name.startsWith(" ")).sort() : [];
+  // Imports stay in scope anyway; as items they would become grouping keys or duplicate columns.
+  const own = visible.filter((name) => !scope.isImport(name));
+  const needsColumn = isReturn && projection.items.length === 0;
+  const names = needsColumn && own.length === 0 ? visible : own;
+  if (star && names.length === 0 && needsColumn) {
     const message = "RETURN * is not allowed when there are no variables in scope";
     throw syntaxError("NoVariablesInScope", message, at);
   }

@@ -37,6 +37,8 @@ interface QueryPlace {
   readonly isExpression?: boolean;
   /** Inside CALL { … }: RETURN may be missing. */
   readonly isCall?: boolean;
+  /** The scope that a branch of the UNION starts with, if the branches differ. */
+  readonly scopeOf?: (part: SingleQuery) => Scope;
 }
 
 const WRITING: ReadonlySet<Clause["kind"]> = new Set([
@@ -50,29 +52,24 @@ const WRITING: ReadonlySet<Clause["kind"]> = new Set([
 
 /** Whether running it can change the graph. */
 export function isWriting(c: Compiler, query: Query): boolean {
-  return query.parts.some(({ clauses }) =>
-    clauses.some((clause) => {
-      if (clause.kind === "subquery-call") return isWriting(c, clause.query);
-      if (clause.kind !== "procedure") return WRITING.has(clause.kind);
-      return WRITING_MODES.includes(c.procedures.get(clause.name.toLowerCase())?.mode);
-    }),
+  return query.parts.some(({ clauses }) => clauses.some((clause) => isWritingClause(c, clause)));
+}
+
+function isWritingClause(c: Compiler, clause: Clause): boolean {
+  if (clause.kind === "subquery-call") return isWriting(c, clause.query);
+  if (clause.kind !== "procedure") return WRITING.has(clause.kind);
+  return WRITING_MODES.includes(c.procedures.get(clause.name.toLowerCase())?.mode);
+}
+
+/** Whether a `CALL { … } IN TRANSACTIONS` is among the clauses, at any depth. */
+export function hasTransactions(clauses: readonly Clause[]): boolean {
+  return clauses.some(
+    (clause) =>
+      clause.kind === "subquery-call" &&
+      (clause.transactions !== undefined ||
+        clause.query.parts.some((part) => hasTransactions(part.clauses))),
   );
 }
-
-/** What gives rows or values without a look at the graph, unless a pattern is in it. */
-const FREE: ReadonlySet<Clause["kind"]> = new Set(["load-csv", "unwind", "with"]);
-
-function readsGraph(clauses: readonly Clause[]): boolean {
-  return clauses.some((clause) => !FREE.has(clause.kind) || hasPattern(clause));
-}
-
-function hasPattern(part: unknown): boolean {
-  if (typeof part !== "object" || part === null) return false;
-  const isOne = "kind" in part && PATTERNS.has(part.kind);
-  return isOne || Object.values(part).some(hasPattern);
-}
-
-const PATTERNS: ReadonlySet<unknown> = new Set(["pattern", "pattern-comprehension", "subquery"]);
 
 export function compileQuery(
   c: Compiler,
@@ -81,7 +78,9 @@ export function compileQuery(
   place: QueryPlace = {},
 ): CompiledQuery {
   checkUnions(query);
-  const parts = query.parts.map((part) => compileSingle(c, part, scope.inner(), place));
+  const parts = query.parts.map((part) =>
+    compileSingle(c, part, place.scopeOf?.(part) ?? scope.inner(), place),
+  );
   const first = parts[0] as CompiledQuery;
   if (parts.length === 1) return first;
   const names = first.columns.map(({ name }) => name);
@@ -167,12 +166,13 @@ function compileSingle(
   scope: Scope,
   place: QueryPlace,
 ): CompiledQuery {
+  const outer = scope.names;
   const builder = new QueryBuilder(c, scope, clauses, place);
   clauses.forEach((clause, index) => {
     builder.add(clause, index === clauses.length - 1);
   });
   const { operators, columns } = builder;
-  const count = countFromStore(clauses, operators, columns);
+  const count = countFromStore(clauses, operators, columns, outer);
   return count === undefined ? builder : { operators: [count], columns, scope: builder.scope };
 }
 
@@ -183,6 +183,7 @@ class QueryBuilder implements CompiledQuery {
   readonly #c: Compiler;
   readonly #clauses: readonly Clause[];
   readonly #place: QueryPlace;
+  #commitsBatches = false;
 
   constructor(c: Compiler, scope: Scope, clauses: readonly Clause[], place: QueryPlace) {
     this.#c = c;
@@ -214,12 +215,7 @@ class QueryBuilder implements CompiledQuery {
         break;
       }
       case "subquery-call":
-        this.operators.push(
-          ...compileSubqueryCall(c, clause, this.scope, compileQuery, {
-            writes: isWriting(c, clause.query),
-            streams: !readsGraph(this.#clauses.slice(0, this.#clauses.indexOf(clause))),
-          }),
-        );
+        this.#call(clause);
         break;
       case "load-csv":
         this.operators.push(compileLoadCsv(c, clause, this.scope));
@@ -234,16 +230,21 @@ class QueryBuilder implements CompiledQuery {
     }
   }
 
+  #call(clause: ClauseOf<"subquery-call">): void {
+    const at = this.#clauses.indexOf(clause);
+    const traits = {
+      writes: isWriting(this.#c, clause.query) || hasTransactions([clause]),
+      before: this.#place.isCall ? undefined : this.#clauses.slice(0, at),
+      after: this.#clauses.slice(at + 1),
+    };
+    this.operators.push(compileSubqueryCall(this.#c, clause, this.scope, compileQuery, traits));
+    this.#commitsBatches ||= hasTransactions([clause]);
+  }
+
   #project(clause: ClauseOf<"with" | "return">): void {
     const isReturn = clause.kind === "return";
-    const isInOrder = this.#firstRows(clause);
-    const projected = compileProjection(
-      this.#c,
-      clause.projection,
-      this.scope,
-      isReturn,
-      isInOrder,
-    );
+    const input = { isInOrder: this.#firstRows(clause), commitsBatches: this.#commitsBatches };
+    const projected = compileProjection(this.#c, clause.projection, this.scope, isReturn, input);
     this.operators.push(...projected.operators);
     this.scope = projected.scope;
     if (isReturn) this.columns = projected.columns;
@@ -267,7 +268,10 @@ class QueryBuilder implements CompiledQuery {
 
   #checkPlace(clause: Clause, isLast: boolean): void {
     const { at, kind } = clause;
-    if (this.#place.isExpression && WRITING.has(kind)) {
+    if (
+      this.#place.isExpression &&
+      (isWritingClause(this.#c, clause) || hasTransactions([clause]))
+    ) {
       const message = "A query inside an expression can only read: write in a clause of its own";
       throw syntaxError("InvalidClauseComposition", message, at);
     }
@@ -314,7 +318,7 @@ function compileWrite(c: Compiler, clause: WritingClause, scope: Scope): Operato
 function compileUnwind(c: Compiler, clause: ClauseOf<"unwind">, scope: Scope): Operator {
   const list = c.expression(clause.list, scope);
   const item = list.type.kind === "list" ? (list.type.item ?? ANY) : ANY;
-  if (scope.has(clause.variable)) {
+  if (scope.isDeclared(clause.variable)) {
     const message = `Variable \`${clause.variable}\` already declared`;
     throw syntaxError("VariableAlreadyBound", message, clause.at);
   }
@@ -369,10 +373,14 @@ function compileLoadCsv(c: Compiler, clause: ClauseOf<"load-csv">, scope: Scope)
 
 /** A query inside an expression: it sees the outer variables and only reads. */
 export function compileExpressionQuery(c: Compiler, query: Query, scope: Scope): Nested {
-  const compiled = compileQuery(c, query, scope, { isExpression: true });
+  const inner = scope.importingAll();
+  const compiled = compileQuery(c, query, inner, { isExpression: true });
   const { operators } = compiled;
   return {
-    execute: (row, run) => runOperators(operators, single(row.slice()), run),
+    execute: (row, run) => {
+      run.argumentRows.set(inner.imports, row);
+      return runOperators(operators, single(row.slice()), run);
+    },
     columns: compiled.columns.map((column) => ({ ...column, type: ANY })),
     describe: (run) => operators.flatMap((one) => one.describe(run)),
   };

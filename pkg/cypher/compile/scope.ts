@@ -20,34 +20,64 @@ export interface Binding {
   used: boolean;
 }
 
+/** Outer variables that are constants of a subquery: no projection inside it drops them. */
+export type Imports = ReadonlyMap<string, Binding>;
+
+const NO_IMPORTS: Imports = new Map();
+
 /** The variables that can be seen at one place of the query. */
 export class Scope {
   readonly #bindings: Map<string, Binding>;
+  /** Imports that the last projection did not list. */
+  readonly #carried = new Set<string>();
 
   constructor(
     readonly frame: Frame,
-    bindings: Iterable<readonly [string, Binding]> = [],
+    readonly imports: Imports = NO_IMPORTS,
   ) {
-    this.#bindings = new Map(bindings);
+    this.#bindings = new Map(imports);
   }
 
   get names(): readonly string[] {
     return [...this.#bindings.keys()];
   }
 
-  get bindings(): readonly Binding[] {
-    return [...this.#bindings.values()];
-  }
-
   /** For variables of an inner expression: they share the row and are forgotten afterwards. */
   inner(): Scope {
-    return new Scope(this.frame, this.#bindings);
+    const inner = new Scope(this.frame, this.imports);
+    inner.#bindings.clear();
+    for (const [name, binding] of this.#bindings) inner.#bindings.set(name, binding);
+    for (const name of this.#carried) inner.#carried.add(name);
+    return inner;
   }
 
-  /** Adds what another scope sees; its names win. */
-  adopt(other: Scope): this {
-    for (const [name, binding] of other.#bindings) this.#bindings.set(name, binding);
+  /** The scope of a subquery that imports every variable. */
+  importingAll(): Scope {
+    return new Scope(this.frame, new Map(this.#bindings));
+  }
+
+  /** The scope after a projection, before its items are declared. */
+  projected(): Scope {
+    const after = new Scope(this.frame, this.imports);
+    for (const name of this.imports.keys()) after.#carried.add(name);
+    return after;
+  }
+
+  /** Adds the items of a projection; its names win. */
+  adopt(after: Scope): this {
+    for (const [name, binding] of after.#bindings) {
+      if (after.isDeclared(name)) this.alias(name, binding);
+    }
     return this;
+  }
+
+  isImport(name: string): boolean {
+    return this.imports.has(name) && this.imports.get(name) === this.#bindings.get(name);
+  }
+
+  /** Whether declaring the name is an error. An import that a projection omitted may be shadowed. */
+  isDeclared(name: string): boolean {
+    return this.#bindings.has(name) && !this.#carried.has(name);
   }
 
   has(name: string): boolean {
@@ -75,12 +105,13 @@ export class Scope {
   /** Hides an outer variable of the same name. */
   declare(name: string, type: StaticType): Binding {
     const binding = { name, slot: this.frame.slot(), type, used: false };
-    this.#bindings.set(name, binding);
+    this.alias(name, binding);
     return binding;
   }
 
   /** The same value seen under another name. */
   alias(name: string, binding: Binding): void {
     this.#bindings.set(name, binding);
+    this.#carried.delete(name);
   }
 }

@@ -1,32 +1,33 @@
 import type { Value } from "../../values/index.js";
-import { CypherError, syntaxError } from "../errors.js";
 import { single } from "../match/run-steps.js";
 import { operator } from "../run/row-operators.js";
 import type { Row, Rows, Running } from "../run/running.js";
-import { refuseDangling } from "../run/writes.js";
-import type { ClauseOf, Query, TransactionsOption } from "../syntax/ast.js";
-import type { Compiler, Evaluate, Operator } from "./compiler.js";
-import { requireConstant } from "./constants.js";
+import type { ClauseOf, Query, SingleQuery } from "../syntax/ast.js";
+import type { Compiler, Operator } from "./compiler.js";
+import { inTransactions, type Neighbours } from "./in-transactions.js";
 import { alreadyBound } from "./patterns.js";
 import type { Column } from "./projection.js";
-import { Scope } from "./scope.js";
-import { ANY, MAP } from "./types.js";
+import { type Imports, Scope } from "./scope.js";
+import { ANY } from "./types.js";
 
 interface Body {
   readonly operators: readonly Operator[];
   readonly columns: readonly Column[];
 }
 
-type CompileQuery = (c: Compiler, query: Query, scope: Scope, place: { isCall: boolean }) => Body;
+type CompileQuery = (
+  c: Compiler,
+  query: Query,
+  scope: Scope,
+  place: { isCall: boolean; scopeOf?: (part: SingleQuery) => Scope },
+) => Body;
 
-/** Columns of the body, at their slots outside. */
-type Outputs = readonly { readonly from: number; readonly to: number }[];
-
-interface SubqueryTraits {
-  /** The body does. */
-  readonly writes: boolean;
-  /** The rows before it do not depend on the graph, so that not all are needed before the first commit. */
-  readonly streams: boolean;
+interface Call {
+  readonly operators: readonly Operator[];
+  readonly imports: Imports;
+  /** Columns of the body, at their slots outside. */
+  readonly outputs: readonly { readonly from: number; readonly to: number }[];
+  readonly optional: boolean;
 }
 
 /** `CALL { … }`: the body runs once for each row, and its columns are added to it. */
@@ -35,20 +36,28 @@ export function compileSubqueryCall(
   clause: ClauseOf<"subquery-call">,
   scope: Scope,
   compileQuery: CompileQuery,
-  { writes, streams }: SubqueryTraits,
-): readonly Operator[] {
-  const body = compileQuery(c, clause.query, importedScope(clause, scope), { isCall: true });
-  const outputs = body.columns.map(({ name, slot }) => {
-    if (scope.has(name)) throw alreadyBound(name, clause.at);
+  { writes, ...neighbours }: Neighbours & { readonly writes: boolean },
+): Operator {
+  const { optional, transactions, query } = clause;
+  const inner = importedScope(clause, scope);
+  const scopeOf = (part: SingleQuery) =>
+    clause.imports === undefined ? importedByWith(part, scope) : inner.inner();
+  const { operators, columns } = compileQuery(c, query, inner, { isCall: true, scopeOf });
+  const outputs = columns.map(({ name, slot }) => {
+    if (scope.isDeclared(name)) throw alreadyBound(name, clause.at);
     return { from: slot, to: scope.declare(name, ANY).slot };
   });
-  const { optional, transactions } = clause;
-  const children = (run: Running | undefined) => body.operators.flatMap((one) => one.describe(run));
+  const call = { operators, imports: inner.imports, outputs, optional };
+  const children = (run: Running | undefined) => operators.flatMap((one) => one.describe(run));
   if (transactions !== undefined) {
-    const execute = inTransactions(c, transactions, { body, outputs, streams }, scope);
-    return [operator("TransactionForeach", "", execute, children)];
+    const body = {
+      rowsOf: (row: Row, run: Running) => bodyRows(call, row, run),
+      outputs: outputs.map(({ to }) => to),
+    };
+    const execute = inTransactions(c, transactions, body, scope, neighbours);
+    return operator("TransactionForeach", "", execute, children);
   }
-  if (!writes) return [operator("Apply", "", forEachRow(body, outputs, optional), children)];
+  if (!writes) return operator("Apply", "", forEachRow(call), children);
   const execute = function* (input: Rows, run: Running): Rows {
     const rows: Row[] = [];
     // A body that writes must have run for every row before the next clause sees one.
@@ -58,56 +67,54 @@ export function compileSubqueryCall(
     }
     const results: Row[] = [];
     for (const row of rows) {
-      for (const result of bodyRows(body, outputs, row, run, optional)) {
+      for (const result of bodyRows(call, row, run)) {
         if (result === null) yield null;
         else results.push(result);
       }
     }
     yield* results;
   };
-  return [operator("Apply", "", execute, children)];
+  return operator("Apply", "", execute, children);
 }
 
-function forEachRow(body: Body, outputs: Outputs, optional: boolean): Operator["execute"] {
+function forEachRow(call: Call): Operator["execute"] {
   return function* (input, run) {
     for (const row of input) {
       if (row === null) yield null;
-      else yield* bodyRows(body, outputs, row, run, optional);
+      else yield* bodyRows(call, row, run);
     }
   };
 }
 
-function importedScope(clause: ClauseOf<"subquery-call">, scope: Scope): Scope {
-  const { imports } = clause;
+/** What a scope clause, `CALL (a, b)` or `CALL (*)`, imports. */
+function importedScope({ imports = [] }: ClauseOf<"subquery-call">, scope: Scope): Scope {
+  if (imports === "*") return scope.importingAll();
+  return new Scope(
+    scope.frame,
+    new Map(imports.map(({ name, at }) => [name, scope.use(name, at)])),
+  );
+}
+
+/**
+ * Without a scope clause, each branch of a UNION imports what its own leading WITH names. Those are
+ * ordinary variables, which a later WITH drops.
+ */
+function importedByWith({ clauses: [first] }: SingleQuery, scope: Scope): Scope {
   const inner = new Scope(scope.frame);
-  if (imports === "*") return scope.inner();
-  if (imports !== undefined) {
-    for (const { name, at } of imports) inner.alias(name, scope.use(name, at));
-    return inner;
-  }
-  // The older form begins with a WITH that only names what it takes from outside.
-  const imported = clause.query.parts.map(({ clauses }) => clauses[0]);
-  for (const first of imported) {
-    if (first?.kind !== "with") continue;
-    const names = first.projection.star
-      ? scope.names
-      : first.projection.items.flatMap(({ expression }) =>
-          expression.kind === "variable" ? [expression.name] : [],
-        );
-    for (const name of names) {
-      if (scope.has(name)) inner.alias(name, scope.use(name, first.at));
-    }
+  if (first?.kind !== "with") return inner;
+  const names = first.projection.star
+    ? scope.names
+    : first.projection.items.flatMap(({ expression }) =>
+        expression.kind === "variable" ? [expression.name] : [],
+      );
+  for (const name of names) {
+    if (scope.has(name)) inner.alias(name, scope.use(name, first.at));
   }
   return inner;
 }
 
-function* bodyRows(
-  { operators }: Body,
-  outputs: Outputs,
-  row: Row,
-  run: Running,
-  optional: boolean,
-): Rows {
+function* bodyRows({ operators, imports, outputs, optional }: Call, row: Row, run: Running): Rows {
+  if (imports.size > 0) run.argumentRows.set(imports, row);
   let rows: Rows = single(row.slice());
   for (const one of operators) rows = run.counted(one, one.execute(rows, run));
   let isFound = false;
@@ -125,106 +132,4 @@ function* bodyRows(
   if (outputs.length > 0 && (isFound || !optional)) return;
   for (const { to } of outputs) row[to] = null;
   yield row;
-}
-
-const ROWS_PER_TRANSACTION = 1000;
-
-/** The caller commits at the pauses that ask for it; the draft is empty afterwards. */
-function inTransactions(
-  c: Compiler,
-  option: TransactionsOption,
-  { body, outputs, streams }: { body: Body; outputs: Outputs } & Pick<SubqueryTraits, "streams">,
-  scope: Scope,
-): Operator["execute"] {
-  const { rows: size, onError, report } = option;
-  if (size !== undefined) requireConstant(size, "The number of rows");
-  const count: Evaluate = size ? c.expression(size, scope).evaluate : () => ROWS_PER_TRANSACTION;
-  const status = report === undefined ? undefined : scope.declare(report, MAP).slot;
-  if (status !== undefined && onError === "fail") {
-    const message = "REPORT STATUS needs ON ERROR CONTINUE or ON ERROR BREAK";
-    throw syntaxError("InvalidClauseComposition", message, option.at);
-  }
-  return function* (input, run) {
-    const size = Math.max(1, Number(count([], run)));
-    let isBroken = false;
-    for (const some of batches(input, size, streams)) {
-      if (some === null) {
-        yield null;
-        continue;
-      }
-      const results: Row[] = [];
-      const failure: Error | undefined = isBroken
-        ? undefined
-        : yield* runBatch(some, body, outputs, run, results);
-      if (failure !== undefined && onError === "fail") throw failure;
-      const isDone = failure === undefined && !isBroken;
-      const shown = isDone ? results : some.map((row) => withNulls(row, outputs));
-      for (const row of shown) {
-        if (status !== undefined) row[status] = statusOf(isBroken, failure);
-        yield row;
-      }
-      isBroken ||= failure !== undefined && onError === "break";
-    }
-  };
-}
-
-/** @param streams - gives the first rows before the last ones are there */
-function* batches(input: Rows, size: number, streams: boolean): Generator<Row[] | null> {
-  let rows: Row[] = [];
-  for (const row of input) {
-    if (row === null) {
-      yield null;
-      continue;
-    }
-    rows.push(row);
-    if (!streams || rows.length < size) continue;
-    yield rows;
-    rows = [];
-  }
-  for (let at = 0; at < rows.length; at += size) yield rows.slice(at, at + size);
-}
-
-function* runBatch(
-  rows: readonly Row[],
-  body: Body,
-  outputs: Outputs,
-  run: Running,
-  results: Row[],
-): Generator<null, Error | undefined> {
-  const mark = run.draft.mark();
-  try {
-    for (const row of rows) {
-      for (const found of bodyRows(body, outputs, row, run, false)) {
-        if (found === null) yield null;
-        else results.push(found);
-      }
-    }
-    refuseDangling(run);
-  } catch (error) {
-    if (!(error instanceof CypherError)) throw error;
-    run.draft.undoTo(mark);
-    run.deletedNodes.clear();
-    return error;
-  }
-  run.commitWanted = true;
-  yield null;
-  run.commitWanted = false;
-  run.deletedNodes.clear();
-  const failure = run.commitError;
-  run.commitError = undefined;
-  return failure;
-}
-
-function withNulls(row: Row, outputs: Outputs): Row {
-  for (const { to } of outputs) row[to] = null;
-  return row;
-}
-
-function statusOf(isSkipped: boolean, failure: Error | undefined): Value {
-  return new Map<string, Value>([
-    ["started", !isSkipped],
-    ["committed", !isSkipped && failure === undefined],
-    ["transactionId", null],
-    ["errorMessage", failure?.message ?? null],
-  ]);
 }

@@ -13,15 +13,17 @@ import {
   patchThing,
   replaceProperties,
 } from "../run/writes.js";
-import type { ClauseOf, Expression, RemoveItem, SetItem } from "../syntax/ast.js";
+import type { ClauseOf, Expression, PathPattern, RemoveItem, SetItem } from "../syntax/ast.js";
 import type { Compiler, Operator } from "./compiler.js";
 import { Creation } from "./creation.js";
 import { describeExpression } from "./describe.js";
 import { expectKinds, wrongType } from "./failures.js";
 import { givenLabels } from "./labels.js";
+import { namesIn, patternVariables } from "./names.js";
 import { alreadyBound, compilePatterns } from "./patterns.js";
 import type { Scope } from "./scope.js";
 import { ANY, type StaticType } from "./types.js";
+import { isVolatile } from "./volatility.js";
 
 type Write = (row: Row, run: Running) => void;
 
@@ -190,7 +192,7 @@ export function compileDelete(c: Compiler, clause: ClauseOf<"delete">, scope: Sc
 }
 
 export function compileMerge(c: Compiler, clause: ClauseOf<"merge">, scope: Scope): Operator {
-  const { pattern } = clause;
+  const { pattern, evaluateOnce } = hoistVolatile(c, clause.pattern, scope);
   for (const edge of pattern.edges) {
     const variable = "variable" in edge ? edge.variable : undefined;
     if (variable !== undefined && scope.has(variable)) throw alreadyBound(variable, edge.at);
@@ -204,7 +206,7 @@ export function compileMerge(c: Compiler, clause: ClauseOf<"merge">, scope: Scop
   const creation = new Creation(c, scope, spec.fills);
   creation.add(pattern, { nodes, edges: spec.edges.map(({ slot }) => slot) });
   creation.withPaths(spec.paths);
-  const refuseNulls = nullCheck(c, clause, scope);
+  const refuseNulls = nullCheck(c, pattern, scope);
   const onCreate = clause.onCreate.map((item) => compileSetItem(c, item, scope));
   const onMatch = clause.onMatch.map((item) => compileSetItem(c, item, scope));
   const matches = findMatches(spec);
@@ -216,6 +218,7 @@ export function compileMerge(c: Compiler, clause: ClauseOf<"merge">, scope: Scop
     }
     const results: Row[] = [];
     for (const row of rows) {
+      evaluateOnce(row, run);
       refuseNulls(row, run);
       const found = [...run.uninterrupted(matches(row, run))];
       if (found.length === 0) {
@@ -233,8 +236,41 @@ export function compileMerge(c: Compiler, clause: ClauseOf<"merge">, scope: Scop
   });
 }
 
+/** MERGE must create the value that it looked for, so a volatile one is evaluated once per row. */
+function hoistVolatile(
+  c: Compiler,
+  pattern: PathPattern,
+  scope: Scope,
+): { readonly pattern: PathPattern; readonly evaluateOnce: Write } {
+  const hoisted: Write[] = [];
+  const unbound = [...patternVariables(pattern)].filter((name) => !scope.has(name));
+  const hoist = (value: Expression): Expression => {
+    if (!isVolatile(c, value) || unbound.some((name) => namesIn(value).has(name))) return value;
+    const { evaluate, type } = c.expression(value, scope);
+    const { name, slot } = scope.declare(` merged ${value.at}`, type);
+    hoisted.push((row, run) => {
+      row[slot] = evaluate(row, run);
+    });
+    return { kind: "variable", name, at: value.at };
+  };
+  const element = <T extends PathPattern["edges" | "nodes"][number]>(one: T): T => {
+    if (!("properties" in one) || one.properties?.kind !== "map") return one;
+    const entries = one.properties.entries.map((entry) => ({
+      ...entry,
+      value: hoist(entry.value),
+    }));
+    return { ...one, properties: { ...one.properties, entries } };
+  };
+  return {
+    pattern: { ...pattern, nodes: pattern.nodes.map(element), edges: pattern.edges.map(element) },
+    evaluateOnce: (row, run) => {
+      for (const write of hoisted) write(row, run);
+    },
+  };
+}
+
 /** Null equals nothing, so MERGE would create again and again. */
-function nullCheck(c: Compiler, { pattern }: ClauseOf<"merge">, scope: Scope): Write {
+function nullCheck(c: Compiler, pattern: PathPattern, scope: Scope): Write {
   const values = [...pattern.nodes, ...pattern.edges].flatMap((element) => {
     const properties = "properties" in element ? element.properties : undefined;
     if (properties?.kind !== "map") return [];

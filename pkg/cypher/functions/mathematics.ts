@@ -120,14 +120,19 @@ export const MATHEMATICAL_FUNCTIONS: readonly FunctionDefinition[] = [
   ),
   define("pi", "3.14159…", [], FLOAT, () => Math.PI),
   define("e", "2.71828…", [], FLOAT, () => Math.E),
-  define("rand", "A random number from 0 to 1.", [], FLOAT, (_values, run) => run.random()),
-  define("randomUUID", "A random UUID.", [], STRING, (_values, run) => randomUuid(run)),
+  {
+    ...define("rand", "A random number from 0 to 1.", [], FLOAT, (_values, run) => run.random()),
+    volatile: true,
+  },
+  {
+    ...define("randomUUID", "A random UUID.", [], STRING, (_values, run) => randomUuid(run)),
+    volatile: true,
+  },
 ];
 
-function randomUuid(run: Running): string {
-  const digit = (size: number, offset = 0) =>
-    (Math.floor(run.context.random() * size) + offset).toString(16);
-  return "xxxxxxxx-xxxx-4xxx-yxxx-xxxxxxxxxxxx".replace(/[xy]/g, (place) =>
-    place === "x" ? digit(16) : digit(4, 8),
-  );
+/** Version 4 of RFC 9562: 122 random bits. */
+function randomUuid({ context }: Running): string {
+  const hex = (digits: number, fixed = 0, bits = 4 * digits) =>
+    (fixed + Math.floor(context.random() * 2 ** bits)).toString(16).padStart(digits, "0");
+  return `${hex(8)}-${hex(4)}-4${hex(3)}-${hex(4, 0x8000, 14)}-${hex(12)}`;
 }

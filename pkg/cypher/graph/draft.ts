@@ -74,6 +74,14 @@ export class Draft {
   readonly #journal: Undo[] = [];
   readonly #seen = new Map<string, Seen>();
   #seenOverflow = false;
+  #commits = 0;
+  /** Where the batch that is being committed starts in the journal. */
+  #batchMark = 0;
+  /**
+   * Set from the first batch boundary on. Rows may then hold copies from an earlier snapshot, so an
+   * entity is read again by its id; this caches those reads for one batch. Null: it is deleted.
+   */
+  #reread: Map<string, NodeValue | EdgeValue | null> | undefined;
 
   constructor(source: GraphSource, options: DraftOptions = {}) {
     this.#source = source;
@@ -129,9 +137,41 @@ export class Draft {
     }
   }
 
-  /** Forgets all writes and sightings, as after a commit. */
+  /** How many batches have been committed. */
+  get commits(): number {
+    return this.#commits;
+  }
+
+  /** Whether the statement has passed a batch boundary. */
+  get isBatched(): boolean {
+    return this.#reread !== undefined;
+  }
+
+  /** Declares that the writes since `mark` are a batch, which the caller commits or abandons next. */
+  endBatch(mark: number): void {
+    this.#batchMark = mark;
+  }
+
+  /**
+   * Undoes the batch and its reads, and moves to a newer snapshot. Uncommitted writes of earlier
+   * clauses stay, with their guards.
+   */
+  abandonBatch(source: GraphSource): void {
+    this.undoTo(this.#batchMark);
+    for (const key of this.#seen.keys()) {
+      const written = key.startsWith("n:") ? this.#nodes : this.#edges;
+      if (!written.has(key.slice(2))) this.#seen.delete(key);
+    }
+    this.#seenOverflow = false;
+    this.#reread = new Map();
+    this.moveTo(source);
+  }
+
+  /** Forgets all writes and reads after a commit. */
   reset(source: GraphSource): void {
     this.#source = source;
+    this.#commits += 1;
+    this.#reread = new Map();
     this.#seenOverflow = false;
     for (const part of [this.#nodes, this.#edges, this.#byLabel, this.#byEnd]) part.clear();
     this.#byValue.clear();
@@ -275,25 +315,27 @@ export class Draft {
 
   /** The node as it is now, or undefined if it was deleted. What it holds counts as read. */
   currentNode(node: NodeValue): NodeValue | undefined {
+    const current = this.peekNode(node);
     if (this.#tracking) this.#read(`n:${node.id}`);
-    return this.peekNode(node);
+    return current;
   }
 
   /** The same for who writes without looking: it does not count as read. */
   peekNode(node: NodeValue): NodeValue | undefined {
     const entry = this.#nodes.size === 0 ? undefined : this.#nodes.get(node.id);
-    if (entry === undefined) return node;
+    if (entry === undefined) return this.#reread === undefined ? node : this.#readAgain(node);
     return entry.deleted ? undefined : entry.value;
   }
 
   currentEdge(edge: EdgeValue): EdgeValue | undefined {
+    const current = this.peekEdge(edge);
     if (this.#tracking) this.#read(`e:${edge.id}`);
-    return this.peekEdge(edge);
+    return current;
   }
 
   peekEdge(edge: EdgeValue): EdgeValue | undefined {
     const entry = this.#edges.size === 0 ? undefined : this.#edges.get(edge.id);
-    if (entry === undefined) return edge;
+    if (entry === undefined) return this.#reread === undefined ? edge : this.#readAgain(edge);
     return entry.deleted ? undefined : entry.value;
   }
 
@@ -347,12 +389,27 @@ export class Draft {
 
   // ---- inside ----
 
+  #readAgain<T extends NodeValue | EdgeValue>(copy: T): T | undefined {
+    const cache = this.#reread as Map<string, NodeValue | EdgeValue | null>;
+    const isNode = copy instanceof NodeValue;
+    const key = `${isNode ? "n" : "e"}:${copy.id}`;
+    let current = cache.get(key);
+    if (current === undefined) {
+      if (cache.size >= CYPHER_LIMITS.seenThingsMax) cache.clear();
+      current = (isNode ? this.node(copy.id) : this.edge(copy.id)) ?? null;
+      cache.set(key, current);
+    }
+    return (current ?? undefined) as T | undefined;
+  }
+
   #nodeEntry(node: NodeValue): NodeEntry {
     const known = this.#nodes.get(node.id);
     if (known !== undefined) return known;
     const base = this.#source.node(node.id);
     if (this.#tracking) this.#see(`n:${node.id}`, base?.version ?? 0, false, true);
-    return { base, value: node, patch: NOTHING, labels: NO_LABELS, deleted: false };
+    const value = this.peekNode(node);
+    const deleted = value === undefined;
+    return { base, value: value ?? node, patch: NOTHING, labels: NO_LABELS, deleted };
   }
 
   #edgeEntry(edge: EdgeValue): EdgeEntry {
@@ -360,7 +417,8 @@ export class Draft {
     if (known !== undefined) return known;
     const base = this.#source.edge(edge.id);
     if (this.#tracking) this.#see(`e:${edge.id}`, base?.version ?? 0, false, true);
-    return { base, value: edge, patch: NOTHING, deleted: false };
+    const value = this.peekEdge(edge);
+    return { base, value: value ?? edge, patch: NOTHING, deleted: value === undefined };
   }
 
   #writeNode(id: string, entry: NodeEntry): void {

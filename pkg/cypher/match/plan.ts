@@ -103,6 +103,8 @@ class Planner {
     for (const node of this.#spec.nodes.values()) {
       if (!this.#isKnown(node.slot)) this.#add(this.#wayIn([node]));
     }
+    const volatile = this.#conditions.filter(({ isVolatile }) => isVolatile);
+    if (volatile.length > 0) this.#steps.push({ kind: "filter", ...describe(volatile) });
     return this.#steps;
   }
 
@@ -112,8 +114,8 @@ class Planner {
 
   /** Takes the conditions that can be tested now. */
   #ready(): readonly Condition[] {
-    const ready = this.#conditions.filter(({ slots }) =>
-      slots.every((slot) => this.#isKnown(slot)),
+    const ready = this.#conditions.filter(
+      ({ slots, isVolatile }) => !isVolatile && slots.every((slot) => this.#isKnown(slot)),
     );
     this.#conditions = this.#conditions.filter((condition) => !ready.includes(condition));
     return ready;

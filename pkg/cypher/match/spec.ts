@@ -16,6 +16,8 @@ export interface Condition {
   readonly bounds?: readonly Seek[];
   /** One of these must hold, and nothing else would do. */
   readonly either?: readonly Seek[];
+  /** Its result differs with each call: it is tested once for each complete match. */
+  readonly isVolatile?: boolean;
   /** It only asks whether the node has this label. */
   readonly label?: string;
 }

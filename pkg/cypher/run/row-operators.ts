@@ -1,7 +1,7 @@
 import { groupingKey, order, type Value } from "../../values/index.js";
 import type { Compiled, Operator, PlanStep } from "../compile/compiler.js";
 import { located, truth, wrongType } from "../compile/failures.js";
-import type { Frame } from "../compile/scope.js";
+import type { Scope } from "../compile/scope.js";
 import { canBe, describeKinds, type StaticType, typeOfValue } from "../compile/types.js";
 import { type Aggregate, createAggregate } from "../functions/aggregates.js";
 import { orderKey } from "../match/range.js";
@@ -91,13 +91,16 @@ interface Group {
 }
 
 export function aggregateRows(
-  frame: Frame,
+  { frame, imports }: Scope,
   keys: readonly Assignment[],
   calls: readonly AggregateCall[],
   details: string,
 ): Operator {
+  /** A row in which only the imports of the enclosing subquery are bound. */
+  const emptyRow = (run: Running): Row =>
+    run.argumentRows.get(imports)?.slice() ?? new Array<Value>(frame.width).fill(null);
   const open = (values: readonly Value[], row: Row, run: Running): Group => {
-    const own: Row = new Array<Value>(frame.width).fill(null);
+    const own = emptyRow(run);
     keys.forEach(({ slot }, at) => {
       own[slot] = values[at] as Value;
     });
@@ -128,7 +131,7 @@ export function aggregateRows(
       if (run.isDue()) yield null;
     }
     if (keys.length === 0 && groups.size === 0) {
-      groups.set("", open([], new Array<Value>(frame.width).fill(null), run));
+      groups.set("", open([], emptyRow(run), run));
     }
     for (const { row, states } of groups.values()) {
       calls.forEach(({ slot }, at) => {
@@ -223,8 +226,13 @@ function countOf(count: Compiled, run: Running): number {
   return count.evaluate([], run) as number;
 }
 
-export function limitRows(skip: Compiled | undefined, limit: Compiled | undefined): Operator {
-  const name = limit === undefined ? "Skip" : "Limit";
+/** @param isExhaustive - consumes all of its input, because producing a row commits writes */
+export function limitRows(
+  skip: Compiled | undefined,
+  limit: Compiled | undefined,
+  isExhaustive: boolean,
+): Operator {
+  const name = limit === undefined ? "Skip" : isExhaustive ? "ExhaustiveLimit" : "Limit";
   return operator(name, "", function* (input, run) {
     let left = skip === undefined ? 0 : countOf(skip, run);
     let rest = limit === undefined ? Infinity : countOf(limit, run);
@@ -234,14 +242,17 @@ export function limitRows(skip: Compiled | undefined, limit: Compiled | undefine
         continue;
       }
       // Even LIMIT 0 asks for one row: writes before it happen all the same.
-      if (rest <= 0) return;
+      if (rest <= 0) {
+        if (isExhaustive) continue;
+        return;
+      }
       if (left > 0) {
         left -= 1;
         continue;
       }
       rest -= 1;
       yield row;
-      if (rest <= 0) return;
+      if (rest <= 0 && !isExhaustive) return;
     }
   });
 }

@@ -9,6 +9,9 @@ export type Row = Value[];
 /** Rows as they are made; null is a pause in which the caller may stop or do something else. */
 export type Rows = Generator<Row | null, void, void>;
 
+/** `retry`: the batch had a write conflict and runs again. An error fails the batch. */
+export type CommitFailure = "retry" | Error;
+
 /** One execution of a statement. */
 export class Running {
   readonly draft: Draft;
@@ -27,10 +30,14 @@ export class Running {
   readonly plans = new Map<object, unknown>();
   /** Matches whose rows do not come in the order that their plan has. */
   readonly unordered = new Set<object>();
+  /** The outer row that each running subquery started from, keyed by its imports. */
+  readonly argumentRows = new Map<object, Row>();
+  /** Values of expressions that are evaluated once per statement. */
+  readonly constants = new Map<object, Value>();
   /** Set before a pause in which the caller commits what the draft holds. */
   commitWanted = false;
-  /** The failure of that commit. */
-  commitError: Error | undefined;
+  /** Why that commit did not happen. */
+  commitFailure: CommitFailure | undefined;
   /** Nodes deleted without DETACH: at the end none may have relationships. */
   readonly deletedNodes = new Map<string, NodeValue>();
   #steps = 0;

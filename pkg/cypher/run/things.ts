@@ -15,15 +15,19 @@ import type { Running } from "./running.js";
 export function livingNode(node: NodeValue, run: Running): NodeValue {
   const current = run.draft.currentNode(node);
   if (current !== undefined) return current;
-  const message = `Node ${node.id} was deleted earlier in this query`;
+  const message = `Node ${node.id} was deleted ${deletedBy(run)}`;
   throw runtimeError("EntityNotFound", "DeletedEntityAccess", message);
 }
 
 export function livingEdge(edge: EdgeValue, run: Running): EdgeValue {
   const current = run.draft.currentEdge(edge);
   if (current !== undefined) return current;
-  const message = `Relationship ${edge.id} was deleted earlier in this query`;
+  const message = `Relationship ${edge.id} was deleted ${deletedBy(run)}`;
   throw runtimeError("EntityNotFound", "DeletedEntityAccess", message);
+}
+
+function deletedBy({ draft }: Running): string {
+  return draft.isBatched ? "by this query or a concurrent transaction" : "earlier in this query";
 }
 
 const NOTHING: ValueMap = new Map();

@@ -68,9 +68,11 @@ export type Expression = Located &
       }
     | { readonly kind: "has-labels"; readonly target: Expression; readonly labels: LabelExpression }
     | CallExpression
+    | { readonly kind: "case-subject" }
     | {
-        /** `CASE x WHEN 1` stands here as `CASE WHEN x = 1`. */
+        /** In `CASE x WHEN 1` the subject is `x`, and the branch tests `case-subject = 1`. */
         readonly kind: "case";
+        readonly subject?: Expression | undefined;
         readonly branches: readonly { readonly when: Expression; readonly result: Expression }[];
         readonly otherwise?: Expression | undefined;
       }

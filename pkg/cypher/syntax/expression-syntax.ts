@@ -465,10 +465,11 @@ export abstract class ExpressionSyntax extends PatternSyntax {
   private caseExpression(): Expression {
     const at = this.next().start;
     const subject = this.isWord("WHEN") ? undefined : this.expression();
+    const tested = subject && ({ kind: "case-subject", at: subject.at } as const);
     const branches: { when: Expression; result: Expression }[] = [];
     while (this.acceptWords("WHEN")) {
-      const tests = [this.whenTest(subject)];
-      while (subject !== undefined && this.acceptSymbol(",")) tests.push(this.whenTest(subject));
+      const tests = [this.whenTest(tested)];
+      while (subject !== undefined && this.acceptSymbol(",")) tests.push(this.whenTest(tested));
       this.expectWord("THEN");
       const result = this.expression();
       branches.push(...tests.map((when) => ({ when, result })));
@@ -476,7 +477,7 @@ export abstract class ExpressionSyntax extends PatternSyntax {
     if (branches.length === 0) throw this.unexpected("WHEN");
     const otherwise = this.acceptWords("ELSE") ? this.expression() : undefined;
     this.expectWord("END");
-    return { kind: "case", branches, otherwise, at };
+    return { kind: "case", subject, branches, otherwise, at };
   }
 
   /** `CASE x WHEN 1` compares, `CASE x WHEN > 1` and `WHEN IS NULL` go on from x. */

@@ -1,7 +1,7 @@
 import type { OutgoingHttpHeaders } from "node:http";
 import type { FastifyInstance, FastifyReply } from "fastify";
 import { withCanonicalIntegers } from "../../base/index.js";
-import type { Queries, QueryResult } from "../../query/index.js";
+import type { CommittedResult, Queries } from "../../query/index.js";
 import { toBookmark } from "../../service/index.js";
 import { sendText } from "./answer.js";
 import type { HttpContext } from "./context.js";
@@ -69,7 +69,9 @@ async function answerQuery(context: HttpContext, queries: Queries, call: Call): 
     await stream(context, reply, answer);
     return;
   }
-  const { rows, summary } = await allRows(answer, context);
+  const { rows, summary } = await allRows(answer, context).catch((error: unknown) => {
+    throw answer.withOutcome(error);
+  });
   sendText(
     reply,
     200,
@@ -80,7 +82,7 @@ async function answerQuery(context: HttpContext, queries: Queries, call: Call): 
 async function stream(
   context: HttpContext,
   reply: FastifyReply,
-  answer: QueryResult,
+  answer: CommittedResult,
 ): Promise<void> {
   reply.hijack();
   const { streamStallMs: stallMs, streamHeartbeatMs: heartbeatMs } = context.limits;
@@ -108,7 +110,7 @@ async function stream(
       }
     }
   } catch (error) {
-    const cause = orRevocation(context, reply.request, toHttpError(error));
+    const cause = orRevocation(context, reply.request, toHttpError(answer.withOutcome(error)));
     const problem = toProblem(toReplicationError(cause, false), context.httpOf);
     await out.write(`{"error":${JSON.stringify(problem)}}\n`);
   }

@@ -6,6 +6,7 @@ import {
   type ReadAnswer,
   ReplicationError,
 } from "../../service/index.js";
+import { plainName } from "../../values/index.js";
 import { CACHING, sendRead } from "./answer.js";
 import type { HttpContext } from "./context.js";
 import { conditions, face, flag, invalid, oneOf, order, ranges, text, whole } from "./query.js";
@@ -270,7 +271,8 @@ function addSummaryRoutes(app: FastifyInstance, context: HttpContext): void {
     answers: { 200: object({ items: listOf(index) }) },
     handle: async ({ request, reply, query }) => {
       const found = await service.indexes(readOptions(context, request, query));
-      sendRead(context, reply, found, { body: { items: found.value } });
+      const items = found.value.map((one) => ({ ...one, property: plainName(one.property) }));
+      sendRead(context, reply, found, { body: { items } });
     },
   });
 }

@@ -70,7 +70,9 @@ export function addNeo4jRoutes(app: FastifyInstance, context: HttpContext, queri
   add("POST", "", "The same as Neo4j's Query API", async (call, asked) => {
     const options = transactionOptions(context, call, asked);
     const answer = await queries.run(asked.statement, asked.parameters, ROWS, options);
-    const data = await dataOf(context, call, answer);
+    const data = await dataOf(context, call, answer).catch((error: unknown) => {
+      throw answer.withOutcome(error);
+    });
     return { ...data, bookmarks: [toBookmark(answer.bookmark)] };
   });
   add("POST", "/tx", "Begin a transaction of several requests", (call, asked) =>

@@ -1,10 +1,11 @@
 import type { JsonObject, JsonValue } from "../../base/index.js";
-import { ReplicationError } from "../../service/index.js";
+import { ReplicationError, withStoredNames } from "../../service/index.js";
 import {
   fromJson,
   fromStored,
   type JsonFace,
   setOwn,
+  storedName,
   toJson,
   toStored,
   ValueError,
@@ -21,7 +22,8 @@ export type Fields = Readonly<Record<string, unknown>>;
 export function toStoredData(operations: unknown, face: JsonFace): unknown {
   if (!Array.isArray(operations)) return operations;
   const convert = face === "exact" ? typed : escaped;
-  return operations.map((operation: unknown, at) => {
+  return operations.map((given: unknown, at) => {
+    const operation = withStoredNames(given, face === "exact");
     if (!isMap(operation) || !hasDollarKey(operation.properties)) return operation;
     return { ...operation, properties: convert(operation.properties, `ops[${at}].properties`) };
   });
@@ -51,16 +53,11 @@ function typed(properties: unknown, field: string): unknown {
 export function withTypesOf(before: JsonObject, properties: Fields): JsonObject {
   const stored: Record<string, JsonValue> = {};
   for (const [name, value] of Object.entries(properties)) {
-    const key = toStoredName(name);
+    const key = storedName(name);
     const old = Object.hasOwn(before, key) ? fromStored(before[key] as JsonValue) : null;
     setOwn(stored, key, toStored(fromJson(value as JsonValue, "readable", old)));
   }
   return stored;
-}
-
-/** The stored name of a property. */
-export function toStoredName(name: string): string {
-  return name.startsWith("$") ? `$${name}` : name;
 }
 
 /** @returns the text of an answer, whose properties are in their stored form */
@@ -92,6 +89,6 @@ function escaped(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(escaped);
   if (!isMap(value)) return value;
   const map: Record<string, unknown> = {};
-  for (const key of Object.keys(value)) setOwn(map, toStoredName(key), escaped(value[key]));
+  for (const key of Object.keys(value)) setOwn(map, storedName(key), escaped(value[key]));
   return map;
 }

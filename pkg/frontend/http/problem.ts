@@ -9,7 +9,7 @@ import {
 export const PROBLEMS: Readonly<Record<ErrorCode, { status: number; title: string }>> = {
   INVALID: { status: 400, title: "The request is not valid" },
   UNAUTHENTICATED: { status: 401, title: "Credentials are needed" },
-  FORBIDDEN: { status: 403, title: "These credentials may not do that" },
+  FORBIDDEN: { status: 403, title: "The request is not allowed" },
   READ_ONLY: { status: 403, title: "This node takes no writes" },
   NOT_FOUND: { status: 404, title: "Not found" },
   CONFLICT: { status: 409, title: "The state does not allow it" },
@@ -62,6 +62,11 @@ const OWN_TITLES: Readonly<Record<HttpRefusal["status"], string>> = {
   431: "The headers are too large",
 };
 
+const OUTCOME_TITLES: Readonly<Partial<Record<Outcome, string>>> = {
+  applied: "The statement failed after its commit",
+  partial: "The statement failed after some of its batches were committed",
+};
+
 export interface Problem {
   /** `urn:nornicdb:error:CODE`: an identifier, not an address. */
   readonly type: string;
@@ -94,7 +99,7 @@ export function toProblem(
   const http = leader && httpOf(leader.id);
   return {
     type: `urn:nornicdb:error:${error.code}`,
-    title,
+    title: OUTCOME_TITLES[error.outcome] ?? title,
     status,
     detail: error.message,
     code: error.code,

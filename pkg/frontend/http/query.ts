@@ -9,8 +9,7 @@ import {
   ReplicationError,
   toWaitMs,
 } from "../../service/index.js";
-import type { JsonFace } from "../../values/index.js";
-import { toStoredName } from "./plain-data.js";
+import { type JsonFace, storedName } from "../../values/index.js";
 
 /** Not a lone `%`, which stands for itself. */
 const ENCODED = /(?:%[0-9a-f]{2})+/gi;
@@ -126,7 +125,7 @@ export function conditions(query: Query, max: number): readonly Condition[] {
   for (const key in query) {
     if (!key.startsWith("where.")) continue;
     const given = query[key]!;
-    const property = toStoredName(key.slice("where.".length));
+    const property = storedName(key.slice("where.".length));
     for (const value of typeof given === "string" ? [given] : given) {
       found.push({ property, ...toValue(value) });
     }
@@ -143,7 +142,7 @@ export function ranges(query: Query, max: number): readonly PropertyRange[] {
   for (const key in query) {
     const bound = BOUNDS.find((name) => key.startsWith(`${name}.`));
     if (bound === undefined) continue;
-    const property = toStoredName(key.slice(bound.length + 1));
+    const property = storedName(key.slice(bound.length + 1));
     found.push({ property, isUntyped: true, [bound]: text(query, key) });
   }
   if (found.length > max) throw invalid("gte", `at most ${max} bounds are accepted`);
@@ -154,7 +153,7 @@ export function ranges(query: Query, max: number): readonly PropertyRange[] {
 export function order(query: Query): NodeQuery["orderBy"] {
   const property = text(query, "orderBy");
   const descending = flag(query, "descending");
-  if (property !== undefined) return { property: toStoredName(property), descending };
+  if (property !== undefined) return { property: storedName(property), descending };
   if (descending) throw invalid("descending", "orderBy is needed too");
   return undefined;
 }

@@ -111,7 +111,7 @@ export const SHARED_SCHEMAS: readonly Schema[] = [
         status: whole,
         detail: string,
         code: { ...string, description: "Match on this; docs/errors.md lists all." },
-        outcome: { enum: ["not_applied", "unknown"] },
+        outcome: { enum: ["not_applied", "unknown", "applied", "partial"] },
         field: string,
         hint: string,
         retryAfterMs: whole,

@@ -91,7 +91,9 @@ export async function patiently(
 
 export function toHttpError(error: unknown): unknown {
   if (!(error instanceof QueryError)) return error;
-  if (error.hasWritten) return new ReplicationError("COMMIT_UNKNOWN", error.message);
+  const { outcome } = error;
+  if (outcome !== "not_applied" && !error.isTransient)
+    return new ReplicationError("COMMIT_UNKNOWN", error.message, { outcome });
   if (error.code.includes("TransactionTimedOut"))
     return new ReplicationError("INVALID", error.message, { field: "timeout" });
   const details = { field: "statement", hint: error.code };

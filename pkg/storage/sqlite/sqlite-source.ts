@@ -1,3 +1,4 @@
+import { isUnescaped, plainName, storedName } from "../../values/index.js";
 import { valueKeyOfText } from "../canonical.js";
 import { readable } from "../damage.js";
 import { definitionOf, isDefinition } from "../graph/definitions.js";
@@ -110,7 +111,7 @@ export class SqliteSource implements GraphSource {
     { after = "", limit }: Place,
   ): readonly SourceNode[] | undefined {
     const index = this.#declared().find(
-      (one) => one.label === label && onlyProperty(one) === property,
+      (one) => one.label === label && onlyProperty(one) === storedName(property),
     );
     if (index === undefined || index.filledTo !== undefined) return undefined;
     return this.#nodes(
@@ -171,12 +172,12 @@ export class SqliteSource implements GraphSource {
 
   propertyKeys(): readonly string[] {
     const keys = (table: string) => `SELECT k.key FROM ${table} t, json_each(t.properties) k`;
-    return this.#texts(`${keys("nodes")} UNION ${keys("edges")} ORDER BY 1`);
+    return this.#texts(`${keys("nodes")} UNION ${keys("edges")} ORDER BY 1`).map(plainName);
   }
 
   usesProperty(key: string): boolean {
     // As it stands in the stored text; a nested map that has it counts too.
-    const text = `${JSON.stringify(key.startsWith("$") ? `$${key}` : key)}:`;
+    const text = `${JSON.stringify(storedName(key))}:`;
     const has = (table: string) => `EXISTS (SELECT 1 FROM ${table} WHERE instr(properties, @text))`;
     const sql = `SELECT ${has("nodes")} OR ${has("edges")}`;
     return this.#prepared(sql).pluck().get({ text }) === 1;
@@ -185,9 +186,15 @@ export class SqliteSource implements GraphSource {
   indexes(): readonly SourceIndex[] {
     return this.#declared().flatMap((index) => {
       const property = onlyProperty(index);
-      if (property === undefined) return [];
+      if (property === undefined || isUnescaped(property)) return [];
       const { label, filledTo } = index;
-      return [{ label, property, ...(filledTo === undefined ? {} : { isFilling: true }) }];
+      return [
+        {
+          label,
+          property: plainName(property),
+          ...(filledTo === undefined ? {} : { isFilling: true }),
+        },
+      ];
     });
   }
 
@@ -195,7 +202,8 @@ export class SqliteSource implements GraphSource {
     return this.#entries()
       .filter(({ id, filledTo }) => id < 0 && filledTo === undefined)
       .map((index) => ({ id: index.id, label: index.label, properties: orderedBy(index) }))
-      .filter(({ properties }) => properties.length > 0);
+      .filter(({ properties }) => properties.length > 0 && !properties.some(isUnescaped))
+      .map((index) => ({ ...index, properties: index.properties.map(plainName) }));
   }
 
   nodesByRange({ index, from, to, isDescending }: RangeSeek, { after, limit }: RangePlace) {
@@ -212,6 +220,12 @@ export class SqliteSource implements GraphSource {
       nodes: rows.map((row) => this.#toNode(row)),
       last: last && { key: last.key, id: last.id },
     };
+  }
+
+  unnamedIndexes(): readonly SourceIndex[] {
+    return this.#declared()
+      .filter((index) => !isDefinition(index))
+      .map(({ label, property }) => ({ label, property }));
   }
 
   definitions(): readonly SchemaDefinition[] {

@@ -238,6 +238,10 @@ export class MemoryGraph implements GraphSource {
     return [];
   }
 
+  unnamedIndexes() {
+    return this.indexes();
+  }
+
   orderedIndexes(): readonly [] {
     return [];
   }
