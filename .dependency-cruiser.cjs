@@ -58,6 +58,7 @@ module.exports = {
       from: { path: "^pkg/storage/sqlite/", pathNot: tests },
       to: { path: "^pkg/storage/(regions|threads)/" },
     },
+    room("state-machine", "^pkg/state-machine/", [base, runtime, replication, storage]),
     room("transport", "^pkg/transport/", [base, runtime, ports]),
     room("service", "^pkg/service/", [base, runtime, replication, storage]),
     room("config", "^pkg/config/", [base, "^pkg/replication/replicator"]),

@@ -49,4 +49,5 @@ export type {
 } from "./replication/ports/index.js";
 export { StateMachineError } from "./replication/ports/index.js";
 export type { LogFields, Logger, LogLevel, Metrics } from "./runtime/index.js";
+export { type DecodedEntry, decodeEntry } from "./state-machine/index.js";
 export { type CreateReplicatorOptions, createReplicator } from "./wiring/index.js";

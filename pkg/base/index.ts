@@ -1,3 +1,4 @@
+export { andThen, isPromiseLike } from "./awaitable.js";
 export { BoundedQueue } from "./bounded-queue.js";
 export { type Deferred, deferred } from "./deferred.js";
 export { closeInOrder } from "./disposal.js";

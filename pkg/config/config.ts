@@ -48,6 +48,8 @@ export interface ClusterConfig {
   /** Entries a read at `ONE` may be behind; null: any number. */
   readonly maxLagEntries: number | null;
   readonly verifyIntervalMs: number;
+  /** Null: the default, which depends on the state machine. */
+  readonly applyTimeoutMs: number | null;
   /** Of storage and queries. */
   readonly threads: "worker" | "single";
   /** Replication has a thread too; otherwise it runs in the one that opens it. */
@@ -208,6 +210,7 @@ export function buildConfig(v: Values, derived: Derived): Config {
       previousSecretFile: v["cluster.previous_secret_file"],
       insecure: v["cluster.insecure"],
       maxLagEntries: v["cluster.max_lag"],
+      applyTimeoutMs: v["cluster.apply_timeout"],
       verifyIntervalMs: v["cluster.verify_interval"],
       threads: v["cluster.threads"] === "single" ? "single" : "worker",
       isReplicationApart: v["cluster.threads"] === "worker",

@@ -190,6 +190,11 @@ export const SETTINGS = {
     "Time between two rounds that compare replicas.",
     { modes: CLUSTERED },
   ),
+  "cluster.apply_timeout": optional(
+    duration({ minMs: 100, maxMs: DAY }),
+    "Time without progress of the state machine after which a node is not ready and transfers leadership.",
+    { defaultNote: "20s for your own state machine, otherwise unlimited" },
+  ),
   "cluster.threads": setting(
     choice("worker", "storage", "single"),
     "worker",

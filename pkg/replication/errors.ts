@@ -51,6 +51,8 @@ export interface ErrorDetails {
    * for must read at or after it.
    */
   readonly index?: number | undefined;
+  /** `STORAGE_FAILED` alone: the stack of an exception in the application's state machine. */
+  readonly stack?: string | undefined;
   /** The field of the request that is wrong. */
   readonly field?: string | undefined;
   /** The refusal of an earlier request under the same id, remembered; this one was not looked at. */
@@ -88,5 +90,11 @@ export function toErrorData(error: ReplicationError): ErrorData {
 }
 
 export function fromErrorData(data: ErrorData): ReplicationError {
-  return new ReplicationError(data.code, data.message, data.details);
+  const { stack } = data.details;
+  const options = stack === undefined ? undefined : { cause: withStack(stack) };
+  return new ReplicationError(data.code, data.message, data.details, options);
+}
+
+function withStack(stack: string): Error {
+  return Object.assign(new Error(stack.split("\n", 1)[0]), { stack });
 }

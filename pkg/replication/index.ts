@@ -8,6 +8,7 @@ export type {
 export { describeFailure, type HostParts, NodeHost } from "./client/node-host.js";
 export { type ClientParts, ReplicatorClient } from "./client/replicator-client.js";
 export { type Command, CommandType, type CommandTypeCode } from "./command.js";
+export { ApplyWatchdog } from "./driver/apply-watchdog.js";
 export type { NodeIdentity } from "./driver/node.js";
 export {
   ERROR_CODES,

@@ -35,6 +35,11 @@ export interface ReplicationLimits {
   readonly trailingEntries: number;
   /** Entries that must be droppable before the log is cut. */
   readonly compactionThresholdEntries: number;
+  /**
+   * Entries after which the log starts a new segment; 0: by size only. The log is truncated in whole
+   * segments, so this decides how closely compaction follows a snapshot.
+   */
+  readonly segmentEntries: number;
   /** Free space on the log's volume under which writes are refused before the disk is full. */
   readonly freeBytesMin: number;
   /** How often free space and compaction are looked at, in milliseconds. */
@@ -43,6 +48,8 @@ export interface ReplicationLimits {
   readonly scrubIntervalMs: number;
   /** Wait before a state machine that was out of space is tried again, in milliseconds. */
   readonly applyRetryMs: number;
+  /** Longest time without progress of the state machine, in milliseconds; 0: unlimited. */
+  readonly applyTimeoutMs: number;
   /** Default of a caller that gives no time limit, in milliseconds. */
   readonly commitTimeoutMs: number;
   /** Longest wait for writes under way at shutdown, in milliseconds. */
@@ -65,10 +72,12 @@ export const DEFAULT_LIMITS: ReplicationLimits = {
   applyGatherMs: 50,
   trailingEntries: 10_000,
   compactionThresholdEntries: 10_000,
+  segmentEntries: 0,
   freeBytesMin: 16 * MIB,
   housekeepingIntervalMs: 1_000,
   scrubIntervalMs: 900_000,
   applyRetryMs: 500,
+  applyTimeoutMs: 0,
   commitTimeoutMs: 5_000,
   drainTimeoutMs: 5_000,
 };

@@ -104,8 +104,11 @@ export interface Health {
   readonly isLeader: boolean;
   readonly leaderId: NodeId | null;
   readonly leaderAddr: string | null;
-  /** `starting`, `ready`, `read_only` (writes are refused, see `reason`), `stopping`, `failed`. */
-  readonly state: "starting" | "ready" | "read_only" | "stopping" | "failed";
+  /**
+   * `starting`, `ready`, `read_only` (writes are refused, see `reason`), `unavailable` (the state
+   * machine is stalled, diverges or waits for a snapshot, see `reason`), `stopping`, `failed`.
+   */
+  readonly state: "starting" | "ready" | "read_only" | "unavailable" | "stopping" | "failed";
   readonly reason: string | null;
   /** It is ready, a leader is known, and it is not catching up. */
   readonly healthy: boolean;

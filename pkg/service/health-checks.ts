@@ -69,6 +69,7 @@ async function check(
       return null;
     case "log":
       if (health.state === "failed") return health.reason ?? "the node has failed";
+      if (health.state === "unavailable") return health.reason;
       return health.state === "starting"
         ? "the log is being recovered"
         : (health.catchingUp ?? null);

@@ -103,6 +103,8 @@ export { NOTICE_SPACE } from "./tables/row-store.js";
 export { serveSharedWriter } from "./threads/serve-shared-writer.js";
 export {
   connectStateMachine,
+  type OptionalMembers,
+  optionalMembersOf,
   serveStateMachine,
   type WriterPortSource,
 } from "./threads/state-machine-port.js";

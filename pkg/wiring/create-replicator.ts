@@ -20,7 +20,9 @@ import {
   noMetrics,
   silentLogger,
 } from "../runtime/index.js";
+import { CheckedStateMachine } from "../state-machine/index.js";
 import { connectStateMachine, type WriterPortSource } from "../storage/index.js";
+import { OfflineWrites } from "../storage/offline-writes.js";
 import { toHaSetup } from "./ha-setup.js";
 import { type StoredIdentity, settleIdentity } from "./node-identity.js";
 import { toNodeSetup } from "./node-setup.js";
@@ -65,8 +67,11 @@ export function createReplicatorOn(
       hint: "open it with openRegionStorage",
     });
   }
+  const checked = isBuiltIn(storage) ? undefined : new CheckedStateMachine(storage, system.clock);
+  const stateMachine = checked ?? storage;
   const limits: ReplicationLimits = {
     ...DEFAULT_LIMITS,
+    applyTimeoutMs: config.cluster.applyTimeoutMs ?? (checked ? APPLY_TIMEOUT_MS : 0),
     trailingEntries: config.logKeeping.trailingEntries,
     compactionThresholdEntries: config.logKeeping.snapshotThresholdEntries,
     freeBytesMin: config.diskReserveBytes,
@@ -84,10 +89,18 @@ export function createReplicatorOn(
     createRequestId: createRequestIds({ clock, random }),
     limits,
     maxLagEntries: config.cluster.maxLagEntries,
-    open: openAfterIdentity(system, config, storage, (identity) =>
-      openOn(system, config, storage, options, limits, identity),
+    abandonStateMachine: checked && ((idleMs) => checked.abandon(idleMs)),
+    open: openAfterIdentity(system, config, stateMachine, (identity) =>
+      openOn(system, config, stateMachine, options, limits, identity),
     ),
   });
+}
+
+/** Default for an application's state machine. The built-in stores run statements that cannot report progress. */
+const APPLY_TIMEOUT_MS = 20_000;
+
+function isBuiltIn(storage: StateMachine & Partial<WriterPortSource>): boolean {
+  return storage instanceof OfflineWrites || storage.writerPort !== undefined;
 }
 
 /** The channel exists once the data directory has said, or been told, whose it is. */

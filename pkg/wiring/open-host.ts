@@ -1,5 +1,6 @@
 import type { JsonValue } from "../base/index.js";
 import {
+  ApplyWatchdog,
   type FromNode,
   NodeHost,
   type PeerProof,
@@ -55,13 +56,15 @@ export async function openHost(parts: OpenHostParts): Promise<Host> {
   });
   try {
     checkModeChange(setup, log, fileSystem);
-    const stateMachine = await withReplicas(parts, log);
+    const watchdog = openWatchdog(parts);
+    const stateMachine = await withReplicas(parts, watchdog ?? parts.stateMachine, log);
     const level = await LevelInForce.of(stateMachine);
     const links = new ClusterLinks();
     const levelled = { ...parts, stateMachine, level, links };
     const common = {
       ...levelled,
       log,
+      watchdog,
       fileSystem,
       logDirectory: setup.logDirectory,
       dataDirectory: fileSystem.exists(setup.dataDirectory) ? setup.dataDirectory : undefined,
@@ -99,9 +102,16 @@ export async function openHost(parts: OpenHostParts): Promise<Host> {
   }
 }
 
+function openWatchdog({ stateMachine, limits, system, logger }: OpenHostParts) {
+  const timeoutMs = limits.applyTimeoutMs;
+  if (timeoutMs === 0) return undefined;
+  return new ApplyWatchdog(stateMachine, { ...system, logger, timeoutMs });
+}
+
 /** Other nodes can replace what is lost here; a node alone must stop and say so. */
 async function withReplicas(
-  { setup, stateMachine, logger }: OpenHostParts,
+  { setup, logger }: OpenHostParts,
+  stateMachine: StateMachine,
   log: LogStore,
 ): Promise<StateMachine> {
   if (setup.raft === undefined && setup.ha === undefined) return stateMachine;

@@ -10,4 +10,5 @@ import type { ReplicationWorkerData } from "./worker-messages.js";
  */
 invariant(parentPort !== null, "this file runs as a worker thread");
 const data = workerData as ReplicationWorkerData;
-await runReplication(data, connectStateMachine(data.stateMachine, data.applyAheadMax), parentPort);
+const stateMachine = connectStateMachine(data.stateMachine, data.applyAheadMax, data.members);
+await runReplication(data, stateMachine, parentPort);

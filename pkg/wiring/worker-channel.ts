@@ -8,7 +8,7 @@ import type {
 import type { StateMachine } from "../replication/ports/index.js";
 import type { Cancel, Logger, Timers } from "../runtime/index.js";
 import { startThread, THREAD_LIMITS, threadProgram } from "../runtime/node/index.js";
-import { serveStateMachine, type WriterPortSource } from "../storage/index.js";
+import { optionalMembersOf, serveStateMachine, type WriterPortSource } from "../storage/index.js";
 import type { NodeSetup } from "./node-setup.js";
 import type { FromWorker, ReplicationWorkerData } from "./worker-messages.js";
 
@@ -64,7 +64,13 @@ class WorkerChannel implements NodeChannel {
   #startThread({ setup, limits, stateMachine }: WorkerChannelParts): Place {
     const port = stateMachine.writerPort?.() ?? serveHere(stateMachine);
     const applyAheadMax = stateMachine.applyAheadMax ?? 1;
-    const workerData: ReplicationWorkerData = { setup, limits, stateMachine: port, applyAheadMax };
+    const workerData: ReplicationWorkerData = {
+      setup,
+      limits,
+      stateMachine: port,
+      applyAheadMax,
+      members: optionalMembersOf(stateMachine),
+    };
     const program = threadProgram("replication-worker", import.meta.url);
     const worker = startThread(program, {
       workerData,

@@ -145,7 +145,11 @@ function toAnswerData({ call, answer }: ClientAnswer): AnswerData {
     const { index, replayed, value } = result;
     return { call, index, term, durability, replayed, value };
   }
-  const { code, message, replayed } = result;
+  const { code, message, replayed, index } = result;
+  if (result.applied) {
+    const hint = "do not repeat the write; read the state to see its effect";
+    return { call, error: { code, message, details: { committed: { index, term }, hint } } };
+  }
   return { call, error: { code, message, details: replayed ? { replayed } : {} } };
 }
 

@@ -58,8 +58,8 @@ export class PendingWrites {
   }
 
   /** Ends every wait: these writes may or may not have happened. */
-  abandon(reason: string): void {
-    for (const { call } of this.#waiters.values()) this.reject(call, unknown(reason));
+  abandon(reason: string, cause?: Error): void {
+    for (const { call } of this.#waiters.values()) this.reject(call, unknown(reason, cause));
     this.#sweep?.();
     this.#sweep = undefined;
   }
@@ -97,8 +97,11 @@ export class PendingWrites {
   }
 }
 
-function unknown(reason: string): ReplicationError {
-  return new ReplicationError("COMMIT_UNKNOWN", `the write may or may not take effect: ${reason}`, {
-    hint: "retry with the same request id: it is applied once",
-  });
+function unknown(reason: string, cause?: Error): ReplicationError {
+  return new ReplicationError(
+    "COMMIT_UNKNOWN",
+    `the write may or may not take effect: ${reason}`,
+    { hint: "retry with the same request id: it is applied once" },
+    cause && { cause },
+  );
 }

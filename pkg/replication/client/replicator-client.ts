@@ -10,7 +10,7 @@ import {
   type Term,
   unreachable,
 } from "../../base/index.js";
-import type { Clock, Timers } from "../../runtime/index.js";
+import type { Cancel, Clock, Timers } from "../../runtime/index.js";
 import type { Command } from "../command.js";
 import type { Order } from "../driver/mode.js";
 import { type ErrorData, fromErrorData, ReplicationError } from "../errors.js";
@@ -45,10 +45,18 @@ export interface ClientParts {
   readonly limits: ReplicationLimits;
   /** Of a read at `ONE` that names none; null or missing: any. */
   readonly maxLagEntries?: number | null;
+  /**
+   * Gives up on a call into the application's state machine that has made no progress for `idleMs`.
+   * @returns which call that is; undefined if there is none
+   */
+  readonly abandonStateMachine?: ((idleMs: number) => string | undefined) | undefined;
 }
 
 /** Beyond the time for writes under way: to make all durable and close. */
 const STOP_EXTRA_MS = 3_000;
+/** Of that time: left to close the log and release its lock after a state machine was abandoned. */
+const CLOSE_LOG_MS = 1_000;
+const STOP_POLL_MS = 250;
 
 /** So often a request may be refused and sent again under one id. */
 const ROUNDS_MAX = 32;
@@ -429,7 +437,7 @@ export class ReplicatorClient implements Replicator {
     this.#failure ??= fromErrorData(error);
     const failure = this.#failure;
     for (const call of this.#gathered.discard()) this.#pending.reject(call, failure);
-    this.#pending.abandon(`the node failed: ${failure.message}`);
+    this.#pending.abandon(`the node failed: ${failure.message}`, failure);
     for (const asked of this.#asked.values()) asked.reject(failure);
   }
 
@@ -443,25 +451,48 @@ export class ReplicatorClient implements Replicator {
       this.#phase = "closed";
       return;
     }
-    await this.#started.promise.catch(() => {});
+    const stopMs = this.#parts.limits.drainTimeoutMs + STOP_EXTRA_MS;
+    let stuck = await this.#awaitStart(stopMs);
     this.#phase = "closing";
     this.#gathered.flush();
     this.#channel?.send({ kind: "stop" });
+    const { timers, abandonStateMachine } = this.#parts;
     // A node on a disk that hangs may never say that it has stopped.
-    const stopMs = this.#parts.limits.drainTimeoutMs + STOP_EXTRA_MS;
-    const cancel = this.#parts.timers.after(stopMs, () =>
-      this.#stopped.reject(
-        new ReplicationError("STORAGE_FAILED", `not closed within ${stopMs / 1_000} s`),
-      ),
-    );
+    const cancel = timers.after(stopMs, () => this.#stopped.reject(notClosed(stopMs, stuck)));
+    const cancelAbandon =
+      abandonStateMachine &&
+      timers.after(stopMs - CLOSE_LOG_MS, () => {
+        stuck ??= abandonStateMachine(0);
+      });
     try {
-      await this.#stopped.promise;
+      await this.#stopped.promise.finally(() => {
+        if (stuck !== undefined) throw notClosed(stopMs, stuck);
+      });
     } finally {
       cancel();
+      cancelAbandon?.();
       this.#phase = "closed";
       this.#pending.abandon("the node was shut down before it was answered");
       await this.#channel?.close();
     }
+  }
+
+  /**
+   * Waits for a long replay, but not for a state machine that hangs in it.
+   * @returns the call that was abandoned, if any
+   */
+  async #awaitStart(stopMs: number): Promise<string | undefined> {
+    const { timers, abandonStateMachine } = this.#parts;
+    let cancel: Cancel | undefined;
+    let stuck: string | undefined;
+    const check = () => {
+      stuck = abandonStateMachine?.(stopMs - CLOSE_LOG_MS);
+      if (stuck === undefined) cancel = timers.after(STOP_POLL_MS, check);
+    };
+    if (abandonStateMachine !== undefined && this.#phase === "starting") check();
+    await this.#started.promise.catch(() => {});
+    cancel?.();
+    return stuck;
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -472,6 +503,14 @@ export class ReplicatorClient implements Replicator {
 /** A large command takes longer on every disk that it goes to, and to be applied. */
 function sizeMs(bytes: number): number {
   return Math.floor(bytes / 65_536) * 250;
+}
+
+function notClosed(stopMs: number, cause: string | undefined): ReplicationError {
+  const message = `not closed within ${stopMs / 1_000} s`;
+  if (cause === undefined) return new ReplicationError("STORAGE_FAILED", message);
+  return new ReplicationError("STORAGE_FAILED", `${message}: ${cause}`, {
+    hint: "end the process; the log holds every acknowledged write",
+  });
 }
 
 function starting(): ReplicationError {

@@ -73,6 +73,10 @@ export interface Mode<State, I, E> {
   atMarker?(marker: Entry): Promise<void>;
   /** Data on this node's disk is damaged and cannot be put right here; undefined: not any more. */
   damaged?(found: ContentCheck | undefined): void;
+  /** A defect of the state machine that verification found; the node is not ready while it has one. */
+  defect?(): string | undefined;
+  /** The state machine is stalled on this leader: another node should lead. */
+  abdicate?(): void;
   order(order: Order, settle: SettleOrder): void;
   describe(note: string): { readonly level: LogLevel; readonly text: string };
   /** The core noted that; after it is in the log of the program. */

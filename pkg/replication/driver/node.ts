@@ -12,6 +12,7 @@ import type { ReplicationLimits } from "../limits.js";
 import { type LogStore, type StateMachine, StateMachineError } from "../ports/index.js";
 import type { Health, Mode as ModeName, ReplicatorEvent } from "../replicator.js";
 import type { LevelInForce } from "../upgrade/level-in-force.js";
+import type { ApplyWatchdog } from "./apply-watchdog.js";
 import { checkFit } from "./check-fit.js";
 import { Compaction } from "./compaction.js";
 import { Driver, type TicketAnswer } from "./driver.js";
@@ -39,6 +40,8 @@ export interface NodeParts<State, I extends Kind, E extends Kind> {
   readonly stateMachine: StateMachine;
   /** Of the state machine; missing: it has none. */
   readonly level?: LevelInForce | undefined;
+  /** Missing: the state machine may take any time. */
+  readonly watchdog?: Pick<ApplyWatchdog, "stall"> | undefined;
   readonly fileSystem: FileSystem;
   /** Its volume's free space is watched. */
   readonly logDirectory: string;
@@ -81,6 +84,8 @@ const DISK_BYTES_PER_BYTE = 3;
 const DELETE_BYTES_MIN = 1024 * 1024;
 /** Of writes: others fill the disk, too. */
 const LOOK_EVERY_BYTES = 1024 * 1024;
+/** An entry that stalls every replica must not cause an election each second. */
+const ABDICATION_INTERVAL_MS = 5_000;
 
 /**
  * One replication node on one thread: recovery, the driver, admission, and the housekeeping that
@@ -113,6 +118,9 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   #bytesSinceLook = 0;
   /** What refused writes need beyond the reserve: until it is there the disk counts as short. */
   #bytesWanted = 0;
+  /** As last announced to listeners. */
+  #lastOutage: string | undefined;
+  #nextAbdicationMs = Number.NEGATIVE_INFINITY;
   #closing: Promise<void> | undefined;
 
   private constructor(parts: NodeParts<State, I, E>, applied: Position) {
@@ -381,6 +389,9 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       "error",
       "node_failed",
       `The node has stopped: ${error.message}. Nothing more is acknowledged; ${nextStep(error)}`,
+      error instanceof ReplicationError
+        ? { index: error.details.index, stack: error.details.stack }
+        : undefined,
     );
     const at = this.#parts.clock.wallMs();
     this.#parts.listener.onEvent({ kind: "state", state: "failed", reason: error.message, at });
@@ -402,9 +413,36 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     this.#housekeeping = timers.after(limits.housekeepingIntervalMs, () => {
       this.#watchDisk();
       this.#reads.expire();
+      this.#watchStateMachine();
       if (this.#driver.failure === undefined) void this.#tendRoom();
       if (this.#closing === undefined) this.#scheduleHousekeeping();
     });
+  }
+
+  /** Why the state machine of a running node cannot serve. */
+  #outage(): string | undefined {
+    const { watchdog, stateMachine, mode } = this.#parts;
+    const { state } = this.#driver.view();
+    if (this.#driver.failure !== undefined || state === "stopping") return undefined;
+    return watchdog?.stall ?? stateMachine.lost ?? mode.defect?.();
+  }
+
+  /** DR-15 */
+  #watchStateMachine(): void {
+    const { watchdog, mode, clock, listener, identity } = this.#parts;
+    if (this.#driver.failure !== undefined) return;
+    const outage = this.#outage();
+    if (outage !== this.#lastOutage) {
+      this.#lastOutage = outage;
+      const { state, reason } = this.health();
+      listener.onEvent({ kind: "state", state, reason, at: clock.wallMs() });
+    }
+    if (watchdog?.stall === undefined || clock.monotonicMs() < this.#nextAbdicationMs) return;
+    const view = this.#driver.view();
+    // `isLeader` stays false on a new leader until it has applied its first entry.
+    if (this.#leaderOf(view) !== identity.nodeId && view.role !== "primary") return;
+    this.#nextAbdicationMs = clock.monotonicMs() + ABDICATION_INTERVAL_MS;
+    mode.abdicate?.();
   }
 
   /** Others may lack what a leader's log holds; who has no room hands the role over first. */
@@ -494,6 +532,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     const lag = lagOf(view);
     const leaderId = this.#leaderOf(view);
     const { damage } = this.#scrubbing;
+    const outage = this.#outage();
     const obstacle = failed?.message ?? view.reason;
     const ofMode = mode.health();
     const catchingUp = ofMode.catchingUp ?? null;
@@ -519,6 +558,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       region: null,
       ...ofMode,
       ...(damage === undefined || failed !== undefined ? {} : { healthy: false, reason: damage }),
+      ...(outage === undefined ? {} : { state: "unavailable", healthy: false, reason: outage }),
     };
   }
 
@@ -569,6 +609,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
 }
 
 function nextStep(error: Error): string {
+  if (error instanceof ReplicationError && error.details.hint) return error.details.hint;
   const isDamage = error instanceof StateMachineError && error.code === "STORAGE_DAMAGED";
   return isDamage ? "next: nornicctl damage repair" : "restart it to recover from the log";
 }

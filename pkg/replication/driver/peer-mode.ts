@@ -176,6 +176,10 @@ export abstract class PeerMode<State extends PeerState, I> {
     this.verification.setDamage(found);
   }
 
+  defect(): string | undefined {
+    return this.verification.defect;
+  }
+
   protected account(): Account {
     const host = this.bound();
     const { clock, failovers } = this.#parts;

@@ -105,6 +105,7 @@ function toAnswer(item: PeerPayload, where: string): Answer {
         ok: false,
         code: result.oneOf("code", ERROR_CODES),
         message: String(result.value("message") ?? ""),
+        ...(result.value("applied") === true ? { applied: true } : {}),
       };
   const durability = fields.oneOf("durability", DURABILITIES);
   return { result: applied, term: fields.term("term"), durability };

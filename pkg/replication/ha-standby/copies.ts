@@ -119,7 +119,7 @@ export class HaCopies extends Copies {
     if (snapshot === undefined) return;
     try {
       await installing.write(position);
-      await stateMachine.restore(snapshot.chunks());
+      await stateMachine.restore(snapshot.chunks(), position);
       await this.#host.exclusively(async () => {
         await log.reset(position, position.index);
         this.#host.restored(position);

@@ -307,6 +307,10 @@ export class HaMode
     void this.#frontEnds.collect(order.args).then((told) => settle(this.#names.byName(told)));
   }
 
+  abdicate(): void {
+    this.ask({ kind: "switchover", target: null, isApplyStalled: true }, () => {});
+  }
+
   async #accounts(): Promise<JsonValue> {
     const { own, peers } = this.#parts;
     const order = { action: ACCOUNT, args: {} };

@@ -21,3 +21,9 @@ export interface Entry {
   readonly kind: EntryKind;
   readonly payload: Uint8Array;
 }
+
+/** For messages: `entry 7` or `entries 7 to 9`. */
+export function describeRange(entries: readonly Entry[]): string {
+  const [first, last] = [entries[0]?.index, entries.at(-1)?.index];
+  return first === last ? `entry ${first}` : `entries ${first} to ${last}`;
+}

@@ -24,7 +24,7 @@ export {
   nameOfKey,
   type ShardSample,
 } from "./content.js";
-export { type Entry, type EntryKind, NAMED_KINDS } from "./entry.js";
+export { describeRange, type Entry, type EntryKind, NAMED_KINDS } from "./entry.js";
 export {
   decodeLevel,
   encodeLevel,
@@ -33,6 +33,7 @@ export {
   type RaisedLevel,
   toFormat,
 } from "./format-level.js";
+export { ForwardingStateMachine } from "./forwarding-state-machine.js";
 export { LOG_ERROR_CODES, LogError, type LogErrorCode, type LogErrorDetails } from "./log-error.js";
 export type { HardState, LogOutline, LogStore } from "./log-store.js";
 export { MessageType } from "./message-type.js";

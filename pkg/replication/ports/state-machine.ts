@@ -12,7 +12,13 @@ export type ApplyResult = {
   readonly replayed: boolean;
 } & (
   | { readonly ok: true; readonly value: JsonValue }
-  | { readonly ok: false; readonly code: ErrorCode; readonly message: string }
+  | {
+      readonly ok: false;
+      readonly code: ErrorCode;
+      readonly message: string;
+      /** With `COMMIT_UNKNOWN`: the command was applied, and only its result is unavailable. */
+      readonly applied?: true;
+    }
 );
 
 /** 1,024 shard sums over everything replicated, at exactly `position`. */
@@ -57,12 +63,17 @@ export interface StateMachine {
    * Applies committed entries in order; the first index is the applied index + 1 and kinds other
    * than `command` and `level` only move the position. Entries and position change together. On return the
    * effects are readable at the new position, though not yet safe from a power cut.
+   * @param reportProgress - call it during a long operation, or the node counts as stalled after
+   * `NORNICDB_CLUSTER_APPLY_TIMEOUT`. A replicator always passes it.
    * @returns one result for each entry that is a command or brings one along, in order
    * @throws StateMachineError `STORAGE_FULL`: nothing of this batch is applied (and maybe the
    * position fell back, see `getWALPosition`); the caller waits, reads the position, and resumes
    * from there. Any other error is fatal.
    */
-  applyBatch(entries: readonly Entry[]): Awaitable<readonly ApplyResult[]>;
+  applyBatch(
+    entries: readonly Entry[],
+    reportProgress?: () => void,
+  ): Awaitable<readonly ApplyResult[]>;
   /** The last entry applied. After a crash: the last that survived. */
   getWALPosition(): Awaitable<Position>;
   /** The last entry whose effects survive a power cut; the log may be cut up to it. */
@@ -76,8 +87,10 @@ export interface StateMachine {
   /**
    * Replaces everything by the copy, in one step: after a crash it is either the old state or the
    * new one. `chunks` is what `SnapshotReader.chunks` gave.
+   * @param expected - `SnapshotReader.position` of the sender. The snapshot is rejected if the
+   * returned position differs.
    */
-  restore(chunks: AsyncIterable<Uint8Array>): Promise<Position>;
+  restore(chunks: AsyncIterable<Uint8Array>, expected?: Position): Promise<Position>;
   /** Idempotent. */
   close(): Awaitable<void>;
 }

@@ -241,6 +241,10 @@ export class RaftMode
     void this.#whereabouts.frontEnds(order.args).then(settle);
   }
 
+  abdicate(): void {
+    this.ask({ kind: "step_down" }, () => {});
+  }
+
   #tell(action: string): JsonValue | undefined {
     if (action === ACCOUNT) return { ...this.account() } as never;
     return this.#whereabouts.tell(action) ?? this.upgrade.tell(action);

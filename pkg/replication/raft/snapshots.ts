@@ -103,7 +103,7 @@ export class RaftSnapshots extends Copies {
       const later = this.#host.configs().filter(({ index }) => index > config.index);
       const configs = [...known, config, ...(keepTail ? later : [])];
       await members.write({ configs, installing: position });
-      await stateMachine.restore(snapshot.chunks());
+      await stateMachine.restore(snapshot.chunks(), position);
       await this.#host.exclusively(async () => {
         if (!keepTail) await log.reset(position);
         this.#host.restored(position);

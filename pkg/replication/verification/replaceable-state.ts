@@ -124,10 +124,19 @@ export class ReplaceableState implements StateMachine {
     return this.#inner.snapshot();
   }
 
-  async restore(chunks: AsyncIterable<Uint8Array>): Promise<Position> {
-    const position = await this.#inner.restore(chunks);
-    this.#lost = undefined;
-    return position;
+  /**
+   * A snapshot that restores to another position than its sender named would have entries applied
+   * twice or skipped. The old state is gone by then, so the node continues as lost.
+   */
+  async restore(chunks: AsyncIterable<Uint8Array>, expected?: Position): Promise<Position> {
+    const position = await this.#inner.restore(chunks, expected);
+    if (expected === undefined || position.index === expected.index) {
+      this.#lost = undefined;
+      return position;
+    }
+    const reason = `the snapshot was rejected: snapshot() named entry ${expected.index}, but restore() returned entry ${position.index}; snapshot() must capture the state before it returns`;
+    this.#lose(reason, expected, this.#lost?.durable ?? expected);
+    return expected;
   }
 
   async close(): Promise<void> {

@@ -3,6 +3,7 @@ import type { Cancel, Clock, Logger, Timers } from "../../runtime/index.js";
 import {
   type ContentCheck,
   type ContentRecord,
+  type Digest,
   type Entry,
   type SnapshotReader,
   type StateMachine,
@@ -11,6 +12,7 @@ import {
 import { majoritySums, sumOfNobody } from "./core/judge.js";
 import { VERIFY_LIMITS } from "./core/limits.js";
 import type { Marker, VerifyAnswers, VerifyQuery, VerifyReply } from "./core/messages.js";
+import { DivergenceDiagnosis } from "./divergence-diagnosis.js";
 import { decodeMarker } from "./wire.js";
 
 /** Whom a majority is made of. */
@@ -73,7 +75,10 @@ interface Waiting {
 export class Replica {
   readonly #parts: ReplicaParts;
   #fixed: Fixed | undefined;
+  /** The newest marker applied. */
+  #reached = -1;
   #waiting: Waiting[] = [];
+  readonly #divergence: DivergenceDiagnosis;
   #idle: Cancel | undefined;
   #questions = 0;
   #quarantined = false;
@@ -94,6 +99,12 @@ export class Replica {
 
   constructor(parts: ReplicaParts) {
     this.#parts = parts;
+    this.#divergence = new DivergenceDiagnosis(parts.logger);
+  }
+
+  /** The defect of the application's state machine that repairs cannot fix, if one was found. */
+  get defect(): string | undefined {
+    return this.#divergence.defect;
   }
 
   /** From here on peers can be asked, and ask. */
@@ -175,17 +186,29 @@ export class Replica {
   async #fix(index: LogIndex): Promise<void> {
     const { stateMachine } = this.#parts;
     let content = false;
-    const { position, shards } = await stateMachine.digest();
+    const digest = await this.#digest();
     try {
       content = (await stateMachine.content?.fix())?.index === index;
     } catch (error) {
       this.#note("content_not_fixed", error);
     }
-    this.#fixed = position.index === index ? { index, shards, content } : undefined;
+    this.#fixed =
+      digest?.position.index === index ? { index, shards: digest.shards, content } : undefined;
+    this.#reached = index;
     this.#touch();
     const reached = this.#waiting.filter((one) => one.index <= index);
     this.#waiting = this.#waiting.filter((one) => one.index > index);
     for (const one of reached) one.reached.resolve();
+  }
+
+  /** Every replica meets the same marker, so a `digest` that throws must not stop the node. */
+  async #digest(): Promise<Digest | undefined> {
+    try {
+      return await this.#parts.stateMachine.digest();
+    } catch (error) {
+      this.#note("digest_failed", error);
+      return undefined;
+    }
   }
 
   /** Never rejects: what cannot be answered is unknown. */
@@ -259,6 +282,7 @@ export class Replica {
     if (host.leads()) return false;
     const startMs = clock.monotonicMs();
     const how = marker.ask;
+    const before = this.#needsCopy ? undefined : this.#fixed?.shards;
     const problem =
       how === "repair"
         ? await this.#repair(marker.keys, index)
@@ -269,6 +293,7 @@ export class Replica {
       logger.log("warn", "replica_not_repaired", text, { ...fields, reason: problem });
       return false;
     }
+    await this.#diagnose(marker, index, before);
     this.#quarantined = false;
     this.#damage = undefined;
     this.#parts.onRepaired(how);
@@ -277,6 +302,17 @@ export class Replica {
       how,
     });
     return true;
+  }
+
+  /** A store that checks its own files diverges through corruption, which is reported elsewhere. */
+  async #diagnose(marker: Marker, index: LogIndex, before: Fixed["shards"] | undefined) {
+    const { stateMachine } = this.#parts;
+    if (stateMachine.content?.check !== undefined) return;
+    const after = (await this.#digest())?.shards;
+    const sources = marker.ask === "sync" ? [marker.source] : [];
+    const [source] = await this.#askAll(sources, index, { kind: "digest", sample: null });
+    const correct = source?.result.shards ?? after;
+    if (after && correct) this.#divergence.onRepaired(index, { before, after, correct });
   }
 
   /**
@@ -360,9 +396,10 @@ export class Replica {
     const copy = this.#arrived;
     this.#arrived = undefined;
     if (copy === undefined) return `no copy came from ${source}`;
+    const { stateMachine } = this.#parts;
     const usable = copy.index === index && !this.#closed;
     try {
-      if (usable) await this.#parts.stateMachine.restore(copy.chunks());
+      if (usable) await stateMachine.restore(copy.chunks(), await stateMachine.getWALPosition());
       await copy.done(usable);
     } catch (error) {
       if (error instanceof StateMachineError && error.code === "SNAPSHOT_INVALID") {
@@ -372,7 +409,7 @@ export class Replica {
       // The old state or the new one: which, the next start finds out.
       this.#parts.host.fail(error);
     }
-    return usable ? null : "the copy is of another position";
+    return usable ? (stateMachine.lost ?? null) : "the copy is of another position";
   }
 
   async #awaitCopy(source: NodeId, index: LogIndex): Promise<void> {

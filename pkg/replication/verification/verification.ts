@@ -27,6 +27,7 @@ import type {
 } from "../ports/index.js";
 import { VERIFY_LIMITS } from "./core/limits.js";
 import type { VerifyAnswers, VerifyQuery, VerifyReply } from "./core/messages.js";
+import { NOT_DETERMINISTIC_HINT } from "./divergence-diagnosis.js";
 import { writeDump } from "./dump.js";
 import { Markers } from "./markers.js";
 import { type ArrivedCopy, type Members, Replica } from "./replica.js";
@@ -81,6 +82,8 @@ export class Verification {
   #round: number;
   #nextMs: number | undefined;
   #isUrgent = false;
+  #nextRequestMs = Number.NEGATIVE_INFINITY;
+  #requestBackoffMs: number = VERIFY_LIMITS.againMs;
   readonly #silent = new Map<NodeId, string>();
   #running: Deferred<void> | undefined;
   #closed = false;
@@ -178,6 +181,11 @@ export class Verification {
     );
   }
 
+  /** See `Replica.defect`. */
+  get defect(): string | undefined {
+    return this.#replica.defect;
+  }
+
   async handle(message: PeerMessage): Promise<PeerMessage> {
     const { index, query } = requestFromPeer(message);
     return replyToPeer(await this.#replica.answer(index, query));
@@ -192,6 +200,7 @@ export class Verification {
     const nowMs = this.#parts.clock.monotonicMs();
     if (!this.#host.leads()) {
       this.#nextMs = undefined;
+      this.#requestSnapshot(nowMs);
       return;
     }
     this.#nextMs ??= nowMs + this.#parts.intervalMs;
@@ -245,6 +254,23 @@ export class Verification {
     this.#closed = true;
     this.#markers.close();
     await this.#replica.close();
+  }
+
+  /** VF-14: a replica without a state does not wait for the leader's next round. */
+  #requestSnapshot(nowMs: number): void {
+    const { stateMachine, clock, intervalMs } = this.#parts;
+    if (stateMachine.lost === undefined) {
+      this.#requestBackoffMs = VERIFY_LIMITS.againMs;
+      return;
+    }
+    const leader = this.#host.leader();
+    if (leader === null || leader === this.#host.self || nowMs < this.#nextRequestMs) return;
+    this.#nextRequestMs = Number.POSITIVE_INFINITY;
+    const backOff = () => {
+      this.#nextRequestMs = clock.monotonicMs() + this.#requestBackoffMs;
+      this.#requestBackoffMs = Math.min(2 * this.#requestBackoffMs, intervalMs);
+    };
+    this.#host.verifyAtLeader(leader).then(backOff, backOff);
   }
 
   async #alone<T>(body: () => Promise<T>): Promise<T> {
@@ -324,6 +350,12 @@ export class Verification {
       const text = "[verification] A replica differs from the others";
       const fields = { index, depth, peer: id, differences, more, action, dump };
       this.#parts.logger.log("error", "replica_differs", text, fields);
+    }
+    if (report.undecided.length > 0 && this.#parts.stateMachine.content?.check === undefined) {
+      const text =
+        "[verification] The replicas applied the same log and no majority agrees: apply is not deterministic";
+      const fields = { index, dump, hint: NOT_DETERMINISTIC_HINT };
+      this.#parts.logger.log("error", "apply_not_deterministic", text, fields);
     }
     return { ...report, dump };
   }

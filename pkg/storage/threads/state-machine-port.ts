@@ -23,11 +23,13 @@ import {
   type StateMachine,
   StateMachineError,
 } from "../../replication/ports/index.js";
+import { systemClock } from "../../runtime/node/index.js";
 import { type PackedEntries, packEntries, unpackEntries } from "./packed-entries.js";
-import { CallClient, serveCalls } from "./thread-calls.js";
+import { CallClient, sendProgress, serveCalls } from "./thread-calls.js";
 
 /** Batches on their way to the writer or in it: while it applies one, the next is there already. */
 export const APPLY_AHEAD_MAX = 2;
+const PROGRESS_INTERVAL_MS = 50;
 
 /** A state machine that other threads can reach without passing through this one. */
 export interface WriterPortSource {
@@ -43,6 +45,25 @@ export interface WriterPortSource {
   readonly applyAheadMax: number;
 }
 
+/** Which optional members a state machine has. Replication chooses its behaviour by them. */
+export interface OptionalMembers {
+  readonly content: boolean;
+  readonly check: boolean;
+  readonly mend: boolean;
+  readonly regions: boolean;
+}
+
+const ALL_MEMBERS: OptionalMembers = { content: true, check: true, mend: true, regions: true };
+
+export function optionalMembersOf({ content, regions }: StateMachine): OptionalMembers {
+  return {
+    content: content !== undefined,
+    check: content?.check !== undefined,
+    mend: content?.mend !== undefined,
+    regions: regions !== undefined,
+  };
+}
+
 /** Lets the other end of `port` drive `stateMachine`, which lives here. */
 export function serveStateMachine(port: MessagePort, stateMachine: StateMachine): void {
   const snapshots = new Map<
@@ -52,9 +73,10 @@ export function serveStateMachine(port: MessagePort, stateMachine: StateMachine)
   let lastSnapshot = 0;
   let incoming: IncomingChunks | undefined;
   let restoring: Promise<Position> | undefined;
+  const reportProgress = throttled(() => sendProgress(port));
   serveCalls(port, {
     applyBatch: async (packed: PackedEntries) =>
-      JSON.stringify(await stateMachine.applyBatch(unpackEntries(packed))),
+      JSON.stringify(await stateMachine.applyBatch(unpackEntries(packed), reportProgress)),
     getWALPosition: () => stateMachine.getWALPosition(),
     format: () => stateMachine.format?.(),
     durablePosition: () => stateMachine.durablePosition(),
@@ -85,10 +107,14 @@ export function serveStateMachine(port: MessagePort, stateMachine: StateMachine)
       await open?.chunks.return?.();
       await open?.reader.close();
     },
-    restoreBegin: () => {
-      incoming = new IncomingChunks();
-      restoring = stateMachine.restore(incoming);
-      restoring.catch((error: unknown) => incoming?.stop(error));
+    restoreBegin: (expected: Position | undefined) => {
+      const chunks = new IncomingChunks();
+      incoming = chunks;
+      restoring = stateMachine.restore(chunks, expected);
+      restoring.then(
+        () => chunks.discard(),
+        (error: unknown) => chunks.stop(error),
+      );
     },
     restoreChunk: (chunk: Uint8Array) => incoming?.push(chunk),
     restoreEnd: async (problem: string | undefined) => {
@@ -96,6 +122,17 @@ export function serveStateMachine(port: MessagePort, stateMachine: StateMachine)
       return await restoring;
     },
   });
+}
+
+/** A state machine may report progress for every row; each report is a message between threads. */
+function throttled(send: () => void): () => void {
+  let sentMs = Number.NEGATIVE_INFINITY;
+  return () => {
+    const nowMs = systemClock.monotonicMs();
+    if (nowMs - sentMs < PROGRESS_INTERVAL_MS) return;
+    sentMs = nowMs;
+    send();
+  };
 }
 
 function contentOf({ content }: StateMachine): ComparableContent {
@@ -111,37 +148,48 @@ function regionsOf({ regions }: StateMachine): RegionLog {
 /**
  * The other end: a state machine that lives in the thread behind `port`.
  * @param applyAheadMax - that of the machine there; batches under way hide the way to its thread
+ * @param members - `optionalMembersOf` the machine there; by default it has all of them
  */
-export function connectStateMachine(port: MessagePort, applyAheadMax = 1): StateMachine {
-  return new RemoteStateMachine(new CallClient(port), applyAheadMax);
+export function connectStateMachine(
+  port: MessagePort,
+  applyAheadMax = 1,
+  members: OptionalMembers = ALL_MEMBERS,
+): StateMachine {
+  return new RemoteStateMachine(new CallClient(port), applyAheadMax, members);
 }
 
 class RemoteStateMachine implements StateMachine {
   readonly applyAheadMax: number;
-  readonly content: ComparableContent;
-  readonly regions: RegionLog;
+  readonly content: ComparableContent | undefined;
+  readonly regions: RegionLog | undefined;
   readonly #client: CallClient;
   #closing: Promise<void> | undefined;
 
-  constructor(client: CallClient, applyAheadMax: number) {
+  constructor(client: CallClient, applyAheadMax: number, members: OptionalMembers) {
     this.#client = client;
     this.applyAheadMax = applyAheadMax;
-    this.content = {
+    const content: ComparableContent = {
       fix: () => client.call("contentFix", []),
       inspect: <Kind extends keyof ContentAnswers>(query: ContentQuery & { kind: Kind }) =>
         client.call<ContentAnswers[Kind]>("contentInspect", [query]),
       release: () => client.call("contentRelease", []),
       repair: (records, proof) => client.call("contentRepair", [records, proof]),
-      check: () => client.call("contentCheck", []),
-      mend: (found) => client.call("contentMend", [found]),
+      ...(members.check && { check: () => client.call("contentCheck", []) }),
+      ...(members.mend && { mend: (found) => client.call("contentMend", [found]) }),
     };
-    this.regions = {
+    const regions: RegionLog = {
       facts: () => client.call("regionFacts", []),
       changes: (...question) => client.call("regionChanges", question),
     };
+    this.content = members.content ? content : undefined;
+    this.regions = members.regions ? regions : undefined;
   }
 
-  async applyBatch(entries: readonly Entry[]): Promise<readonly ApplyResult[]> {
+  async applyBatch(
+    entries: readonly Entry[],
+    reportProgress?: () => void,
+  ): Promise<readonly ApplyResult[]> {
+    this.#client.onProgress = reportProgress;
     const packed = packEntries(entries);
     const answer = await this.#client.call<string>(
       "applyBatch",
@@ -191,8 +239,8 @@ class RemoteStateMachine implements StateMachine {
     };
   }
 
-  async restore(chunks: AsyncIterable<Uint8Array>): Promise<Position> {
-    await this.#client.call("restoreBegin", []);
+  async restore(chunks: AsyncIterable<Uint8Array>, expected?: Position): Promise<Position> {
+    await this.#client.call("restoreBegin", [expected]);
     try {
       for await (const chunk of chunks) await this.#client.call("restoreChunk", [chunk]);
     } catch (error) {
@@ -223,10 +271,12 @@ class IncomingChunks implements AsyncIterable<Uint8Array> {
   readonly #queue = new BoundedQueue<{ chunk: Uint8Array; taken: Deferred<void> }>(1);
   #arrived = deferred();
   #ended = false;
+  #isDiscarding = false;
   #failure: unknown;
 
   async push(chunk: Uint8Array): Promise<void> {
     if (this.#failure !== undefined) throw this.#failure;
+    if (this.#isDiscarding) return;
     const taken = deferred();
     invariant(this.#queue.push({ chunk, taken }), "one chunk at a time");
     this.#arrived.resolve();
@@ -239,6 +289,12 @@ class IncomingChunks implements AsyncIterable<Uint8Array> {
     this.#arrived.resolve();
   }
 
+  /** The reader has finished without reading to the end. */
+  discard(): void {
+    this.#isDiscarding = true;
+    for (const { taken } of this.#queue.drain()) taken.resolve();
+  }
+
   /** Nobody takes chunks any more. */
   stop(reason: unknown): void {
     this.#failure ??= reason;
@@ -249,8 +305,11 @@ class IncomingChunks implements AsyncIterable<Uint8Array> {
     for (;;) {
       const next = this.#queue.shift();
       if (next !== undefined) {
-        yield next.chunk;
-        next.taken.resolve();
+        try {
+          yield next.chunk;
+        } finally {
+          next.taken.resolve();
+        }
       } else if (this.#failure !== undefined) {
         throw this.#failure;
       } else if (this.#ended) {

@@ -16,6 +16,7 @@ interface Call {
 }
 
 type Reply =
+  | { readonly id?: undefined; readonly progress: true }
   | { readonly id: number; readonly value: unknown }
   | { readonly id: number; readonly error: Thrown };
 
@@ -43,6 +44,11 @@ async function answer(port: MessagePort, handlers: Handlers, call: Call): Promis
   }
 }
 
+/** Tells the `CallClient` behind `port` that a long call is advancing. */
+export function sendProgress(port: MessagePort): void {
+  port.postMessage({ progress: true } satisfies Reply);
+}
+
 /** Hands on whatever comes in through `port`, and the answers. */
 export function relayCalls(port: MessagePort, to: CallClient): void {
   port.on("message", (call: Call) => {
@@ -58,6 +64,8 @@ export class CallClient {
   readonly #pending = new Map<number, Deferred<unknown>>();
   #lastId = 0;
   #failure: Error | undefined;
+  /** Called for each `sendProgress` of the other thread. */
+  onProgress: (() => void) | undefined;
 
   constructor(port: MessagePort) {
     this.#port = port;
@@ -93,6 +101,10 @@ export class CallClient {
   }
 
   #onReply(reply: Reply): void {
+    if (reply.id === undefined) {
+      this.onProgress?.();
+      return;
+    }
     const waiting = this.#pending.get(reply.id);
     this.#pending.delete(reply.id);
     if ("error" in reply) waiting?.reject(fromThrown(reply.error));

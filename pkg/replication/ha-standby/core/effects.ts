@@ -81,7 +81,13 @@ export type HaInput =
   /** An operator holds automatic promotion, or lets it go on. */
   | { readonly kind: "pause"; readonly on: boolean }
   /** An operator asks this primary to hand over to `target`, or to the best standby. */
-  | { readonly kind: "switchover"; readonly ticket: number; readonly target: NodeId | null };
+  | {
+      readonly kind: "switchover";
+      readonly ticket: number;
+      readonly target: NodeId | null;
+      /** The primary cannot apply: hand over once the standby has the whole log. */
+      readonly isApplyStalled?: true;
+    };
 
 export type HaNote =
   | "became_primary"

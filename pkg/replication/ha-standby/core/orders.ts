@@ -117,7 +117,10 @@ export function onSwitchover(turn: Turn, input: Of<"switchover">): void {
     return;
   }
   const deadline = s.now + options.ticks.switchoverTicks;
-  setLead(turn, { switchover: { target, ticket: input.ticket, deadline } });
+  const { ticket, isApplyStalled } = input;
+  setLead(turn, {
+    switchover: { target, ticket, deadline, ...(isApplyStalled && { isApplyStalled }) },
+  });
   note(turn, "switchover_started", `to ${target}`);
   advanceSwitchover(turn);
 }
@@ -167,13 +170,14 @@ export function leaveForRoom(turn: Turn): void {
 export function advanceSwitchover(turn: Turn): void {
   const { s } = turn;
   if (s.lead === null || s.lead.switchover === null) return;
-  const { target, ticket, deadline } = s.lead.switchover;
+  const { target, ticket, deadline, isApplyStalled } = s.lead.switchover;
   const peer = s.lead.peers.get(target);
   const { last } = s.log;
   const even = peer?.aligned === true && peer.progress.match === last && s.durable === last;
-  const quiet = s.waiting.length === 0 && s.owed.length === 0 && s.hard.commit === last;
+  const isDrained = s.waiting.length === 0 && s.owed.length === 0 && s.applied === last;
+  const quiet = s.hard.commit === last && (isDrained || isApplyStalled === true);
   const isHeir = surelyInSync(turn).includes(target) && hasArbiter(turn);
-  if (even && quiet && s.applied === last && isHeir) {
+  if (even && quiet && isHeir) {
     const epoch = s.hard.term;
     setLead(turn, { switchover: null });
     if (ticket !== null) {

@@ -35,6 +35,8 @@ export interface PendingRecord {
 }
 
 export interface Switchover {
+  /** Do not wait until this node has applied its log. */
+  readonly isApplyStalled?: true;
   readonly target: NodeId;
   readonly ticket: number | null;
   readonly deadline: number;

@@ -1,0 +1,58 @@
+import type { LogIndex } from "../../base/index.js";
+import type { Logger } from "../../runtime/index.js";
+import { differences } from "./core/judge.js";
+
+/** Digests of one replica around a repair, all at the same marker. */
+export interface RepairDigests {
+  /** Undefined if the replica had no usable state. */
+  readonly before: readonly number[] | undefined;
+  readonly after: readonly number[];
+  readonly correct: readonly number[];
+}
+
+export const NOT_DETERMINISTIC_HINT =
+  "apply must depend only on the state and the command, not on a clock, randomness or the environment; fix it and restart";
+
+/** VF-17: names the defect of a state machine when repairs do not keep its replica equal. */
+export class DivergenceDiagnosis {
+  readonly #logger: Logger;
+  #hasDiverged = false;
+  #defect: string | undefined;
+
+  constructor(logger: Logger) {
+    this.#logger = logger;
+  }
+
+  /** Stays until the process restarts: only a change of the code removes it. */
+  get defect(): string | undefined {
+    return this.#defect;
+  }
+
+  onRepaired(index: LogIndex, { before, after, correct }: RepairDigests): void {
+    if (differences(after, correct).length > 0) {
+      this.#report(
+        "snapshot_incomplete",
+        "the snapshot is incomplete: the restored state differs from the state of its sender",
+        {
+          index,
+          hint: "snapshot() and restore() must cover the whole state; fix them and restart",
+        },
+      );
+    } else if (before !== undefined && differences(before, correct).length > 0) {
+      if (this.#hasDiverged) {
+        this.#report(
+          "apply_not_deterministic",
+          "apply is not deterministic: this replica diverged again after it was reseeded",
+          { index, hint: NOT_DETERMINISTIC_HINT },
+        );
+      }
+      this.#hasDiverged = true;
+    }
+  }
+
+  #report(event: string, defect: string, fields: { index: number; hint: string }): void {
+    if (this.#defect === defect) return;
+    this.#defect = defect;
+    this.#logger.log("error", event, `[verification] This node is not ready: ${defect}`, fields);
+  }
+}

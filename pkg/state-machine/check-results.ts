@@ -1,0 +1,62 @@
+import type { LogIndex } from "../base/index.js";
+import { ERROR_CODES } from "../replication/errors.js";
+import type { ApplyResult, Entry } from "../replication/ports/index.js";
+import { decodeEnvelope } from "../storage/envelope.js";
+import { decodeEntry } from "./decode-entry.js";
+import { findNonJson } from "./json-check.js";
+
+/**
+ * One valid result for each command of the batch. A missing or unusable result fails only the call
+ * that waits for it: the entry is committed and applied, so stopping the node would repair nothing.
+ */
+export function checkResults(entries: readonly Entry[], returned: unknown): ApplyResult[] {
+  const given: readonly (ApplyResult | undefined)[] = Array.isArray(returned) ? returned : [];
+  const results: ApplyResult[] = [];
+  let byIndex: Map<unknown, ApplyResult | undefined> | undefined;
+  for (const entry of entries) {
+    if (entry.kind !== "command" && entry.kind !== "level") continue;
+    let result = given[results.length];
+    if (result?.index !== entry.index) {
+      byIndex ??= new Map(given.map((one) => [one?.index, one]));
+      result = byIndex.get(entry.index);
+    }
+    if (result !== undefined) results.push(checkResult(result));
+    else if (entry.kind === "command") results.push(missingResult(entry));
+  }
+  return results;
+}
+
+function checkResult(result: ApplyResult): ApplyResult {
+  const { index } = result;
+  const replayed = result.replayed === true;
+  if (result.ok) {
+    const { value = null } = result;
+    const problem = findNonJson(value, "result", false);
+    if (problem === undefined) return { index, replayed, ok: true, value };
+    return resultUnavailable(index, `${problem}, and results must be JSON`);
+  }
+  const { ok, code, message, applied } = result;
+  if (ok === false && ERROR_CODES.includes(code)) {
+    return { index, replayed, ok, code, message: String(message), ...(applied && { applied }) };
+  }
+  const problem = ok === false ? `${String(code)} is not an error code` : "it has no `ok` field";
+  return resultUnavailable(index, problem);
+}
+
+function missingResult(entry: Entry): ApplyResult {
+  if (decodeEntry(entry) === undefined) return malformedCommand(entry);
+  return resultUnavailable(entry.index, "applyBatch() returned none for this entry");
+}
+
+/** The result of a command for which `decodeEntry` returns undefined. */
+export function malformedCommand({ index, payload }: Entry): ApplyResult {
+  const { refusal = { code: "INVALID", message: "the command type must be a number" } } =
+    decodeEnvelope(payload);
+  return { index, replayed: false, ok: false, ...refusal };
+}
+
+/** Never marked as replayed: the client would take that for an old refusal and apply the write again. */
+export function resultUnavailable(index: LogIndex, reason: string): ApplyResult {
+  const message = `the write was applied at entry ${index}, but its result cannot be returned: ${reason}`;
+  return { index, replayed: false, ok: false, code: "COMMIT_UNKNOWN", message, applied: true };
+}

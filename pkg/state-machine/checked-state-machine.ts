@@ -1,0 +1,188 @@
+import { inspect } from "node:util";
+import {
+  type Awaitable,
+  andThen,
+  isPromiseLike,
+  isSafeCount,
+  type Position,
+} from "../base/index.js";
+import { ReplicationError } from "../replication/errors.js";
+import {
+  type ApplyResult,
+  type Digest,
+  describeRange,
+  type Entry,
+  ForwardingStateMachine,
+  type SnapshotReader,
+  type StateMachine,
+  StateMachineError,
+} from "../replication/ports/index.js";
+import { VERIFY_LIMITS } from "../replication/verification/core/limits.js";
+import type { Clock } from "../runtime/index.js";
+import { checkResults } from "./check-results.js";
+import { contractError, userCodeError } from "./user-error.js";
+
+interface PendingCall {
+  readonly method: string;
+  progressMs: number;
+  reject(error: Error): void;
+}
+
+/**
+ * The boundary around an application's `StateMachine`, in the application's thread: validates what
+ * it returns, adds the entry and the stack to what it throws, and lets a shutdown give up on it.
+ */
+export class CheckedStateMachine extends ForwardingStateMachine {
+  readonly #clock: Clock;
+  /** Oldest first. */
+  readonly #pending = new Set<PendingCall>();
+  /** After a fatal error in `applyBatch` the state is undefined: later batches must not run. */
+  #failure: Error | undefined;
+  #abandoned = false;
+  #closing: Promise<void> | undefined;
+
+  constructor(inner: StateMachine, clock: Clock) {
+    super(inner);
+    this.#clock = clock;
+  }
+
+  applyBatch(
+    entries: readonly Entry[],
+    reportProgress?: () => void,
+  ): Awaitable<readonly ApplyResult[]> {
+    if (this.#failure !== undefined) throw this.#failure;
+    const onProgress = () => {
+      for (const call of this.#pending) call.progressMs = this.#clock.monotonicMs();
+      reportProgress?.();
+    };
+    const onError = (error: unknown) => {
+      const context = `applyBatch() threw at ${describeRange(entries)}`;
+      const described = describe(context, error, entries[0]?.index);
+      if (!(described instanceof StateMachineError)) this.#failure ??= described;
+      return described;
+    };
+    const results = this.#call(
+      "applyBatch",
+      () => this.inner.applyBatch(entries, onProgress),
+      onError,
+    );
+    return andThen(results, (returned) => checkResults(entries, returned));
+  }
+
+  override getWALPosition(): Awaitable<Position> {
+    return andThen(super.getWALPosition(), (position) => checkPosition("getWALPosition", position));
+  }
+
+  /** The log is truncated up to this position, so one that is too high would destroy entries. */
+  override durablePosition(): Awaitable<Position> {
+    return andThen(super.durablePosition(), (returned) =>
+      andThen(this.getWALPosition(), (applied) => {
+        const durable = checkPosition("durablePosition", returned);
+        if (durable.index <= applied.index) return durable;
+        throw contractError(
+          `durablePosition() returned entry ${durable.index}, but it has applied only up to entry ${applied.index}`,
+        );
+      }),
+    );
+  }
+
+  override digest(): Awaitable<Digest> {
+    return andThen(super.digest(), checkDigest);
+  }
+
+  override async snapshot(): Promise<SnapshotReader> {
+    const reader = await super.snapshot();
+    return {
+      position: checkPosition("snapshot", reader?.position),
+      sizeBytes: reader.sizeBytes,
+      chunks: () => reader.chunks(),
+      close: async () => reader.close(),
+    };
+  }
+
+  override async restore(
+    chunks: AsyncIterable<Uint8Array>,
+    expected?: Position,
+  ): Promise<Position> {
+    const returned = await super.restore(chunks, expected);
+    return checkPosition("restore", returned ?? (await this.getWALPosition()));
+  }
+
+  override close(): Promise<void> {
+    this.#closing ??= (async () => super.close())();
+    if (!this.#abandoned) return this.#closing;
+    this.#closing.catch(() => {});
+    return Promise.resolve();
+  }
+
+  /**
+   * Gives up on a call that has made no progress for `idleMs`: every pending call rejects, and
+   * `close` is no longer awaited.
+   * @returns what did not return; undefined if there is no such call, and nothing has changed
+   */
+  abandon(idleMs: number): string | undefined {
+    const [oldest] = this.#pending;
+    if (oldest === undefined || this.#clock.monotonicMs() - oldest.progressMs < idleMs) {
+      return undefined;
+    }
+    this.#abandoned = true;
+    const error = contractError(`${oldest.method}() has not returned`);
+    for (const call of this.#pending) call.reject(error);
+    this.#pending.clear();
+    return error.message;
+  }
+
+  protected invoke<T>(method: keyof StateMachine, call: () => Awaitable<T>): Awaitable<T> {
+    return this.#call(method, call, (error) => describe(`${method}() threw`, error));
+  }
+
+  #call<T>(
+    method: string,
+    call: () => Awaitable<T>,
+    onError: (error: unknown) => Error,
+  ): Awaitable<T> {
+    let result: Awaitable<T>;
+    try {
+      result = call();
+    } catch (error) {
+      throw onError(error);
+    }
+    if (!isPromiseLike(result)) return result;
+    const promise = Promise.resolve(result);
+    return new Promise<T>((resolve, reject) => {
+      const pending = { method, progressMs: this.#clock.monotonicMs(), reject };
+      this.#pending.add(pending);
+      void promise
+        .finally(() => this.#pending.delete(pending))
+        .then(resolve, (error: unknown) => reject(onError(error)));
+    });
+  }
+}
+
+/** Errors that replication acts on, such as `STORAGE_FULL`, pass unchanged. */
+function describe(context: string, error: unknown, index?: number): Error {
+  if (error instanceof StateMachineError && error.code !== "STORAGE_FAILED") return error;
+  const isDescribed =
+    error instanceof ReplicationError &&
+    (error.code === "CLOSED" || (error.code === "STORAGE_FAILED" && "hint" in error.details));
+  return isDescribed ? error : userCodeError(context, error, index);
+}
+
+function checkPosition(method: string, returned: Position | undefined): Position {
+  if (isSafeCount(returned?.index) && isSafeCount(returned.term)) {
+    return { index: returned.index, term: returned.term };
+  }
+  throw contractError(
+    `${method}() must give a position { index, term }, but gave ${inspect(returned, { depth: 1 })}`,
+  );
+}
+
+function checkDigest(digest: Digest): Digest {
+  const position = checkPosition("digest", digest?.position);
+  const shards = Array.from(digest.shards ?? []);
+  const isSum = (sum: unknown) => isSafeCount(sum) && sum < 2 ** 48;
+  if (shards.length === VERIFY_LIMITS.shards && shards.every(isSum)) return { position, shards };
+  throw contractError(
+    `digest() must return ${VERIFY_LIMITS.shards} shards, each an integer from 0 to 2^48 - 1`,
+  );
+}

@@ -1,0 +1,24 @@
+import type { Entry } from "../replication/ports/index.js";
+import { decodeEnvelope } from "../storage/envelope.js";
+
+/** The command of a log entry, as it was passed to `Replicator.apply`. */
+export interface DecodedEntry {
+  readonly type: number;
+  readonly data: Buffer;
+  /** An entry can be logged twice after a failover: apply each id once. Empty if there is none. */
+  readonly requestId: string;
+  /** Wall clock of the node that accepted the command, in milliseconds; equal on every replica. */
+  readonly timestampMs: number;
+}
+
+/**
+ * Decodes an entry passed to `StateMachine.applyBatch`. Never throws.
+ * @returns undefined if the entry holds no well-formed command. Advance the position past it and
+ * return no result for it; the caller of a malformed command receives `INVALID`.
+ */
+export function decodeEntry({ kind, payload }: Entry): DecodedEntry | undefined {
+  if (kind !== "command") return undefined;
+  const { type, data, requestId, timestampMs, refusal } = decodeEnvelope(payload);
+  if (refusal !== undefined || typeof type !== "number") return undefined;
+  return { type, data, requestId, timestampMs };
+}

@@ -1,0 +1,26 @@
+import { ReplicationError } from "../replication/errors.js";
+
+const HINT = "fix the state machine and restart the node; the log holds every acknowledged write";
+
+/**
+ * Wraps an exception of application code. The stack travels as data, so it survives the way to the
+ * replication thread and back.
+ * @param context - such as `apply() threw at entry 7`
+ */
+export function userCodeError(context: string, cause: unknown, index?: number): ReplicationError {
+  const { name, message, stack } = Object(cause) as Partial<Error>;
+  const summary = typeof message === "string" ? `${name}: ${message}` : String(cause);
+  const frame = /^\s+at (.+)$/m.exec(stack ?? "")?.[1];
+  return new ReplicationError(
+    "STORAGE_FAILED",
+    `the state machine's ${context}: ${summary}${frame === undefined ? "" : `, in ${frame}`}`,
+    { index, stack, hint: HINT },
+    { cause },
+  );
+}
+
+/** Application code returned something that its interface does not allow. */
+export function contractError(problem: string, index?: number): ReplicationError {
+  const message = `the state machine's ${problem}`;
+  return new ReplicationError("STORAGE_FAILED", message, { index, hint: HINT });
+}
