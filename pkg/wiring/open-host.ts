@@ -52,6 +52,7 @@ export async function openHost(parts: OpenHostParts): Promise<Host> {
     logger,
     metrics,
     clusterId: setup.identity.clusterId,
+    segmentEntriesMax: parts.limits.segmentEntries,
     clock,
   });
   try {

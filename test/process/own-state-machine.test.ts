@@ -52,14 +52,17 @@ async function start(mode: EmbeddedMode, settings: Environment) {
 /** Lets the node drop its whole log, which a machine in memory must not allow. */
 async function compactLog({ machine, replicator }: Node): Promise<void> {
   machine.durablePosition = () => machine.state.position;
-  while ((await replicator.health()).firstIndex <= 10) await replicator.apply(increment("n"));
+  while ((await replicator.health()).firstIndex <= 5) {
+    await replicator.apply(increment("n"));
+    await sleep(10);
+  }
 }
 
 describe.each(["worker", "single"])("threads: %s", (threads) => {
   const placed = { NORNICDB_CLUSTER_THREADS: threads };
 
   describe.each(["raft", "ha_standby"] as const)("%s", (mode) => {
-    it("VF-17 reseeds a diverged replica by digest, then reports that apply is not deterministic", async () => {
+    it("VF-18 reseeds a diverged replica by digest, then reports that apply is not deterministic", async () => {
       const { leader, follower } = await start(mode, placed);
       follower.machine.step = 2;
       await leader.replicator.apply(increment("n"));
@@ -78,7 +81,7 @@ describe.each(["worker", "single"])("threads: %s", (threads) => {
       });
     });
 
-    it("VF-17 reports a snapshot that omits part of the state", async () => {
+    it("VF-18 reports a snapshot that omits part of the state", async () => {
       const { leader, follower } = await start(mode, placed);
       const restore = follower.machine.restore.bind(follower.machine);
       follower.machine.restore = async (chunks) => {
@@ -169,7 +172,7 @@ describe.each(["worker", "single"])("threads: %s", (threads) => {
     expect(await fresh.state()).toBe("unavailable");
   });
 
-  it("VF-17 reports replicas without a majority, and survives a digest that throws", async () => {
+  it("VF-18 reports replicas without a majority, and survives a digest that throws", async () => {
     const { nodes, leader } = await start("raft", placed);
     for (const [at, { machine }] of nodes.entries()) machine.step = at + 1;
     await leader.replicator.apply(increment("n"));

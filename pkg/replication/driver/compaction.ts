@@ -22,8 +22,6 @@ const LOG_BYTES_WORTH_DROPPING = 1024 * 1024;
 export class Compaction {
   readonly #parts: CompactionParts;
   #waiting = 0;
-  /** The last entry before the segment that this process started last. */
-  #segmentAfter = 0;
   #last: Promise<unknown> = Promise.resolve();
   #ended = false;
 
@@ -37,22 +35,9 @@ export class Compaction {
     if (this.#waiting > 0 || this.#ended) return;
     try {
       await this.#inTurn(() => this.#cut(limits.compactionThresholdEntries));
-      if (this.#isSegmentFull()) await this.#inTurn(() => this.#beginSegment());
     } catch (error) {
       logger.log("warn", "compaction_failed", `The log could not be shortened: ${String(error)}`);
     }
-  }
-
-  #isSegmentFull(): boolean {
-    const { log, limits } = this.#parts;
-    const entries = log.last.index - Math.max(this.#segmentAfter, log.base.index);
-    return limits.segmentEntries > 0 && entries >= limits.segmentEntries && !this.#ended;
-  }
-
-  async #beginSegment(): Promise<void> {
-    const { log } = this.#parts;
-    this.#segmentAfter = log.last.index;
-    await log.beginSegment?.();
   }
 
   /**

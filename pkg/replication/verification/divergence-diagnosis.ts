@@ -13,7 +13,7 @@ export interface RepairDigests {
 export const NOT_DETERMINISTIC_HINT =
   "apply must depend only on the state and the command, not on a clock, randomness or the environment; fix it and restart";
 
-/** VF-17: names the defect of a state machine when repairs do not keep its replica equal. */
+/** VF-18: names the defect of a state machine when repairs do not keep its replica equal. */
 export class DivergenceDiagnosis {
   readonly #logger: Logger;
   #hasDiverged = false;

@@ -75,8 +75,6 @@ interface Waiting {
 export class Replica {
   readonly #parts: ReplicaParts;
   #fixed: Fixed | undefined;
-  /** The newest marker applied. */
-  #reached = -1;
   #waiting: Waiting[] = [];
   readonly #divergence: DivergenceDiagnosis;
   #idle: Cancel | undefined;
@@ -194,7 +192,6 @@ export class Replica {
     }
     this.#fixed =
       digest?.position.index === index ? { index, shards: digest.shards, content } : undefined;
-    this.#reached = index;
     this.#touch();
     const reached = this.#waiting.filter((one) => one.index <= index);
     this.#waiting = this.#waiting.filter((one) => one.index > index);

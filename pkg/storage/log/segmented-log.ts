@@ -46,9 +46,12 @@ export interface SegmentedLogOptions {
   readonly group?: number;
   /** A segment at least this large is closed at the next sync. */
   readonly segmentBytesMax?: number;
+  /** So is a segment with this many entries, but at most one each second. 0 or missing: no limit. */
+  readonly segmentEntriesMax?: number;
 }
 
 const EMPTY = new Uint8Array(0);
+const ROTATION_INTERVAL_MS_MIN = 1_000;
 
 /** The durable log of one node on disk; see `LogStore` for what each call promises. */
 export class SegmentedLog implements LogStore {
@@ -59,6 +62,9 @@ export class SegmentedLog implements LogStore {
   readonly #meters: LogMeters;
   readonly #identity: Identity;
   readonly #segmentBytesMax: number;
+  readonly #segmentEntriesMax: number;
+  /** The last index and the time at which this process last started a segment. */
+  #lastRotation = { index: 0, atMs: Number.NEGATIVE_INFINITY };
   #segmentWanted = false;
   readonly #lock: FileLock;
   readonly #map: LogMap;
@@ -88,6 +94,7 @@ export class SegmentedLog implements LogStore {
     this.#meters = logMeters(options.metrics);
     this.#identity = identity;
     this.#segmentBytesMax = options.segmentBytesMax ?? LOG_LIMITS.segmentBytes;
+    this.#segmentEntriesMax = options.segmentEntriesMax || Number.POSITIVE_INFINITY;
     this.#lock = lock;
     this.#map = opened.map;
     this.#older = opened.older;
@@ -330,9 +337,11 @@ export class SegmentedLog implements LogStore {
 
   async #syncActive(): Promise<LogIndex> {
     const cut = this.#cutPending;
-    const isDue = this.#segmentWanted || this.#active.sizeBytes >= this.#segmentBytesMax;
-    const rotated = !cut && isDue;
-    if (rotated) this.#segmentWanted = false;
+    const rotated = !cut && (this.#segmentWanted || this.#isSegmentFull());
+    if (rotated) {
+      this.#segmentWanted = false;
+      this.#lastRotation = { index: this.#map.lastIndex, atMs: this.#clock.monotonicMs() };
+    }
     const closed = rotated ? this.#rotate() : undefined;
     const active = this.#active;
     const { sizeBytes } = active;
@@ -354,6 +363,14 @@ export class SegmentedLog implements LogStore {
     if (cut) this.#cutPending = false;
     this.#meters.position.set(this.#durable);
     return this.#durable as LogIndex;
+  }
+
+  #isSegmentFull(): boolean {
+    if (this.#active.sizeBytes >= this.#segmentBytesMax) return true;
+    const { index, atMs } = this.#lastRotation;
+    const entries = this.#map.lastIndex - Math.max(index, this.#map.base.index);
+    if (entries < this.#segmentEntriesMax) return false;
+    return this.#clock.monotonicMs() - atMs >= ROTATION_INTERVAL_MS_MIN;
   }
 
   /** @returns the segment before, or undefined when there was no room for a new one */
