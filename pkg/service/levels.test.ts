@@ -27,7 +27,7 @@ async function checkAt(entries: number, raisedMs: number) {
 }
 
 describe("what needs a newer format level", () => {
-  const hint = "nornicctl upgrade finish raises it to 2";
+  const hint = `nornicctl upgrade finish raises it to ${LEVEL_NEWEST}`;
 
   it("SV-17 waits in a new cluster, which raises its level by itself", async () => {
     expect(await checkAt(3, 2_000)).toBe("allowed");
@@ -36,6 +36,18 @@ describe("what needs a newer format level", () => {
 
   it("SV-17 is refused at once in one that waits for its operator", async () => {
     expect(await checkAt(5_000, 2_000)).toBe(hint);
+  });
+
+  it("SV-17 a store below the newest level keeps its features without asking the leader", async () => {
+    const storage = {
+      format: async () => ({ level: 2, newest: LEVEL_NEWEST }),
+      getWALPosition: async () => ({ index: toLogIndex(5_000), term: toTerm(1) }),
+    };
+    const actions = { "upgrade status": () => Promise.reject(new Error("no leader")) };
+    const levels = new Levels({ storage, timers: new VirtualTime(), actions });
+    expect(await levels.allows("note")).toBe(true);
+    await levels.need("tables", "SQL tables");
+    await levels.check([SCHEMA], 2);
   });
 
   it("SV-17 SQL tables are refused by name where a member may run an older version", async () => {

@@ -32,7 +32,7 @@ export class Levels {
   }
 
   async allows(feature: LevelFeature): Promise<boolean> {
-    return isInForce(feature, await this.#inForce());
+    return isInForce(feature, await this.#inForce(APPLIES_FROM[feature]));
   }
 
   /**
@@ -69,19 +69,19 @@ export class Levels {
 
   async #awaitLevel(wanted: number, signal: AbortSignal | undefined): Promise<number> {
     const { storage, timers } = this.#parts;
-    let level = await this.#inForce();
+    let level = await this.#inForce(wanted);
     for (let waitedMs = 0; level < wanted && waitedMs < RAISE_MS_MAX; waitedMs += LOOK_MS) {
       if ((await storage.getWALPosition()).index > FIRST_ENTRIES) break;
       await delay(timers, LOOK_MS, signal);
-      level = await this.#inForce();
+      level = await this.#inForce(wanted);
     }
     return level;
   }
 
-  /** The storage here may be behind, or not have begun: then whoever leads says it. */
-  async #inForce(): Promise<number> {
+  /** Local storage may lag or still be empty, so a level below `wanted` is confirmed by the node. */
+  async #inForce(wanted: number): Promise<number> {
     const here = await this.#parts.storage.format?.();
-    if (here === undefined || here.level === here.newest) return here?.level ?? LEVEL_FIRST;
+    if (here === undefined || here.level >= wanted) return here?.level ?? LEVEL_FIRST;
     const status = await this.#parts.actions["upgrade status"]?.({ brief: true });
     const { level } = (status ?? here) as { readonly level?: unknown };
     return typeof level === "number" ? level : here.level;

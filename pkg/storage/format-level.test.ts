@@ -5,6 +5,7 @@ import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { Entries } from "../../test/contract/entries.js";
 import { type LogIndex, NO_POSITION } from "../base/index.js";
 import type { ApplyResult } from "../replication/ports/index.js";
+import { LEVEL_NEWEST } from "./format-level.js";
 import type { Operation } from "./graph/graph.js";
 import { inspectOperations, validateOperations } from "./graph/validate.js";
 import { createMemoryStorage } from "./memory/memory-storage.js";
@@ -46,11 +47,11 @@ describe.each(STORES)("in %s", (_name, open) => {
       { ok: false, code: "INVALID", message: expect.stringContaining("keys with $ in front") },
       { ok: true },
     ]);
-    expect(await storage.format?.()).toEqual({ level: 2, newest: 2 });
+    expect(await storage.format?.()).toEqual({ level: 2, newest: LEVEL_NEWEST });
     const copy = await open().catch(async () => createMemoryStorage());
     if (copy.constructor === storage.constructor) {
       await copy.restore((await storage.snapshot()).chunks());
-      expect(await copy.format?.()).toEqual({ level: 2, newest: 2 });
+      expect(await copy.format?.()).toEqual({ level: 2, newest: LEVEL_NEWEST });
     }
   });
 
@@ -154,15 +155,19 @@ it("ST-61 a file names its level, and one beyond what this program applies is re
   expect(format()).toBe(1);
   await storage.applyBatch([log.level(2)]);
   expect(format()).toBe(2);
-  expect(() => storage.applyBatch([log.level(3)])).toThrow("start the newer version");
+  expect(() => storage.applyBatch([log.level(LEVEL_NEWEST + 1)])).toThrow(
+    "start the newer version",
+  );
   await storage.close();
   const reopened = await openSqlite();
-  expect(await reopened.format?.()).toEqual({ level: 2, newest: 2 });
+  expect(await reopened.format?.()).toEqual({ level: 2, newest: LEVEL_NEWEST });
   await reopened.close();
   const connection = openConnection(join(folder, "graph.db"), "write");
-  connection.prepare("UPDATE meta SET value = 3 WHERE key = 'format'").run();
+  connection.prepare("UPDATE meta SET value = ? WHERE key = 'format'").run(LEVEL_NEWEST + 1);
   connection.close();
-  await expect(openSqlite()).rejects.toThrow("the state has format 3, this program reads 1 to 2");
+  await expect(openSqlite()).rejects.toThrow(
+    `the state has format ${LEVEL_NEWEST + 1}, this program reads 1 to ${LEVEL_NEWEST}`,
+  );
 });
 
 it("ST-60 who checks operations at the door learns which level they need", () => {

@@ -7,7 +7,7 @@ import { LocalHost } from "../../pkg/query/local-host.js";
 import { ReplicationError } from "../../pkg/replication/index.js";
 import type { Timers } from "../../pkg/runtime/index.js";
 import { systemClock, systemRandom, systemTimers } from "../../pkg/runtime/node/index.js";
-import { LEVEL_NEWEST } from "../../pkg/storage/format-level.js";
+import { isInForce, LEVEL_NEWEST } from "../../pkg/storage/format-level.js";
 import {
   encodeOfQuery,
   GraphSnapshots,
@@ -72,7 +72,7 @@ export async function openQueryRoom({
     read: async () => storage.getWALPosition(),
     committed: (at) => storage.committed(at),
     write: (operations, { requestId }) => write(operations, requestId),
-    allowsNewer: async () => level === LEVEL_NEWEST,
+    allowsNewer: async () => isInForce("note", level),
     clock: systemClock,
     timers: systemTimers,
     random: systemRandom,

@@ -15,9 +15,10 @@ const SILENT = new ReplicationError("COMMIT_UNKNOWN", "b did not answer");
 async function lab(
   answer: () => JsonValue | ReplicationError,
   neighbour?: () => FormatFacts | ReplicationError,
+  newest = 2,
 ) {
   let level = 1;
-  const inForce = await LevelInForce.of({ format: () => ({ level, newest: 2 }) });
+  const inForce = await LevelInForce.of({ format: () => ({ level, newest }) });
   const proposed: Write[] = [];
   const upgrade = new Upgrade({
     self: "a",
@@ -115,3 +116,31 @@ it("UP-5 a region waits for the others, and follows one that has raised the leve
   await settle();
   expect(late.proposed).toEqual([]);
 });
+
+it("UP-4 a new cluster rises to the highest level that its oldest member supports", async () => {
+  let member = NEW;
+  const { upgrade, proposed } = await lab(() => member, undefined, 3);
+  upgrade.tick(1, 0);
+  await settle();
+  member = { level: 2, newest: 3 };
+  upgrade.tick(1, 5_000);
+  await settle();
+  expect(proposed.map(({ payload }) => decodeLevel(payload)?.level)).toEqual([2]);
+});
+
+it.each([2, 3])(
+  "UP-5 a region follows to level 2 and no further, with a member that supports %i",
+  async (newest) => {
+    const { upgrade, proposed } = await lab(
+      () => ({ level: 1, newest }),
+      () => ({ level: 2, newest: 2 }),
+      3,
+    );
+    upgrade.follow(2);
+    for (const atMs of [0, 5_000]) {
+      upgrade.tick(900, atMs);
+      await settle();
+    }
+    expect(proposed.map(({ payload }) => decodeLevel(payload)?.level)).toEqual([2]);
+  },
+);

@@ -104,7 +104,7 @@ export class Upgrade {
   }
 
   /**
-   * UP-4: who founds a cluster raises it to the newest level by itself, unless a member is older.
+   * UP-4: who founds a cluster raises it by itself, as far as the oldest member allows.
    * @param readyIndex - of this node's leadership; null: it does not lead
    */
   tick(readyIndex: number | null, nowMs: number): void {
@@ -117,7 +117,7 @@ export class Upgrade {
     if (this.#isRaising || nowMs - this.#askedMs < PAUSE_MS) return;
     this.#askedMs = nowMs;
     this.#isRaising = true;
-    this.#raiseAlone(follows)
+    (follows ? this.#follow() : this.#raiseNewCluster())
       .catch(() => {})
       .finally(() => {
         this.#isRaising = false;
@@ -132,11 +132,23 @@ export class Upgrade {
     if ("refused" in answer) throw answer.refused;
   }
 
-  async #raiseAlone(follows: boolean): Promise<void> {
-    const { facts, members, neighbours } = await this.#look(follows ? 0 : NEIGHBOURS_MS);
+  /** Raises no further than the neighbour did: it may run a version that cannot apply more. */
+  async #follow(): Promise<void> {
+    const level = this.#followed;
+    const { members } = await this.#look(0);
+    if (members.every(({ newest }) => newest !== null && newest >= level)) await this.raise(level);
+  }
+
+  /** Raises a new cluster to the highest level that all members and neighbours can apply. */
+  async #raiseNewCluster(): Promise<void> {
+    const { facts, members, neighbours } = await this.#look();
     const all = [...members, ...neighbours];
-    if (all.some(({ state }) => state === "old")) this.#isDeclined = true;
-    else if (all.every(({ state }) => state === "ready")) await this.raise(facts.newest);
+    const level = Math.min(...all.map(({ newest }) => newest ?? facts.newest));
+    if (level > facts.level) {
+      if (all.some(({ state }) => state === "silent")) return;
+      await this.raise(level);
+    }
+    this.#isDeclined = level < facts.newest;
   }
 
   async #finish(toLeader: (() => Promise<JsonValue>) | undefined): Promise<JsonValue> {
