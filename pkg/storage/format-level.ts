@@ -24,6 +24,12 @@ export const APPLIES_FROM = {
   gradualIndexes: 2,
   /** Commands that change rows of SQL tables. */
   tables: 2,
+  /** Indexes and constraints replicate between regions; violations are listed as conflicts. */
+  regionSchema: 3,
+  /** A constraint rejects only the violations that a command adds, not those that it finds. */
+  existingViolations: 3,
+  /** A constraint on the label `P` does not apply to the label `a"P`. */
+  wholeLabels: 3,
 } as const;
 
 export type LevelFeature = keyof typeof APPLIES_FROM;

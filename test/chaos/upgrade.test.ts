@@ -2,6 +2,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, afterEach, beforeAll, expect, it, type TestContext } from "vitest";
+import { LEVEL_NEWEST } from "../../pkg/storage/index.js";
 import { ask } from "../process/support/ask.js";
 import { runNode } from "../process/support/ended.js";
 import { HaPair } from "../process/support/ha-pair.js";
@@ -101,7 +102,7 @@ it("UP-1 UP-3 a cluster of both versions applies alike; once its level is raised
   await areEqual(ids.map(url), url("n3"));
   await cluster.kill("n2", "SIGTERM");
   cluster.programs.set("n2", program);
-  await expect(cluster.start("n2", ids)).rejects.toThrow(/format 2|newer version/);
+  await expect(cluster.start("n2", ids)).rejects.toThrow(/format \d|newer version/);
   cluster.wipe("n2");
   const stranger = await cluster.start("n2", []);
   await until("its program is refused by the others", async () =>
@@ -158,6 +159,43 @@ it("UP-5 MR-54 regions of both versions tell each other all, and raise the level
   expect((await regions.put("eu1", "dollar", { of: { $ref: 1 } })).status).toBe(201);
   await regions.sees("us1", "dollar", { of: { $ref: 1 } });
   const { out } = await regions.ctl("us1", "--json", "upgrade", "status");
-  expect(JSON.parse(out)).toMatchObject({ level: 2 });
+  expect(JSON.parse(out)).toMatchObject({ level: LEVEL_NEWEST });
+  await regions.converged();
+});
+
+it("UP-4 MR-29 a region of the second release exchanges data at level 2; level 3 merges the schemas", async ({
+  skip,
+}) => {
+  const program = await buildReleased(path.join(folder, "second"), "12f5ee3");
+  const regions = await RegionsCluster.make(path.join(folder, "schemas"), {
+    nodes: { eu: 1, us: 1 },
+  });
+  running = regions;
+  regions.programs.set("us1", program ?? skip("the released version is not in this clone"));
+  await regions.startAll();
+  const reach = (level: number) =>
+    until(`both regions are at level ${level}`, async () => {
+      const all = await Promise.all(
+        ["eu1", "us1"].map((id) => regions.ctl(id, "--json", "upgrade", "status")),
+      );
+      return all.every(({ out }) => JSON.parse(out).level === level);
+    });
+  await reach(2);
+  const statement = "CREATE CONSTRAINT email FOR (n:X) REQUIRE n.email IS UNIQUE";
+  expect((await regions.ask("eu1", "/query", "POST", { statement })).status).toBe(200);
+  await regions.put("eu1", "a", { email: "x" });
+  await regions.sees("us1", "a", { email: "x" });
+  await regions.put("us1", "b", { email: "x" });
+  await regions.sees("eu1", "b", { email: "x" });
+  expect((await regions.ctl("eu1", "upgrade", "finish")).err).toContain("applies up to level 2");
+  await regions.kill("us1", "SIGTERM");
+  regions.programs.clear();
+  await regions.start("us1");
+  await regions.streams("us");
+  await until("the level is raised", async () => {
+    return (await regions.ctl("us1", "upgrade", "finish")).code === 0;
+  });
+  await reach(LEVEL_NEWEST);
+  expect(await regions.conflict("us1", "b")).toMatchObject({ kind: "unique_violation" });
   await regions.converged();
 });

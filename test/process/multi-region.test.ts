@@ -215,3 +215,45 @@ describe("two regions of one node, with other settings", () => {
     await regions.converged();
   });
 });
+
+describe("indexes and constraints of two regions", () => {
+  beforeAll(() => running());
+  afterAll(ended);
+
+  const query = (at: string, statement: string) => ok(at, "/query", "POST", { statement });
+  const names = async (at: string, what: string) =>
+    (await query(at, `SHOW ${what} YIELD name`)).rows.flat();
+
+  it("MR-26 MR-27 MR-28 reach the other region, where violations are listed and stay writable", async () => {
+    await query("eu1", "CREATE INDEX by_age FOR (n:X) ON (n.age)");
+    await query("eu1", "CREATE CONSTRAINT email FOR (n:X) REQUIRE n.email IS UNIQUE");
+    await until(
+      "us has the constraint",
+      async () => (await names("us1", "CONSTRAINTS")).length > 0,
+    );
+    expect(await names("us1", "INDEXES")).toContain("by_age");
+    regions.cut();
+    await query("eu1", "CREATE CONSTRAINT named FOR (n:X) REQUIRE n.name IS NOT NULL");
+    await put("eu1", "a", { email: "x", name: "Ada" });
+    await put("us1", "b", { email: "x" });
+    regions.heal();
+    await regions.conflict("us1", "b");
+    await regions.converged();
+    expect(await regions.conflicts("eu1")).toMatchObject([
+      { id: "n:b/constraint:email", kind: "unique_violation" },
+      { id: "n:b/constraint:named", kind: "not_null_violation" },
+    ]);
+    await query("us1", "MATCH (n:X) SET n.age = 36");
+    await regions.sees("eu1", "b", { age: 36, email: "x" });
+    expect((await regions.put("eu1", "c", { email: "x", name: "Cy" })).status).toBe(409);
+    await ok("eu1", "/nodes/b", "PATCH", { properties: { email: "y" } });
+    await query("us1", "DROP CONSTRAINT named");
+    await query("us1", "DROP INDEX by_age");
+    await until(
+      "eu has dropped both",
+      async () => !(await names("eu1", "INDEXES")).includes("by_age"),
+    );
+    await regions.converged();
+    expect(await regions.conflicts("eu1")).toEqual([]);
+  });
+});

@@ -346,6 +346,8 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
     this.#meters.measure(this.#regions());
     this.#forgetting.tick();
     this.#promotions.tick();
+    // Idempotent, and repeated here until it has been applied.
+    if (this.#facts?.hasUnpublishedSchema) this.#propose({ op: "publish_schema" }, () => {});
   }
 
   #followRole(): void {

@@ -30,6 +30,8 @@ export interface RegionFacts {
   readonly promotion?: Promotion | undefined;
   /** Of the region's hybrid clock, milliseconds since 1970. */
   readonly clockMs: number;
+  /** Some indexes or constraints predate schema replication; `publish_schema` announces them. */
+  readonly hasUnpublishedSchema?: boolean | undefined;
 }
 
 /** Both from 1; at least one change comes if there is any. */

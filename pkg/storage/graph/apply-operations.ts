@@ -57,7 +57,7 @@ export function* applyOperations(
       if ((at + 1) % SLICE_STEPS === 0) yield;
     }
     if (draft.base.definitions().length === 0 && draft.indexes.size === 0) return results;
-    return (yield* brokenConstraint(draft)) ?? results;
+    return (yield* brokenConstraint(draft, level)) ?? results;
   } catch (error) {
     if (error instanceof Refused) return error.refusal;
     throw error;

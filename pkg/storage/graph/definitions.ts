@@ -1,6 +1,7 @@
 import type { JsonValue } from "../../base/index.js";
 import { canonicalText, valueKey } from "../canonical.js";
 import type { Refusal } from "../envelope.js";
+import { isInForce } from "../format-level.js";
 import { SLICE_STEPS, type Slices } from "../slices.js";
 import type { Draft, GraphView } from "./draft.js";
 import { type IndexRecord, indexId, type NodeRecord } from "./records.js";
@@ -29,6 +30,30 @@ export function definitionOf(index: Omit<IndexRecord, "version" | "hash">): Sche
     parsed.set(index, definition);
   }
   return definition;
+}
+
+export function isConstraint(index: IndexRecord): boolean {
+  return isDefinition(index) && definitionOf(index).type !== "index";
+}
+
+/** How a node of a constraint's label relates to it. */
+export interface Membership {
+  /** Required properties that the node lacks. */
+  readonly missing: readonly string[];
+  /** The value that must be unique; undefined: there is none. */
+  readonly key: string | undefined;
+}
+
+/** @returns undefined when the constraint does not apply to the node */
+export function membershipOf(
+  constraint: IndexRecord,
+  node: NodeRecord | undefined,
+): Membership | undefined {
+  const { type, label, properties: names } = definitionOf(constraint);
+  if (node === undefined || !hasLabel(node, label)) return undefined;
+  const properties: { [name: string]: JsonValue } = JSON.parse(node.properties);
+  const missing = type === "unique" ? [] : names.filter((name) => !hasValue(properties, name));
+  return { missing, key: entryKey(constraint, properties) };
 }
 
 /** The key of a node in an index; undefined: it has none there. */
@@ -63,28 +88,37 @@ export function hasSameEntries(one: IndexRecord, other: IndexRecord): boolean {
   return type !== "exists" && isIndexOf(one, label, properties);
 }
 
+/** The substring test only spares the parse: it also matches `P` in the label `a"P`. */
+function hasLabel({ labels }: NodeRecord, label: string): boolean {
+  return labels.includes(JSON.stringify(label)) && JSON.parse(labels).includes(label);
+}
+
 function hasValue(properties: { readonly [name: string]: JsonValue }, name: string): boolean {
   return Object.hasOwn(properties, name) && properties[name] !== null;
 }
 
-/** What the command leaves must meet every constraint, its own new ones too. */
-export function* brokenConstraint(draft: Draft): Slices<Refusal | undefined> {
+/**
+ * What the command leaves must meet every constraint, its own new ones too. From format level 3 on
+ * a node may keep a violation that it already had, which only merging regions can cause.
+ */
+export function* brokenConstraint(draft: Draft, level: number): Slices<Refusal | undefined> {
   const known = draft.base.definitions();
   let steps = 0;
   const dropped = [...draft.indexes.values()].filter(({ after }) => after === undefined);
   const gone = new Set(dropped.map(({ before }) => before && indexId(before)));
   for (const index of known) {
     if (gone.has(indexId(index))) continue;
-    const check = new ConstraintCheck(index, draft.base, draft);
+    const check = new ConstraintCheck(index, draft.base, draft, level);
     for (const { before, after } of draft.nodes.values()) {
-      const refusal = after === undefined || after === before ? undefined : check.node(after);
+      const refusal =
+        after === undefined || after === before ? undefined : check.node(after, before);
       if (refusal !== undefined) return refusal;
       if (++steps % SLICE_STEPS === 0) yield;
     }
   }
   for (const { before, after } of draft.indexes.values()) {
     if (before !== undefined || after === undefined || !isDefinition(after)) continue;
-    const refusal = checkAll(after, draft);
+    const refusal = checkAll(after, draft, level);
     if (refusal !== undefined) return refusal;
   }
   return undefined;
@@ -93,8 +127,8 @@ export function* brokenConstraint(draft: Draft): Slices<Refusal | undefined> {
 const PAGE = 1_000;
 
 /** A new constraint holds for what is there already. */
-function checkAll(index: IndexRecord, draft: Draft): Refusal | undefined {
-  const check = new ConstraintCheck(index, undefined, draft);
+function checkAll(index: IndexRecord, draft: Draft, level: number): Refusal | undefined {
+  const check = new ConstraintCheck(index, undefined, draft, level);
   if (check.definition.type === "index") return undefined;
   if (draft.nodes.size === 0 && draft.base.isKnownToHold(index)) return undefined;
   for (const { after } of draft.nodes.values()) {
@@ -119,27 +153,39 @@ class ConstraintCheck {
   /** Where the index is filled already; undefined: everything is checked in one go. */
   readonly #filled: GraphView | undefined;
   readonly #draft: Draft;
-  readonly #seen = new Map<string, string>();
+  readonly #keepsViolations: boolean;
+  readonly #matchesWholeLabels: boolean;
+  /** The last node checked for each key, and whether any so far got the key from this command. */
+  readonly #seen = new Map<string, { readonly id: string; readonly isNew: boolean }>();
 
-  constructor(index: IndexRecord, filled: GraphView | undefined, draft: Draft) {
+  constructor(index: IndexRecord, filled: GraphView | undefined, draft: Draft, level: number) {
+    this.#keepsViolations = isInForce("existingViolations", level);
+    this.#matchesWholeLabels = isInForce("wholeLabels", level);
     this.definition = definitionOf(index);
     this.#index = index;
     this.#filled = filled;
     this.#draft = draft;
   }
 
-  node(node: NodeRecord): Refusal | undefined {
+  /** @param before - the node as the command found it */
+  node(node: NodeRecord, before?: NodeRecord): Refusal | undefined {
     const { type, label, properties: names } = this.definition;
     if (type === "index" || !node.labels.includes(JSON.stringify(label))) return undefined;
+    if (this.#matchesWholeLabels && !hasLabel(node, label)) return undefined;
     const properties: { [name: string]: JsonValue } = JSON.parse(node.properties);
-    const missing = names.find((name) => !hasValue(properties, name));
-    if (missing !== undefined) {
-      return type === "unique" ? undefined : this.#refuse(`node "${node.id}" has no ${missing}`);
+    const was = this.#keepsViolations ? membershipOf(this.#index, before) : undefined;
+    const missing = names.filter((name) => !hasValue(properties, name));
+    if (missing.length > 0) {
+      const lost = missing.find((name) => !was?.missing.includes(name));
+      if (type === "unique" || lost === undefined) return undefined;
+      return this.#refuse(`node "${node.id}" has no ${lost}`);
     }
     if (type === "exists") return undefined;
     const key = entryKey(this.#index, properties) as string;
-    const other = this.#seen.get(key) ?? this.#stored(key, node.id);
-    this.#seen.set(key, node.id);
+    const seen = this.#seen.get(key);
+    const isNew = was?.key !== key || seen?.isNew === true;
+    this.#seen.set(key, { id: node.id, isNew });
+    const other = isNew ? (seen?.id ?? this.#stored(key, node.id)) : undefined;
     if (other === undefined || other === node.id) return undefined;
     return this.#refuse(`nodes "${other}" and "${node.id}" have the same ${names.join(", ")}`);
   }

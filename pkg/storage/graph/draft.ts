@@ -14,7 +14,7 @@ export interface GraphView {
   index(label: string, property: string): IndexRecord | undefined;
   /** Indexes that are `SchemaDefinition`s. */
   definitions(): readonly IndexRecord[];
-  /** Ids of nodes with that key in a definition's index, at most `limit`. */
+  /** Ids of nodes with that key in a definition's index, ascending, at most `limit`. */
   holders(definition: IndexRecord, key: string, limit: number): readonly string[];
   /** True: an index says that all nodes meet the new constraint. False: they must be looked at. */
   isKnownToHold(constraint: IndexRecord): boolean;

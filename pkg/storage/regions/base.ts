@@ -3,7 +3,7 @@ import type { GraphView } from "../graph/draft.js";
 import type { EdgeRecord, NodeRecord } from "../graph/records.js";
 import type { Register, Version } from "./register.js";
 import type { Stamp } from "./stamp.js";
-import { emptyThing, isEdgeKey, type Thing } from "./thing.js";
+import { emptyThing, isEdgeKey, isNodeKey, type Thing } from "./thing.js";
 
 /**
  * The write that brought in what had been there before the region was founded. Nothing is stored
@@ -21,7 +21,7 @@ export function baseThing(view: GraphView, base: Base | undefined, key: string):
     const edge = view.edge(id);
     return edge === undefined ? undefined : edgeThing(key, edge, base);
   }
-  const node = view.node(id);
+  const node = isNodeKey(key) ? view.node(id) : undefined;
   return node === undefined ? undefined : nodeThing(key, node, base);
 }
 

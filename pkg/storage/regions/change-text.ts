@@ -1,14 +1,17 @@
 import { isSafeCount, type JsonValue, parseRegionId, type RegionId } from "../../base/index.js";
 import { invalid } from "../envelope.js";
+import { isInForce, LEVEL_NEWEST } from "../format-level.js";
 import type { Change, PropertyWrite, ThingChange } from "./change.js";
 import type { ClosedConflict, ConflictVersion } from "./conflict.js";
 import type { Run } from "./register.js";
+import { isSchemaKey, isShapeOf } from "./schema-replication.js";
 import { COUNTER_MAX, parseStamp } from "./stamp.js";
 import { type VersionVector, vectorPairs } from "./version-vector.js";
 
 type Fields = Readonly<Record<string, unknown>>;
 const KINDS = ["value", "update_delete", "edge_end", "increment"] as const;
-const KEY = /^[ne]:./s;
+const GRAPH_KEY = /^[ne]:./s;
+const GRAPH_OR_SCHEMA_KEY = /^[nedi]:./s;
 
 /** As JSON, with lists where names come from outside. */
 export function changeText(change: Change): string {
@@ -54,9 +57,11 @@ function runData({ origin, since, seq, ms, counter, total }: Run) {
 
 /**
  * A change as another region sent it, every field looked at.
+ * @param level - the format level at which it is applied
  * @throws ReplicationError `INVALID` naming what is wrong
  */
-export function parseChange(data: unknown): Change {
+export function parseChange(data: unknown, level: number = LEVEL_NEWEST): Change {
+  const keys = isInForce("regionSchema", level) ? GRAPH_OR_SCHEMA_KEY : GRAPH_KEY;
   const fields = toFields(data, "change");
   const [ms, counter] = toList(fields.clock, "clock");
   check(isSafeCount(ms), "clock[0]");
@@ -69,18 +74,18 @@ export function parseChange(data: unknown): Change {
     ms,
     counter,
     seen: toVector(fields.seen),
-    things: toList(fields.things, "things").map(toThing),
-    closed: toList(fields.closed, "closed").map(toClosed),
+    things: toList(fields.things, "things").map((thing) => toThing(thing, keys)),
+    closed: toList(fields.closed, "closed").map((closed) => toClosed(closed, keys)),
   };
 }
 
-function toThing(data: unknown): ThingChange {
+function toThing(data: unknown, keys: RegExp): ThingChange {
   const { key, life, fresh, shape, labels, put, gone, runs } = toFields(data, "things[]");
-  check(typeof key === "string" && KEY.test(key), "key");
+  check(typeof key === "string" && keys.test(key), "key");
   check(typeof life === "boolean", "life");
   check(fresh === undefined || typeof fresh === "boolean", "fresh");
-  if (shape !== undefined) checkShape(shape);
-  check(!(fresh === true && key.startsWith("e:")) || shape !== undefined, "shape");
+  if (shape !== undefined) checkShape(key, shape);
+  check(fresh !== true || key.startsWith("n:") || shape !== undefined, "shape");
   return {
     key,
     life,
@@ -92,9 +97,11 @@ function toThing(data: unknown): ThingChange {
   };
 }
 
-function checkShape(shape: unknown): void {
-  const { from, to, type } = toFields(shape, "shape");
-  for (const part of [from, to, type]) check(typeof part === "string", "shape");
+function checkShape(key: string, shape: unknown): void {
+  const fields = toFields(shape, "shape");
+  const { from, to, type } = fields;
+  if (isSchemaKey(key)) check(isShapeOf(key, fields), "shape");
+  else for (const part of [from, to, type]) check(typeof part === "string", "shape");
 }
 
 function toLabel(data: unknown): readonly [string, boolean] {
@@ -133,10 +140,10 @@ function toRun(data: unknown): Run {
   return { origin: toRegion(origin, "run"), since, seq, ms, counter, total } as Run;
 }
 
-function toClosed(data: unknown): ClosedConflict {
+function toClosed(data: unknown, keys: RegExp): ClosedConflict {
   const { id, key, field, kind, winner, losers, how } = toFields(data, "closed[]");
   check(typeof id === "string" && typeof field === "string", "closed[]");
-  check(typeof key === "string" && KEY.test(key), "closed[].key");
+  check(typeof key === "string" && keys.test(key), "closed[].key");
   const known = KINDS.find((name) => name === kind);
   check(known !== undefined, "closed[].kind");
   check(how === "overwritten" || how === "resolved", "closed[].how");

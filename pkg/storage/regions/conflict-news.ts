@@ -32,7 +32,7 @@ export class ConflictNewsKeeper {
       const thing = things.get(key);
       for (const conflict of thing === undefined ? [] : state.conflictsOf(thing)) {
         const sides = [conflict.winner, ...conflict.losers];
-        if (sides.some(({ origin, seq }) => dots.has(`${origin}:${seq}`))) this.#keep(conflict);
+        if (sides.some(({ origin, seq }) => dots.has(`${origin}:${seq}`))) this.add(conflict);
       }
     }
   }
@@ -42,7 +42,7 @@ export class ConflictNewsKeeper {
     return { total: this.#total, notices: behind === 0 ? [] : this.#kept.slice(-behind) };
   }
 
-  #keep({ id, key, field, kind }: Conflict): void {
+  add({ id, key, field, kind }: ConflictNotice): void {
     this.#total += 1;
     this.#kept.push({ id, key, field, kind });
     if (this.#kept.length > REGION_LIMITS.noticesMax) this.#kept.shift();

@@ -23,17 +23,23 @@ export interface ConflictVersion {
 }
 
 /**
- * Writes of several regions to one place, none of which knew of another, that do not agree.
+ * Concurrent writes of several regions that disagree on one field, or together violate a constraint.
  * The same writes make the same conflict in every region, whatever order they came in.
  */
 export interface Conflict {
   /** From the place and the writes. */
   readonly id: string;
-  /** `n:` or `e:` and the id. */
+  /** `n:` or `e:` and the id; `d:` and the name of an index or constraint; `i:` for an unnamed index. */
   readonly key: string;
-  /** `property:NAME`, `shape`, `life`, `end:NODE` */
+  /** `property:NAME`, `shape`, `life`, `end:NODE`, `constraint:NAME` */
   readonly field: string;
-  readonly kind: "value" | "update_delete" | "edge_end" | "increment";
+  readonly kind:
+    | "value"
+    | "update_delete"
+    | "edge_end"
+    | "increment"
+    | "unique_violation"
+    | "not_null_violation";
   readonly winner: ConflictVersion;
   /** In the order in which they would have won. */
   readonly losers: readonly ConflictVersion[];
@@ -151,7 +157,7 @@ function incrementConflict(
   };
 }
 
-function side(version: Dot & Stamp, value: JsonValue | undefined): ConflictVersion {
+export function side(version: Dot & Stamp, value: JsonValue | undefined): ConflictVersion {
   const { origin, seq } = version;
   const clock = stampText(version);
   return value === undefined ? { origin, seq, clock } : { origin, seq, clock, value };

@@ -1,21 +1,23 @@
 import { canonicalText, labelsText } from "../canonical.js";
-import { Draft, type GraphView } from "../graph/draft.js";
+import { Draft } from "../graph/draft.js";
 import { type EdgeRecord, edgeRecord, type NodeRecord, nodeRecord } from "../graph/records.js";
 import { conflictsOf } from "./conflict.js";
 import type { ConflictResolver, Image } from "./conflict-resolver.js";
 import type { RegionState } from "./region-state.js";
-import { Mark } from "./region-store.js";
+import { Mark, type RegionStore } from "./region-store.js";
 import type { Register } from "./register.js";
+import { isSchemaKey, reconcileSchema } from "./schema-replication.js";
 import { isEdgeKey, type Thing } from "./thing.js";
 import type { ThingDraft } from "./thing-draft.js";
 
 export interface Session {
   readonly state: RegionState;
   readonly things: ThingDraft;
+  /** What is stored, without the changes of this session. */
+  readonly view: RegionStore;
 }
 
 interface Shown {
-  readonly view: GraphView;
   /** Of a command of this region's clients: what it did to the graph. */
   readonly own: Draft | undefined;
   /** Of what looks different from before. */
@@ -27,9 +29,9 @@ interface Shown {
  * because a node came or went.
  */
 export function materialize(
-  { state, things }: Session,
+  { state, things, view }: Session,
   keys: readonly string[],
-  { view, own, version }: Shown,
+  { own, version }: Shown,
 ): Draft {
   const draft = new Draft(view);
   const earlier = own?.before ?? view;
@@ -37,6 +39,12 @@ export function materialize(
   for (const key of keys) {
     if (isEdgeKey(key)) {
       edges.add(key);
+      continue;
+    }
+    if (isSchemaKey(key)) {
+      things.mark(key, marksOf(things.get(key), state.conflictResolver));
+      if (own === undefined)
+        reconcileSchema(draft, key, state.image(key)?.shape, { view, version });
       continue;
     }
     const id = key.slice(2);
@@ -63,7 +71,13 @@ export function materialize(
       after === undefined && thing !== undefined && state.conflictResolver.isAlive(thing);
     things.mark(key, isHidden ? marks | Mark.hidden : marks);
   }
+  for (const { before, after } of own?.indexes.values() ?? []) draft.setIndex(before, after);
   return draft;
+}
+
+/** The marks that follow from the entity alone. */
+export function marksOf(thing: Thing | undefined, conflictResolver: ConflictResolver): number {
+  return looksOf(thing, conflictResolver).marks;
 }
 
 function nodeOf(

@@ -30,7 +30,7 @@ export function openSession(
   const options = { self, others, strategy, driftMsMax, closedConflictsMax };
   const state = new RegionState(options, things, rules);
   state.load(region.meta);
-  return { state, things };
+  return { state, things, view: store };
 }
 
 /** @throws StateMachineError `STORAGE_FAILED` when it was to be given a resolver and was not */

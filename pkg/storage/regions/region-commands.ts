@@ -1,6 +1,7 @@
 import { isSafeCount, type JsonValue, type RegionId } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
 import { asText, type Envelope, type Fields, invalid, toObject } from "../envelope.js";
+import { isInForce } from "../format-level.js";
 import { validateOperations } from "../graph/validate.js";
 import { STORAGE_LIMITS } from "../limits.js";
 import type { Change } from "./change.js";
@@ -34,6 +35,8 @@ export type RegionOperation =
   | { readonly op: "resolve"; readonly id: string; readonly choice: Choice }
   /** Tombstones from before then, behind the key `after`. */
   | { readonly op: "forget"; readonly beforeMs: number; readonly after: string }
+  /** Announces the indexes and constraints that the other regions have not been sent. */
+  | { readonly op: "publish_schema" }
   | { readonly op: "give_up"; readonly region: RegionId }
   /** That region was promoted, here or elsewhere. */
   | { readonly op: "promote"; readonly region: RegionId; readonly epoch: number }
@@ -82,15 +85,16 @@ function headOf(
 }
 
 /** @throws ReplicationError `INVALID` naming what is wrong */
-export function readRegionOperation(envelope: Envelope): RegionOperation {
+export function readRegionOperation(envelope: Envelope, level: number): RegionOperation {
   const [head = "", ...texts] = asText(envelope.data).split("\n");
   const fields = toObject(Buffer.from(head));
+  if (fields.op === "publish_schema" && isInForce("regionSchema", level)) return { op: fields.op };
   switch (fields.op) {
     case "settle":
     case "adopt":
       return { op: fields.op, settings: toRegionSettings(fields) };
     case "receive":
-      return readReceive(fields, texts);
+      return readReceive(fields, texts, level);
     case "resolve":
       return { op: "resolve", id: toText(fields.id, "id"), choice: toChoice(fields.choice) };
     case "forget":
@@ -118,7 +122,7 @@ export function readRegionOperation(envelope: Envelope): RegionOperation {
   }
 }
 
-function readReceive(fields: Fields, texts: readonly string[]): RegionOperation {
+function readReceive(fields: Fields, texts: readonly string[], level: number): RegionOperation {
   if (texts.length > REGION_LIMITS.receiveMax) {
     throw invalid(`${texts.length} changes came at once; ${REGION_LIMITS.receiveMax} are allowed`);
   }
@@ -127,14 +131,14 @@ function readReceive(fields: Fields, texts: readonly string[]): RegionOperation 
     from: toRegion(fields.from, "from"),
     upTo: toCount(fields.upTo, "upTo"),
     contains: toVector(fields.contains),
-    changes: texts.map(readChange),
+    changes: texts.map((text) => readChange(text, level)),
     texts,
   };
 }
 
-function readChange(text: string): Change {
+function readChange(text: string, level: number): Change {
   try {
-    return parseChange(JSON.parse(text));
+    return parseChange(JSON.parse(text), level);
   } catch (error) {
     if (error instanceof ReplicationError) throw error;
     throw invalid("a region's change is not JSON");

@@ -30,7 +30,8 @@ export class WriterRegionLog implements RegionLog {
     if (region === undefined) return undefined;
     const { settings, meta, floor, promotion } = region;
     const { have, known, lost } = meta;
-    return { ...settings, have, known, lost, floor, promotion, clockMs: meta.clock.ms };
+    const facts = { ...settings, have, known, lost, floor, promotion, clockMs: meta.clock.ms };
+    return this.#rules.hasUnpublishedSchema ? { ...facts, hasUnpublishedSchema: true } : facts;
   }
 
   changes(origin: RegionId, after: number, limits: ChangeLimits): KeptChanges {

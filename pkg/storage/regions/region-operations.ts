@@ -2,9 +2,10 @@ import { type JsonValue, type RegionId, unreachable } from "../../base/index.js"
 import { ReplicationError } from "../../replication/errors.js";
 import type { Counts } from "../state-engine.js";
 import type { Base } from "./base.js";
-import type { Conflict } from "./conflict.js";
+import { isViolation } from "./constraint-violations.js";
 import { REGION_LIMITS } from "./limits.js";
 import type { Session } from "./materialize.js";
+import { findConflict } from "./open-conflicts.js";
 import type { RegionOperation } from "./region-commands.js";
 import type { Region } from "./region-record.js";
 import type { RegionSettings } from "./region-settings.js";
@@ -25,6 +26,8 @@ export interface OperationContext {
   readonly counts: Counts;
   readonly rules: RegionRules;
   open(region: Region, slice?: FadingSlice): Session;
+  /** Writes a change for each index and constraint that none has announced yet. */
+  publishSchema(session: Session): readonly Told[];
 }
 
 interface Founded extends OperationContext {
@@ -52,6 +55,8 @@ export function runRegionOperation(
       return resolve(operation, founded);
     case "forget":
       return forget(operation, founded);
+    case "publish_schema":
+      return publishSchema(founded);
     case "give_up":
       return giveUp(operation.region, founded);
     case "promote":
@@ -132,6 +137,8 @@ function receive(operation: Step<"receive">, context: Founded): RegionWork {
   const session = context.open(context.region);
   const { changes, texts, from, upTo, contains } = operation;
   const isLost = session.state.isLost(from);
+  // First, so that a remote definition under the same name is concurrent with the local one.
+  const published = context.publishSchema(session);
   const told: Told[] = [];
   let clockAheadMs = 0;
   let stopped: JsonValue = null;
@@ -150,13 +157,26 @@ function receive(operation: Step<"receive">, context: Founded): RegionWork {
   if (!isLost) session.state.learn(from, upTo, contains);
   const have = vectorPairs(session.state.meta.have);
   const value = { op: "receive", applied: told.length, have, stopped, clockAheadMs };
-  return { ...session, told, value };
+  return { ...session, told: [...published, ...told], published, value };
+}
+
+function publishSchema(context: Founded): RegionWork {
+  const session = context.open(context.region);
+  const published = context.publishSchema(session);
+  const value = { op: "publish_schema", published: published.length };
+  return { ...session, told: published, published, value };
 }
 
 function resolve({ id, choice }: Step<"resolve">, context: Founded): RegionWork {
   const session = context.open(context.region);
   const conflict = findConflict(id, session);
   if (conflict === undefined) throw refuse("NOT_FOUND", `there is no open conflict "${id}"`);
+  if (isViolation(conflict)) {
+    throw refuse(
+      "INVALID",
+      `conflict "${id}" is a constraint violation and has no side to keep; nothing was changed. Update or delete node "${conflict.key.slice(2)}", or drop the constraint`,
+    );
+  }
   const write = resolveConflict(conflict, choice);
   if (write === undefined) throw refuse("INVALID", `conflict "${id}" does not offer that choice`);
   if (write.life && write.revive !== true && !isAlive(write.key, session)) {
@@ -169,16 +189,6 @@ function resolve({ id, choice }: Step<"resolve">, context: Founded): RegionWork 
 function isAlive(key: string, { state, things }: Session): boolean {
   const thing = things.get(key);
   return thing !== undefined && state.conflictResolver.isAlive(thing);
-}
-
-/** The id begins with the key, which may hold slashes itself. */
-export function findConflict(id: string, { state, things }: Session): Conflict | undefined {
-  for (let at = id.indexOf("/", 3); at > 0; at = id.indexOf("/", at + 1)) {
-    const thing = things.get(id.slice(0, at));
-    const found = thing && state.conflictsOf(thing).find((conflict) => conflict.id === id);
-    if (found !== undefined) return found;
-  }
-  return undefined;
 }
 
 function forget({ beforeMs, after }: Step<"forget">, context: Founded): RegionWork {

@@ -5,11 +5,10 @@ import { SqliteReader } from "../sqlite/sqlite-reader.js";
 import { type ClosedEntry, closedName } from "./closed-conflicts.js";
 import type { ClosedConflict, Conflict } from "./conflict.js";
 import { REGION_LIMITS } from "./limits.js";
+import { CONFLICT_MARKS, findConflict, openConflictsOf } from "./open-conflicts.js";
 import { openSession, type RegionalOptions, regionOfNotes } from "./open-session.js";
 import { RegionContent, regionShape } from "./region-content.js";
-import { findConflict } from "./region-operations.js";
 import type { Region } from "./region-record.js";
-import { Mark } from "./region-store.js";
 import { SqliteRegionStore } from "./sqlite-regions.js";
 import { stampText } from "./stamp.js";
 import type { Dot } from "./version-vector.js";
@@ -51,12 +50,11 @@ export class RegionFileReader extends SqliteReader {
       const region = this.region();
       if (region === undefined) return { conflicts: [], next: undefined };
       const session = openSession(store, region, this.#options);
-      const keys = store.markedKeys(Mark.disputed | Mark.hidden, after, limit);
+      const keys = store.markedKeys(CONFLICT_MARKS, after, limit);
       const conflicts: Conflict[] = [];
       let chars = 0;
       for (const key of keys) {
-        const thing = session.things.get(key);
-        const found = thing === undefined ? [] : session.state.conflictsOf(thing);
+        const found = openConflictsOf(key, session);
         conflicts.push(...found);
         chars += found.length === 0 ? 0 : JSON.stringify(found).length;
         if (chars > REGION_LIMITS.pageCharsMax) return { conflicts, next: key };

@@ -7,7 +7,7 @@ import { mergeThing } from "./merge-change.js";
 import { stableVector, withoutForgotten } from "./retention.js";
 import type { RegionRules } from "./rules.js";
 import { CLOCK_START, type ClockReading, observe } from "./stamp.js";
-import { emptyThing, isEdgeKey, type Thing } from "./thing.js";
+import { emptyThing, isEdgeKey, isNodeKey, type Thing } from "./thing.js";
 import { join, type VersionVector, withDot } from "./version-vector.js";
 import { makeChange, type ThingWrite } from "./write-change.js";
 
@@ -243,7 +243,7 @@ export class RegionState {
 
   /** A deleted node stays as long as any edge, deleted or not, hangs on it. */
   #isHeld(thing: Thing): boolean {
-    if (isEdgeKey(thing.key)) return false;
+    if (!isNodeKey(thing.key)) return false;
     for (const _edge of this.#store.edgesAt(thing.key.slice(2))) return true;
     return false;
   }

@@ -1,5 +1,6 @@
 import { contentHash } from "../canonical.js";
 import type { GraphStore } from "../graph/graph-rules.js";
+import type { IndexRecord } from "../graph/records.js";
 
 /** A text as stored beside the graph, with the hash that the digest counts. */
 export interface TextRecord {
@@ -21,6 +22,8 @@ export const Mark = {
   disputed: 2,
   /** An edge that is there, but cannot be seen because one of its ends is not. */
   hidden: 4,
+  /** A node that violates a constraint. */
+  violating: 8,
 } as const;
 
 export interface ThingPlace {
@@ -44,6 +47,8 @@ export interface ChangeRun {
  * the changes that others may still need.
  */
 export interface RegionStore extends GraphStore {
+  /** Named and unnamed indexes and constraints, in no particular order. */
+  allIndexes(): Iterable<IndexRecord>;
   thing(key: string): TextRecord | undefined;
   changeThing(
     before: TextRecord | undefined,

@@ -16,6 +16,8 @@ export interface Told {
 /** What one command has done so far to a founded region. */
 export interface RegionWork extends Session {
   readonly told: readonly Told[];
+  /** Those of `told` that announce an index or constraint which existed before. */
+  readonly published?: readonly Told[] | undefined;
   readonly value: JsonValue;
   /** Where its settings are others than before. */
   readonly region?: Region | undefined;

@@ -2,11 +2,13 @@ import type { JsonValue, RegionId } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
 import type { DigestSums } from "../digest-sums.js";
 import type { Envelope } from "../envelope.js";
+import { isInForce } from "../format-level.js";
 import { applyOperations } from "../graph/apply-operations.js";
 import { type DecodedCommand, readCommand } from "../graph/commands.js";
 import { Draft } from "../graph/draft.js";
 import { effectsText } from "../graph/effects.js";
 import { GraphRules } from "../graph/graph-rules.js";
+import { type IndexRecord, indexId } from "../graph/records.js";
 import { inOneGo } from "../slices.js";
 import { type Counts, type Prepared, refusedCommand, type StateRules } from "../state-engine.js";
 import { type ClosedEntry, closedBetween, closedName } from "./closed-conflicts.js";
@@ -25,9 +27,12 @@ import {
   type RegionStore,
   type TextRecord,
 } from "./region-store.js";
-import { type RegionWork, tell } from "./region-work.js";
+import { type RegionWork, type Told, tell } from "./region-work.js";
+import { schemaKeyOf, schemaWrites, unpublishedSchema } from "./schema-replication.js";
 import type { FadingSlice } from "./thing-draft.js";
 import { join } from "./version-vector.js";
+import { ViolationMarks } from "./violation-marks.js";
+import type { ThingWrite } from "./write-change.js";
 import { writesOfDraft } from "./writes-of-draft.js";
 
 /** Another region's changes have happened and must be applied, however long what they did is. */
@@ -49,6 +54,8 @@ export class RegionalRules implements StateRules {
   #noteDue: number | undefined;
   #closed = new Map<string, TextRecord>();
   #droppedTo: Region["floor"] = new Map();
+  /** Caches an empty `unpublishedSchema`: from then on every schema write is a change. */
+  #isSchemaPublished = false;
 
   constructor(store: RegionStore, options: RegionalOptions) {
     this.#store = store;
@@ -78,6 +85,10 @@ export class RegionalRules implements StateRules {
     return this.#region;
   }
 
+  get hasUnpublishedSchema(): boolean {
+    return this.#unpublishedSchema().length > 0;
+  }
+
   conflictNews(after: number): ConflictNews {
     return { ...this.#news.since(after), strategy: this.#region?.settings.strategy };
   }
@@ -90,6 +101,7 @@ export class RegionalRules implements StateRules {
   /** Reads again what is kept in memory. */
   reload(): void {
     this.#pending.clear();
+    this.#isSchemaPublished = false;
     this.#noteDue = undefined;
     this.#droppedTo = new Map();
     const notes = new Map([...this.#store.notes()].map((note) => [note.id, note]));
@@ -119,13 +131,14 @@ export class RegionalRules implements StateRules {
       return this.prepareCommand(readCommand(envelope, this.level), index);
     }
     return this.#orRefused(() => {
-      const operation = readRegionOperation(envelope);
+      const operation = readRegionOperation(envelope, this.level);
       const done = runRegionOperation(operation, {
         region: this.#region,
         wallMs: envelope.timestampMs,
         counts: this.counts,
         rules: this.#options.rules,
         open: (region, slice) => this.#open(region, slice),
+        publishSchema: (session) => this.#publishSchema(session, envelope.timestampMs),
       });
       return this.#prepared(done, index);
     });
@@ -141,12 +154,27 @@ export class RegionalRules implements StateRules {
     if ("code" in applied) return refusedCommand(applied);
     return this.#orRefused(() => {
       const session = this.#open(region);
+      const published = this.#publishSchema(session, command.timestampMs);
       const writes = writesOfDraft(draft, session);
-      const told =
-        writes.length === 0 ? [] : [tell(session.state.write(writes, command.timestampMs))];
+      if (isInForce("regionSchema", this.level)) writes.push(...schemaWrites(draft));
+      const told = [...published];
+      if (writes.length > 0) told.push(tell(session.state.write(writes, command.timestampMs)));
       const value = applied as unknown as JsonValue;
-      return this.#prepared({ ...session, told, value, draft }, version);
+      return this.#prepared({ ...session, told, published, value, draft }, version);
     });
+  }
+
+  #unpublishedSchema(): readonly ThingWrite[] {
+    const isReplicated = this.#region !== undefined && isInForce("regionSchema", this.level);
+    if (!isReplicated || this.#isSchemaPublished) return [];
+    const writes = unpublishedSchema(this.#store);
+    this.#isSchemaPublished = writes.length === 0;
+    return writes;
+  }
+
+  /** One change each, so that no number of definitions exceeds the size limit of a change. */
+  #publishSchema({ state }: Session, wallMs: number): readonly Told[] {
+    return this.#unpublishedSchema().map((write) => tell(state.write([write], wallMs)));
   }
 
   #orRefused(body: () => Prepared): Prepared {
@@ -165,11 +193,7 @@ export class RegionalRules implements StateRules {
   #prepared(work: RegionWork, version: number): Prepared {
     const { state, things, told, value } = work;
     const keys = [...new Set([...things.changedKeys(), ...(work.keys ?? [])])];
-    const view = this.#store;
-    const draft = materialize(work, keys, { view, own: work.draft, version });
-    for (const { before, after } of work.draft?.indexes.values() ?? []) {
-      draft.setIndex(before, after);
-    }
+    const draft = materialize(work, keys, { own: work.draft, version });
     return {
       outcome: { ok: true, value },
       effects: effectsText(draft) ?? OMITTED,
@@ -182,9 +206,28 @@ export class RegionalRules implements StateRules {
         const kept = { ...region, meta: state.meta, floor };
         this.#keep(kept, { digest, version, isOther: told.length > 0 });
         this.#news.note(told, things, state);
+        this.#markViolations(work, draft, digest, version);
         if (this.#pending.chars > REGION_LIMITS.pendingCharsMax) this.#writeChanges();
       },
     };
+  }
+
+  #markViolations(work: RegionWork, draft: Draft, digest: DigestSums, version: number): void {
+    const store = this.#store;
+    if (!isInForce("regionSchema", this.level)) return;
+    if (store.definitions().length === 0 && draft.indexes.size === 0) return;
+    const isLocal = work.draft !== undefined;
+    const published = new Set(work.published?.map(({ change }) => change.things[0]?.key));
+    const isUnchecked = (constraint: IndexRecord) =>
+      (!isLocal && draft.indexes.has(indexId(constraint))) ||
+      (published.size > 0 && published.has(schemaKeyOf(constraint)));
+    const withSession = (body: (session: Session) => void) => {
+      const session = this.#open(this.#region as Region);
+      body(session);
+      session.things.commit(digest, version);
+    };
+    const report = this.#news.add.bind(this.#news);
+    new ViolationMarks({ store, withSession, report }, draft).update(isUnchecked, isLocal);
   }
 
   /** Every change is counted in the note, so that it is another one; its text is made once asked for. */

@@ -131,7 +131,7 @@ export class SqliteRegionStore extends SqliteStore implements RegionStore {
     this.#run("DELETE FROM region_things WHERE key = ?", key);
     if (after === undefined) return;
     const newEnds = isEdgeKey(key) ? endsOf(readThing(key, after.text)) : [];
-    const marks = Mark.fading | Mark.disputed | Mark.hidden;
+    const marks = Mark.fading | Mark.disputed | Mark.hidden | Mark.violating;
     this.changeThing(undefined, after, { marks, newEnds, oldEnds: [] });
   }
 

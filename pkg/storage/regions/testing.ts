@@ -10,7 +10,7 @@ import {
   toLogIndex,
   toTerm,
 } from "../../base/index.js";
-import type { ApplyResult } from "../../replication/ports/index.js";
+import { type ApplyResult, encodeLevel } from "../../replication/ports/index.js";
 import type { Timers } from "../../runtime/index.js";
 import { encodeOperations } from "../graph/commands.js";
 import type { Operation } from "../graph/graph.js";
@@ -87,6 +87,12 @@ export class Node {
     const entry = { index, term: toTerm(1), kind: "command", payload } as const;
     const [result] = await this.storage.applyBatch([entry]);
     return result as ApplyResult;
+  }
+
+  async raise(level: number): Promise<void> {
+    this.#index += 1;
+    const [index, payload] = [toLogIndex(this.#index), encodeLevel(level)];
+    await this.storage.applyBatch([{ index, term: toTerm(1), kind: "level", payload }]);
   }
 
   async write(operations: readonly Operation[], at?: string): Promise<ApplyResult> {

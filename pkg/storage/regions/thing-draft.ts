@@ -92,7 +92,7 @@ export class ThingDraft implements ThingStore {
   mark(key: string, marks: number): void {
     const drafted = this.#look(key);
     drafted.marks = marks;
-    if (drafted.before === undefined && (marks & Mark.hidden) !== 0) drafted.changed = true;
+    if (drafted.before === undefined && (marks & NEEDS_ROW) !== 0) drafted.changed = true;
   }
 
   /** Of what the command has looked at: what is in conflict, or hidden by one, after it. */
@@ -135,6 +135,7 @@ export class ThingDraft implements ThingStore {
   }
 }
 
+const NEEDS_ROW = Mark.hidden | Mark.violating;
 const UNKNOWN = -1;
 const NO_ENDS: readonly string[] = [];
 

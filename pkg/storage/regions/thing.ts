@@ -1,14 +1,14 @@
 import { EMPTY_REGISTER, type Register } from "./register.js";
 
 /**
- * A node (`n:id`) or an edge (`e:id`) with where each part of it came from. It stays after its
- * deletion, as a tombstone, until no region can send anything that does not know of it.
+ * A node (`n:id`), an edge (`e:id`), or an index or constraint (see `schema-replication.ts`), with the
+ * origin of each part. It stays after its deletion, as a tombstone, until every region has seen that.
  */
 export interface Thing {
   readonly key: string;
   /** true: somebody wrote to it; false: somebody deleted it. */
   readonly life: Register;
-  /** Of an edge: `{from, to, type}`. */
+  /** Of an edge: `{from, to, type}`; of an index or constraint: its definition. */
   readonly shape: Register;
   readonly labels: ReadonlyMap<string, Register>;
   readonly properties: ReadonlyMap<string, Register>;
@@ -17,6 +17,10 @@ export interface Thing {
 export function emptyThing(key: string): Thing {
   const life = EMPTY_REGISTER;
   return { key, life, shape: EMPTY_REGISTER, labels: new Map(), properties: new Map() };
+}
+
+export function isNodeKey(key: string): boolean {
+  return key.startsWith("n:");
 }
 
 export function isEdgeKey(key: string): boolean {

@@ -9,7 +9,7 @@ import { type ThingWrite, writeBetween } from "./write-change.js";
  * What a command of this region's clients wants of each thing, by what it would do to the graph as
  * it can be seen. Edges that cannot be seen go with the node that is deleted.
  */
-export function writesOfDraft(draft: Draft, session: Session): readonly ThingWrite[] {
+export function writesOfDraft(draft: Draft, session: Session): ThingWrite[] {
   const writes: ThingWrite[] = [];
   for (const [id, { before, after }] of draft.edges) {
     if (before === after) continue;

@@ -2,7 +2,13 @@ import { invariant } from "../../base/index.js";
 import { nameOfKey } from "../../replication/ports/index.js";
 import { valueKey } from "../canonical.js";
 import type { ParsedKey, Thing } from "../content/thing.js";
-import { definitionOf, hasSameEntries, isDefinition, isIndexOf } from "../graph/definitions.js";
+import {
+  definitionOf,
+  hasSameEntries,
+  isConstraint,
+  isDefinition,
+  isIndexOf,
+} from "../graph/definitions.js";
 import { upToChars } from "../graph/draft.js";
 import type { CheckEdges, CheckNodes } from "../graph/graph.js";
 import type { GraphStore } from "../graph/graph-rules.js";
@@ -126,10 +132,15 @@ export class SqliteStore implements GraphStore {
     return this.#definitions;
   }
 
+  allIndexes(): Iterable<IndexRecord> {
+    return this.#indexes.values();
+  }
+
   holders(definition: IndexRecord, key: string, limit: number): readonly string[] {
     const index = this.#indexes.get(indexId(definition));
     return this.#prepared(
-      `SELECT node_id FROM index_entries WHERE index_id = ? AND value_key = ? ${limitedBy("?")}`,
+      `SELECT node_id FROM index_entries WHERE index_id = ? AND value_key = ?
+       ORDER BY node_id ${limitedBy("?")}`,
     )
       .pluck()
       .all(index?.id, key, limit) as string[];
@@ -264,6 +275,7 @@ export class SqliteStore implements GraphStore {
         hash,
       );
       this.#indexes.set(indexId(after), index);
+      // A constraint's entries decide what is rejected, so they are complete from the start.
       this.entries.add(index, isGradual && !isConstraint(after));
     }
     this.#listDefinitions();
@@ -326,9 +338,4 @@ export class SqliteStore implements GraphStore {
     }
     return statement;
   }
-}
-
-/** Its entries decide what is refused, so they are whole from the beginning. */
-function isConstraint(index: IndexRecord): boolean {
-  return isDefinition(index) && definitionOf(index).type !== "index";
 }

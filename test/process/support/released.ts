@@ -1,19 +1,22 @@
 import { spawnSync } from "node:child_process";
-import { mkdirSync, readdirSync, symlinkSync } from "node:fs";
+import { copyFileSync, mkdirSync, readdirSync, symlinkSync } from "node:fs";
 import path from "node:path";
 import { build } from "esbuild";
 import { ROOT } from "./nornicd.js";
 
-/** The first release: what it stored and sent must go on working. */
-const RELEASED = "cd62eb7";
+/** What these commits stored and sent must go on working; they apply format levels 1 and 2. */
+type Release = "cd62eb7" | "12f5ee3";
 
 /**
  * The released server, made from the history of this checkout with the packages installed here.
  * @param folder - where its files go
  * @returns its main file; undefined where the history does not reach back, as in a shallow clone
  */
-export async function buildReleased(folder: string): Promise<string | undefined> {
-  const args = ["-C", ROOT, "archive", RELEASED, "pkg", "cmd", "package.json"];
+export async function buildReleased(
+  folder: string,
+  release: Release = "cd62eb7",
+): Promise<string | undefined> {
+  const args = ["-C", ROOT, "archive", release, "pkg", "cmd", "package.json"];
   const archive = spawnSync("git", args, { maxBuffer: 256 * 1024 * 1024 });
   if (archive.status !== 0) return undefined;
   mkdirSync(folder, { recursive: true });
@@ -23,7 +26,8 @@ export async function buildReleased(folder: string): Promise<string | undefined>
     .filter((file) => file.endsWith(".ts") && !file.endsWith(".test.ts"))
     .map((file) => path.join(folder, file));
   const [outdir, outbase] = [path.join(folder, "dist"), folder];
-  await build({ entryPoints: sources, outdir, outbase, format: "esm", target: "node20" });
+  await build({ entryPoints: sources, outdir, outbase, format: "esm", target: "node20.19" });
+  copyFileSync(path.join(folder, "package.json"), path.join(outdir, "package.json"));
   symlinkSync(path.join(ROOT, "node_modules"), path.join(folder, "node_modules"));
   return path.join(outdir, "cmd/nornicd/main.js");
 }

@@ -49,6 +49,7 @@ export function findProblems(
 function outcomeOf({ machine }: RegionNode): unknown {
   return {
     graph: machine.graph(),
+    schema: machine.schema(),
     conflicts: machine
       .conflicts()
       .map((conflict) => JSON.stringify(conflict))

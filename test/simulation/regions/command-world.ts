@@ -14,12 +14,21 @@ import { type SeededRandom, seededRandom } from "../../support/index.js";
 import { MemoryRegion } from "./memory-region.js";
 import { pureOutcome, type RegionOutcome } from "./pure-outcome.js";
 import { NODE_IDS, randomOperations } from "./random-operations.js";
+import {
+  expectedViolations,
+  isViolation,
+  MORE_NODE_IDS,
+  randomSchemaOperations,
+  violationProblems,
+} from "./schema-model.js";
 
 export interface CommandOptions {
   readonly seed: string;
   readonly strategy: StrategyName;
   readonly resolver?: Resolver | undefined;
   readonly steps: number;
+  /** Regions begin at format level 2, reach level 3 one by one, and change their schema. */
+  readonly hasSchema?: boolean | undefined;
   readonly rules?: Partial<RegionRules> | undefined;
 }
 
@@ -72,6 +81,7 @@ export class CommandWorld {
       const place = { id, machine, entries: new Entries(), told: [], skewMs: 0, isGone: false };
       this.#places.push(place);
       this.#settle(place);
+      if (options.hasSchema) this.#raise(place, 2);
     }
   }
 
@@ -83,6 +93,7 @@ export class CommandWorld {
       if (step === admitsAt) this.#name();
       if (step === admitsAt + 5 && admitsAt >= 0) this.#copy();
       this.#step();
+      if (this.#options.hasSchema) this.#schemaStep();
     }
     this.#end();
     return [...this.#found, ...this.#differences()];
@@ -106,6 +117,44 @@ export class CommandWorld {
     else if (kind < 38) this.#giveUp(place);
     else if (kind < 39) this.#readmit(place, random.pick(this.#places));
     else place.skewMs = random.pick([0, 700, -3_600_000, 3_600_000]);
+  }
+
+  #schemaStep(): void {
+    const place = this.#random.pick(this.#places);
+    const kind = this.#random.below(12);
+    if (kind < 2) this.#raise(place, 3);
+    else if (kind < 3) this.#run(place, { op: "publish_schema" });
+    else if (kind < 5) this.#writeUnconstrained(place);
+    else this.#writeUnderSchema(place);
+    for (const { id, machine } of this.#places) {
+      if (machine.level < 3 || machine.hasUnpublishedSchema) continue;
+      const conflicts = machine.conflicts();
+      for (const { key, kind } of conflicts) this.#count(`${key[0]} ${kind}`);
+      const shown = { graph: machine.graph(), schema: machine.schema() };
+      for (const problem of violationProblems(shown, conflicts))
+        this.#found.push(`${id} ${problem}`);
+    }
+  }
+
+  #raise(place: Place, level: number): void {
+    place.machine.apply([place.entries.level(level)]);
+  }
+
+  #writeUnderSchema(place: Place): void {
+    const { machine } = place;
+    const count = () => expectedViolations(machine.graph(), machine.schema()).length;
+    const before = count();
+    this.#write(place, randomSchemaOperations(this.#random));
+    if (count() > before) this.#found.push(`a client of ${place.id} added a violation`);
+  }
+
+  /** No constraint names the property, so none may reject the write. */
+  #writeUnconstrained(place: Place): void {
+    const id = this.#random.pick([...NODE_IDS, ...MORE_NODE_IDS]);
+    const properties = { free: this.#random.below(100) };
+    const result = this.#log(place, encodeOperations([{ op: "patch_node", id, properties }]));
+    if (result.ok || result.code === "NOT_FOUND" || place.machine.level < 3) return;
+    this.#found.push(`${place.id} rejects a harmless write: ${result.message}`);
   }
 
   #settle(place: Place): void {
@@ -257,6 +306,10 @@ export class CommandWorld {
 
   /** Who was given up comes back or is gone; then everybody hears everything. */
   #end(): void {
+    for (const place of this.#options.hasSchema ? this.#places : []) {
+      this.#raise(place, 3);
+      this.#run(place, { op: "publish_schema" });
+    }
     for (const place of this.#places) {
       const others = this.#places.filter((other) => other !== place && !other.isGone);
       if (others.every((other) => this.#readmit(other, place))) continue;
@@ -289,12 +342,20 @@ export class CommandWorld {
     const found: string[] = [];
     for (const order of [1, 2]) {
       const random = this.#random.fork(`order ${order}`);
-      const expected = JSON.stringify(pureOutcome(told, have, decides as never, [], random));
+      const expected = JSON.stringify(
+        pureOutcome(told, have, decides as never, MORE_NODE_IDS, random),
+      );
       for (const place of left) {
         const is = JSON.stringify(outcomeOf(place));
         if (is !== expected) found.push(`${place.id} is\n${is}\nand should be\n${expected}`);
       }
     }
+    const listed = new Set(
+      left.map(({ machine }) => JSON.stringify(machine.conflicts().filter(isViolation))),
+    );
+    if (listed.size > 1)
+      found.push(`regions list different violations:\n${[...listed].join("\n")}`);
+    found.push(...violationProblems(outcomeOf(first), first.machine.conflicts()));
     for (const { id, told: texts, isGone } of this.#places) {
       if (!isGone && (have.get(id) ?? 0) !== texts.length) found.push(`changes of ${id} are away`);
     }
@@ -305,8 +366,10 @@ export class CommandWorld {
 function outcomeOf({ machine }: Place): RegionOutcome {
   return {
     graph: machine.graph(),
+    schema: machine.schema(),
     conflicts: machine
       .conflicts()
+      .filter((conflict) => !isViolation(conflict))
       .map((conflict) => JSON.stringify(conflict))
       .sort(),
     closed: (machine.region as Region).meta.closed.map(closedName),

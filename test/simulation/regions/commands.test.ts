@@ -21,7 +21,25 @@ describe.each(STRATEGIES)("%s", (strategy) => {
       expect(new CommandWorld(options).run(), options.seed).toEqual([]);
     }
   }, 36_000_000);
+
+  it("MR-26 MR-27 MR-28 MR-29 indexes, constraints and their violations converge, across an upgrade", () => {
+    for (let run = FROM; run < FROM + RUNS / 4; run += 1) {
+      const options = optionsOf(`schema/${strategy}/${run}`, { strategy, hasSchema: true });
+      expect(new CommandWorld(options).run(), options.seed).toEqual([]);
+    }
+  }, 36_000_000);
 });
+
+it("MR-26 MR-27 the histories with a schema contain every kind of schema conflict", () => {
+  const seen = new Set<string>();
+  for (let run = 0; run < 20; run += 1) {
+    const world = new CommandWorld(optionsOf(`schema kinds/${run}`, { hasSchema: true }));
+    world.run();
+    for (const what of world.counts.keys()) seen.add(what);
+  }
+  const kinds = ["n unique_violation", "n not_null_violation", "d value", "d update_delete"];
+  expect([...seen]).toEqual(expect.arrayContaining(kinds));
+}, 120_000);
 
 it("MR-15 the histories contain what they are for", () => {
   const seen = new Map<string, number>();

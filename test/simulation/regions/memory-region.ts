@@ -1,21 +1,24 @@
 import { compareUtf8, type RegionId } from "../../../pkg/base/index.js";
 import { ReplicationError } from "../../../pkg/replication/errors.js";
 import type { ApplyResult, Digest, Entry } from "../../../pkg/replication/ports/index.js";
+import { definitionOf, isDefinition } from "../../../pkg/storage/graph/definitions.js";
+import type { IndexRecord } from "../../../pkg/storage/graph/records.js";
 import { MemoryStore } from "../../../pkg/storage/memory/memory-store.js";
 import type { Conflict } from "../../../pkg/storage/regions/conflict.js";
 import type { Image, Resolver } from "../../../pkg/storage/regions/conflict-resolver.js";
+import { CONFLICT_MARKS, openConflictsOf } from "../../../pkg/storage/regions/open-conflicts.js";
 import { openSession, type RegionalOptions } from "../../../pkg/storage/regions/open-session.js";
 import type { Region } from "../../../pkg/storage/regions/region-record.js";
-import {
-  type ChangeRun,
-  Mark,
-  type RegionStore,
-  type TextRecord,
-  type ThingPlace,
+import type {
+  ChangeRun,
+  RegionStore,
+  TextRecord,
+  ThingPlace,
 } from "../../../pkg/storage/regions/region-store.js";
 import { RegionalRules } from "../../../pkg/storage/regions/regional-rules.js";
 import type { RegionRules } from "../../../pkg/storage/regions/rules.js";
 import { StateEngine } from "../../../pkg/storage/state-engine.js";
+import { definitionLine } from "./schema-model.js";
 
 /** Everything that a region keeps, in maps. */
 class MemoryRegionStore extends MemoryStore implements RegionStore {
@@ -33,6 +36,10 @@ class MemoryRegionStore extends MemoryStore implements RegionStore {
     for (const [node, keys] of other.#edgeKeys) this.#edgeKeys.set(node, new Set(keys));
     for (const [id, note] of other.#notes) this.#notes.set(id, note);
     for (const [origin, kept] of other.changes) this.changes.set(origin, [...kept]);
+  }
+
+  allIndexes(): Iterable<IndexRecord> {
+    return this.indexes.values();
   }
 
   thing(key: string): TextRecord | undefined {
@@ -131,6 +138,14 @@ export class MemoryRegion {
     return this.#rules.region;
   }
 
+  get level(): number {
+    return this.#rules.level;
+  }
+
+  get hasUnpublishedSchema(): boolean {
+    return this.#rules.hasUnpublishedSchema;
+  }
+
   apply(entries: readonly Entry[]): readonly ApplyResult[] {
     const results = this.#engine.apply(entries);
     this.#engine.state();
@@ -163,10 +178,15 @@ export class MemoryRegion {
 
   conflicts(): readonly Conflict[] {
     const session = openSession(this.#store, this.region as Region, this.#options);
-    return this.#store.markedKeys(Mark.disputed | Mark.hidden, "", 1_000).flatMap((key) => {
-      const thing = session.things.get(key);
-      return thing === undefined ? [] : session.state.conflictsOf(thing);
-    });
+    const keys = this.#store.markedKeys(CONFLICT_MARKS, "", 1_000);
+    return keys.flatMap((key) => openConflictsOf(key, session));
+  }
+
+  /** Indexes and constraints in force. */
+  schema(): readonly string[] {
+    return [...this.#store.allIndexes()]
+      .map((index) => definitionLine(isDefinition(index) ? definitionOf(index) : index))
+      .sort();
   }
 
   /** What readers see of one thing. */

@@ -7,10 +7,13 @@ import { RegionState } from "../../../pkg/storage/regions/region-state.js";
 import { REGION_RULES } from "../../../pkg/storage/regions/rules.js";
 import type { SeededRandom } from "../../support/index.js";
 import { EDGE_IDS, NODE_IDS } from "./random-operations.js";
+import { type Definition, definitionLine, SCHEMA_KEYS } from "./schema-model.js";
 
 /** What readers see, what is in conflict, and which conflicts are over. */
 export interface RegionOutcome {
   readonly graph: readonly string[];
+  readonly schema: readonly string[];
+  /** Between concurrent writes; constraint violations follow from `graph` and `schema`. */
   readonly conflicts: readonly string[];
   readonly closed: readonly string[];
 }
@@ -55,6 +58,9 @@ export function pureOutcome(
   });
   return {
     graph: graph.sort(),
+    schema: SCHEMA_KEYS.flatMap((key) => state.image(key)?.shape ?? [])
+      .map((shape) => definitionLine(shape as unknown as Definition))
+      .sort(),
     conflicts: state
       .conflicts()
       .map((conflict) => JSON.stringify(conflict))

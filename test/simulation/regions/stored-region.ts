@@ -13,6 +13,7 @@ import type { Region } from "../../../pkg/storage/regions/region-record.js";
 import type { RegionSettings } from "../../../pkg/storage/regions/region-settings.js";
 import { Entries } from "../../contract/index.js";
 import type { SeededRandom } from "../../support/index.js";
+import { definitionLine } from "./schema-model.js";
 
 type Sent = Parameters<typeof encodeRegionOperation>[0];
 
@@ -68,7 +69,14 @@ export class StoredRegion {
     wallMs: number,
   ): Promise<ApplyResult> {
     const Timestamp = new Date(wallMs + this.skewMs).toISOString();
-    const entry = this.#entries.plain(command, { Timestamp });
+    return this.#apply(this.#entries.plain(command, { Timestamp }));
+  }
+
+  async raise(level: number): Promise<void> {
+    await this.#apply(this.#entries.level(level));
+  }
+
+  async #apply(entry: Entry): Promise<ApplyResult> {
     this.#waiting.push(entry);
     const [result] = await this.first.applyBatch([entry]);
     if (this.#random.chance(1, 5)) await this.catchUp();
@@ -106,6 +114,10 @@ export class StoredRegion {
         found.push(`the digest of ${this.self} is not that of what is stored`);
       }
     }
+    const [here, there] = [this.first, this.second].map((node) => node.conflicts("", 1_000));
+    if (JSON.stringify(here) !== JSON.stringify(there)) {
+      found.push(`nodes of ${this.self} list different conflicts`);
+    }
     const told = await this.#replayed();
     const shown = await this.#shown();
     if (JSON.stringify(told) !== JSON.stringify(shown)) {
@@ -121,6 +133,19 @@ export class StoredRegion {
         return [key, { ...(thing as object), version: 0 }];
       }),
     );
+  }
+
+  /** Indexes and constraints, as the change stream reports them. */
+  async schema(): Promise<readonly string[]> {
+    const lines = new Set<string>();
+    for (const { effects } of await this.first.changes(NO_POSITION.index, 10_000)) {
+      for (const effect of effects) {
+        if (!("label" in effect)) continue;
+        if (effect.kind.endsWith("_created")) lines.add(definitionLine(effect));
+        else lines.delete(definitionLine(effect));
+      }
+    }
+    return [...lines].sort();
   }
 
   async #shown(): Promise<readonly (readonly [string, JsonValue])[]> {

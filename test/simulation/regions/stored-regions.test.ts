@@ -2,8 +2,14 @@ import { expect, it } from "vitest";
 import { type JsonValue, parseRegionId, type RegionId } from "../../../pkg/base/index.js";
 import { closedName } from "../../../pkg/storage/regions/closed-conflicts.js";
 import { type SeededRandom, seededRandom } from "../../support/index.js";
-import { pureOutcome } from "./pure-outcome.js";
+import { pureOutcome, type RegionOutcome } from "./pure-outcome.js";
 import { NODE_IDS, randomOperations } from "./random-operations.js";
+import {
+  isViolation,
+  MORE_NODE_IDS,
+  randomSchemaOperations,
+  violationProblems,
+} from "./schema-model.js";
 import { StoredRegion } from "./stored-region.js";
 
 const RUNS = Number(process.env.SIM_COUNT ?? 6);
@@ -16,14 +22,17 @@ type StrategyName = (typeof STRATEGIES)[number];
 class StoredWorld {
   readonly #random: SeededRandom;
   readonly #strategy: StrategyName;
+  readonly #hasSchema: boolean;
   readonly regions: StoredRegion[] = [];
   /** Every change there was, as it was first told. */
   readonly #told = new Map<RegionId, string[]>();
   relayed = 0;
   conflicts = 0;
+  violations = 0;
   #nowMs = START_MS;
 
-  constructor(seed: string, strategy: StrategyName) {
+  constructor(seed: string, strategy: StrategyName, hasSchema: boolean) {
+    this.#hasSchema = hasSchema;
     this.#random = seededRandom(seed);
     this.#strategy = strategy;
   }
@@ -36,6 +45,7 @@ class StoredWorld {
       this.regions.push(await StoredRegion.found(this.#random.fork(self), settings));
       this.#told.set(self, []);
     }
+    if (this.#hasSchema) for (const region of this.regions) await region.raise(3);
     for (let step = 0; step < STEPS; step += 1) {
       const region = await this.#step();
       const isChecked = this.#random.chance(1, 5);
@@ -53,7 +63,9 @@ class StoredWorld {
     this.#nowMs += random.pick([0, 1, 500]);
     const region = random.pick(this.regions);
     const kind = random.below(20);
-    if (kind < 9) await region.write(randomOperations(random), this.#nowMs);
+    if (kind < 11 && this.#hasSchema)
+      await region.write(randomSchemaOperations(random), this.#nowMs);
+    else if (kind < 9) await region.write(randomOperations(random), this.#nowMs);
     else if (kind < 14) await this.#hear(random.pick(this.regions), region);
     else if (kind < 15) await this.#relay(region);
     else if (kind < 16) await this.#increment(region);
@@ -106,7 +118,7 @@ class StoredWorld {
   async #resolve(region: StoredRegion): Promise<void> {
     const { conflicts } = region.first.conflicts("", 100);
     this.conflicts += conflicts.length;
-    const [conflict] = conflicts;
+    const conflict = conflicts.find((one) => !isViolation(one));
     if (conflict === undefined) return;
     const choice = { keep: "winner" } as const;
     const result = await region.run({ op: "resolve", id: conflict.id, choice }, this.#nowMs);
@@ -117,38 +129,44 @@ class StoredWorld {
     const found: string[] = [];
     for (const region of this.regions) found.push(...(await region.problems()));
     for (const region of this.regions) found.push(...(await this.#problemsOf(region)));
-    const outcomes = await Promise.all(this.regions.map(outcomeOf));
+    const outcomes = (await Promise.all(this.regions.map(outcomeOf))).map((one) =>
+      JSON.stringify(one),
+    );
     if (new Set(outcomes).size > 1) found.push(`regions differ:\n${outcomes.join("\n")}`);
     return found;
   }
 
   async #problemsOf(region: StoredRegion): Promise<readonly string[]> {
     const { have } = region.state.meta;
-    const expected = JSON.stringify(pureOutcome(this.#told, have, this.#strategy));
-    const is = await outcomeOf(region);
-    return is === expected ? [] : [`${region.self} is\n${is}\nand should be\n${expected}`];
+    const expected = JSON.stringify(pureOutcome(this.#told, have, this.#strategy, MORE_NODE_IDS));
+    const outcome = await outcomeOf(region);
+    const is = JSON.stringify(outcome);
+    if (is !== expected) return [`${region.self} is\n${is}\nand should be\n${expected}`];
+    const { conflicts } = region.first.conflicts("", 1_000);
+    this.violations += conflicts.filter(isViolation).length;
+    return violationProblems(outcome, conflicts);
   }
 }
 
-async function outcomeOf(region: StoredRegion): Promise<string> {
+async function outcomeOf(region: StoredRegion): Promise<RegionOutcome> {
   const graph = [...(await region.graph())].map(([key, thing]) => {
     const { labels, properties, from, to, type } = thing as Record<string, JsonValue>;
     const shape = from === undefined ? null : { from, to, type };
     return JSON.stringify([key, labels ?? [], properties, shape]);
   });
-  const open = region.first.conflicts("", 1_000).conflicts;
+  const open = region.first.conflicts("", 1_000).conflicts.filter((one) => !isViolation(one));
   const conflicts = open.map((conflict) => JSON.stringify(conflict)).sort();
   const closed = region.state.meta.closed.map(closedName);
-  return JSON.stringify({ graph: graph.sort(), conflicts, closed });
+  return { graph: graph.sort(), schema: await region.schema(), conflicts, closed };
 }
 
 const ALL = { countMax: 10_000, charsMax: 10_000_000 };
 
-it("MR-19 MR-20 stored regions end as the pure merge says, and all their nodes alike", async () => {
-  const seen = { relayed: 0, conflicts: 0, restarts: 0 };
-  for (let run = FROM; run < FROM + RUNS; run += 1) {
+it("MR-19 MR-20 MR-26 MR-27 stored regions end as the pure merge says, and all their nodes alike", async () => {
+  const seen = { relayed: 0, conflicts: 0, violations: 0, restarts: 0 };
+  for (let run = FROM; run < FROM + 1.5 * RUNS; run += 1) {
     const strategy = STRATEGIES[run % STRATEGIES.length] as StrategyName;
-    const world = new StoredWorld(`stored/${run}`, strategy);
+    const world = new StoredWorld(`stored/${run}`, strategy, run >= FROM + RUNS);
     try {
       expect(await world.run(), `run ${run}`).toEqual([]);
     } finally {
@@ -156,6 +174,7 @@ it("MR-19 MR-20 stored regions end as the pure merge says, and all their nodes a
     }
     seen.relayed += world.relayed;
     seen.conflicts += world.conflicts;
+    seen.violations += world.violations;
     for (const { restarts } of world.regions) seen.restarts += restarts;
   }
   for (const [what, times] of Object.entries(seen)) expect(times, what).toBeGreaterThan(0);

@@ -353,6 +353,7 @@ export class StreamWorld {
       const expected = JSON.stringify(pureOutcome(told, region.meta.have, this.#options.strategy));
       const outcome: RegionOutcome = {
         graph: first.machine.graph(),
+        schema: first.machine.schema(),
         conflicts: first.machine
           .conflicts()
           .map((conflict) => JSON.stringify(conflict))

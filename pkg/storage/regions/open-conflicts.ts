@@ -1,0 +1,25 @@
+import type { Conflict } from "./conflict.js";
+import { violationsOf } from "./constraint-violations.js";
+import type { Session } from "./materialize.js";
+import { Mark } from "./region-store.js";
+import { isNodeKey } from "./thing.js";
+
+/** Every entity with an open conflict has one of these marks. */
+export const CONFLICT_MARKS = Mark.disputed | Mark.hidden | Mark.violating;
+
+/** Concurrent writes to the entity, then the constraints that it violates. */
+export function openConflictsOf(key: string, session: Session): readonly Conflict[] {
+  const thing = session.things.get(key);
+  if (thing === undefined) return [];
+  const concurrent = session.state.conflictsOf(thing);
+  return isNodeKey(key) ? [...concurrent, ...violationsOf(key.slice(2), session)] : concurrent;
+}
+
+/** The id begins with the key, which may contain slashes itself. */
+export function findConflict(id: string, session: Session): Conflict | undefined {
+  for (let at = id.indexOf("/", 3); at > 0; at = id.indexOf("/", at + 1)) {
+    const found = openConflictsOf(id.slice(0, at), session).find((conflict) => conflict.id === id);
+    if (found !== undefined) return found;
+  }
+  return undefined;
+}
