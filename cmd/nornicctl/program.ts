@@ -34,7 +34,13 @@ import {
   regionReadmit,
   regionStatus,
 } from "./region-verbs.js";
-import { salvageDiscard, salvageList, salvageReplay, salvageShow } from "./salvage-verbs.js";
+import {
+  type PageOptions,
+  salvageDiscard,
+  salvageList,
+  salvageReplay,
+  salvageShow,
+} from "./salvage-verbs.js";
 import type { SettingsOptions } from "./settings.js";
 import type { SqlOptions } from "./sql/sql-verb.js";
 import { upgradeFinish, upgradeStatus } from "./upgrade-verbs.js";
@@ -334,7 +340,7 @@ function addPairVerbs(program: Command, io: Io, say: Say): void {
     .command("list")
     .description("lists the salvage files on the node")
     .action(async (_options, command: Command) => say(await salvageList(clientOf(command, io))));
-  const one = (name: string, description: string, verb: typeof salvageShow) =>
+  const one = (name: string, description: string, verb: typeof salvageReplay) =>
     salvage
       .command(name)
       .description(description)
@@ -342,7 +348,15 @@ function addPairVerbs(program: Command, io: Io, say: Say): void {
       .action(async (id: string, _options, command: Command) =>
         say(await verb(clientOf(command, io), id)),
       );
-  one("show", "shows the writes in a salvage file", salvageShow);
+  salvage
+    .command("show")
+    .description("shows the writes in a salvage file, one page at a time")
+    .argument("<id>")
+    .option("--after <index>", "start after this log index", count)
+    .option("--limit <writes>", "writes on the page, up to 1000 (default 1000)", count)
+    .action(async (id: string, page: PageOptions, command: Command) =>
+      say(await salvageShow(clientOf(command, io), id, page)),
+    );
   one(
     "replay",
     "sends its writes to the primary, once each; they replace newer values",

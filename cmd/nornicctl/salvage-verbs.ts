@@ -43,8 +43,16 @@ function row(file: Json): readonly string[] {
 
 const when = (at: unknown) => (typeof at === "number" ? timeText(at) : "-");
 
-export async function salvageShow(client: Client, id: string): Promise<Answer> {
-  const body = await client.json(place(id));
+export interface PageOptions {
+  readonly after?: number;
+  readonly limit?: number;
+}
+
+export async function salvageShow(client: Client, id: string, page: PageOptions): Promise<Answer> {
+  const query = new URLSearchParams();
+  if (page.after !== undefined) query.set("after", String(page.after));
+  if (page.limit !== undefined) query.set("limit", String(page.limit));
+  const body = await client.json(query.size === 0 ? place(id) : `${place(id)}?${query}`);
   const rows = list(body.entries).map(({ index, term, request_id, at, operations }) => [
     show(index),
     show(term),
@@ -52,12 +60,18 @@ export async function salvageShow(client: Client, id: string): Promise<Answer> {
     show(at),
     operations === undefined ? "-" : stringifyJson(operations),
   ]);
-  const more = body.more === true ? "there are more; the salvage file on the node has all\n" : "";
   return {
     exit: EXIT.ok,
     json: { endpoint: client.endpoint, ...body },
-    text: table([["index", "term", "request", "at", "operations"], ...rows]) + more,
+    text: table([["index", "term", "request", "at", "operations"], ...rows]) + moreText(id, body),
   };
+}
+
+/** A node of an earlier release has no paging, and sends no `after`. */
+function moreText(id: string, { more, after }: Json): string {
+  if (more !== true) return "";
+  if (typeof after !== "number") return "there are more; the salvage file on the node has all\n";
+  return `next page: nornicctl salvage show ${id} --after ${after}\n`;
 }
 
 /** Exit 2 when the state refused some of the writes. */

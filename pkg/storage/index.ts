@@ -110,3 +110,4 @@ export {
 } from "./threads/state-machine-port.js";
 export { CallClient, serveCalls } from "./threads/thread-calls.js";
 export type { WriterWorkerData } from "./threads/worker-messages.js";
+export { VERSION_GUARDS } from "./version-guards.js";

@@ -4,6 +4,7 @@ import type { LogStore, StateMachine } from "../replication/ports/index.js";
 import type { LevelInForce } from "../replication/upgrade/index.js";
 import type { HttpClient, HttpRequest, Logger, Metrics } from "../runtime/index.js";
 import { nodeHttpClient } from "../runtime/node/index.js";
+import { VERSION_GUARDS } from "../storage/index.js";
 import type { ClusterLinks } from "./cluster-links.js";
 import type { HaSetup, NodeSetup } from "./node-setup.js";
 import type { NodeSystem } from "./node-system.js";
@@ -49,6 +50,7 @@ export function openHaMode(
     log,
     stateMachine,
     level,
+    guards: VERSION_GUARDS,
     transport,
     arbiter: openArbiter(arbiter, {
       transport,

@@ -242,7 +242,15 @@ const ACTIONS: readonly ActionRoute[] = [
     repeatable: true,
   },
   { method: "GET", url: "/admin/salvage", action: "list salvage" },
-  { method: "GET", url: "/admin/salvage/:id", action: "show salvage" },
+  {
+    method: "GET",
+    url: "/admin/salvage/:id",
+    action: "show salvage",
+    query: {
+      after: { type: "integer", minimum: 0, description: "`after` of the page before." },
+      limit: { type: "integer", minimum: 1, maximum: 1_000, default: 1_000 },
+    },
+  },
   { method: "POST", url: "/admin/salvage/:id/replay", action: "replay salvage" },
   { method: "POST", url: "/admin/salvage/:id/discard", action: "discard salvage" },
 ];

@@ -1,7 +1,7 @@
 import type { NodeId } from "../../base/index.js";
 import type { Clock, Logger, Metrics, Timers } from "../../runtime/index.js";
 import type { FailoverLog } from "../failover-log.js";
-import type { Arbiter, LogStore, Transport } from "../ports/index.js";
+import type { Arbiter, LogStore, Transport, VersionGuards } from "../ports/index.js";
 import type { LevelInForce } from "../upgrade/index.js";
 import type { Verification, VerificationHost } from "../verification/index.js";
 import type { HaCopies, HaCopiesHost } from "./copies.js";
@@ -34,6 +34,7 @@ export interface HaModeParts {
   readonly transport: Transport;
   readonly arbiter: Arbiter;
   readonly salvage: SalvageFiles;
+  readonly guards?: VersionGuards | undefined;
   readonly states: StateCopies;
   readonly failovers: FailoverLog;
   readonly pause: FailoverPause;

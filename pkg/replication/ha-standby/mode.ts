@@ -86,6 +86,7 @@ export class HaMode
     });
     this.#salvage = new SalvageOrders({
       files: parts.salvage,
+      guards: parts.guards,
       primary: () => this.leader(),
       offer: (writes) => this.#writes.offer(writes),
     });

@@ -10,7 +10,7 @@ import {
   type Timers,
 } from "../../runtime/index.js";
 import { FailoverLog } from "../failover-log.js";
-import type { Arbiter, LogStore, StateMachine, Transport } from "../ports/index.js";
+import type { Arbiter, LogStore, StateMachine, Transport, VersionGuards } from "../ports/index.js";
 import type { LevelInForce } from "../upgrade/index.js";
 import { Verification } from "../verification/index.js";
 import { HaCopies } from "./copies.js";
@@ -63,6 +63,8 @@ export interface OpenHaStandbyParts {
   readonly log: LogStore;
   readonly stateMachine: StateMachine;
   readonly level?: LevelInForce | undefined;
+  /** For salvage replay; missing: commands are replayed as they are. */
+  readonly guards?: VersionGuards | undefined;
   readonly transport: Transport;
   readonly arbiter: Arbiter;
   readonly fileSystem: FileSystem;
@@ -100,6 +102,7 @@ export async function openHaStandby(parts: OpenHaStandbyParts): Promise<HaMode> 
     failovers: FailoverLog.open({ fileSystem, directory, clock, logger }),
     pause: FailoverPause.open({ fileSystem, directory, clock, logger, metrics }),
     salvage: new SalvageFiles({ ...parts, directory: salvageFolder }),
+    guards: parts.guards,
     states: new StateCopies({ ...parts, directory: salvageFolder }),
     openCopies: (host) =>
       HaCopies.open({ ...parts, directory: join(directory, "incoming"), installing }, host),

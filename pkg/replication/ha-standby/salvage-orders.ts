@@ -3,28 +3,30 @@ import type { Order } from "../driver/mode.js";
 import type { Answer } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
 import type { ForwardedWrite } from "../forwarding/index.js";
+import type { VersionGuards } from "../ports/index.js";
+import { Replay } from "./salvage/replay.js";
 import type { SalvagedEntry, SalvageFiles, SalvageSummary } from "./salvage/salvage-files.js";
 
 export interface SalvageOrdersParts {
   readonly files: SalvageFiles;
+  readonly guards?: VersionGuards | undefined;
   /** Who takes writes now; null: nobody is known to. */
   primary(): NodeId | null;
   /** Has the primary take these writes; rejects when no answer came. */
   offer(writes: readonly ForwardedWrite[]): Promise<readonly Answer[]>;
 }
 
-/** Entries that `show` tells of. */
+/** Writes on one page of `show`. */
 const SHOWN_MAX = 1_000;
-/** Writes offered in one message. */
-const BATCH_MAX = 256;
-/** Refused writes that the answer to a replay names. */
-const REFUSED_MAX = 1_000;
+/** A page ends after the write that reaches this size. */
+const SHOWN_BYTES_MAX = 4 * 1024 * 1024;
 
 type Args = Order["args"];
 
 /** What operators do with the tails that were cut off this node's log. */
 export class SalvageOrders {
   readonly #parts: SalvageOrdersParts;
+  readonly #replaying = new Set<string>();
 
   constructor(parts: SalvageOrdersParts) {
     this.#parts = parts;
@@ -37,7 +39,7 @@ export class SalvageOrders {
       case "list salvage":
         return async () => ({ files: this.#parts.files.list().map(toJson) });
       case "show salvage":
-        return async () => this.#show(id);
+        return async () => this.#show(id, args);
       case "replay salvage":
         return () => this.#replay(id);
       case "discard salvage":
@@ -50,56 +52,62 @@ export class SalvageOrders {
     }
   }
 
-  #show(id: string): JsonValue {
+  /** One page of the writes; `after` of the answer asks for the next. */
+  #show(id: string, args: Args): JsonValue {
     const { files } = this.#parts;
-    const entries: JsonValue[] = [];
+    const after = integer(args, "after", 0, Number.MAX_SAFE_INTEGER) ?? 0;
+    const limit = integer(args, "limit", 1, SHOWN_MAX) ?? SHOWN_MAX;
+    const page: SalvagedEntry[] = [];
+    let bytes = 0;
     let more = false;
     for (const entry of files.entries(id)) {
-      if (entry.kind !== "command") continue;
-      more = entries.length >= SHOWN_MAX;
+      if (entry.kind !== "command" || entry.index <= after) continue;
+      more = page.length >= limit || bytes >= SHOWN_BYTES_MAX;
       if (more) break;
-      entries.push(shown(entry));
+      page.push(entry);
+      bytes += entry.payload.length;
     }
-    return { ...(toJson(files.summary(id)) as object), entries, more };
+    const next = more ? (page.at(-1)?.index ?? null) : null;
+    return {
+      ...(toJson(files.summary(id)) as object),
+      entries: page.map(shown),
+      more,
+      after: next,
+    };
   }
 
   /** HB-31: each write under its own request id, so that what is there already stays as it is. */
   async #replay(id: string): Promise<JsonValue> {
-    const { files, primary } = this.#parts;
+    const { files, primary, guards } = this.#parts;
     if (primary() === null) {
       throw new ReplicationError("NO_LEADER", "no node takes writes now", { retryAfterMs: 1_000 });
     }
-    const counts = { applied: 0, known: 0 };
-    const refused: JsonValue[] = [];
-    let refusedCount = 0;
-    let batch: SalvagedEntry[] = [];
-    const flush = async () => {
-      const answers = await this.#offer(batch);
-      for (const [at, entry] of batch.entries()) {
-        const failure = tally(answers[at], counts);
-        if (failure === undefined) continue;
-        refusedCount += 1;
-        const { code, message } = failure;
-        if (refused.length < REFUSED_MAX) refused.push({ index: entry.index, code, message });
-      }
-      batch = [];
-    };
-    for (const entry of files.entries(id)) {
-      if (entry.kind === "command") batch.push(entry);
-      if (batch.length >= BATCH_MAX) await flush();
+    if (this.#replaying.has(id)) {
+      throw new ReplicationError("CONFLICT", `${id} is being replayed`, {
+        hint: "wait until `nornicctl salvage list` shows it as replayed",
+      });
     }
-    if (batch.length > 0) await flush();
-    await files.markReplayed(id);
-    return { id, ...counts, refused_count: refusedCount, refused };
+    const journal = files.openJournal(id);
+    this.#replaying.add(id);
+    try {
+      const replay = new Replay({ journal, guards, offer: (payloads) => this.#offer(payloads) });
+      const report = await replay.run(files.entries(id));
+      await files.markReplayed(id);
+      return { id, ...report };
+    } finally {
+      this.#replaying.delete(id);
+      await journal.close();
+    }
   }
 
-  async #offer(batch: readonly SalvagedEntry[]): Promise<readonly Answer[]> {
+  async #offer(payloads: readonly Uint8Array[]): Promise<readonly Answer[]> {
     let answers: readonly Answer[];
     try {
-      answers = await this.#parts.offer(batch.map(({ payload }) => ({ payload })));
+      answers = await this.#parts.offer(payloads.map((payload) => ({ payload })));
     } catch (error) {
       throw again(error instanceof Error ? error.message : String(error));
     }
+    if (answers.length < payloads.length) throw again("an answer is missing");
     for (const answer of answers) {
       if ("refused" in answer && PASSING.has(answer.refused.code)) {
         throw again(answer.refused.message);
@@ -107,6 +115,17 @@ export class SalvageOrders {
     }
     return answers;
   }
+}
+
+/** @throws ReplicationError `INVALID` naming the argument */
+function integer(args: Args, field: string, min: number, max: number): number | undefined {
+  const given = args[field];
+  if (given === undefined) return undefined;
+  const value = /^\d{1,16}$/.test(String(given)) ? Number(given) : Number.NaN;
+  if (value >= min && value <= max) return value;
+  throw new ReplicationError("INVALID", `${field}: must be an integer from ${min} to ${max}`, {
+    field,
+  });
 }
 
 /** Refusals that say nothing about the write itself. */
@@ -125,18 +144,6 @@ function again(reason: string): ReplicationError {
   return new ReplicationError("COMMIT_UNKNOWN", `not all writes were offered: ${reason}`, {
     hint: "replay the file again: what has taken effect stays as it is",
   });
-}
-
-function tally(
-  answer: Answer | undefined,
-  counts: { applied: number; known: number },
-): { readonly code: string; readonly message: string } | undefined {
-  if (answer === undefined) return { code: "COMMIT_UNKNOWN", message: "an answer is missing" };
-  if ("refused" in answer) return answer.refused;
-  const { result } = answer;
-  if (result.replayed) counts.known += 1;
-  else if (result.ok) counts.applied += 1;
-  return result.ok || result.replayed ? undefined : result;
 }
 
 function toJson(file: SalvageSummary): JsonValue {

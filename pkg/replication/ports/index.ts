@@ -67,3 +67,4 @@ export {
   type TransportErrorCode,
   type TransportErrorDetails,
 } from "./transport-error.js";
+export type { VersionGuard, VersionGuards } from "./version-guards.js";

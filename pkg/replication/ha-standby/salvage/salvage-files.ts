@@ -15,6 +15,7 @@ import { ReplicationError } from "../../errors.js";
 import type { Entry, EntryKind } from "../../ports/index.js";
 import { removeGently } from "../../snapshot/index.js";
 import { LineReader } from "./line-reader.js";
+import { ReplayJournal } from "./replay-journal.js";
 
 const SUFFIX = ".salvage";
 const FORMAT = 1;
@@ -154,6 +155,12 @@ export class SalvageFiles {
     }
   }
 
+  /** The caller closes it. @throws ReplicationError `NOT_FOUND` */
+  openJournal(id: string): ReplayJournal {
+    this.#check(id);
+    return new ReplayJournal(this.#fileSystem, this.#journalPath(id));
+  }
+
   /** Notes durably that its writes were offered again. */
   async markReplayed(id: string): Promise<void> {
     this.#check(id);
@@ -176,14 +183,19 @@ export class SalvageFiles {
     const state = files.find((file) => file.id === id)?.state ?? null;
     const isShared = files.some((file) => file.id !== id && file.state === state);
     if (state !== null && !isShared) await removeGently(this.#fileSystem, state, this.#timers);
-    const replayed = this.#replayedPath(id);
-    if (this.#fileSystem.exists(replayed)) this.#fileSystem.remove(replayed);
+    for (const path of [this.#replayedPath(id), this.#journalPath(id)]) {
+      if (this.#fileSystem.exists(path)) this.#fileSystem.remove(path);
+    }
     this.#fileSystem.remove(this.#path(id));
     await this.#fileSystem.syncDirectory(this.#directory);
   }
 
   #path(id: string): string {
     return `${this.#directory}/${id}${SUFFIX}`;
+  }
+
+  #journalPath(id: string): string {
+    return `${this.#directory}/${id}.journal`;
   }
 
   #replayedPath(id: string): string {

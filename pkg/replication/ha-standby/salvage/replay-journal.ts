@@ -1,0 +1,59 @@
+import type { File, FileSystem } from "../../../runtime/index.js";
+import { LineReader } from "./line-reader.js";
+
+/** Where a salvaged entry took effect in the surviving log. */
+export interface Relocation {
+  /** Its index in the lost log. */
+  readonly from: number;
+  readonly to: number;
+  /** See `VersionGuards.unchanged`. */
+  readonly unchanged: Readonly<Record<string, number>>;
+}
+
+/**
+ * The relocations of one salvage file, one JSON line each, so that an interrupted replay can resume
+ * in the middle of a chain of dependent writes. A lost line makes the rest of its chain fail its
+ * guards; it never lets a write through.
+ */
+export class ReplayJournal {
+  readonly #file: File;
+  readonly #relocations = new Map<number, Relocation>();
+  #sizeBytes: number;
+
+  constructor(fileSystem: FileSystem, path: string) {
+    this.#file = fileSystem.open(path, fileSystem.exists(path) ? "write" : "create");
+    this.#sizeBytes = this.#file.sizeBytes();
+    const reader = new LineReader(this.#file);
+    for (let line = reader.next(); line !== undefined; line = reader.next()) this.#load(line);
+  }
+
+  #load(line: string): void {
+    try {
+      const relocation: Relocation = JSON.parse(line);
+      this.#relocations.set(relocation.from, relocation);
+    } catch {
+      // An empty line, or one that a crash has torn.
+    }
+  }
+
+  get(from: number): Relocation | undefined {
+    return this.#relocations.get(from);
+  }
+
+  add(relocations: readonly Relocation[]): void {
+    if (relocations.length === 0) return;
+    for (const one of relocations) this.#relocations.set(one.from, one);
+    // The leading line break ends a torn line.
+    const bytes = Buffer.from(`\n${relocations.map((one) => JSON.stringify(one)).join("\n")}\n`);
+    this.#file.write(bytes, this.#sizeBytes);
+    this.#sizeBytes += bytes.length;
+  }
+
+  async close(): Promise<void> {
+    try {
+      await this.#file.sync();
+    } finally {
+      this.#file.close();
+    }
+  }
+}

@@ -1,0 +1,108 @@
+import type { Answer } from "../../driver/tickets.js";
+import type { VersionGuard, VersionGuards } from "../../ports/index.js";
+import type { Relocation, ReplayJournal } from "./replay-journal.js";
+import type { SalvagedEntry } from "./salvage-files.js";
+
+export interface ReplayDeps {
+  readonly journal: ReplayJournal;
+  /** Missing: commands are sent as they are. */
+  readonly guards?: VersionGuards | undefined;
+  /** Resolves with one final answer for each payload. */
+  offer(payloads: readonly Uint8Array[]): Promise<readonly Answer[]>;
+}
+
+/** Writes sent in one message. */
+const BATCH_MAX = 256;
+/** Refused writes that the report names. */
+const REFUSED_MAX = 1_000;
+
+/**
+ * HB-32: sends the commands of a salvage file to the primary in order, each under its own request
+ * id. A guard that names the version of an earlier salvaged entry is rewritten to the version that
+ * this entry has produced in the surviving log. Other guards are kept, so a guarded write to a
+ * record that has changed since the failover is refused, and so is every write that depends on it.
+ */
+export class Replay {
+  readonly #deps: ReplayDeps;
+  #batch: { readonly index: number; readonly payload: Uint8Array }[] = [];
+  readonly #refusedIndexes = new Set<number>();
+  /** Of the entries answered so far, ascending. */
+  readonly #relocations: Relocation[] = [];
+  readonly #report = {
+    applied: 0,
+    known: 0,
+    refused_count: 0,
+    refused: [] as { index: number; code: string; message: string }[],
+  };
+
+  constructor(deps: ReplayDeps) {
+    this.#deps = deps;
+  }
+
+  async run(entries: Iterable<SalvagedEntry>) {
+    for (const entry of entries) {
+      if (entry.kind === "command") await this.#add(entry);
+    }
+    await this.#flush();
+    this.#report.refused.sort((a, b) => a.index - b.index);
+    return this.#report;
+  }
+
+  async #add({ index, payload }: SalvagedEntry): Promise<void> {
+    const { guards } = this.#deps;
+    const named: VersionGuard[] = [];
+    guards?.rewrite(payload, (guard) => {
+      named.push(guard);
+      return guard.version;
+    });
+    const unanswered = this.#batch[0]?.index ?? Number.POSITIVE_INFINITY;
+    if (this.#batch.length >= BATCH_MAX || named.some(({ version }) => version >= unanswered)) {
+      await this.#flush();
+    }
+    const missing = named.find(({ key, version }) => key && this.#refusedIndexes.has(version));
+    if (missing !== undefined) {
+      const message = `it depends on entry ${missing.version}, which was refused`;
+      this.#refuse(index, { code: "VERSION_MISMATCH", message });
+      return;
+    }
+    const rewritten = guards?.rewrite(payload, (guard) => this.#versionOf(guard));
+    this.#batch.push({ index, payload: rewritten ?? payload });
+  }
+
+  #versionOf({ version, key }: VersionGuard): number {
+    if (key === null)
+      return this.#relocations.findLast(({ from }) => from <= version)?.to ?? version;
+    const relocation = this.#deps.journal.get(version);
+    return relocation?.unchanged[key] ?? relocation?.to ?? version;
+  }
+
+  async #flush(): Promise<void> {
+    const { journal, guards, offer } = this.#deps;
+    const batch = this.#batch;
+    if (batch.length === 0) return;
+    this.#batch = [];
+    const answers = await offer(batch.map(({ payload }) => payload));
+    const fresh: Relocation[] = [];
+    for (const [at, { index }] of batch.entries()) {
+      const answer = answers[at] as Answer;
+      if ("refused" in answer) this.#refuse(index, answer.refused);
+      else if (!answer.result.ok) this.#refuse(index, answer.result);
+      // Unless the journal has it, a client has repeated the request, perhaps with another effect.
+      else if (answer.result.replayed) this.#report.known += 1;
+      else {
+        const unchanged = guards?.unchanged(answer.result.value) ?? {};
+        fresh.push({ from: index, to: answer.result.index, unchanged });
+      }
+    }
+    this.#report.applied += fresh.length;
+    journal.add(fresh);
+    this.#relocations.push(...batch.flatMap(({ index }) => journal.get(index) ?? []));
+  }
+
+  #refuse(index: number, { code, message }: { readonly code: string; readonly message: string }) {
+    this.#refusedIndexes.add(index);
+    this.#report.refused_count += 1;
+    const { refused } = this.#report;
+    if (refused.length < REFUSED_MAX) refused.push({ index, code, message });
+  }
+}
