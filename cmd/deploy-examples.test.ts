@@ -22,6 +22,7 @@ const IMAGE = Object.fromEntries(
 interface Variable {
   readonly name: string;
   readonly value?: string;
+  readonly valueFrom?: { readonly fieldRef?: { readonly fieldPath: string } };
 }
 
 function composeNodes(): readonly Record<string, string>[] {
@@ -31,16 +32,27 @@ function composeNodes(): readonly Record<string, string>[] {
   return Object.values(services).map(({ environment }) => ({ ...environment, ...SECRETS }));
 }
 
+const NAMESPACE = "databases";
+const STATEFUL_SET = parseAllDocuments(read("kubernetes.yaml"))
+  .map((document) => document.toJS())
+  .find(({ kind }) => kind === "StatefulSet").spec;
+const CONTAINER = STATEFUL_SET.template.spec.containers[0];
+
+/** As the kubelet does it: `$(NAME)` expands to a variable defined earlier in the list. */
 function kubernetesNodes(): readonly Record<string, string>[] {
-  const set = parseAllDocuments(read("kubernetes.yaml"))
-    .map((document) => document.toJS())
-    .find(({ kind }) => kind === "StatefulSet");
-  const variables: readonly Variable[] = set.spec.template.spec.containers[0].env;
-  return Array.from({ length: set.spec.replicas }, (_, at) => {
-    const pod = `nornicdb-${at}`;
-    const given = ({ name, value }: Variable) =>
-      value?.replace("$(POD_NAME)", pod) ?? SECRETS[name] ?? pod;
-    return Object.fromEntries(variables.map((variable) => [variable.name, given(variable)]));
+  return Array.from({ length: STATEFUL_SET.replicas }, (_, at) => {
+    const fields: Record<string, string> = {
+      "metadata.name": `nornicdb-${at}`,
+      "metadata.namespace": NAMESPACE,
+    };
+    const env: Record<string, string> = {};
+    for (const { name, value, valueFrom } of CONTAINER.env as readonly Variable[]) {
+      const expanded = value?.replace(/\$\((\w+)\)/g, (text, other) => env[other] ?? text);
+      env[name] = (expanded ??
+        SECRETS[name] ??
+        fields[valueFrom?.fieldRef?.fieldPath ?? ""]) as string;
+    }
+    return env;
   });
 }
 
@@ -58,6 +70,21 @@ describe("examples/deploy", () => {
       expect(founders).toHaveLength(3);
       expect(founders).toContain(`${nodeId}:${formatHostPort(cluster.advertise)}`);
     }
+  });
+
+  it("kubernetes.yaml sends clients to names that resolve in other namespaces", () => {
+    for (const node of kubernetesNodes()) {
+      const { config } = loadSettings({ env: { ...IMAGE, ...node }, flags: {} });
+      const host = `${config.nodeId}.${STATEFUL_SET.serviceName}.${NAMESPACE}.svc`;
+      for (const { advertise, address } of [config.bolt, config.http]) {
+        expect(advertise).toEqual({ host, port: address.port });
+      }
+    }
+  });
+
+  it("kubernetes.yaml limits memory to what it requests", () => {
+    const { requests, limits } = CONTAINER.resources;
+    expect(limits?.memory).toBe(requests.memory);
   });
 
   it("nornicd.yaml is a valid file of settings, for the folder that the unit may write to", () => {

@@ -19,6 +19,8 @@ spec:
   publishNotReadyAddresses: true
   selector: {app: nornicdb}
   ports:
+    - {name: http, port: 7474}
+    - {name: bolt, port: 7687}
     - {name: cluster, port: 7688}
 ---
 # Never takes two nodes away at once.
@@ -72,6 +74,8 @@ spec:
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - name: POD_NAMESPACE
+              valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
             - name: NORNICDB_AUTH
               valueFrom: {secretKeyRef: {name: nornicdb, key: auth}}
             # For nornicctl in the pod.
@@ -82,6 +86,11 @@ spec:
             - {name: NORNICDB_CLUSTER_MODE, value: raft}
             - {name: NORNICDB_CLUSTER_NODE_ID, value: $(POD_NAME)}
             - {name: NORNICDB_CLUSTER_ADVERTISE_ADDR, value: "$(POD_NAME).nornicdb-nodes:7688"}
+            # Routing tables and redirects send clients to these names, which resolve in every namespace.
+            - name: NORNICDB_BOLT_ADVERTISE_ADDR
+              value: $(POD_NAME).nornicdb-nodes.$(POD_NAMESPACE).svc:7687
+            - name: NORNICDB_HTTP_ADVERTISE_ADDR
+              value: $(POD_NAME).nornicdb-nodes.$(POD_NAMESPACE).svc:7474
             - {name: NORNICDB_CLUSTER_RAFT_BOOTSTRAP, value: "true"}
             # The three that found the cluster; it may stay so when there are more.
             - name: NORNICDB_CLUSTER_RAFT_PEERS
@@ -94,13 +103,15 @@ spec:
             httpGet: {path: /livez, port: http}
             timeoutSeconds: 5
             failureThreshold: 6
-          # A node with a full disk still answers reads.
+          # A node with a full disk still answers reads; one that is catching up gets no clients.
           readinessProbe:
             httpGet: {path: "/readyz?exclude=disk", port: http}
             periodSeconds: 5
             timeoutSeconds: 3
           resources:
-            requests: {cpu: "1", memory: 1Gi}
+            # Equal, so that the pod is not evicted when its machine runs short of memory.
+            requests: {cpu: "1", memory: 2Gi}
+            limits: {memory: 2Gi}
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
