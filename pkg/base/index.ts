@@ -3,6 +3,7 @@ export { BoundedQueue } from "./bounded-queue.js";
 export { type Deferred, deferred } from "./deferred.js";
 export { closeInOrder } from "./disposal.js";
 export { DURATION_PATTERN, parseDurationMs } from "./duration.js";
+export { type ForkedTerm, isLost, recordedTermAt, recordTerm } from "./history-fork.js";
 export {
   isSafeCount,
   type LogIndex,
@@ -32,6 +33,7 @@ export {
 export {
   beginsHistory,
   isOfHistory,
+  isTermOfNewHistory,
   type NewHistory,
   termOfNewHistory,
 } from "./new-history.js";

@@ -20,6 +20,10 @@ export function termOfNewHistory(known: Term, nowMs: number): Term {
   return Math.max(known + TERMS_BETWEEN, nowMs, TERMS_FROM) as Term;
 }
 
+export function isTermOfNewHistory(term: number): boolean {
+  return term >= TERMS_FROM;
+}
+
 /** @param before - the entry before it */
 export function beginsHistory({ term }: Pick<Position, "term">, before: Position): boolean {
   return term >= TERMS_FROM && term - before.term >= TERMS_BETWEEN;

@@ -1,7 +1,12 @@
 import type { ReadLevel, Replicator } from "../replication/index.js";
 import { type Clock, delay, type Logger, type Random, type Timers } from "../runtime/index.js";
 import type { Service } from "../service/index.js";
-import { checkBookmark, GraphSnapshots, type SqliteStorage } from "../storage/index.js";
+import {
+  checkBookmark,
+  checkNotLost,
+  GraphSnapshots,
+  type SqliteStorage,
+} from "../storage/index.js";
 import type { LocalHost } from "./local-host.js";
 import { Queries } from "./queries.js";
 import { needsSchemaRepair, repairSchema } from "./schema-repair.js";
@@ -34,6 +39,7 @@ export async function openQueries(parts: OpenQueriesParts): Promise<Queries> {
   return new Queries({
     host,
     read: async ({ level, ...options }) => {
+      if (options.after !== undefined) await checkNotLost(storage, options.after);
       const at = await replicator.read(level ?? readLevel, options);
       await checkBookmark(storage, options.after, at);
       return at;

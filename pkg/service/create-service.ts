@@ -21,6 +21,7 @@ import type {
 } from "../storage/index.js";
 import {
   checkBookmark,
+  checkNotLost,
   edgeKey,
   encodeOfQuery,
   encodeOperations,
@@ -220,8 +221,7 @@ class NodeService implements Service {
   }
 
   async changes(request: ChangesRequest) {
-    const { after } = request;
-    await this.#reach(typeof after === "number" ? { ...NO_POSITION, index: after } : after);
+    await this.#reach(request.after);
     return this.#feed.open(request);
   }
 
@@ -399,6 +399,7 @@ class NodeService implements Service {
     try {
       const { key, maxLagEntries, timeoutMs, signal } = options;
       const wanted = { key, after, maxLagEntries, timeoutMs, signal };
+      if (after !== undefined) await checkNotLost(this.#parts.storage, after);
       const at = await this.#parts.replicator.read(level, wanted);
       await checkBookmark(this.#parts.storage, after, at);
       try {
@@ -420,11 +421,12 @@ class NodeService implements Service {
    * another history, as before a restore: what is written next would be left out without a word.
    * @throws ReplicationError `LAGGING`
    */
-  async #reach(after: Position): Promise<void> {
+  async #reach(given: ChangesRequest["after"]): Promise<void> {
     const { storage, replicator } = this.#parts;
+    const after = typeof given === "number" ? { ...NO_POSITION, index: given } : given;
     if (after.index <= (await storage.getWALPosition()).index) return;
     // In a restored store it may be plain that the position is of before: then nobody waits for it.
-    await storage.changes(after, 1);
+    await storage.changes(given, 1);
     const maxLagEntries = Number.MAX_SAFE_INTEGER;
     const at = await replicator.read("ONE", { after, maxLagEntries });
     if (after.index > at.index) throw beyondTheLog(after.index, at.index);

@@ -33,7 +33,7 @@ export type {
 } from "./graph/graph.js";
 export { type CommandKeys, edgeKey, keysOfCommand, nodeKey } from "./graph/keys-of-command.js";
 export { OPERATION_FIELDS } from "./graph/operation-fields.js";
-export { checkBookmark } from "./graph/queries.js";
+export { checkBookmark, checkNotLost } from "./graph/queries.js";
 export { DEFINITION_TYPES, type SchemaDefinition } from "./graph/schema-definition.js";
 export { inspectOperations, validateOperations } from "./graph/validate.js";
 export type { GraphSource, SourceEdge, SourceNode } from "./graph-source.js";

@@ -1,10 +1,12 @@
 import {
   beginsHistory,
+  type ForkedTerm,
   invariant,
   type JsonValue,
   type NewHistory,
   NO_POSITION,
   type Position,
+  recordTerm,
   toLogIndex,
   toTerm,
 } from "../base/index.js";
@@ -50,6 +52,8 @@ export interface EngineState {
   readonly level?: number | undefined;
   /** Those that began in this log, oldest first; missing: none. */
   readonly histories?: readonly NewHistory[] | undefined;
+  /** Terms since the first failover that may have lost entries, oldest first; missing: none. */
+  readonly forks?: readonly ForkedTerm[] | undefined;
   /** Where the newest applied row ends, so that rows that are gone are missed; missing: not known. */
   readonly lastRow?: number | undefined;
 }
@@ -143,6 +147,7 @@ export class StateEngine<Rules extends StateRules = StateRules> {
   #position: Position = NO_POSITION;
   #changesFrom = 0;
   #histories: readonly NewHistory[] = [];
+  #forks: readonly ForkedTerm[] = [];
   #pending = new RowBuilder();
 
   /** @param seed - of where request ids are kept in memory; see `RequestMemoryOptions` */
@@ -182,6 +187,7 @@ export class StateEngine<Rules extends StateRules = StateRules> {
     return {
       ...(level === LEVEL_FIRST ? {} : { level }),
       ...(this.#histories.length === 0 ? {} : { histories: this.#histories }),
+      ...(this.#forks.length === 0 ? {} : { forks: this.#forks }),
       position: this.#position,
       counts: this.counts,
       horizonMs: this.#requests.horizonMs,
@@ -196,6 +202,7 @@ export class StateEngine<Rules extends StateRules = StateRules> {
     this.#rules.counts = state?.counts ?? {};
     this.#changesFrom = state?.changesFrom ?? 0;
     this.#histories = state?.histories ?? [];
+    this.#forks = state?.forks ?? [];
     if (this.#rules.level !== undefined) this.#rules.level = state?.level ?? LEVEL_FIRST;
     if (state === undefined) this.#digest.clear();
     else this.#digest.load(state.digest);
@@ -262,6 +269,7 @@ export class StateEngine<Rules extends StateRules = StateRules> {
       if (command?.kind === "command") results.push(this.#applyCommand(command, open(command)));
       else this.#requests.advance(entry.index, 0);
       if (beginsHistory(entry, this.#position)) this.#beginHistory(entry);
+      this.#forks = recordTerm(this.#forks, entry, this.#position);
       this.#position = { index: entry.index, term: entry.term };
     }
     if (this.#pending.count >= ROW_COMMANDS_MIN) this.flushRow();

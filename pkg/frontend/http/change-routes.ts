@@ -1,6 +1,7 @@
 import type { OutgoingHttpHeaders } from "node:http";
 import type { FastifyInstance } from "fastify";
 import {
+  isTermOfNewHistory,
   type LogIndex,
   type Position,
   toLogIndex,
@@ -34,7 +35,7 @@ function toText(change: Change, face: JsonFace): string {
 
 /** The index, as long as it says enough: clients may take it for a number. */
 function toEventId(change: Change): string {
-  return change.term === 0 ? String(change.index) : toBookmark(change);
+  return isTermOfNewHistory(change.term) ? toBookmark(change) : String(change.index);
 }
 
 const LINES: Framing = {
@@ -63,7 +64,7 @@ export function addChangeRoutes(app: FastifyInstance, context: HttpContext): voi
       "One JSON document a line, or server-sent events when Accept asks for text/event-stream. " +
       "To resume, ask again with the bookmark of the last change received; browsers do it by " +
       "themselves with Last-Event-ID. Its index does, too, until the store is restored from a " +
-      "copy. 410 COMPACTED: changes in between are gone, or were undone by a restore; read anew.",
+      "copy. 410 COMPACTED: changes in between are gone, or were undone by a restore or a failover; read anew.",
     query: {
       after: {
         type: ["integer", "string"],

@@ -1,4 +1,5 @@
 import type {
+  ForkedTerm,
   JsonObject,
   JsonValue,
   LogIndex,
@@ -258,4 +259,6 @@ export interface GraphReader {
   changes(after: LogIndex | Position, limit: number): Promise<readonly Change[]>;
   /** Those that began in this store's log; missing: it cannot tell. */
   histories?(atLeast: Position): Promise<readonly NewHistory[]>;
+  /** Terms since the first failover that may have lost entries; missing: it cannot tell. */
+  forks?(atLeast: Position): Promise<readonly ForkedTerm[]>;
 }

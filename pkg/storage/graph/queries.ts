@@ -1,9 +1,10 @@
 import {
+  isLost,
   isOfHistory,
   type LogIndex,
-  type NewHistory,
   NO_POSITION,
   type Position,
+  recordedTermAt,
   toLogIndex,
   toTerm,
 } from "../../base/index.js";
@@ -137,12 +138,13 @@ export function changesFloor(
  * @throws ReplicationError `INVALID` for a bookmark of another history: what it stands for is not here
  */
 export async function checkBookmark(
-  storage: Pick<GraphReader, "histories">,
+  storage: Pick<GraphReader, "histories" | "forks">,
   after: Position | undefined,
   at: Position,
 ): Promise<void> {
   // A term belongs to one history.
   if (after === undefined || after.index === 0 || after.term === at.term) return;
+  await checkNotLost(storage, after, at);
   if (isOfHistory(after, (await storage.histories?.(at)) ?? [])) return;
   throw new ReplicationError(
     "INVALID",
@@ -151,8 +153,25 @@ export async function checkBookmark(
   );
 }
 
+/**
+ * A lost bookmark may lie beyond the end of the log, so a read checks this before it waits, too.
+ * @throws ReplicationError `INVALID` for a bookmark of an entry that a failover has lost
+ */
+export async function checkNotLost(
+  storage: Pick<GraphReader, "forks">,
+  after: Position | undefined,
+  at: Position = NO_POSITION,
+): Promise<void> {
+  if (after === undefined || !isLost(after, (await storage.forks?.(at)) ?? [])) return;
+  throw new ReplicationError(
+    "INVALID",
+    `after: the bookmark is of entry ${after.index}, which was lost in a failover`,
+    { field: "after", hint: "read without it; that answer has a bookmark to go on with" },
+  );
+}
+
 /** What a read of changes looks at beside the rows. */
-export type ChangesState = Pick<EngineState, "position" | "changesFrom" | "histories">;
+export type ChangesState = Pick<EngineState, "position" | "changesFrom" | "histories" | "forks">;
 
 /**
  * @param after - an index alone is a position of a store that never went on from a copy
@@ -165,8 +184,9 @@ export function checkAfter(
   window: number,
 ): LogIndex {
   const at = typeof after === "number" ? { ...NO_POSITION, index: after } : after;
-  const { position = NO_POSITION, changesFrom = 0, histories = [] } = state ?? {};
+  const { position = NO_POSITION, changesFrom = 0, histories = [], forks = [] } = state ?? {};
   if (at.index > 0 && !isOfHistory(at, histories)) throw ofAnotherHistory(at);
+  if (isLost(after, forks)) throw lostInFailover(at);
   checkKept(at.index, changesFloor({ position, changesFrom }, window));
   return at.index;
 }
@@ -180,6 +200,14 @@ function ofAnotherHistory({ index, term }: Position): ReplicationError {
       field: "after",
       hint: "read the whole graph again and go on from the bookmark of that; then pass on the bookmark of the last change, not its index",
     },
+  );
+}
+
+function lostInFailover({ index }: Position): ReplicationError {
+  return new ReplicationError(
+    "COMPACTED",
+    `after: entry ${index} was lost in a failover, so changes that were already delivered are undone`,
+    { field: "after", hint: "read the whole graph again and go on from the bookmark of that" },
   );
 }
 
@@ -197,10 +225,14 @@ export function toChanges<E = Effect>(
   rows: Iterable<AppliedRow>,
   after: number,
   limit: number,
-  histories: readonly NewHistory[] = [],
+  { histories = [], forks = [] }: Pick<ChangesState, "histories" | "forks"> = {},
 ): Change<E>[] {
   const termAt = (index: number) =>
-    toTerm(histories.findLast(({ first }) => first <= index)?.term ?? NO_POSITION.term);
+    toTerm(
+      recordedTermAt(index, forks) ??
+        histories.findLast(({ first }) => first <= index)?.term ??
+        NO_POSITION.term,
+    );
   const changes: Change<E>[] = [];
   let chars = 0;
   for (const row of rows) {

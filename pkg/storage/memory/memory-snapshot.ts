@@ -17,11 +17,12 @@ const FORMAT = "nornic-memory-1";
 
 /** One JSON text a line: a header, a line for each thing, and the checksum of all before it. */
 export function encodeSnapshot(store: MemoryStore, state: EngineState): Buffer {
-  const { position, counts, horizonMs, changesFrom, level, histories } = state;
+  const { position, counts, horizonMs, changesFrom, level, histories, forks } = state;
   const digest = Buffer.from(state.digest).toString("base64");
   const header: unknown[] = [FORMAT, position, counts, horizonMs, changesFrom, digest];
-  if (level !== undefined || histories !== undefined) header.push(level ?? LEVEL_FIRST);
-  if (histories !== undefined) header.push(histories);
+  if ((level ?? histories ?? forks) !== undefined) header.push(level ?? LEVEL_FIRST);
+  if ((histories ?? forks) !== undefined) header.push(histories ?? []);
+  if (forks !== undefined) header.push(forks);
   const lines = [JSON.stringify(header)];
   for (const n of store.nodes.values()) lines.push(JSON.stringify(["n", n]));
   for (const e of store.edges.values()) lines.push(JSON.stringify(["e", e]));
@@ -50,7 +51,7 @@ export function decodeSnapshot(bytes: Buffer): { store: MemoryStore; state: Engi
     const [kind, record] = JSON.parse(line);
     addRecord(store, kind, record);
   }
-  const [, position, counts, horizonMs, changesFrom, digest, level, histories] = header;
+  const [, position, counts, horizonMs, changesFrom, digest, level, histories, forks] = header;
   return {
     store,
     state: {
@@ -61,6 +62,7 @@ export function decodeSnapshot(bytes: Buffer): { store: MemoryStore; state: Engi
       digest: new Uint8Array(Buffer.from(digest, "base64")),
       level,
       histories,
+      forks,
     },
   };
 }

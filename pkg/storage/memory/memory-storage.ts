@@ -214,6 +214,11 @@ export class MemoryStorage extends OfflineWrites implements Storage {
     return this.#engine.state().histories ?? [];
   }
 
+  async forks(atLeast: Position) {
+    this.#assertReadable(atLeast);
+    return this.#engine.state().forks ?? [];
+  }
+
   async changes(after: LogIndex | Position, limit: number) {
     this.#assertOpen();
     checkLimit(limit);
@@ -223,7 +228,7 @@ export class MemoryStorage extends OfflineWrites implements Storage {
       this.#store.rows.filter((row) => row.lastIndex > index),
       index,
       limit,
-      state.histories,
+      state,
     );
   }
 

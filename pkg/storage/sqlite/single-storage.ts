@@ -114,6 +114,10 @@ export class SingleThreadStorage<
     return this.#machine.readerAt(atLeast).indexes();
   }
 
+  async forks(atLeast: Position) {
+    return this.#machine.readerAt(atLeast).forks();
+  }
+
   async histories(atLeast: Position) {
     return this.#machine.readerAt(atLeast).histories();
   }

@@ -1,4 +1,4 @@
-import type { LogIndex, NewHistory, Position } from "../../base/index.js";
+import type { ForkedTerm, LogIndex, NewHistory, Position } from "../../base/index.js";
 import { valueKey } from "../canonical.js";
 import { readable } from "../damage.js";
 import { sumContent } from "../digest-sums.js";
@@ -105,6 +105,10 @@ export class SqliteReader {
   counts(): GraphCounts {
     const { nodes = 0, edges = 0 } = readable(() => readState(this.#connection))?.counts ?? {};
     return { nodes, edges };
+  }
+
+  forks(): readonly ForkedTerm[] {
+    return readable(() => readState(this.#connection))?.forks ?? [];
   }
 
   histories(): readonly NewHistory[] {

@@ -118,7 +118,7 @@ export function readChanges<E = Effect>(
       .iterate(index);
     const kept = { floor: index, lastRow: state?.lastRow };
     const sound = soundRows(rows as IterableIterator<AppliedRow>, kept);
-    return toChanges<E>(sound, index, limit, state?.histories);
+    return toChanges<E>(sound, index, limit, state);
   });
   return readable(read);
 }

@@ -249,6 +249,10 @@ export class WorkerStorage extends OfflineWrites implements SqliteStorage, Write
     return (await this.#readerAt(atLeast)).indexes();
   }
 
+  async forks(atLeast: Position) {
+    return (await this.#readerAt(atLeast)).forks();
+  }
+
   async histories(atLeast: Position) {
     return (await this.#readerAt(atLeast)).histories();
   }

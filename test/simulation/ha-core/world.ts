@@ -80,6 +80,7 @@ export class World extends CoreWorld<HaKind, SimNode> {
         readsMax: 50,
         heldMessagesMax: 64,
         inSyncLagMax: swarm.inSyncLagMax,
+        skippedEntries: 2,
         tableRunsMax: 8,
       },
     });

@@ -37,6 +37,8 @@ export interface HaLimits extends SendingLimits {
   readonly heldMessagesMax: number;
   /** `async`: a standby further behind than this is not in sync. */
   readonly inSyncLagMax: number;
+  /** Indexes that a primary leaves unused when committed entries may have been lost. */
+  readonly skippedEntries: number;
   /** Runs of one epoch that a table names. */
   readonly tableRunsMax: number;
 }
@@ -91,6 +93,7 @@ export const DEFAULT_HA_LIMITS: HaLimits = {
   readsMax: 10_000,
   heldMessagesMax: 256,
   inSyncLagMax: 1000,
+  skippedEntries: 10_000,
   tableRunsMax: 256,
 };
 

@@ -3,6 +3,7 @@ import { appendOwn } from "../../core/log.js";
 import { inSeconds, leadershipOf, note, refuse } from "../../core/turn.js";
 import type { LeaseRecord } from "../../ports/index.js";
 import { advanceCommit, applyMore, endWaiting } from "./commit.js";
+import { openingEntries } from "./fork.js";
 import { broadcastHeartbeat } from "./heartbeats.js";
 import { freshPeer } from "./peer.js";
 import type { Claim, Follow, Leadership } from "./state.js";
@@ -19,6 +20,7 @@ export function becomePrimary(
   const { s, options } = turn;
   const { cause, reason } = causeOf(turn, claim);
   const lossText = lossOf(turn, claim);
+  const opening = openingEntries(turn, claim);
   const pausedSince = claim.grounds === "own" ? null : (s.follow?.heardAt ?? null);
   setEpoch(turn, grant.epoch, options.id);
   s.claim = null;
@@ -33,7 +35,7 @@ export function becomePrimary(
   s.lead = {
     peers: new Map(options.peers.map((id) => [id, freshPeer(s.now, null)])),
     since: s.now,
-    readyIndex: (s.log.last + 1) as LogIndex,
+    readyIndex: (s.log.last + opening.length) as LogIndex,
     heartbeatElapsed: 0,
     sentCommit: 0 as LogIndex,
     round: 0,
@@ -51,7 +53,7 @@ export function becomePrimary(
     hadAuthority: true,
     aloneSince: s.now,
   };
-  appendOwn(turn, [{ kind: "noop", payload: new Uint8Array() }]);
+  appendOwn(turn, opening);
   note(turn, "became_primary", `${reason}${lossText}`);
   if (options.arbiter === "peer" && options.policy === "availability") {
     note(turn, "split_brain_possible", "no arbiter says that the old primary has stopped");

@@ -46,7 +46,7 @@ export interface Switchover {
 export interface Leadership {
   readonly peers: ReadonlyMap<NodeId, Peer>;
   readonly since: number;
-  /** Index of the first entry of this epoch; until it is committed nobody is served. */
+  /** Index of the last entry that opens this epoch; until it is committed nobody is served. */
   readonly readyIndex: LogIndex;
   readonly heartbeatElapsed: number;
   readonly sentCommit: LogIndex;

@@ -79,7 +79,7 @@ export class Lab {
       syncMode: "semi_sync",
       autoFailover: true,
       ticks: TICKS,
-      limits: DEFAULT_HA_LIMITS,
+      limits: { ...DEFAULT_HA_LIMITS, skippedEntries: 4 },
       ...this.change,
       ...change,
     };
