@@ -1,0 +1,55 @@
+import { beforeAll, expect, it } from "vitest";
+import { encodeOperations } from "../../../pkg/storage/index.js";
+import type { Machine } from "./machine.js";
+import { QueriesWorld } from "./world.js";
+
+/** A seed whose pair is `semi_sync`, and so takes writes without its standby. */
+const SEED = 1;
+
+/** Virtual time does not wait for the modules that a node loads when it starts. */
+beforeAll(async () => {
+  await import("../../../pkg/query/local-host.js");
+  await import("../../../pkg/wiring/open-host.js");
+  await import("../../../pkg/wiring/open-ha-mode.js");
+  await import("../../../pkg/wiring/open-raft-mode.js");
+});
+
+it.each(["ha_standby", "multi_region"] as const)(
+  "RB-15 %s: a restarted follower is unhealthy until it has the leader's commit",
+  async (mode) => {
+    const world = new QueriesWorld(mode, SEED, undefined);
+    const machines = world.clusters[0]?.machines as readonly Machine[];
+    const replicatorOf = ({ process }: Machine) => process?.queries && process.replicator;
+    const story = async () => {
+      await world.start();
+      await world.raised();
+      await world.wait(1_000, 1_000);
+      const leader = machines.map(replicatorOf).find((one) => one?.isLeader());
+      const follower = machines.find((one) => replicatorOf(one) !== leader) as Machine;
+      follower.end("kill");
+      const write = (at: number) =>
+        leader?.apply(encodeOperations([{ op: "put_node", id: `n${at}` }]), { timeoutMs: 30_000 });
+      const receipts = await Promise.all(Array.from({ length: 300 }, (_, at) => write(at)));
+      const committed = receipts.at(-1)?.index as number;
+      follower.boot();
+      const behind = [];
+      for (;;) {
+        await world.wait(1, 1);
+        const health = await replicatorOf(follower)?.health();
+        if (health === undefined || health.leaderId === null) continue;
+        if (health.appliedIndex < committed) behind.push(health);
+        else if (health.healthy) return { behind, committed };
+      }
+    };
+    try {
+      const { behind, committed } = await world.time.run(story(), { ticksMax: 200_000 });
+      expect(behind.length).toBeGreaterThan(0);
+      for (const health of behind) {
+        expect(health).toMatchObject({ healthy: false, catchingUp: expect.any(String) });
+        expect(health.lagEntries).toBeGreaterThanOrEqual(committed - health.appliedIndex);
+      }
+    } finally {
+      await world.close();
+    }
+  },
+);
