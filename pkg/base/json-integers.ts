@@ -2,7 +2,7 @@
  * Integer literals above 2^53 in JSON. They are stored as doubles, and a double can have two
  * literals: its exact digits (9223372036854775808) and the shortest digits padded with zeros, which
  * JavaScript writes (9223372036854776000). The stored form does not record which one was sent, so
- * each double has one canonical literal: output uses it, and input must match it.
+ * each double has one canonical literal: output uses it.
  */
 
 const POWERS_OF_TWO_MAX = 4;
@@ -39,10 +39,15 @@ export function stringifyJson(value: unknown): string {
   return withCanonicalIntegers(JSON.stringify(value));
 }
 
-/** @returns the first integer literal of a JSON text that would be read back with other digits */
+/**
+ * What JavaScript writes for a double is always accepted, since it denotes that double.
+ * @returns the first integer literal of a JSON text that would be read back as another number
+ */
 export function findRoundedInteger(json: string): string | undefined {
-  return longIntegers(json).find(({ literal }) => numberLiteral(Number(literal)) !== literal)
-    ?.literal;
+  return longIntegers(json).find(({ literal }) => {
+    const value = Number(literal);
+    return literal !== String(value) && literal !== numberLiteral(value);
+  })?.literal;
 }
 
 interface Literal {

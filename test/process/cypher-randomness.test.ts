@@ -1,5 +1,6 @@
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, onTestFinished } from "vitest";
 import { useCypherServer } from "./support/cypher-server.js";
+import { openGraph } from "./support/library.js";
 
 const { rows, value } = useCypherServer();
 
@@ -53,12 +54,19 @@ describe("a volatile expression is evaluated once", () => {
   });
 });
 
-it("QU-32 UUIDs do not repeat between statements, and have version 4", async () => {
-  // Statements that draw from one cycle of 2^32 numbers overlap at this size almost surely.
+it("QU-32 UUIDs do not repeat between statements", async () => {
+  // With a 32-bit seed, statements × UUIDs / 2^32 pairs of statements share UUIDs: here about four.
+  const graph = await openGraph({ settings: { "cluster.threads": "single" } });
+  onTestFinished(() => graph.close());
   const seen = new Set<string>();
-  const text = "RETURN [i IN range(1, 5000) | left(randomUUID(), 18)]";
-  for (let round = 0; round < 240; round += 1) for (const id of await value(text)) seen.add(id);
-  expect(seen.size).toBe(1_200_000);
+  for (let round = 0; round < 30_000; round += 1) {
+    const { records } = await graph.query("RETURN [i IN range(1, 20) | randomUUID()] AS ids");
+    for (const id of records[0]!.ids as string[]) seen.add(id);
+  }
+  expect(seen.size).toBe(600_000);
+});
+
+it("UUIDs have version 4", async () => {
   const ids: string[] = await value("RETURN [i IN range(1, 500) | randomUUID()]");
   const form = /^[0-9a-f]{8}-[0-9a-f]{4}-4[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$/;
   expect(ids.filter((id) => !form.test(id))).toEqual([]);

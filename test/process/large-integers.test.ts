@@ -55,14 +55,21 @@ it("an integer literal is read back unchanged or rejected", async () => {
     state = (state * 6364136223846793005n + 1442695040888963407n) % 2n ** 72n;
     for (const value of [2n ** bits, 1n - 2n ** bits, state % 2n ** bits]) {
       const double = Number(value);
-      for (const form of [value, BigInt(double), double]) literals.add(String(form));
+      for (const form of [value, BigInt(double)]) literals.add(String(form));
     }
   }
-  for (const literal of [...literals].filter((one) => !one.includes("e"))) {
+  for (const literal of literals) {
     const put = await send("PUT", `${node.url}/nodes/a`, `{"properties":{"v":${literal}}}`);
     if (put.status === 400) expect(put.text).toContain(`${literal} would be rounded`);
     else expect((await send("GET", `${node.url}/nodes/a`)).text).toContain(`"v":${literal}}`);
   }
+});
+
+it("a double that JavaScript writes is read back as the same double", async () => {
+  const node = await startServingNode();
+  const v = [2 ** 60, 2 ** 63, -(2 ** 63), 2 ** 64, 1.2345678901234568e18, 1e20, 1e21];
+  await send("PUT", `${node.url}/nodes/a`, JSON.stringify({ properties: { v } }));
+  expect(JSON.parse((await send("GET", `${node.url}/nodes/a`)).text).properties).toEqual({ v });
 });
 
 it("a condition on a large integer does not match its neighbour", async () => {
