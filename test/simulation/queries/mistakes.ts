@@ -1,12 +1,13 @@
 import { NO_POSITION } from "../../../pkg/base/index.js";
 import type { Service } from "../../../pkg/service/index.js";
-import type { Operation, SqliteStorage } from "../../../pkg/storage/index.js";
+import type { GraphNode, Operation, SqliteStorage } from "../../../pkg/storage/index.js";
 
 /** Mistakes in what queries ask of the log, which the checks must notice. */
 export const MISTAKES = [
   "versions unguarded",
   "versions of the last look",
   "things put whole",
+  "earlier copies put whole",
   "touches dropped",
   "answers made anew",
   "request ids forgotten",
@@ -50,7 +51,11 @@ async function mistaken(
     case "versions of the last look":
       return Promise.all(operations.map((one) => guardedNow(one, storage)));
     case "things put whole":
-      return Promise.all(operations.map((one) => putWhole(one, storage)));
+      return Promise.all(
+        operations.map((one) => putWhole(one, (id) => storage.getNode(id, NO_POSITION))),
+      );
+    case "earlier copies put whole":
+      return Promise.all(operations.map((one) => putWhole(one, (id) => earlierCopy(id, storage))));
   }
 }
 
@@ -67,9 +72,23 @@ async function guardedNow(one: Operation, storage: SqliteStorage): Promise<Opera
   return now === undefined ? one : ({ ...one, if: { version: now.version } } as Operation);
 }
 
-async function putWhole(one: Operation, storage: SqliteStorage): Promise<Operation> {
+const copies = new WeakMap<SqliteStorage, Map<string, GraphNode | undefined>>();
+
+/** The node as it was when the previous write of it was submitted. */
+async function earlierCopy(id: string, storage: SqliteStorage): Promise<GraphNode | undefined> {
+  const known = copies.get(storage) ?? new Map<string, GraphNode | undefined>();
+  copies.set(storage, known);
+  const earlier = known.get(id);
+  known.set(id, await storage.getNode(id, NO_POSITION));
+  return earlier;
+}
+
+async function putWhole(
+  one: Operation,
+  read: (id: string) => Promise<GraphNode | undefined>,
+): Promise<Operation> {
   if (one.op !== "patch_node" || one.properties === undefined) return one;
-  const now = await storage.getNode(one.id, NO_POSITION);
+  const now = await read(one.id);
   if (now === undefined) return one;
   const properties = { ...now.properties, ...one.properties };
   const { id, if: guard } = one;

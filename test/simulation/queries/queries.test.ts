@@ -40,16 +40,21 @@ describe("transactions of many clients on nodes that are killed and cut off", ()
 });
 
 /** By mode, the seed that showed it, from which on it is looked for. */
-const PLANTED: Readonly<Record<Mistake, readonly [number, number, number, number]>> = {
+const PLANTED: Readonly<Record<Mistake, readonly [number | null, number, number, number]>> = {
   "versions unguarded": [1, 1, 1, 1],
   "versions of the last look": [6, 5, 5, 4],
-  "things put whole": [6, 6, 2, 1],
+  // On one node the read barrier and the lock make the current copy the right one.
+  "things put whole": [null, 6, 2, 1],
+  "earlier copies put whole": [1, 1, 1, 1],
   "touches dropped": [6, 5, 5, 2],
   "answers made anew": [22, 28, 3, 2],
   "request ids forgotten": [22, 2, 9, 6],
 };
 const CASES = MISTAKES.flatMap((mistake) =>
-  MODES.map((mode, at) => [mistake, mode, PLANTED[mistake][at] as number] as const),
+  MODES.flatMap((mode, at) => {
+    const seed = PLANTED[mistake][at];
+    return typeof seed === "number" ? [[mistake, mode, seed] as const] : [];
+  }),
 );
 const SEARCHED_MAX = 40;
 
