@@ -4,8 +4,8 @@ import path from "node:path";
 import { generate } from "selfsigned";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { ConfigError, renderProblems } from "../pkg/config/index.js";
+import { loadSettings } from "../pkg/wiring/index.js";
 import { withFilesChecked } from "./check-files.js";
-import { loadSettings } from "./load-settings.js";
 
 const folder = mkdtempSync(path.join(tmpdir(), "check-files-"));
 const DAY_MS = 86_400_000;

@@ -9,8 +9,7 @@ import {
   type SettingName,
 } from "../pkg/config/index.js";
 import { parseTokens } from "../pkg/service/index.js";
-import { readText } from "../pkg/wiring/index.js";
-import { endOf, toCertificates } from "./certificates.js";
+import { endOf, readText, toCertificates } from "../pkg/wiring/index.js";
 
 const DAY_MS = 86_400_000;
 /** A certificate that ends sooner than this is named in a warning. */

@@ -1,7 +1,7 @@
 import { Argument, Command, CommanderError, InvalidArgumentError, Option } from "commander";
 import { stringifyJson } from "../../pkg/base/index.js";
+import { VERSION } from "../../pkg/base/version.js";
 import { EXIT, type ExitCode } from "../exit-codes.js";
-import { VERSION } from "../version.js";
 import type { Answer } from "./answer.js";
 import { Client, type ClientOptions } from "./client.js";
 import {

@@ -1,7 +1,7 @@
 import { writeFileSync } from "node:fs";
 import os from "node:os";
+import { VERSION } from "../../pkg/base/version.js";
 import { EXIT } from "../exit-codes.js";
-import { VERSION } from "../version.js";
 import { type Answer, bytesText } from "./answer.js";
 import type { Client, Json } from "./client.js";
 import { configShow } from "./config-verbs.js";

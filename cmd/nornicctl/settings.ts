@@ -1,6 +1,6 @@
 import type { LoadedConfig } from "../../pkg/config/index.js";
 import type { DataFolders } from "../../pkg/wiring/index.js";
-import { loadSettings } from "../load-settings.js";
+import { loadSettings } from "../../pkg/wiring/index.js";
 import type { Io } from "./io.js";
 import { giveToOwner } from "./owner.js";
 

@@ -1,9 +1,9 @@
 #!/usr/bin/env node
 import { Command, CommanderError } from "commander";
+import { VERSION } from "../../pkg/base/version.js";
 import { ConfigError, renderConfig, renderProblems } from "../../pkg/config/index.js";
 import { withFilesChecked } from "../check-files.js";
 import { EXIT } from "../exit-codes.js";
-import { VERSION } from "../version.js";
 import { configFromCommand } from "./read-config.js";
 import { serve } from "./serve.js";
 

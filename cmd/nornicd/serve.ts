@@ -2,10 +2,10 @@ import { type Config, type LoadedConfig, renderProblems } from "../../pkg/config
 import { ReplicationError } from "../../pkg/replication/index.js";
 import type { Logger } from "../../pkg/runtime/index.js";
 import { limitGarbage, linesForPeople, pinoLogger } from "../../pkg/runtime/node/index.js";
+import type { RunningServer } from "../../pkg/server/index.js";
 import { EXIT, type ExitCode } from "../exit-codes.js";
 import { describeError } from "./describe-error.js";
 import { Reloading } from "./reloading.js";
-import type { RunningServer } from "./server.js";
 
 /** Beyond this a stop is not clean any more; a supervisor would kill the process. */
 const STOP_MS_MAX = 10_000;
@@ -110,7 +110,7 @@ function greeting(
 /** A witness need not load a server, nor a server a witness. */
 async function start(config: Config, logger: Logger): Promise<RunningServer> {
   if (config.witness) return (await import("./witness.js")).startWitness(config, logger);
-  return (await import("./server.js")).startServer(config, logger);
+  return (await import("../../pkg/server/server.js")).startServer(config, logger);
 }
 
 /** Nothing of ours keeps the process up any more; what others left must not either. */

@@ -8,6 +8,8 @@ import { OriginGuard } from "../../pkg/frontend/socket/index.js";
 import { ReplicationError } from "../../pkg/replication/index.js";
 import type { Logger } from "../../pkg/runtime/index.js";
 import { prometheusMetrics, systemClock } from "../../pkg/runtime/node/index.js";
+import type { RunningServer } from "../../pkg/server/index.js";
+import { ProcessGauges } from "../../pkg/server/index.js";
 import { Authenticator } from "../../pkg/service/index.js";
 import {
   authenticationOf,
@@ -16,8 +18,6 @@ import {
   originPolicyOf,
   type RunningWitness,
 } from "../../pkg/wiring/index.js";
-import { ProcessGauges } from "./process-gauges.js";
-import type { RunningServer } from "./server.js";
 
 const REQUEST_MS_MAX = 5_000;
 const CONNECTIONS_MAX = 64;

@@ -1,8 +1,8 @@
 #!/usr/bin/env node
 import { setTimeout as pause } from "node:timers/promises";
 import { parseArgs } from "node:util";
+import { VERSION } from "../../pkg/base/version.js";
 import { EXIT } from "../exit-codes.js";
-import { VERSION } from "../version.js";
 import { freePorts, isFree } from "./free-ports.js";
 import { startTestServer, type TestServer } from "./index.js";
 

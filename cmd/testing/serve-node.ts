@@ -1,6 +1,6 @@
 import { type LoadOptions, loadConfig } from "../../pkg/config/index.js";
 import { type Network, silentLogger } from "../../pkg/runtime/index.js";
-import { type RunningServer, startServer } from "../nornicd/server.js";
+import { type RunningServer, startServer } from "../../pkg/server/index.js";
 
 /** A node that a test wants; plain data, so that it can be told to another process. */
 export interface WantedNode {

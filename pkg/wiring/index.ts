@@ -1,11 +1,13 @@
 export { arbiterSettings } from "./arbiter-settings.js";
 export { authenticationOf } from "./authentication.js";
+export { endOf, toCertificates } from "./certificates.js";
 export { hasRegionHistory } from "./check-store-mode.js";
 export { clientTlsOf } from "./client-tls.js";
 export { type CreateReplicatorOptions, createReplicator } from "./create-replicator.js";
 export { type DataFolders, databaseFile, logFolder, openFolders } from "./data-layout.js";
 export { type BoltParts, type ListeningBolt, listenBolt } from "./listen-bolt.js";
 export { type ListeningSql, listenSql, type SqlParts } from "./listen-sql.js";
+export { loadSettings } from "./load-settings.js";
 export { type StoredIdentity, settleIdentity } from "./node-identity.js";
 export { toPeerProof } from "./node-setup.js";
 export { openStorage, setAside } from "./open-storage.js";

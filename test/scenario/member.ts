@@ -1,9 +1,9 @@
 import path from "node:path";
-import { type RunningServer, startServer } from "../../cmd/nornicd/server.js";
 import { startWitness } from "../../cmd/nornicd/witness.js";
 import { freePorts } from "../../cmd/testing/free-ports.js";
 import { loadConfig } from "../../pkg/config/index.js";
 import type { LogFields, Logger, LogLevel } from "../../pkg/runtime/index.js";
+import { type RunningServer, startServer } from "../../pkg/server/index.js";
 import type { Links } from "./links.js";
 
 /** Timings of a cluster whose network is this machine's. */

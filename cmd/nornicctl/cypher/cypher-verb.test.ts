@@ -5,7 +5,7 @@ import { generate } from "selfsigned";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { loadConfig } from "../../../pkg/config/index.js";
 import { silentLogger } from "../../../pkg/runtime/index.js";
-import { startServer } from "../../nornicd/server.js";
+import { startServer } from "../../../pkg/server/index.js";
 import { startTestServer, type TestServer } from "../../testing/index.js";
 import { run } from "../testing.js";
 

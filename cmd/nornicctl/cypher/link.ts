@@ -6,8 +6,8 @@ import neo4j, {
   type Session,
   type Transaction,
 } from "neo4j-driver";
+import { VERSION } from "../../../pkg/base/version.js";
 import { EXIT } from "../../exit-codes.js";
-import { VERSION } from "../../version.js";
 import { Failure } from "../failure.js";
 import { printable, printableLines } from "../printable.js";
 

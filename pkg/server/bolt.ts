@@ -1,7 +1,7 @@
-import { type Config, formatHostPort } from "../../pkg/config/index.js";
-import type { Logger } from "../../pkg/runtime/index.js";
-import type { Service } from "../../pkg/service/index.js";
-import { type BoltParts, type ListeningBolt, listenBolt } from "../../pkg/wiring/index.js";
+import { type Config, formatHostPort } from "../config/index.js";
+import type { Logger } from "../runtime/index.js";
+import type { Service } from "../service/index.js";
+import { type BoltParts, type ListeningBolt, listenBolt } from "../wiring/index.js";
 import type { FrontEndAddresses } from "./front-end-addresses.js";
 
 /** The address where everybody listens who was not told another one. */

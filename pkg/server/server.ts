@@ -1,19 +1,10 @@
-import { closeInOrder, type NodeId } from "../../pkg/base/index.js";
-import {
-  type Config,
-  type EndpointConfig,
-  formatHostPort,
-  isWildcard,
-} from "../../pkg/config/index.js";
-import type { HttpServer, HttpTls } from "../../pkg/frontend/http/index.js";
-import { openQueries, type Queries } from "../../pkg/query/index.js";
-import {
-  type Health,
-  ReplicationError,
-  type ReplicatorClient,
-} from "../../pkg/replication/index.js";
-import { encodeSnapshot } from "../../pkg/replication/snapshot/index.js";
-import type { FileSystem, Logger, Network } from "../../pkg/runtime/index.js";
+import { closeInOrder, type NodeId } from "../base/index.js";
+import { type Config, type EndpointConfig, formatHostPort, isWildcard } from "../config/index.js";
+import type { HttpServer, HttpTls } from "../frontend/http/index.js";
+import { openQueries, type Queries } from "../query/index.js";
+import { type Health, ReplicationError, type ReplicatorClient } from "../replication/index.js";
+import { encodeSnapshot } from "../replication/snapshot/index.js";
+import type { FileSystem, Logger, Network } from "../runtime/index.js";
 import {
   type EventLoopDelay,
   eventLoopDelay,
@@ -23,9 +14,9 @@ import {
   systemClock,
   systemRandom,
   systemTimers,
-} from "../../pkg/runtime/node/index.js";
-import { createService, type ReplicasReport, type Service } from "../../pkg/service/index.js";
-import type { SqliteStorage } from "../../pkg/storage/index.js";
+} from "../runtime/node/index.js";
+import { createService, type ReplicasReport, type Service } from "../service/index.js";
+import type { SqliteStorage } from "../storage/index.js";
 import {
   authenticationOf,
   checkThreadPrograms,
@@ -37,7 +28,7 @@ import {
   originPolicyOf,
   preflight,
   toPeerProof,
-} from "../../pkg/wiring/index.js";
+} from "../wiring/index.js";
 import { clusterActions, nodeActions, pairActions, regionActions } from "./admin-actions.js";
 import { isBoltRequired, startBolt } from "./bolt.js";
 import { FrontEndAddresses } from "./front-end-addresses.js";
@@ -156,7 +147,7 @@ interface Parts {
 }
 
 /** Loaded while the storage's threads start, which takes as long. */
-const http = () => import("../../pkg/frontend/http/index.js");
+const http = () => import("../frontend/http/index.js");
 
 async function openParts(
   config: Config,

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
-import type { JsonValue } from "../../pkg/base/index.js";
-import type { ReplicatorEvent } from "../../pkg/replication/index.js";
 import { VirtualTime } from "../../test/support/index.js";
+import type { JsonValue } from "../base/index.js";
+import type { ReplicatorEvent } from "../replication/index.js";
 import { FrontEndAddresses } from "./front-end-addresses.js";
 
 const REFRESH_MS = 5_000;

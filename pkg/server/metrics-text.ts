@@ -1,11 +1,11 @@
-import type { ReplicatorClient } from "../../pkg/replication/index.js";
+import type { ReplicatorClient } from "../replication/index.js";
 import {
   type EventLoopDelay,
   type MetricsJson,
   mergeMetrics,
   type PrometheusMetrics,
-} from "../../pkg/runtime/node/index.js";
-import { SERVICE_LIMITS } from "../../pkg/service/index.js";
+} from "../runtime/node/index.js";
+import { SERVICE_LIMITS } from "../service/index.js";
 import type { ProcessGauges } from "./process-gauges.js";
 
 export interface MetricsTextParts {

@@ -1,6 +1,6 @@
 import { networkInterfaces } from "node:os";
-import { type LoadedConfig, loadConfig } from "../pkg/config/index.js";
-import { readText } from "../pkg/wiring/index.js";
+import { type LoadedConfig, loadConfig } from "../config/index.js";
+import { readText } from "./read-text.js";
 
 export interface SettingsSources {
   readonly env: Readonly<Record<string, string | undefined>>;

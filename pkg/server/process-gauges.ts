@@ -1,9 +1,9 @@
 import { readFileSync } from "node:fs";
-import type { Config } from "../../pkg/config/index.js";
-import type { Gauge, Metrics } from "../../pkg/runtime/index.js";
-import { freeBytes, volumeBytes } from "../../pkg/runtime/node/index.js";
-import { endOf, toCertificates } from "../certificates.js";
-import { VERSION } from "../version.js";
+import { VERSION } from "../base/version.js";
+import type { Config } from "../config/index.js";
+import type { Gauge, Metrics } from "../runtime/index.js";
+import { freeBytes, volumeBytes } from "../runtime/node/index.js";
+import { endOf, toCertificates } from "../wiring/index.js";
 
 /** What a process tells of itself, whatever it serves: its names, its disks, its certificates. */
 export class ProcessGauges {

@@ -1,6 +1,6 @@
-import { deferred, type JsonValue } from "../../pkg/base/index.js";
-import type { ReplicatorClient } from "../../pkg/replication/index.js";
-import type { Cancel, Timers } from "../../pkg/runtime/index.js";
+import { deferred, type JsonValue } from "../base/index.js";
+import type { ReplicatorClient } from "../replication/index.js";
+import type { Cancel, Timers } from "../runtime/index.js";
 
 /** Members come and go and restart on other ports; what is known is asked for again after this. */
 const REFRESH_MS = 5_000;

@@ -1,5 +1,5 @@
-import { ReplicationError, type ReplicatorClient } from "../../pkg/replication/index.js";
-import type { AdminAction, AdminActions } from "../../pkg/service/index.js";
+import { ReplicationError, type ReplicatorClient } from "../replication/index.js";
+import type { AdminAction, AdminActions } from "../service/index.js";
 
 /** Longest wait for an action: a change of members takes two rounds, a handover an election. */
 const ORDER_MS_MAX = 8_000;
