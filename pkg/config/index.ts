@@ -19,6 +19,7 @@ export type {
   TlsConfig,
 } from "./config.js";
 export { decodeText } from "./decode-text.js";
+export { type Environment, nodeVariables, readEnvironment } from "./environment.js";
 export type { Auth, SyncFallback } from "./kinds.js";
 export { type LoadedConfig, type LoadOptions, loadConfig, type Origin } from "./load.js";
 export { ConfigError, type Problem, renderProblems } from "./problem.js";

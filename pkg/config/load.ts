@@ -1,5 +1,6 @@
 import envVar from "env-var";
 import { buildConfig, type Config } from "./config.js";
+import { OTHER_VARIABLES, readEnvironment } from "./environment.js";
 import { isMisspelling, nearestName } from "./nearest.js";
 import { whyNoEffect } from "./no-effect.js";
 import { OTHER_NAMES, ownWord, takenAs } from "./other-names.js";
@@ -40,16 +41,6 @@ export interface LoadedConfig {
   readonly origins: ReadonlyMap<SettingName, Origin>;
   readonly warnings: readonly Problem[];
 }
-
-/** Variables with our prefix that are no settings of a node. */
-const OTHER_VARIABLES = [
-  "NORNICDB_CA_FILE",
-  "NORNICDB_CONFIG",
-  "NORNICDB_ENDPOINT",
-  "NORNICDB_TOKEN",
-];
-/** What Kubernetes sets for a service called nornicdb or nornicdb-cluster. */
-const SERVICE_LINK = /_SERVICE_HOST$|_SERVICE_PORT(_[A-Z0-9_]+)?$|_PORT_\d+_(TCP|UDP)(_\w+)?$/;
 
 interface GivenText {
   readonly text: string;
@@ -167,21 +158,22 @@ function gatherEnvironment(options: LoadOptions, sources: Sources): void {
   const names = new Map(SETTING_NAMES.map((setting) => [environmentName(setting), setting]));
   const known = [...names.keys(), ...OTHER_VARIABLES];
   const others: string[] = [];
-  for (const [variable, text] of Object.entries(options.env ?? {})) {
-    if (text === undefined || !variable.toUpperCase().startsWith("NORNICDB_")) continue;
+  const { variables, warnings: nameWarnings } = readEnvironment(options.env ?? {});
+  warnings.push(...nameWarnings);
+  for (const [variable, text] of variables) {
     const setting = names.get(variable);
     if (setting) {
       given.set(setting, { text, origin: { source: "environment", detail: variable } });
     } else if (Object.hasOwn(OTHER_NAMES, variable)) {
       others.push(variable);
-    } else if (!OTHER_VARIABLES.includes(variable) && !isServiceLink(variable, text)) {
+    } else if (!OTHER_VARIABLES.includes(variable)) {
       const problem = unknown(variable, known, "variable");
       const ours = variable.toUpperCase().startsWith("NORNICDB_CLUSTER_");
       const refused = ours || isMisspelling(variable.toUpperCase(), problem.nearest!);
       (refused ? problems : warnings).push(problem);
     }
   }
-  for (const variable of others) takeOther(variable, options.env?.[variable] ?? "", sources);
+  for (const variable of others) takeOther(variable, variables.get(variable) ?? "", sources);
 }
 
 /** A name of NornicDB's; the one here may stand beside it if it says the same. */
@@ -207,10 +199,6 @@ function translateWords({ given, warnings }: Sources): void {
     const sentence = `${text.trim()} is taken as ${own}, which means the same here`;
     warnings.push({ setting: origin.detail, given: text, allowed: null, nearest: null, sentence });
   }
-}
-
-function isServiceLink(variable: string, text: string): boolean {
-  return SERVICE_LINK.test(variable) || (/_PORT$/.test(variable) && /^(tcp|udp):/.test(text));
 }
 
 function gatherFlags(options: LoadOptions, { given, problems }: Sources): void {
