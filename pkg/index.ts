@@ -48,6 +48,25 @@ export type {
   StateMachine,
 } from "./replication/ports/index.js";
 export { StateMachineError } from "./replication/ports/index.js";
-export type { LogFields, Logger, LogLevel, Metrics } from "./runtime/index.js";
+export type {
+  Address,
+  ConnectOptions,
+  Listener,
+  ListenOptions,
+  LogFields,
+  Logger,
+  LogLevel,
+  Metrics,
+  Network,
+  Stream,
+  StreamHandlers,
+  TlsOptions,
+} from "./runtime/index.js";
 export { type DecodedEntry, decodeEntry } from "./state-machine/index.js";
-export { type CreateReplicatorOptions, createReplicator } from "./wiring/index.js";
+export {
+  type ConfigSources,
+  type CreateReplicatorOptions,
+  createReplicator,
+  openReplicator,
+  type ReplicatorNode,
+} from "./wiring/index.js";

@@ -21,7 +21,7 @@ export async function serveNode(wanted: WantedNode, network?: Network): Promise<
   const clusterId = wanted.snapshot && (await restore(settings, wanted.snapshot));
   const named = clusterId ? { "cluster.raft.cluster_id": clusterId } : {};
   const { config } = loadConfig({ overrides: { ...settings, ...named } });
-  const { boltUrl, httpUrl, close } = await startServer(config, silentLogger, network);
+  const { boltUrl, httpUrl, close } = await startServer(config, silentLogger, { network });
   return {
     bolt: boltUrl ?? "",
     http: httpUrl ?? "",

@@ -95,6 +95,8 @@ export interface GraphParts {
   readonly queries: Queries;
   readonly replicator: Replicator;
   readonly boltUrl: string | null;
+  readonly httpUrl?: string | null;
+  readonly sqlUrl?: string | null;
   readonly close: () => Promise<void>;
 }
 
@@ -111,6 +113,10 @@ export class Graph implements AsyncDisposable {
   readonly replicator: Replicator;
   /** Where Neo4j's drivers are served, if `openGraph` was asked to. */
   readonly boltUrl: string | null;
+  /** Where HTTP is served; null unless a setting enables it. */
+  readonly httpUrl: string | null;
+  /** Where SQL is served; null unless `sql.enabled` is set. */
+  readonly sqlUrl: string | null;
   readonly #parts: GraphParts;
   #closing: Promise<void> | undefined;
 
@@ -118,6 +124,8 @@ export class Graph implements AsyncDisposable {
     this.#parts = parts;
     this.replicator = parts.replicator;
     this.boltUrl = parts.boltUrl;
+    this.httpUrl = parts.httpUrl ?? null;
+    this.sqlUrl = parts.sqlUrl ?? null;
   }
 
   /** Creates the node or replaces it. */

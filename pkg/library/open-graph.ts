@@ -2,38 +2,28 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { closeInOrder } from "../base/index.js";
-import { type Config, type LoadOptions, loadConfig } from "../config/index.js";
-import { openQueries } from "../query/index.js";
-import { type Logger, noMetrics, silentLogger } from "../runtime/index.js";
-import { nodeFileSystem, systemClock, systemRandom, systemTimers } from "../runtime/node/index.js";
-import { createService } from "../service/index.js";
-import {
-  authenticationOf,
-  checkThreadPrograms,
-  clientTlsOf,
-  createReplicator,
-  type ListeningBolt,
-  listenBolt,
-  openFolders,
-  openStorage,
-  preflight,
-} from "../wiring/index.js";
+import type { Config, LoadedConfig } from "../config/index.js";
+import { type Logger, type Network, silentLogger } from "../runtime/index.js";
+import { startServer } from "../server/index.js";
+import { type ConfigSources, loadSources, warn } from "../wiring/index.js";
 import { Graph } from "./graph.js";
 
-export interface OpenGraphOptions {
-  /** Where the data lives; made if missing. Without it the graph is temporary: `close` deletes it. */
+export interface OpenGraphOptions extends ConfigSources {
+  /**
+   * The data directory; created if missing. With `env` it defaults to `NORNICDB_DATA_DIR`, then
+   * `./data`. Without either option the graph is temporary: `close` deletes it.
+   */
   readonly dataDir?: string | undefined;
-  /** Any setting by its name, such as `{ "cluster.mode": "raft" }`. */
-  readonly settings?: LoadOptions["overrides"];
   /**
    * Serves Neo4j's drivers over this graph too, at this address, such as `127.0.0.1:7687`; port 0
    * picks a free one, see `Graph.boltUrl`. The settings `auth` and `tls.…` count for it.
    */
   readonly bolt?: string | undefined;
+  /** Without one, configuration warnings become process warnings and nothing else is logged. */
   readonly logger?: Logger | undefined;
+  /** Replaces TCP between the members of a cluster. */
+  readonly network?: Network | undefined;
 }
-
-const STATUS_MS_MAX = 12_000;
 
 /**
  * Opens a graph in this process. It is ready when the promise resolves.
@@ -41,87 +31,48 @@ const STATUS_MS_MAX = 12_000;
  * has the data open, or it cannot be read
  */
 export async function openGraph(options: OpenGraphOptions = {}): Promise<Graph> {
-  if (options.dataDir !== undefined) return openIn(options.dataDir, options, []);
+  const { dataDir, env, settings } = options;
+  if ((dataDir ?? env ?? settings?.data_dir) !== undefined) return open(options, []);
   const folder = mkdtempSync(join(tmpdir(), "nornic-"));
   const remove = () => rmSync(folder, { recursive: true, force: true });
   try {
-    return await openIn(folder, options, [remove]);
+    return await open({ ...options, dataDir: folder }, [remove]);
   } catch (error) {
     remove();
     throw error;
   }
 }
 
-/** @param atLast - what closing ends with */
-async function openIn(
-  dataDir: string,
-  { settings, bolt: address, logger = silentLogger }: OpenGraphOptions,
-  atLast: readonly (() => void)[],
+async function open(
+  { bolt, logger, network, ...sources }: OpenGraphOptions,
+  afterClose: readonly (() => void)[],
 ): Promise<Graph> {
-  const served = address === undefined ? {} : { "bolt.addr": address };
-  const loaded = loadConfig({ overrides: { data_dir: dataDir, ...settings, ...served } }).config;
-  checkThreadPrograms(loaded);
-  const folders = { dataDir, replicationDir: loaded.cluster.dataDir };
-  const lock = await openFolders(folders, nodeFileSystem(), logger);
-  const { config, storage } = await openData(loaded, address !== undefined, logger).catch(
-    (error: unknown) => {
-      lock.release();
-      throw error;
-    },
-  );
-  const replicator = createReplicator(config, storage, { logger });
-  const world = { clock: systemClock, timers: systemTimers, logger };
-  const readLevel = config.cluster.readConsistency;
-  const service = createService({
-    ...world,
-    replicator,
-    storage,
-    metrics: noMetrics,
-    authentication: address === undefined ? { kind: "none" } : authenticationOf(config),
-    readLevel,
-    // Whoever leads knows which format level is in force.
-    adminActions: {
-      "upgrade status": (args) =>
-        replicator.order("upgrade status", args, { timeoutMs: STATUS_MS_MAX }),
-    },
-  });
-  const queries = await openQueries({
-    ...world,
-    replicator,
-    storage,
-    service,
-    readLevel,
-    threads: config.cluster.threads,
-    importDir: config.importDir,
-    random: systemRandom,
-  });
-  let bolt: ListeningBolt | undefined;
-  const close = () =>
-    closeInOrder([
-      () => bolt?.close(),
-      () => queries.close(),
-      () => service.close(),
-      () => replicator.shutdown(),
-      () => lock.release(),
-      ...atLast,
-    ]);
-  try {
-    await replicator.start();
-    if (address !== undefined) {
-      bolt = await listenBolt(config, { service, queries, tls: clientTlsOf(config) }, logger);
-    }
-    return new Graph({ service, queries, replicator, boltUrl: bolt?.url ?? null, close });
-  } catch (error) {
-    await close().catch(() => {});
-    throw error;
+  const served = bolt === undefined ? {} : { "bolt.enabled": true, "bolt.addr": bolt };
+  const loaded = loadSources({ ...sources, settings: { ...sources.settings, ...served } }, logger);
+  if (loaded.config.witness) {
+    const text = "witness: has no effect on openGraph; run a witness with nornicd --witness";
+    warn(logger, "configuration_doubtful", text);
   }
+  const server = await startServer(withRequestedListeners(loaded), logger ?? silentLogger, {
+    network,
+    isEmbedded: true,
+    routesDrivers: bolt === undefined,
+  });
+  const close = () => closeInOrder([() => server.close(), ...afterClose]);
+  return new Graph({ ...server, close });
 }
 
-async function openData(loaded: Config, servesBolt: boolean, logger: Logger) {
-  const listeners = servesBolt ? (["bolt"] as const) : undefined;
-  const config = {
-    ...loaded,
-    nodeId: await preflight(loaded, { listeners, bindsClusterPort: true }),
+/** A server listens for HTTP and Bolt by default; a library only if one of their settings asks. */
+function withRequestedListeners({ config, origins }: LoadedConfig): Config {
+  const isEnabled = (name: "http" | "bolt") =>
+    config[name].enabled &&
+    (["enabled", "addr"] as const).some(
+      (key) => origins.get(`${name}.${key}`)?.source !== "default",
+    );
+  return {
+    ...config,
+    witness: false,
+    http: { ...config.http, enabled: isEnabled("http") },
+    bolt: { ...config.bolt, enabled: isEnabled("bolt") },
   };
-  return { config, storage: await openStorage(config, logger) };
 }

@@ -4,12 +4,18 @@ import type { Service } from "../service/index.js";
 import { type BoltParts, type ListeningBolt, listenBolt } from "../wiring/index.js";
 import type { FrontEndAddresses } from "./front-end-addresses.js";
 
-/** The address where everybody listens who was not told another one. */
 const DEFAULT_PORT = 7687;
 
+export interface BoltOptions {
+  /** Runs inside an application, which asked for each listener: none of them is optional. */
+  readonly isEmbedded?: boolean | undefined;
+  /** False: drivers get no routing table and stay on this node, which forwards their writes. */
+  readonly routesDrivers?: boolean | undefined;
+}
+
 /** Whether a start fails if the Bolt port is in use. */
-export function isBoltRequired({ bolt }: Config): boolean {
-  return bolt.enabled && bolt.address.port !== DEFAULT_PORT;
+export function isBoltRequired({ bolt }: Config, { isEmbedded = false }: BoltOptions): boolean {
+  return bolt.enabled && (isEmbedded || bolt.address.port !== DEFAULT_PORT);
 }
 
 /**
@@ -21,14 +27,16 @@ export async function startBolt(
   config: Config,
   parts: Omit<BoltParts, "routes"> & { readonly addresses: FrontEndAddresses },
   logger: Logger,
+  options: BoltOptions,
 ): Promise<ListeningBolt | null> {
   if (!config.bolt.enabled) return null;
-  const routes = () => routesOf(parts.service, parts.addresses);
+  const routes =
+    options.routesDrivers === false ? undefined : () => routesOf(parts.service, parts.addresses);
   try {
     return await listenBolt(config, { ...parts, routes }, logger);
   } catch (error) {
     const { code } = Object((error as Error).cause) as { readonly code?: unknown };
-    if (code !== "EADDRINUSE" || isBoltRequired(config)) throw error;
+    if (code !== "EADDRINUSE" || isBoltRequired(config, options)) throw error;
     const where = formatHostPort(config.bolt.address);
     logger.log("warn", "bolt_off", `Bolt is off: ${where} is taken. Set NORNICDB_BOLT_ADDR`);
     return null;

@@ -4,36 +4,23 @@ import type { HttpServer, HttpTls } from "../frontend/http/index.js";
 import { openQueries, type Queries } from "../query/index.js";
 import { type Health, ReplicationError, type ReplicatorClient } from "../replication/index.js";
 import { encodeSnapshot } from "../replication/snapshot/index.js";
-import type { FileSystem, Logger, Network } from "../runtime/index.js";
-import {
-  type EventLoopDelay,
-  eventLoopDelay,
-  nodeFileSystem,
-  type PrometheusMetrics,
-  prometheusMetrics,
-  systemClock,
-  systemRandom,
-  systemTimers,
-} from "../runtime/node/index.js";
+import { type Logger, type Network, noMetrics } from "../runtime/index.js";
+import { nodeFileSystem, systemClock, systemRandom, systemTimers } from "../runtime/node/index.js";
 import { createService, type ReplicasReport, type Service } from "../service/index.js";
 import type { SqliteStorage } from "../storage/index.js";
 import {
   authenticationOf,
-  checkThreadPrograms,
   clientTlsOf,
-  createReplicator,
   listenSql,
-  openFolders,
-  openStorage,
   originPolicyOf,
-  preflight,
+  type PreparedNode,
+  prepareNode,
   toPeerProof,
 } from "../wiring/index.js";
 import { clusterActions, nodeActions, pairActions, regionActions } from "./admin-actions.js";
-import { isBoltRequired, startBolt } from "./bolt.js";
+import { type BoltOptions, isBoltRequired, startBolt } from "./bolt.js";
 import { FrontEndAddresses } from "./front-end-addresses.js";
-import { MetricsText } from "./metrics-text.js";
-import { ProcessGauges } from "./process-gauges.js";
+import type { Monitoring } from "./monitoring.js";
 
 /** A whole server, in the order in which its parts depend on each other. */
 export interface RunningServer {
@@ -55,68 +42,70 @@ export interface RunningServer {
   close(): Promise<void>;
 }
 
-/**
- * @param network - between members of a cluster; see `CreateReplicatorOptions`
- * @throws when a part cannot start; what had started is closed again
- */
+export interface ServerOptions extends BoltOptions {
+  /** Replaces TCP between the members of a cluster. */
+  readonly network?: Network | undefined;
+}
+
+/** @throws when a part cannot start; what had started is closed again */
 export async function startServer(
-  config: Config,
-  logger: Logger,
-  network?: Network,
-): Promise<RunningServer> {
-  checkThreadPrograms(config);
-  const fileSystem = nodeFileSystem();
-  const folders = { dataDir: config.dataDir, replicationDir: config.cluster.dataDir };
-  const lock = await openFolders(folders, fileSystem, logger);
-  const opened: (() => void | PromiseLike<void>)[] = [() => lock.release()];
-  const close = () => closeInOrder([...opened].reverse());
+  loaded: Config,
+  parent: Logger,
+  options: ServerOptions = {},
+): Promise<RunningServer & Pick<Parts, "replicator" | "service" | "queries">> {
+  const monitoring = loaded.http.enabled
+    ? new (await import("./monitoring.js")).Monitoring()
+    : null;
+  // HTTP is loaded while the storage's threads start, which takes as long.
+  if (loaded.http.enabled) loadHttp().catch(() => {});
+  const node = await prepareNode(loaded, {
+    logger: parent,
+    labelsLog: !options.isEmbedded,
+    metrics: monitoring?.metrics,
+    network: options.network,
+    listeners: servesClients(loaded) ? requiredListeners(loaded, options) : undefined,
+  });
+  const { config, logger, replicator } = node;
+  const opened: Closer[] = [() => node.close()];
+  let closing: Promise<void> | undefined;
+  const close = () => {
+    closing ??= closeInOrder([...opened].reverse());
+    return closing;
+  };
   try {
-    const listeners = requiredListeners(config);
-    const nodeId = await preflight(config, { listeners, bindsClusterPort: network === undefined });
-    const lines = logger.child({ node: nodeId, mode: config.mode });
-    const parts = await openParts({ ...config, nodeId }, lines, fileSystem, network);
-    opened.push(...parts.closing);
-    const tls = clientTlsOf(config);
-    const bolt = await startBolt(config, { ...parts, tls }, lines);
+    const parts = await openParts(node, monitoring, opened);
+    const tls = servesClients(config) ? clientTlsOf(config) : undefined;
+    const bolt = await startBolt(config, { ...parts, tls }, logger, options);
     if (bolt !== null) opened.push(() => bolt.close());
-    const boltUrl = bolt?.url ?? null;
-    const sql = await startSql(config, parts, lines, tls);
+    const sql = await startSql(config, parts, logger, tls);
     if (sql !== null) opened.push(() => sql.close());
-    const sqlUrl = sql?.url ?? null;
-    const http = await listenHttp(config, { ...parts, boltUrl, sqlUrl }, lines, tls);
+    const urls = { boltUrl: bolt?.url ?? null, sqlUrl: sql?.url ?? null };
+    const http = await listenHttp(config, { ...parts, ...urls }, logger, tls);
     if (http !== null) opened.push(() => http.close());
     const httpUrl = http?.url ?? null;
-    await parts.replicator.start();
-    if (config.mode !== "standalone")
+    await node.start();
+    const isClustered = config.mode !== "standalone";
+    const routed = options.routesDrivers === false ? null : bolt;
+    if (isClustered)
       parts.addresses.start({
         http: advertisedUrl(config, httpUrl),
-        bolt: bolt && advertised(config, config.bolt, bolt.port),
+        bolt: routed && advertised(config, config.bolt, routed.port),
       });
-    let closing: Promise<void> | undefined;
     return {
-      nodeId,
+      ...parts,
+      ...urls,
       httpUrl,
-      boltUrl,
-      sqlUrl,
-      clusterAddress:
-        config.mode === "standalone" ? null : formatHostPort(config.cluster.advertise),
-      failed: parts.failed,
+      nodeId: replicator.nodeId(),
+      clusterAddress: isClustered ? formatHostPort(config.cluster.advertise) : null,
       reload: async (next) => {
         const renewed = tls && clientTlsOf(next);
         const policy = authenticationOf(next);
-        if (config.mode !== "standalone") await parts.replicator.renew(toPeerProof(next));
+        if (isClustered) await replicator.renew(toPeerProof(next));
         parts.service.authenticator.renew(policy);
-        if (renewed !== undefined) {
-          http?.reloadTls(renewed);
-          bolt?.reloadTls(renewed);
-          sql?.reloadTls(renewed);
-        }
-        parts.gauges.readCertificates(next);
+        if (renewed !== undefined) for (const one of [http, bolt, sql]) one?.reloadTls(renewed);
+        parts.monitor?.gauges.readCertificates(next);
       },
-      close: () => {
-        closing ??= close();
-        return closing;
-      },
+      close,
     };
   } catch (error) {
     await close().catch(() => {});
@@ -124,53 +113,54 @@ export async function startServer(
   }
 }
 
-function requiredListeners(config: Config) {
+/** Without clients, the files for authentication and client TLS are not read. */
+function servesClients({ bolt, sql, http }: Config): boolean {
+  return bolt.enabled || sql.enabled || http.enabled;
+}
+
+function requiredListeners(config: Config, options: ServerOptions) {
   const required = {
-    bolt: isBoltRequired(config),
+    bolt: isBoltRequired(config, options),
     sql: config.sql.enabled,
     http: config.http.enabled,
   };
   return (["bolt", "sql", "http"] as const).filter((name) => required[name]);
 }
 
-interface Parts {
-  readonly replicator: ReplicatorClient;
-  readonly storage: SqliteStorage;
+type Closer = () => void | PromiseLike<void>;
+
+interface Parts extends Pick<PreparedNode, "replicator" | "storage"> {
   readonly service: Service;
   readonly queries: Queries;
-  readonly metrics: PrometheusMetrics;
-  readonly gauges: ProcessGauges;
-  readonly loopDelay: EventLoopDelay;
+  readonly monitor: ReturnType<Monitoring["start"]> | undefined;
   readonly addresses: FrontEndAddresses;
   readonly failed: Promise<string>;
-  readonly closing: readonly (() => void | PromiseLike<void>)[];
 }
 
-/** Loaded while the storage's threads start, which takes as long. */
-const http = () => import("../frontend/http/index.js");
+const loadHttp = () => import("../frontend/http/index.js");
 
+/** @param opened - receives a closer for each part; they run in reverse order */
 async function openParts(
-  config: Config,
-  logger: Logger,
-  fileSystem: FileSystem,
-  network: Network | undefined,
+  { config, logger, replicator, storage }: PreparedNode,
+  monitoring: Monitoring | null,
+  opened: Closer[],
 ): Promise<Parts> {
-  const metrics = prometheusMetrics();
-  const [storage] = await Promise.all([openStorage(config, logger), config.http.enabled && http()]);
-  const replicator = createReplicator(config, storage, { logger, metrics, network });
   const failed = new Promise<string>((resolve) => {
     replicator.onEvent((event) => {
       if (event.kind === "state" && event.state === "failed") resolve(event.reason ?? "unknown");
     });
   });
+  const monitor = monitoring?.start(config, replicator);
+  opened.push(() => monitor?.stop());
+  const fileSystem = nodeFileSystem();
   const service = createService({
     replicator,
     storage,
     clock: systemClock,
     timers: systemTimers,
     logger,
-    metrics,
-    authentication: authenticationOf(config),
+    metrics: monitoring?.metrics ?? noMetrics,
+    authentication: servesClients(config) ? authenticationOf(config) : { kind: "none" },
     readLevel: config.cluster.readConsistency,
     freeBytes: () => fileSystem.freeBytes(config.dataDir),
     snapshot: () => containedSnapshot(config, storage),
@@ -190,17 +180,12 @@ async function openParts(
     logger,
   });
   const addresses = new FrontEndAddresses(replicator, systemTimers);
-  const gauges = new ProcessGauges(config, replicator.nodeId(), metrics);
-  const loopDelay = eventLoopDelay();
-  const closing = [
-    () => loopDelay.stop(),
-    () => replicator.shutdown(),
+  opened.push(
     () => queries.close(),
     () => addresses.close(),
     () => service.close(),
-  ];
-  const meters = { metrics, gauges, loopDelay };
-  return { replicator, storage, service, queries, ...meters, addresses, failed, closing };
+  );
+  return { replicator, storage, service, queries, monitor, addresses, failed };
 }
 
 async function startSql(config: Config, parts: Parts, logger: Logger, tls: HttpTls | undefined) {
@@ -258,9 +243,9 @@ async function listenHttp(
   logger: Logger,
   tls: HttpTls | undefined,
 ): Promise<(Pick<HttpServer, "reloadTls" | "close"> & { readonly url: string }) | null> {
-  if (!config.http.enabled) return null;
-  const { createHttpServer } = await http();
-  const metricsText = new MetricsText(parts);
+  const { monitor } = parts;
+  if (monitor === undefined) return null;
+  const { createHttpServer } = await loadHttp();
   const server: HttpServer = await createHttpServer({
     service: parts.service,
     queries: parts.queries,
@@ -273,7 +258,7 @@ async function listenHttp(
     random: systemRandom,
     logger,
     tls,
-    metricsText: () => metricsText.read(),
+    metricsText: monitor.readText,
     httpOf: (nodeId) => parts.addresses.of(nodeId),
     findHttp: (nodeId) => parts.addresses.find(nodeId),
   });

@@ -35,7 +35,7 @@ export interface CreateReplicatorOptions {
   /** Of this thread; the replication thread has its own, see `ReplicatorClient.metrics`. */
   readonly metrics?: Metrics | undefined;
   readonly limits?: Partial<ReplicationLimits> | undefined;
-  /** Between the members of a cluster whose `cluster.threads` is not `worker`; the system's if missing. */
+  /** Replaces TCP between the members of a cluster. Replication then runs in the calling thread. */
   readonly network?: Network | undefined;
 }
 
@@ -59,12 +59,12 @@ export function createReplicatorOn(
   system: NodeSystem,
   config: Config,
   storage: StateMachine & Partial<WriterPortSource>,
-  options: Omit<CreateReplicatorOptions, "network">,
+  options: CreateReplicatorOptions,
 ): ReplicatorClient {
   if (config.mode === "multi_region" && storage.regions === undefined) {
     throw new ReplicationError("INVALID", "this storage cannot hold what several regions write", {
       field: "storage",
-      hint: "open it with openRegionStorage",
+      hint: "use openReplicator, or open the storage with openRegionStorage",
     });
   }
   const checked = isBuiltIn(storage) ? undefined : new CheckedStateMachine(storage, system.clock);
@@ -135,7 +135,7 @@ async function openOn(
   system: NodeSystem,
   config: Config,
   stateMachine: StateMachine & Partial<WriterPortSource>,
-  options: Omit<CreateReplicatorOptions, "network">,
+  options: CreateReplicatorOptions,
   limits: ReplicationLimits,
   identity: StoredIdentity,
 ): Promise<OpenChannel> {
@@ -144,7 +144,9 @@ async function openOn(
     config.mode === "ha_standby"
       ? toHaSetup(config, identity)
       : toNodeSetup(config, identity, stateMachine.regions?.resolves);
-  if (config.cluster.isReplicationApart) {
+  // An application's network cannot be passed to another thread.
+  const needsThisThread = options.network !== undefined && config.mode !== "standalone";
+  if (config.cluster.isReplicationApart && !needsThisThread) {
     return openWorkerChannel({ setup, limits, stateMachine, logger, timers: system.timers });
   }
   // Most have it in its own thread: then this one need not load it.

@@ -1,29 +1,39 @@
 import { networkInterfaces } from "node:os";
-import { type LoadedConfig, loadConfig } from "../config/index.js";
+import {
+  type Environment,
+  type LoadedConfig,
+  type LoadOptions,
+  loadConfig,
+  readEnvironment,
+} from "../config/index.js";
 import { readText } from "./read-text.js";
 
 export interface SettingsSources {
-  readonly env: Readonly<Record<string, string | undefined>>;
+  readonly env: Environment;
   /** By flag name without dashes: `mode`, `node-id`, `data-dir`. */
-  readonly flags: Readonly<Record<string, string | undefined>>;
+  readonly flags?: LoadOptions["flags"];
   /** `--config`; without it `NORNICDB_CONFIG` names the file. */
   readonly file?: string | undefined;
+  readonly overrides?: LoadOptions["overrides"];
 }
 
 /**
  * The settings that a server would start with here.
  * @throws ConfigError with everything that is wrong, also when the file cannot be read
  */
-export function loadSettings({ env, flags, file }: SettingsSources): LoadedConfig {
-  const path = file ?? env.NORNICDB_CONFIG;
+export function loadSettings(sources: SettingsSources): LoadedConfig {
+  const { env, flags, file, overrides = {} } = sources;
+  const path = file ?? readEnvironment(env).variables.get("NORNICDB_CONFIG");
+  const setting = flags === undefined ? "NORNICDB_CONFIG" : "--config";
   const interfaces = Object.values(networkInterfaces())
     .flatMap((addresses) => addresses ?? [])
     .filter(({ internal, scopeid }) => !internal && !scopeid)
     .map(({ address }) => address);
   return loadConfig({
     env,
-    flags,
-    ...(path === undefined ? {} : { file: { path, text: readText(path, "--config") } }),
+    flags: flags ?? {},
+    overrides,
+    ...(path === undefined ? {} : { file: { path, text: readText(path, setting) } }),
     interfaces,
   });
 }

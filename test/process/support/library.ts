@@ -2,6 +2,10 @@
 const built = (name: string) =>
   import(new URL(`../../../dist/lib/${name}.js`, import.meta.url).href);
 
-export const { createReplicator, loadConfig, openGraph }: typeof import("../../../pkg/index.js") =
-  await built("index");
+export const {
+  createReplicator,
+  loadConfig,
+  openGraph,
+  openReplicator,
+}: typeof import("../../../pkg/index.js") = await built("index");
 export const storage: typeof import("../../../pkg/storage/index.js") = await built("storage");

@@ -1,0 +1,19 @@
+import type { Config } from "../config/index.js";
+import type { ReplicatorClient } from "../replication/index.js";
+import { eventLoopDelay, prometheusMetrics } from "../runtime/node/index.js";
+import { MetricsText } from "./metrics-text.js";
+import { ProcessGauges } from "./process-gauges.js";
+
+/** The metrics that HTTP exports. A node without HTTP neither loads nor collects them. */
+export class Monitoring {
+  readonly metrics = prometheusMetrics();
+
+  /** Starts the process gauges and the event loop monitor, which `stop` ends. */
+  start(config: Config, replicator: ReplicatorClient) {
+    const { metrics } = this;
+    const gauges = new ProcessGauges(config, replicator.nodeId(), metrics);
+    const loopDelay = eventLoopDelay();
+    const text = new MetricsText({ metrics, gauges, loopDelay, replicator });
+    return { gauges, readText: () => text.read(), stop: () => loopDelay.stop() };
+  }
+}

@@ -1,0 +1,99 @@
+import { closeInOrder } from "../base/index.js";
+import type { Config } from "../config/index.js";
+import { ReplicationError } from "../replication/index.js";
+import { type Logger, silentLogger } from "../runtime/index.js";
+import { nodeFileSystem } from "../runtime/node/index.js";
+import type { SqliteStorage } from "../storage/index.js";
+import { type ConfigSources, toConfig } from "./config-sources.js";
+import { type CreateReplicatorOptions, createReplicator } from "./create-replicator.js";
+import { openFolders } from "./data-layout.js";
+import { openStorage } from "./open-storage.js";
+import { checkThreadPrograms, type PreflightOptions, preflight } from "./preflight.js";
+
+/** One node of the replicated graph, without front ends. */
+export interface ReplicatorNode extends AsyncDisposable {
+  /** Takes writes, and decides when a read may run. */
+  readonly replicator: ReturnType<typeof createReplicator>;
+  /** This node's replica. Read it at the position that `replicator.read` returns. */
+  readonly storage: SqliteStorage;
+  /** The configuration in force, with the node id. */
+  readonly config: Config;
+  /** Shuts the replicator down, closes the storage and unlocks the data directory. Idempotent. */
+  close(): Promise<void>;
+}
+
+/**
+ * Opens the graph storage and the replicator of the configured mode, and starts them. It resolves
+ * when the log is recovered; a cluster may not have a leader yet.
+ * @param source - where to read the settings, or a configuration from `loadConfig`
+ * @throws ConfigError for invalid settings; Error `ELOCKED` if the data directory is in use;
+ * ReplicationError or StateMachineError if its data does not fit the settings or cannot be read
+ */
+export async function openReplicator(
+  source: Config | ConfigSources,
+  options: CreateReplicatorOptions = {},
+): Promise<ReplicatorNode> {
+  const loaded = toConfig(source, options.logger);
+  if (loaded.witness) {
+    throw new ReplicationError("INVALID", "a witness stores no data and has no replicator", {
+      field: "NORNICDB_WITNESS",
+      hint: "run it with nornicd --witness",
+    });
+  }
+  const { replicator, storage, config, start, close } = await prepareNode(loaded, options);
+  try {
+    await start();
+  } catch (error) {
+    await close().catch(() => {});
+    throw error;
+  }
+  return { replicator, storage, config, close, [Symbol.asyncDispose]: close };
+}
+
+export interface PrepareNodeOptions extends CreateReplicatorOptions {
+  readonly listeners?: PreflightOptions["listeners"];
+  /** Adds the node id and the mode to every log line. */
+  readonly labelsLog?: boolean | undefined;
+}
+
+export interface PreparedNode extends Omit<ReplicatorNode, keyof AsyncDisposable> {
+  readonly logger: Logger;
+  start(): Promise<void>;
+}
+
+/**
+ * Locks the data directory, runs the preflight check and opens the storage. The replicator is not
+ * started, so that a server can answer health checks during recovery.
+ */
+export async function prepareNode(
+  loaded: Config,
+  { listeners, labelsLog, logger: parent = silentLogger, ...options }: PrepareNodeOptions,
+): Promise<PreparedNode> {
+  checkThreadPrograms(loaded);
+  const folders = { dataDir: loaded.dataDir, replicationDir: loaded.cluster.dataDir };
+  const lock = await openFolders(folders, nodeFileSystem(), parent);
+  let closeStorage = (): void | PromiseLike<void> => {};
+  let closing: Promise<void> | undefined;
+  const close = () => {
+    closing ??= closeInOrder([() => closeStorage(), () => lock.release()]);
+    return closing;
+  };
+  try {
+    const bindsClusterPort = options.network === undefined;
+    const nodeId = await preflight(loaded, { listeners, bindsClusterPort });
+    const config = { ...loaded, nodeId };
+    const logger = labelsLog ? parent.child({ node: nodeId, mode: config.mode }) : parent;
+    const storage = await openStorage(config, logger);
+    closeStorage = () => storage.close();
+    const replicator = createReplicator(config, storage, { ...options, logger });
+    const start = () => {
+      // The replicator owns the storage from its start on.
+      closeStorage = () => replicator.shutdown();
+      return replicator.start();
+    };
+    return { replicator, storage, config, logger, start, close };
+  } catch (error) {
+    await close().catch(() => {});
+    throw error;
+  }
+}
