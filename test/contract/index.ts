@@ -1,4 +1,5 @@
 export { Entries, type PlainCommand } from "./entries.js";
+export { type NetworkUnderTest, networkContract } from "./network-contract.js";
 export {
   type CommandSamples,
   type ContractCase,
