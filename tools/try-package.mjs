@@ -2,6 +2,7 @@
 // usage: try-package [--node VERSION[,VERSION…]] [--from file|git[,…]]
 import { spawn, spawnSync } from "node:child_process";
 import {
+  copyFileSync,
   existsSync,
   mkdirSync,
   mkdtempSync,
@@ -15,6 +16,7 @@ import path from "node:path";
 import { createInterface } from "node:readline";
 import { pathToFileURL } from "node:url";
 import { parseArgs } from "node:util";
+import { MODES, tryFrontEnd } from "./try-front-end.mjs";
 
 const WAYS = ["file", "git"];
 const RUNNING = process.versions.node.split(".")[0];
@@ -194,6 +196,11 @@ async function useIn(folder, { root, node, source, compiled }) {
   symlinkSync(path.join(root, types), path.join(folder, types), "junction");
   run("node", [path.join(root, "node_modules/typescript/bin/tsc"), "-p", "."], inFolder);
   await serveIn(folder, env);
+
+  const program = path.join(folder, "server.mjs");
+  copyFileSync(path.join(root, "examples/front-end/server.mjs"), program);
+  const nornicd = path.join(folder, "node_modules/nornic-replication/dist/cmd/nornicd/main.js");
+  for (const mode of MODES) await tryFrontEnd(mode, { program, nornicd, folder, env });
 }
 
 /** `npx nornicd` answers, and stops at Ctrl-C, which a terminal sends to all of its processes. */
