@@ -1,5 +1,6 @@
 import { expect, it } from "vitest";
 import { settle, VirtualTime } from "../../../test/support/index.js";
+import type { Health } from "../../service/index.js";
 import { createTestService } from "../../service/testing.js";
 import { encodeOperations } from "../../storage/index.js";
 import { SQL_LIMITS } from "./limits.js";
@@ -61,4 +62,22 @@ it("PW-24 a listener hears its channels alone, from LISTEN on, and no more once 
   service.close();
   await settle();
   expect(listener.lost).toBeUndefined();
+});
+
+it("PW-24 a listener on a node that catches up does not hear what was sent before LISTEN", async () => {
+  const { service } = await listening();
+  const replaying = {
+    appliedIndex: 1,
+    lagEntries: 4,
+    catchingUp: "catching up",
+  } as Partial<Health>;
+  const listener = new NoticeFeed({
+    changes: (request) => service.changes(request),
+    walPosition: () => service.walPosition(),
+    health: async () => ({ ...(await service.health()), ...replaying }),
+  }).listener(() => {});
+  await listener.listen(CHANNELS);
+  listener.hear(notice("old"), 5);
+  listener.hear(notice("new"), 6);
+  expect(listener.take()).toEqual([notice("new")]);
 });

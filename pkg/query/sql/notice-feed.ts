@@ -11,7 +11,7 @@ export interface SqlNotice {
   readonly processId: number;
 }
 
-export type NoticeSource = Pick<Service, "changes" | "walPosition">;
+export type NoticeSource = Pick<Service, "changes" | "walPosition" | "health">;
 
 /** Reads the change stream of this node while a session listens, once for all of them. */
 export class NoticeFeed {
@@ -31,6 +31,12 @@ export class NoticeFeed {
 
   async here(): Promise<Position> {
     return (await this.#source.walPosition()).applied;
+  }
+
+  /** The last entry whose notices precede a LISTEN: a node that catches up has yet to apply some. */
+  async lastSent(here: Position): Promise<number> {
+    const { catchingUp, appliedIndex, lagEntries } = await this.#source.health();
+    return catchingUp ? Math.max(here.index, appliedIndex + lagEntries) : here.index;
   }
 
   /** Notices above `after` are told to the listener. */
@@ -128,8 +134,9 @@ export class NoticeListener {
     if (channels.size === 0) return this.close();
     const isNew = this.#channels.size === 0;
     const here = await this.#feed.here();
+    const since = await this.#feed.lastSent(here);
     for (const channel of channels)
-      if (!this.#channels.has(channel)) this.#channels.set(channel, here.index);
+      if (!this.#channels.has(channel)) this.#channels.set(channel, since);
     if (!isNew) return;
     this.#reached = here.index;
     await this.#feed.join(this, here);
