@@ -1,0 +1,47 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import path from "node:path";
+import { afterEach, beforeEach, it } from "vitest";
+import { ask } from "./support/ask.js";
+import { runNode } from "./support/ended.js";
+import { HaPair } from "./support/ha-pair.js";
+import { NORNICCTL } from "./support/nornicd.js";
+import { buildReleased } from "./support/released.js";
+
+let folder: string;
+let pair: HaPair | undefined;
+
+beforeEach(() => {
+  folder = mkdtempSync(path.join(tmpdir(), "ha-mixed-failover-"));
+});
+afterEach(async () => {
+  await pair?.close();
+  rmSync(folder, { recursive: true });
+});
+
+it.for(["cd62eb7", "12f5ee3"] as const)(
+  "HA-40 release %s rejoins a primary that has skipped indexes, and takes its role back",
+  { timeout: 180_000 },
+  async (release, { expect, skip }) => {
+    const program = await buildReleased(path.join(folder, "released"), release);
+    if (program === undefined) return skip("the history does not reach back to the release");
+    const environment = { NORNICDB_CLUSTER_HA_SYNC_MODE: "async" };
+    const mixed = await HaPair.make(folder, { witness: true, environment });
+    pair = mixed;
+    const nornicctl = (at: string, ...args: string[]) =>
+      runNode([NORNICCTL, "--endpoint", mixed.node(at).url, "--json", ...args]);
+    mixed.programs.set("a", program);
+    await mixed.startBoth();
+    await ask(`${mixed.node("a").url}/nodes/before?durability=persisted`, "PUT", {});
+    await mixed.kill("a");
+    await mixed.leads("b");
+    expect((await mixed.write("b", "after")).body.version).toBeGreaterThan(10_000);
+
+    await mixed.start("a", "primary");
+    await mixed.streams("a");
+    expect(JSON.parse((await nornicctl("b", "verify")).out)).toMatchObject({ equal: true });
+    expect((await nornicctl("b", "switchover")).err).toBe("");
+    await mixed.leads("a");
+    expect([await mixed.has("a", "before"), await mixed.has("a", "after")]).toEqual([true, true]);
+  },
+);
