@@ -1,5 +1,5 @@
 import type { Position } from "../../base/index.js";
-import type { Service } from "../../service/index.js";
+import type { Health, Service } from "../../service/index.js";
 import type { Change } from "../../storage/index.js";
 import { SQL_LIMITS } from "./limits.js";
 
@@ -11,7 +11,9 @@ export interface SqlNotice {
   readonly processId: number;
 }
 
-export type NoticeSource = Pick<Service, "changes" | "walPosition" | "health">;
+export interface NoticeSource extends Pick<Service, "changes" | "walPosition"> {
+  health(): Promise<Pick<Health, "catchingUp" | "appliedIndex" | "lagEntries">>;
+}
 
 /** Reads the change stream of this node while a session listens, once for all of them. */
 export class NoticeFeed {

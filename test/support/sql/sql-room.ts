@@ -142,6 +142,7 @@ export async function openSqlRoom(operations: readonly Operation[] = []) {
     host,
     notices: new NoticeFeed({
       changes: (request) => feed.open(request),
+      health: async () => ({ appliedIndex: (await storage.getWALPosition()).index, lagEntries: 0 }),
       walPosition: async () => {
         const applied = await storage.getWALPosition();
         return { applied, durable: applied };
