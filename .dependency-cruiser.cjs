@@ -59,6 +59,7 @@ module.exports = {
       to: { path: "^pkg/storage/(regions|threads)/" },
     },
     room("state-machine", "^pkg/state-machine/", [base, runtime, replication, storage]),
+    room("simulation", "^pkg/simulation/", [base, runtime, replication, "^pkg/transport/"]),
     room("transport", "^pkg/transport/", [base, runtime, ports]),
     room("service", "^pkg/service/", [base, runtime, replication, storage]),
     room("config", "^pkg/config/", [base, "^pkg/replication/replicator"]),

@@ -25,6 +25,7 @@ import {
   Verification,
 } from "../../pkg/replication/verification/index.js";
 import { type Logger, noMetrics } from "../../pkg/runtime/index.js";
+import { settle } from "../../pkg/simulation/settle.js";
 import {
   createMemoryStorage,
   type Operation,
@@ -33,7 +34,6 @@ import {
 } from "../../pkg/storage/index.js";
 import { Entries } from "../contract/entries.js";
 import { type SeededRandom, SimDisk, seededRandom, VirtualTime } from "../support/index.js";
-import { settle } from "../support/settle.js";
 import { type Rot, rot } from "./rot.js";
 
 /** Mistakes that the checks must notice; each takes one defence away. */

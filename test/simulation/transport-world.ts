@@ -2,6 +2,7 @@ import { expect } from "vitest";
 import { type NodeId, parseNodeId } from "../../pkg/base/index.js";
 import type { PeerMessage, TransportError } from "../../pkg/replication/ports/index.js";
 import type { LogFields, Metrics, Stream } from "../../pkg/runtime/index.js";
+import { SimNetwork } from "../../pkg/simulation/sim-network.js";
 import {
   type ClusterTransport,
   createTransport,
@@ -13,7 +14,6 @@ import {
   type TransportOptions,
 } from "../../pkg/transport/index.js";
 import { seededRandom, VirtualTime } from "../support/index.js";
-import { SimNetwork } from "../support/sim-network.js";
 
 const LIMIT = { ticksMax: 400_000 };
 export const SECRET = new TextEncoder().encode("a secret of the whole cluster");

@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
 import type { JsonValue } from "../../pkg/base/index.js";
-import { seededRandom } from "./seeded-random.js";
+import { seededRandom } from "../../pkg/simulation/seeded-random.js";
+import { VirtualTime } from "../../pkg/simulation/virtual-time.js";
 import { type MessageLink, SimMessages } from "./sim-messages.js";
-import { VirtualTime } from "./virtual-time.js";
 
 function world(defaults: Partial<MessageLink> = {}, seed = 1) {
   const time = new VirtualTime();

@@ -1,6 +1,6 @@
 import type { JsonValue } from "../../pkg/base/index.js";
-import type { Ratio, SeededRandom } from "./seeded-random.js";
-import type { VirtualTime } from "./virtual-time.js";
+import type { Ratio, SeededRandom } from "../../pkg/simulation/seeded-random.js";
+import type { VirtualTime } from "../../pkg/simulation/virtual-time.js";
 
 /** What happens to messages from one node to another. */
 export interface MessageLink {

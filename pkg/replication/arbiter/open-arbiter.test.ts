@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { VirtualTime } from "../../../test/support/virtual-time.js";
 import { type NodeId, parseNodeId, toTerm } from "../../base/index.js";
+import { VirtualTime } from "../../simulation/virtual-time.js";
 import { type ArbiterParts, type ArbiterSettings, openArbiter } from "./open-arbiter.js";
 
 const A = parseNodeId("a") as NodeId;

@@ -6,6 +6,7 @@ import { openQueries, type Queries } from "../../../pkg/query/index.js";
 import { DEFAULT_LIMITS, type ReplicatorClient } from "../../../pkg/replication/index.js";
 import { type Logger, noMetrics } from "../../../pkg/runtime/index.js";
 import { createService, type Service } from "../../../pkg/service/index.js";
+import { ProcessNetwork } from "../../../pkg/simulation/process-network.js";
 import {
   openRegionStorage,
   openSqliteStorage,
@@ -19,7 +20,6 @@ import {
   type SimNetwork,
   type VirtualTime,
 } from "../../support/index.js";
-import { ProcessNetwork } from "../support/process-network.js";
 import { type Mistake, withMistake } from "./mistakes.js";
 
 interface MachineWorld {

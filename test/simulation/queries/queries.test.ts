@@ -1,7 +1,7 @@
 import { beforeAll, describe, expect, it } from "vitest";
+import { MODES } from "../../../pkg/simulation/topology.js";
 import { runsOf, someOf } from "../../support/quick-share.js";
 import { MISTAKES, type Mistake } from "./mistakes.js";
-import { MODES } from "./modes.js";
 import { runSeed } from "./run.js";
 
 /** `SIM_SEED` and `SIM_COUNT` run other seeds, and more of them. */

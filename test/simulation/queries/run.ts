@@ -1,6 +1,6 @@
+import type { ModeName } from "../../../pkg/simulation/topology.js";
 import { Clients } from "./clients.js";
 import type { Mistake } from "./mistakes.js";
-import type { ModeName } from "./modes.js";
 import { QueriesWorld } from "./world.js";
 
 const EVENTS_MAX = 2_000_000;

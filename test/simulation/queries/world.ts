@@ -1,12 +1,12 @@
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { SimWitness } from "../../../pkg/simulation/sim-witness.js";
+import { type ModeName, sitesOf, WITNESS } from "../../../pkg/simulation/topology.js";
 import { type SeededRandom, SimNetwork, seededRandom, VirtualTime } from "../../support/index.js";
 import { settleDisk } from "../support/settle-disk.js";
-import { SimWitness } from "../support/sim-witness.js";
 import { Machine } from "./machine.js";
 import type { Mistake } from "./mistakes.js";
-import { type ModeName, sitesOf, WITNESS } from "./modes.js";
 
 export interface Cluster {
   readonly name: string;

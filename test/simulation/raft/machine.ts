@@ -14,6 +14,7 @@ import {
   type RaftState,
 } from "../../../pkg/replication/raft/index.js";
 import { type LogFields, type Logger, noMetrics } from "../../../pkg/runtime/index.js";
+import { ProcessNetwork } from "../../../pkg/simulation/process-network.js";
 import { keysOfCommand } from "../../../pkg/storage/index.js";
 import { openSegmentedLog } from "../../../pkg/storage/log/index.js";
 import { type ClusterTransport, createTransport } from "../../../pkg/transport/index.js";
@@ -25,7 +26,6 @@ import {
   type SimNetwork,
   type VirtualTime,
 } from "../../support/index.js";
-import { ProcessNetwork } from "../support/process-network.js";
 import { StateFile, type StorageWitness, SurvivingStorage } from "../support/surviving-storage.js";
 import {
   type CallFaults,

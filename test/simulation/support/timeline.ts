@@ -1,4 +1,4 @@
-import { EventQueue } from "../../support/event-queue.js";
+import { EventQueue } from "../../../pkg/simulation/event-queue.js";
 
 /** Virtual time in which everything of one run happens, one event after the other. */
 export class Timeline {

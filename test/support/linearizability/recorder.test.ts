@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { VirtualTime } from "../virtual-time.js";
+import { VirtualTime } from "../../../pkg/simulation/virtual-time.js";
 import { checkLinearizability, clockOrder, HistoryRecorder } from "./index.js";
 
 describe("HistoryRecorder", () => {

@@ -1,9 +1,9 @@
 import { describe, expect, it } from "vitest";
-import { seededRandom } from "../../../../test/support/seeded-random.js";
-import { SimDisk } from "../../../../test/support/sim-disk.js";
-import { VirtualTime } from "../../../../test/support/virtual-time.js";
 import { type NodeId, parseNodeId, toTerm } from "../../../base/index.js";
 import { type Clock, noMetrics } from "../../../runtime/index.js";
+import { seededRandom } from "../../../simulation/seeded-random.js";
+import { SimDisk } from "../../../simulation/sim-disk.js";
+import { VirtualTime } from "../../../simulation/virtual-time.js";
 import type { LeaseAnswer, LeaseRecord } from "../../ports/index.js";
 import { MessageType } from "../../ports/index.js";
 import { ARBITER_LIMITS } from "../limits.js";

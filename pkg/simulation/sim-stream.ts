@@ -1,5 +1,5 @@
-import { invariant } from "../../pkg/base/index.js";
-import type { Stream, StreamHandlers } from "../../pkg/runtime/index.js";
+import { invariant } from "../base/index.js";
+import type { Stream, StreamHandlers } from "../runtime/index.js";
 import type { SeededRandom } from "./seeded-random.js";
 import type { VirtualTime } from "./virtual-time.js";
 

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { delay } from "../../pkg/runtime/index.js";
+import { delay } from "../runtime/index.js";
 import { seededRandom } from "./seeded-random.js";
 import { VirtualTime } from "./virtual-time.js";
 

@@ -1,13 +1,11 @@
-import { type NodeId, parseNodeId } from "../../../pkg/base/index.js";
-import { LeaseRegister, witnessHandler } from "../../../pkg/replication/arbiter/index.js";
-import { noMetrics, silentLogger } from "../../../pkg/runtime/index.js";
-import { createTransport } from "../../../pkg/transport/index.js";
-import {
-  type SeededRandom,
-  SimDisk,
-  type SimNetwork,
-  type VirtualTime,
-} from "../../support/index.js";
+import { type NodeId, parseNodeId } from "../base/index.js";
+import { LeaseRegister, witnessHandler } from "../replication/arbiter/index.js";
+import { noMetrics, silentLogger } from "../runtime/index.js";
+import { createTransport } from "../transport/index.js";
+import type { SeededRandom } from "./seeded-random.js";
+import { SimDisk } from "./sim-disk.js";
+import type { SimNetwork } from "./sim-network.js";
+import type { VirtualTime } from "./virtual-time.js";
 
 const PORT = 7688;
 

@@ -1,5 +1,5 @@
-import { invariant } from "../../pkg/base/index.js";
-import type { Cancel, Clock, Timers } from "../../pkg/runtime/index.js";
+import { invariant } from "../base/index.js";
+import type { Cancel, Clock, Timers } from "../runtime/index.js";
 
 const MILLION = 1_000_000;
 

@@ -1,5 +1,5 @@
 import { posix } from "node:path";
-import type { File, FileLock, FileSystem } from "../../pkg/runtime/index.js";
+import type { File, FileLock, FileSystem } from "../runtime/index.js";
 import type { SeededRandom } from "./seeded-random.js";
 import { SimFolders } from "./sim-folders.js";
 import { type CrashChances, SimInode } from "./sim-inode.js";

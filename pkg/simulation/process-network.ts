@@ -7,7 +7,7 @@ import type {
   Stream,
   StreamHandlers,
   Timers,
-} from "../../../pkg/runtime/index.js";
+} from "../runtime/index.js";
 
 /**
  * The network as one process sees it: what arrives is handled by the process's own event loop, so

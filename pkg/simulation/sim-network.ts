@@ -5,7 +5,7 @@ import type {
   ListenOptions,
   Network,
   Stream,
-} from "../../pkg/runtime/index.js";
+} from "../runtime/index.js";
 import type { SeededRandom } from "./seeded-random.js";
 import { SimStream, type StreamLink } from "./sim-stream.js";
 import type { VirtualTime } from "./virtual-time.js";

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import type { Stream } from "../../pkg/runtime/index.js";
+import type { Stream } from "../runtime/index.js";
 import { seededRandom } from "./seeded-random.js";
 import { SimNetwork } from "./sim-network.js";
 import { VirtualTime } from "./virtual-time.js";

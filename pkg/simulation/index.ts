@@ -1,0 +1,15 @@
+/**
+ * The simulated world: virtual time, disks that lose unsynced writes and a network that fails, as
+ * implementations of the runtime ports. Events run one at a time and all randomness is seeded, so a
+ * seed always gives the same run. Used by this repository's simulations and by the published `simulate`.
+ */
+export { NodeTime } from "./node-time.js";
+export { ProcessNetwork } from "./process-network.js";
+export { type Ratio, type SeededRandom, seededRandom } from "./seeded-random.js";
+export { settle } from "./settle.js";
+export { type DiskHits, SimDisk, type SimDiskOptions } from "./sim-disk.js";
+export { type CrashChances, SECTOR_BYTES } from "./sim-inode.js";
+export { HEALTHY_STREAM_LINK, SimNetwork, type StreamHits } from "./sim-network.js";
+export type { StreamLink } from "./sim-stream.js";
+export { TraceHash } from "./trace-hash.js";
+export { type ClockOptions, type RunLimit, VirtualTime } from "./virtual-time.js";
