@@ -62,7 +62,18 @@ export type {
   StreamHandlers,
   TlsOptions,
 } from "./runtime/index.js";
-export { type DecodedEntry, decodeEntry } from "./state-machine/index.js";
+export {
+  type ApplyContext,
+  type CommandOptions,
+  type CommandReceipt,
+  type DecodedEntry,
+  decodeEntry,
+  defineStateMachine,
+  type RejectionCode,
+  type ReplicatedStateMachine,
+  type StateMachineDefinition,
+  type StateReadOptions,
+} from "./state-machine/index.js";
 export {
   type ConfigSources,
   type CreateReplicatorOptions,
@@ -70,3 +81,4 @@ export {
   openReplicator,
   type ReplicatorNode,
 } from "./wiring/index.js";
+export { openStateMachine } from "./wiring/open-state-machine.js";

@@ -37,6 +37,8 @@ const OWN_BUNDLES = [
   { "own-world": "examples/world/main.ts" },
   { "own-objects": "examples/objects/main.ts" },
   { "own-files": "examples/files/main.ts" },
+  { "own-key-value": "examples/key-value/main.ts" },
+  { "own-key-value-load": "test/process/support/key-value-load.ts" },
   { "own-people": "examples/people/main.ts" },
   { "own-transport-peer": "test/process/support/transport-peer-process.ts" },
 ];
@@ -49,6 +51,7 @@ const PROGRAMS = {
   "examples/world/main.js": "own-world",
   "examples/objects/main.js": "own-objects",
   "examples/files/main.js": "own-files",
+  "examples/key-value/main.js": "own-key-value",
   "examples/people/main.js": "own-people",
 };
 

@@ -429,8 +429,8 @@ describe("loadConfig", () => {
       "NORNICDB_CLUSTER_HA_HEARTBEAT_MS: has no effect in mode standalone, only in ha_standby",
     );
     expect(warningsOf({ NORNICDB_CLUSTER_HA_HEARTBEAT_MS: "1000" })).toBe("");
-    expect(warningsOf({ ...CLUSTER, NORNICDB_CLUSTER_RAFT_SNAPSHOT_RETAIN: "5" })).toBe(
-      "NORNICDB_CLUSTER_RAFT_SNAPSHOT_RETAIN: has no effect: a copy is made when a follower needs one",
+    expect(warningsOf({ ...CLUSTER, NORNICDB_CLUSTER_RAFT_MAX_APPEND_ENTRIES: "5" })).toBe(
+      "NORNICDB_CLUSTER_RAFT_MAX_APPEND_ENTRIES: has no effect: a bound in bytes decides",
     );
     const witness = { NORNICDB_WITNESS: "true", NORNICDB_CLUSTER_BIND_ADDR: "127.0.0.1:7688" };
     expect(warningsOf(witness)).toBe("");

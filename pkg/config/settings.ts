@@ -298,10 +298,10 @@ export const SETTINGS = {
     "How long a leader may answer reads on one round of heartbeats.",
     RAFT,
   ),
-  "cluster.raft.snapshot_interval": unused(
+  "cluster.raft.snapshot_interval": setting(
     duration({ minMs: 1_000, maxMs: 7 * DAY, bare: "s" }),
     "300",
-    "the log is looked at every second",
+    "Longest time between two snapshots of a `defineStateMachine` machine that has applied a command.",
   ),
   "cluster.raft.snapshot_threshold": setting(
     count(1, 1e9),
@@ -330,10 +330,10 @@ export const SETTINGS = {
     "Messages under way to one follower, at most.",
     RAFT,
   ),
-  "cluster.raft.snapshot_retain": unused(
+  "cluster.raft.snapshot_retain": setting(
     count(1, 100),
     "3",
-    "a copy is made when a follower needs one",
+    "Snapshot files that a `defineStateMachine` machine keeps.",
   ),
 
   "cluster.region_id": optional(name, "Name of this node's region.", REGIONS),

@@ -1,2 +1,24 @@
+/**
+ * State machines of applications. `CheckedStateMachine` is the boundary around any of them.
+ * `defineStateMachine` builds one from a few functions: a command is JSON in a log entry,
+ * `MachineState` applies it once per request id, and `DefinedStateMachine` makes the state durable
+ * through snapshots. Invariant: the log is truncated only behind a snapshot that is on disk and has
+ * been restored and compared with the state.
+ */
 export { CheckedStateMachine } from "./checked-state-machine.js";
 export { type DecodedEntry, decodeEntry } from "./decode-entry.js";
+export { DefinedStateMachine } from "./defined-state-machine.js";
+export {
+  type ApplyContext,
+  defineStateMachine,
+  type RejectionCode,
+  type StateMachineDefinition,
+} from "./definition.js";
+export {
+  type CommandOptions,
+  type CommandReceipt,
+  type ReplicatedStateMachine,
+  StateMachineNode,
+  type StateReadOptions,
+} from "./replicated-state-machine.js";
+export { SnapshotStore } from "./snapshot-store.js";

@@ -1,5 +1,6 @@
 import { closeInOrder, parseNodeId } from "../base/index.js";
 import type { Config } from "../config/index.js";
+import { settingOf } from "../config/settings.js";
 import {
   checkLimits,
   DEFAULT_LIMITS,
@@ -20,7 +21,7 @@ import {
   noMetrics,
   silentLogger,
 } from "../runtime/index.js";
-import { CheckedStateMachine } from "../state-machine/index.js";
+import { CheckedStateMachine, DefinedStateMachine } from "../state-machine/index.js";
 import { connectStateMachine, type WriterPortSource } from "../storage/index.js";
 import { OfflineWrites } from "../storage/offline-writes.js";
 import { toHaSetup } from "./ha-setup.js";
@@ -80,6 +81,7 @@ export function createReplicatorOn(
     ...options.limits,
   };
   checkLimits(limits);
+  if (!(storage instanceof DefinedStateMachine)) warnOfSnapshotSettings(config, options.logger);
   const { clock, timers, random } = system;
   return new ReplicatorClient({
     mode: config.mode,
@@ -98,6 +100,20 @@ export function createReplicatorOn(
 
 /** Default for an application's state machine. The built-in stores run statements that cannot report progress. */
 const APPLY_TIMEOUT_MS = 20_000;
+
+/** The configuration cannot know which state machine it will be used with. */
+function warnOfSnapshotSettings({ logKeeping }: Config, logger: Logger | undefined): void {
+  const values = [
+    ["cluster.raft.snapshot_interval", logKeeping.snapshotIntervalMs],
+    ["cluster.raft.snapshot_retain", logKeeping.snapshotsRetained],
+  ] as const;
+  for (const [setting, value] of values) {
+    const { kind, default: preset } = settingOf(setting);
+    if (value === kind.parse(preset as string)) continue;
+    const text = `${setting} has no effect: this store is durable without snapshot files; the setting applies to defineStateMachine`;
+    logger?.log("warn", "setting_without_effect", text, { setting });
+  }
+}
 
 function isBuiltIn(storage: StateMachine & Partial<WriterPortSource>): boolean {
   return storage instanceof OfflineWrites || storage.writerPort !== undefined;

@@ -17,6 +17,7 @@ import { MODES } from "../../pkg/replication/replicator.js";
 import { SNAPSHOT_LIMITS } from "../../pkg/replication/snapshot/core/limits.js";
 import { VERIFY_LIMITS } from "../../pkg/replication/verification/core/limits.js";
 import { SERVICE_LIMITS } from "../../pkg/service/limits.js";
+import { MACHINE_LIMITS } from "../../pkg/state-machine/limits.js";
 import { STORAGE_LIMITS } from "../../pkg/storage/limits.js";
 import { LOG_LIMITS } from "../../pkg/storage/log/limits.js";
 import { OBJECT_LIMITS } from "../../pkg/storage/objects/limits.js";
@@ -157,6 +158,7 @@ describe("docs/architecture/limits.md", () => {
     ["Streams between regions", { ...REGION_STREAM_LIMITS, ...REGION_WIRE_LIMITS }],
     ["Object catalogue (part of the format)", OBJECT_LIMITS],
     ["Log", LOG_LIMITS],
+    ["State machines of applications", MACHINE_LIMITS],
   ])("%s: every limit has the number that the code has, and there is no other", (title, limits) => {
     const [, section = ""] = read(page).split(`\n## ${title}\n`);
     const [own = ""] = section.split("\n## ");

@@ -7,5 +7,6 @@ export const {
   loadConfig,
   openGraph,
   openReplicator,
+  openStateMachine,
 }: typeof import("../../../pkg/index.js") = await built("index");
 export const storage: typeof import("../../../pkg/storage/index.js") = await built("storage");

@@ -1,0 +1,264 @@
+import type { Position } from "../base/index.js";
+import { ReplicationError } from "../replication/errors.js";
+import type {
+  ApplyResult,
+  Digest,
+  Entry,
+  SnapshotReader,
+  StateMachine,
+} from "../replication/ports/index.js";
+import type { Cancel, Clock, Logger, Timers } from "../runtime/index.js";
+import type { AnyDefinition } from "./application-state.js";
+import { MACHINE_LIMITS } from "./limits.js";
+import { type MachineImage, MachineState } from "./machine-state.js";
+import { decodeImage, encodeImage, toStream, totalBytes } from "./snapshot-codec.js";
+import { isSnapshotDue, type SnapshotSettings } from "./snapshot-schedule.js";
+import type { SnapshotStore } from "./snapshot-store.js";
+
+export interface DefinedStateMachineDeps {
+  readonly store: SnapshotStore;
+  readonly settings: SnapshotSettings;
+  readonly clusterId: string;
+  readonly nodeId: string;
+  readonly clock: Clock;
+  readonly timers: Timers;
+  readonly logger: Logger;
+  readonly onClosed?: (() => void) | undefined;
+}
+
+/** The `StateMachine` of a definition: a state in memory that is durable through snapshots. */
+export class DefinedStateMachine<State extends object> implements StateMachine {
+  /** Applying is synchronous, so queued batches hide the latency between the threads. */
+  readonly applyAheadMax = 4;
+  readonly #definition: AnyDefinition<State>;
+  readonly #deps: DefinedStateMachineDeps;
+  #state: MachineState<State>;
+  /** Of the newest snapshot on disk. */
+  #saved: Position;
+  /** The log may be truncated up to here. */
+  #durable: Position;
+  #stateBytes: number;
+  /** Since the last attempt to save. */
+  #backlog: { readonly index: number; readonly sinceMs: number; commandBytes: number };
+  /** Commands were applied since the last round trip through `snapshot` and `restore`. */
+  #isUnchecked = false;
+  #snapshotDefect: string | undefined;
+  /** Saves, restores and the close run one at a time. Never rejects. */
+  #queue: Promise<unknown> = Promise.resolve();
+  #timer: Cancel | undefined;
+  #failure: Error | undefined;
+  #closing: Promise<void> | undefined;
+
+  private constructor(
+    definition: AnyDefinition<State>,
+    deps: DefinedStateMachineDeps,
+    image: MachineImage | undefined,
+  ) {
+    this.#definition = definition;
+    this.#deps = deps;
+    this.#state = image
+      ? MachineState.fromImage(definition, image)
+      : MachineState.initial(definition);
+    this.#saved = this.#state.position;
+    this.#durable = this.#saved;
+    this.#stateBytes = image?.stateBytes ?? 0;
+    this.#backlog = this.#emptyBacklog();
+    this.#scheduleCheck();
+  }
+
+  /** Loads the newest valid snapshot; the replicator replays the log from there. */
+  static async open<State extends object>(
+    definition: AnyDefinition<State>,
+    deps: DefinedStateMachineDeps,
+  ): Promise<DefinedStateMachine<State>> {
+    return new DefinedStateMachine(definition, deps, await deps.store.load());
+  }
+
+  /** @throws ReplicationError after `apply` has thrown: the state may be half changed */
+  get state(): State {
+    return this.#validState().application.value;
+  }
+
+  /** Why no snapshot can be taken; undefined if the last attempt succeeded. */
+  get snapshotDefect(): string | undefined {
+    return this.#snapshotDefect;
+  }
+
+  applyBatch(entries: readonly Entry[], reportProgress = () => {}): readonly ApplyResult[] {
+    const state = this.#validState();
+    const results: ApplyResult[] = [];
+    try {
+      for (const entry of entries) {
+        const result = state.apply(entry, reportProgress);
+        if (result === undefined) continue;
+        results.push(result);
+        this.#backlog.commandBytes += entry.payload.length;
+        this.#isUnchecked = true;
+        reportProgress();
+      }
+    } catch (error) {
+      this.#failure = error as Error;
+      throw error;
+    }
+    return results;
+  }
+
+  getWALPosition(): Position {
+    return this.#state.position;
+  }
+
+  durablePosition(): Position {
+    return this.#durable;
+  }
+
+  flush(): Promise<Position> {
+    return this.#enqueue(async () => {
+      if (this.#state.position.index !== this.#saved.index) await this.#save();
+      this.#durable = this.#saved;
+      return this.#durable;
+    });
+  }
+
+  digest(): Digest {
+    const state = this.#validState();
+    if (this.#isUnchecked && this.#stateBytes <= MACHINE_LIMITS.smallStateBytes) {
+      try {
+        this.#checkRoundTrip(() => ({ stateBytes: state.application.serialize().length }));
+      } catch {
+        // Logged by the check. The replicas can still be compared.
+      }
+    }
+    return state.digest();
+  }
+
+  async snapshot(): Promise<SnapshotReader> {
+    const image = this.#capture();
+    const parts = await this.#encode(image);
+    return {
+      position: image.position,
+      sizeBytes: totalBytes(parts),
+      chunks: () => toStream(parts),
+      close: async () => {},
+    };
+  }
+
+  async restore(chunks: AsyncIterable<Uint8Array>): Promise<Position> {
+    const image = await decodeImage(chunks);
+    return this.#enqueue(async () => {
+      this.#validState();
+      const state = MachineState.fromImage(this.#definition, image);
+      // Older snapshots may belong to a diverged state or an abandoned history: retain none.
+      await this.#deps.store.save(image.position.index, await this.#encode(image), 1);
+      this.#state = state;
+      this.#saved = image.position;
+      this.#durable = image.position;
+      this.#stateBytes = image.stateBytes;
+      this.#backlog = this.#emptyBacklog();
+      return image.position;
+    });
+  }
+
+  close(): Promise<void> {
+    this.#timer?.();
+    this.#closing ??= this.#enqueue(async () => this.#deps.onClosed?.());
+    return this.#closing;
+  }
+
+  #validState(): MachineState<State> {
+    if (this.#failure !== undefined) throw this.#failure;
+    if (this.#closing === undefined) return this.#state;
+    throw new ReplicationError("CLOSED", "the state machine is closed");
+  }
+
+  #emptyBacklog() {
+    const { index } = this.#state.position;
+    return { index, sinceMs: this.#deps.clock.monotonicMs(), commandBytes: 0 };
+  }
+
+  #scheduleCheck(): void {
+    if (this.#closing !== undefined || this.#failure !== undefined) return;
+    this.#timer = this.#deps.timers.after(MACHINE_LIMITS.snapshotCheckMs, () => {
+      void this.#enqueue(() => this.#saveIfDue()).then(() => this.#scheduleCheck());
+    });
+  }
+
+  async #saveIfDue(): Promise<void> {
+    const { clock, settings, logger } = this.#deps;
+    const { index, sinceMs, commandBytes } = this.#backlog;
+    const backlog = {
+      entries: this.#state.position.index - index,
+      commandBytes,
+      elapsedMs: clock.monotonicMs() - sinceMs,
+      stateBytes: this.#stateBytes,
+    };
+    if (!isSnapshotDue(backlog, settings)) return;
+    try {
+      await this.#save();
+    } catch (error) {
+      // A defect of the definition has been logged, and a closed machine needs no snapshot.
+      if (error instanceof ReplicationError) return;
+      const text = "[snapshot] A snapshot could not be saved; the log is kept until one is";
+      logger.log("warn", "snapshot_failed", text, { reason: String(error) });
+    }
+  }
+
+  async #save(): Promise<void> {
+    const { store, settings, clock, logger } = this.#deps;
+    const startMs = clock.monotonicMs();
+    this.#backlog = this.#emptyBacklog();
+    const image = this.#capture();
+    const { index } = image.position;
+    const parts = await this.#encode(image);
+    await store.save(index, parts, settings.snapshotsRetained);
+    // The log keeps reaching back to the previous snapshot, in case this one becomes corrupt.
+    const hasFallback = settings.snapshotsRetained > 1 && this.#saved.index > 0;
+    this.#durable = hasFallback ? this.#saved : image.position;
+    this.#saved = image.position;
+    logger.log("info", "snapshot_saved", "[snapshot] Saved a snapshot", {
+      index,
+      sizeBytes: totalBytes(parts),
+      durationMs: Math.round(clock.monotonicMs() - startMs),
+    });
+  }
+
+  /** Synchronous, so the image is of exactly one position. */
+  #capture(): MachineImage {
+    const state = this.#validState();
+    return this.#checkRoundTrip(() => state.toImage());
+  }
+
+  #checkRoundTrip<T extends { readonly stateBytes: number }>(serialize: () => T): T {
+    this.#isUnchecked = false;
+    try {
+      const image = serialize();
+      this.#stateBytes = image.stateBytes;
+      this.#snapshotDefect = undefined;
+      return image;
+    } catch (error) {
+      this.#reportDefect(error as Partial<ReplicationError>);
+      throw error;
+    }
+  }
+
+  #reportDefect({ message, details }: Partial<ReplicationError>): void {
+    if (message === this.#snapshotDefect) return;
+    this.#snapshotDefect = message;
+    const text = `[snapshot] No snapshot is saved and the log grows: ${message}`;
+    this.#deps.logger.log("error", "snapshot_incomplete", text, {
+      index: this.#state.position.index,
+      stack: details?.stack,
+      hint: "snapshot() and restore() must cover the whole state, or digest() must exclude the rest; fix them and restart",
+    });
+  }
+
+  #encode(image: MachineImage): Promise<readonly Uint8Array[]> {
+    const { clusterId, nodeId, clock } = this.#deps;
+    return encodeImage(image, { clusterId, nodeId, createdAt: clock.wallMs() });
+  }
+
+  #enqueue<T>(task: () => Promise<T>): Promise<T> {
+    const result = this.#queue.then(task);
+    this.#queue = result.catch(() => {});
+    return result;
+  }
+}

@@ -1,0 +1,115 @@
+import { parseRequestId } from "../base/index.js";
+import {
+  type Health,
+  type ReadLevel,
+  type ReadOptions,
+  type Receipt,
+  ReplicationError,
+  type ReplicatorClient,
+  type WriteOptions,
+} from "../replication/index.js";
+import { READ_LEVELS } from "../replication/replicator.js";
+import type { DefinedStateMachine } from "./defined-state-machine.js";
+import { findNonJson } from "./json-check.js";
+import { JSON_COMMAND } from "./machine-state.js";
+
+export interface CommandOptions extends WriteOptions {
+  /**
+   * 1 to 128 printable ASCII characters. A command is applied once under its id, and a retry
+   * receives the first result. Generated if missing.
+   */
+  readonly requestId?: string | undefined;
+}
+
+export interface StateReadOptions
+  extends Pick<ReadOptions, "after" | "maxLagEntries" | "timeoutMs"> {
+  /** Default: `NORNICDB_CLUSTER_READ_CONSISTENCY`. */
+  readonly level?: ReadLevel | undefined;
+}
+
+/** Also a bookmark: pass it as `after` to read this write on another node. */
+export interface CommandReceipt<Result> extends Omit<Receipt, "result"> {
+  /** What `apply` returned. */
+  readonly result: Result;
+}
+
+/** One running node of a state machine; see `openStateMachine`. */
+export interface ReplicatedStateMachine<State, Command, Result> extends AsyncDisposable {
+  /** For leadership, membership and events. */
+  readonly replicator: ReplicatorClient;
+  /**
+   * Replicates a command through the leader, from any node.
+   * @throws ReplicationError: `COMMIT_UNKNOWN` if the command may have been applied; with any other
+   * code it was not
+   */
+  apply(command: Command, options?: CommandOptions): Promise<CommandReceipt<Result>>;
+  /**
+   * Runs `query` on this node's state once that satisfies the read level. `query` must be
+   * synchronous and must not change the state. Later commands change any object that it returns
+   * from the state, so copy what you keep.
+   */
+  read<T>(query: (state: Readonly<State>) => T, options?: StateReadOptions): Promise<T>;
+  /** As `Replicator.health`; `reason` also reports a snapshot that cannot be taken. */
+  health(): Promise<Health>;
+  /** Finishes the commands in flight, saves a snapshot and stops the node. Idempotent. */
+  close(): Promise<void>;
+}
+
+export class StateMachineNode<State extends object, Command, Result>
+  implements ReplicatedStateMachine<State, Command, Result>
+{
+  readonly replicator: ReplicatorClient;
+  readonly #machine: DefinedStateMachine<State>;
+  readonly #readLevel: ReadLevel;
+
+  constructor(
+    replicator: ReplicatorClient,
+    machine: DefinedStateMachine<State>,
+    readLevel: ReadLevel,
+  ) {
+    this.replicator = replicator;
+    this.#machine = machine;
+    this.#readLevel = readLevel;
+  }
+
+  async apply(command: Command, options: CommandOptions = {}): Promise<CommandReceipt<Result>> {
+    const problem = findNonJson(command, "command", true);
+    if (problem !== undefined) throw invalid("command", `${problem}, and commands must be JSON`);
+    const given = options.requestId;
+    const requestId = typeof given === "string" ? parseRequestId(given) : undefined;
+    if (given !== undefined && requestId === undefined) {
+      throw invalid("requestId", "requestId must be 1 to 128 printable ASCII characters");
+    }
+    const data = Buffer.from(JSON.stringify(command));
+    const receipt = await this.replicator.apply({ type: JSON_COMMAND, data, requestId }, options);
+    const { index, term, durability, replayed } = receipt;
+    const result = receipt.result === "" ? undefined : JSON.parse(receipt.result as string);
+    return { index, term, durability, replayed, result };
+  }
+
+  async read<T>(query: (state: Readonly<State>) => T, options: StateReadOptions = {}): Promise<T> {
+    const { level = this.#readLevel } = options;
+    if (!READ_LEVELS.includes(level)) {
+      throw invalid("level", `level must be one of ${READ_LEVELS.join(", ")}`);
+    }
+    await this.replicator.read(level, options);
+    return query(this.#machine.state);
+  }
+
+  async health(): Promise<Health> {
+    const health = await this.replicator.health();
+    return { ...health, reason: health.reason ?? this.#machine.snapshotDefect ?? null };
+  }
+
+  close(): Promise<void> {
+    return this.replicator.shutdown();
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+}
+
+function invalid(field: string, message: string): ReplicationError {
+  return new ReplicationError("INVALID", message, { field });
+}

@@ -1,0 +1,140 @@
+import { RequestMemory } from "../storage/request-memory.js";
+import { MACHINE_LIMITS } from "./limits.js";
+
+const WINDOW = MACHINE_LIMITS.rememberedRequestsMax;
+
+/** The numbers are stored in snapshots. */
+export const OutcomeKind = {
+  /** `text` is the result as JSON, or empty for undefined. */
+  applied: 0,
+  /** `text` is the error code, a colon and the message. */
+  rejected: 1,
+  /** Applied, without a result to return; `text` is the reason. */
+  unavailable: 2,
+  /** Applied; the result was dropped from the cache. */
+  evicted: 3,
+} as const;
+
+export interface Outcome {
+  readonly kind: number;
+  readonly text: string;
+}
+
+export interface CachedRequest extends Outcome {
+  /** CRC32 of the command, to detect another command under the same id. */
+  readonly checksum: number;
+}
+
+/** The window in log order; the last item belongs to the entry at the snapshot's position. */
+export interface RequestCacheImage {
+  readonly horizonMs: number;
+  readonly ids: readonly string[];
+  readonly texts: readonly string[];
+  readonly kinds: Uint8Array;
+  readonly checksums: Uint32Array;
+  readonly timestamps: Float64Array;
+}
+
+/**
+ * The idempotency cache: the outcomes of the most recent log entries, by request id. It is part of
+ * the replicated state, so its content depends only on the log.
+ */
+export class RequestCache {
+  // Ring buffers, indexed by log index modulo the window.
+  readonly #ids = new Array<string>(WINDOW).fill("");
+  readonly #texts = new Array<string>(WINDOW).fill("");
+  readonly #kinds = new Uint8Array(WINDOW);
+  readonly #checksums = new Uint32Array(WINDOW);
+  readonly #timestamps = new Float64Array(WINDOW);
+  readonly #lookup = new RequestMemory({ window: WINDOW, idAt: (at) => this.#ids[at % WINDOW] });
+  #resultChars = 0;
+  /** No result before this index is left to evict. */
+  #evictFrom = 0;
+
+  /** Moves the window; must be called for every entry, in order. */
+  advance(index: number, timestampMs: number): void {
+    const slot = index % WINDOW;
+    if (this.#kinds[slot] === OutcomeKind.applied) {
+      this.#resultChars -= (this.#texts[slot] as string).length;
+    }
+    this.#ids[slot] = "";
+    this.#texts[slot] = "";
+    this.#timestamps[slot] = timestampMs;
+    this.#lookup.advance(index, timestampMs);
+  }
+
+  find(requestId: string, index: number): CachedRequest | undefined {
+    const first = this.#lookup.find(requestId, index);
+    if (first === undefined) return undefined;
+    const slot = first % WINDOW;
+    return {
+      kind: this.#kinds[slot] as number,
+      text: this.#texts[slot] as string,
+      checksum: this.#checksums[slot] as number,
+    };
+  }
+
+  /** True for a UUIDv7 from before the window: it may have been applied. */
+  isExpired(requestId: string, timestampMs: number): boolean {
+    return this.#lookup.isExpired(requestId, timestampMs);
+  }
+
+  remember(requestId: string, index: number, checksum: number, { kind, text }: Outcome): void {
+    const slot = index % WINDOW;
+    const isResult = kind === OutcomeKind.applied;
+    this.#ids[slot] = requestId;
+    this.#texts[slot] = isResult ? text : text.slice(0, MACHINE_LIMITS.rememberedMessageCharsMax);
+    this.#kinds[slot] = kind;
+    this.#checksums[slot] = checksum;
+    this.#lookup.remember(requestId, index);
+    if (isResult) this.#resultChars += text.length;
+    if (this.#resultChars > MACHINE_LIMITS.rememberedResultCharsMax) this.#evict(index);
+  }
+
+  #evict(newest: number): void {
+    this.#evictFrom = Math.max(this.#evictFrom, newest - WINDOW + 1);
+    while (this.#resultChars > MACHINE_LIMITS.rememberedResultCharsMax) {
+      const slot = this.#evictFrom % WINDOW;
+      const text = this.#texts[slot] as string;
+      this.#evictFrom += 1;
+      if (this.#kinds[slot] !== OutcomeKind.applied || text === "") continue;
+      this.#resultChars -= text.length;
+      this.#texts[slot] = "";
+      this.#kinds[slot] = OutcomeKind.evicted;
+    }
+  }
+
+  toImage(lastIndex: number): RequestCacheImage {
+    const count = Math.min(lastIndex, WINDOW);
+    const image = {
+      horizonMs: this.#lookup.horizonMs,
+      ids: [] as string[],
+      texts: [] as string[],
+      kinds: new Uint8Array(count),
+      checksums: new Uint32Array(count),
+      timestamps: new Float64Array(count),
+    };
+    for (let at = 0; at < count; at += 1) {
+      const slot = (lastIndex - count + 1 + at) % WINDOW;
+      image.ids.push(this.#ids[slot] as string);
+      image.texts.push(this.#texts[slot] as string);
+      image.kinds[at] = this.#kinds[slot] as number;
+      image.checksums[at] = this.#checksums[slot] as number;
+      image.timestamps[at] = this.#timestamps[slot] as number;
+    }
+    return image;
+  }
+
+  static fromImage(image: RequestCacheImage, lastIndex: number): RequestCache {
+    const cache = new RequestCache();
+    cache.#lookup.reload(image.horizonMs, []);
+    for (const [at, requestId] of image.ids.entries()) {
+      const index = lastIndex - image.ids.length + 1 + at;
+      cache.advance(index, image.timestamps[at] as number);
+      if (requestId === "") continue;
+      const outcome = { kind: image.kinds[at] as number, text: image.texts[at] as string };
+      cache.remember(requestId, index, image.checksums[at] as number, outcome);
+    }
+    return cache;
+  }
+}

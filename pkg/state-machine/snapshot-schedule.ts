@@ -1,0 +1,30 @@
+import { MACHINE_LIMITS } from "./limits.js";
+
+export interface SnapshotSettings {
+  readonly snapshotIntervalMs: number;
+  readonly snapshotThresholdEntries: number;
+  readonly snapshotsRetained: number;
+}
+
+/** What has happened since the last snapshot. */
+export interface SnapshotBacklog {
+  readonly entries: number;
+  readonly commandBytes: number;
+  readonly elapsedMs: number;
+  /** Serialized size of the application's state when it was last measured. */
+  readonly stateBytes: number;
+}
+
+/**
+ * SM-5. Saving a large state at every threshold would make the cost of a write proportional to the
+ * state, so the log must first outgrow it (Ongaro's dissertation, section 5.1.2).
+ */
+export function isSnapshotDue(backlog: SnapshotBacklog, settings: SnapshotSettings): boolean {
+  const { entries, commandBytes, elapsedMs, stateBytes } = backlog;
+  const isOverThreshold = entries >= settings.snapshotThresholdEntries;
+  if (elapsedMs >= settings.snapshotIntervalMs) return commandBytes > 0 || isOverThreshold;
+  const { smallStateBytes, snapshotExpansionFactor } = MACHINE_LIMITS;
+  const isCheap =
+    stateBytes <= smallStateBytes || commandBytes >= snapshotExpansionFactor * stateBytes;
+  return isOverThreshold && isCheap;
+}

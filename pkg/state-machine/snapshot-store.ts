@@ -1,0 +1,121 @@
+import { isNoSpace } from "../base/index.js";
+import { StateMachineError } from "../replication/ports/index.js";
+import type { File, FileSystem, Logger } from "../runtime/index.js";
+import type { MachineImage } from "./machine-state.js";
+import { decodeImage, totalBytes } from "./snapshot-codec.js";
+
+/** A sequence number, then the log index. The index alone would not do: a standby can go back. */
+const SNAPSHOT_NAME = /^(\d{12})-\d+\.snapshot$/;
+const TEMPORARY_NAME = "snapshot.tmp";
+const CORRUPT_NAME = "snapshot.corrupt";
+const READ_BYTES = 1024 * 1024;
+
+export interface SnapshotStoreDeps {
+  readonly fileSystem: FileSystem;
+  readonly logger: Logger;
+  readonly directory: string;
+  /** Free space that a snapshot must leave for the log, in bytes. */
+  readonly reserveBytes: number;
+}
+
+/** Snapshot files in one directory. A file appears under its name only when complete and durable. */
+export class SnapshotStore {
+  readonly #deps: SnapshotStoreDeps;
+
+  private constructor(deps: SnapshotStoreDeps) {
+    this.#deps = deps;
+  }
+
+  static async open(deps: SnapshotStoreDeps): Promise<SnapshotStore> {
+    await deps.fileSystem.makeDirectory(deps.directory);
+    const store = new SnapshotStore(deps);
+    store.#removeTemporary();
+    // A killed process may have renamed a file without a sync, and the log is truncated behind it.
+    await deps.fileSystem.syncDirectory(deps.directory);
+    return store;
+  }
+
+  /** The newest valid snapshot. The last corrupt file is kept for inspection. */
+  async load(): Promise<MachineImage | undefined> {
+    const { fileSystem, logger } = this.#deps;
+    for (const name of this.#names().reverse()) {
+      const file = fileSystem.open(this.#path(name), "read");
+      try {
+        return await decodeImage(readFile(file)).finally(() => file.close());
+      } catch (error) {
+        if (!(error instanceof StateMachineError)) throw error;
+        fileSystem.rename(this.#path(name), this.#path(CORRUPT_NAME));
+        const text = "[snapshot] A snapshot is corrupt; recovering from an older one and the log";
+        logger.log("error", "snapshot_corrupt", text, { file: name, reason: error.message });
+      }
+    }
+    return undefined;
+  }
+
+  /**
+   * Writes a snapshot, then removes all but the newest `retain`.
+   * @throws StateMachineError `STORAGE_FULL`: the existing snapshots are unchanged
+   */
+  async save(index: number, parts: readonly Uint8Array[], retain: number): Promise<void> {
+    const { fileSystem, directory } = this.#deps;
+    const older = this.#names();
+    const sequence = Number(SNAPSHOT_NAME.exec(older.at(-1) ?? "")?.[1] ?? 0) + 1;
+    await this.#writeTemporary(parts);
+    const name = `${String(sequence).padStart(12, "0")}-${index}.snapshot`;
+    fileSystem.rename(this.#path(TEMPORARY_NAME), this.#path(name));
+    await fileSystem.syncDirectory(directory);
+    const obsolete = older.slice(0, Math.max(0, older.length + 1 - retain));
+    for (const old of obsolete) fileSystem.remove(this.#path(old));
+    if (obsolete.length > 0) await fileSystem.syncDirectory(directory);
+  }
+
+  async #writeTemporary(parts: readonly Uint8Array[]): Promise<void> {
+    const { fileSystem, directory, reserveBytes } = this.#deps;
+    const sizeBytes = totalBytes(parts);
+    const full = () =>
+      new StateMachineError(
+        "STORAGE_FULL",
+        `${directory} has no space for a snapshot of ${sizeBytes} bytes`,
+      );
+    if (fileSystem.freeBytes(directory) < sizeBytes + reserveBytes) throw full();
+    let file: File | undefined;
+    try {
+      file = fileSystem.open(this.#path(TEMPORARY_NAME), "create");
+      let offset = 0;
+      for (const part of parts) {
+        file.write(part, offset);
+        offset += part.length;
+      }
+      await file.sync();
+      file.close();
+    } catch (error) {
+      file?.close();
+      this.#removeTemporary();
+      throw isNoSpace(error) ? full() : error;
+    }
+  }
+
+  #removeTemporary(): void {
+    const { fileSystem } = this.#deps;
+    if (fileSystem.exists(this.#path(TEMPORARY_NAME)))
+      fileSystem.remove(this.#path(TEMPORARY_NAME));
+  }
+
+  /** Oldest first. */
+  #names(): string[] {
+    const { fileSystem, directory } = this.#deps;
+    return fileSystem.list(directory).filter((name) => SNAPSHOT_NAME.test(name));
+  }
+
+  #path(name: string): string {
+    return `${this.#deps.directory}/${name}`;
+  }
+}
+
+async function* readFile(file: File): AsyncIterable<Uint8Array> {
+  const sizeBytes = file.sizeBytes();
+  for (let offset = 0; offset < sizeBytes; offset += READ_BYTES) {
+    const chunk = new Uint8Array(Math.min(READ_BYTES, sizeBytes - offset));
+    yield chunk.subarray(0, file.read(chunk, offset));
+  }
+}

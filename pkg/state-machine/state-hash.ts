@@ -1,0 +1,181 @@
+import { types } from "node:util";
+import { crc32 } from "node:zlib";
+import { isPlainObject } from "./json-check.js";
+
+/*
+ * A structural hash of an application's state, 32 bits. It ignores what a correct snapshot may
+ * change: the order of properties, Map entries and Set members, object identity, and properties that
+ * are undefined. Replicas of different versions compare these hashes, so the algorithm is a format.
+ */
+
+/** Deeper states, and all cyclic ones, are hashed as a graph. */
+const TREE_DEPTH_MAX = 200;
+/** Longer strings are hashed natively. */
+const SHORT_STRING_CHARS = 48;
+const PATH_DEPTH_MAX = 12;
+
+const TAG = {
+  string: 1,
+  number: 2,
+  bigint: 3,
+  other: 4,
+  array: 5,
+  map: 6,
+  set: 7,
+  object: 8,
+  instance: 9,
+  bytes: 10,
+  date: 11,
+  reference: 12,
+} as const;
+
+const NUMBER = new Float64Array(1);
+const NUMBER_WORDS = new Int32Array(NUMBER.buffer);
+const TOO_DEEP = Symbol("too deep");
+
+export interface StateHash {
+  readonly hash: number;
+  /** The value contains class instances, whose private fields the hash cannot see. */
+  readonly hasInstances: boolean;
+}
+
+export function hashState(value: unknown): StateHash {
+  const hasher = new Hasher();
+  let hash: number;
+  try {
+    hash = hasher.tree(value, 0);
+  } catch (error) {
+    if (error !== TOO_DEEP) throw error;
+    hash = hasher.graph(value as object);
+  }
+  return { hash: hash >>> 0, hasInstances: hasher.hasInstances };
+}
+
+/** One round of MurmurHash3 with its finalizer. */
+export function mix(hash: number, word: number): number {
+  let mixed = (Math.imul(hash, 0xcc9e2d51) + 0xe6546b64) ^ word;
+  mixed = Math.imul(mixed ^ (mixed >>> 16), 0x85ebca6b);
+  mixed = Math.imul(mixed ^ (mixed >>> 13), 0xc2b2ae35);
+  return mixed ^ (mixed >>> 16);
+}
+
+export function hashString(text: string): number {
+  if (text.length > SHORT_STRING_CHARS) return mix(TAG.string, crc32(text));
+  let hash = 0x811c9dc5;
+  for (let at = 0; at < text.length; at += 1)
+    hash = Math.imul(hash ^ text.charCodeAt(at), 0x1000193);
+  return mix(TAG.string, hash);
+}
+
+function hashPrimitive(value: unknown): number {
+  switch (typeof value) {
+    case "string":
+      return hashString(value);
+    case "number":
+      if (value === 0 || Number.isNaN(value)) return mix(TAG.number, value === 0 ? 0 : 1);
+      NUMBER[0] = value;
+      return mix(mix(TAG.number, NUMBER_WORDS[0] as number), NUMBER_WORDS[1] as number);
+    case "bigint":
+      return mix(TAG.bigint, hashString(value.toString()));
+    case "function":
+      return TAG.other;
+    default:
+      return mix(TAG.other, hashString(String(value)));
+  }
+}
+
+const isObject = (value: unknown): value is object => typeof value === "object" && value !== null;
+
+class Hasher {
+  hasInstances = false;
+
+  tree(value: unknown, depth: number): number {
+    if (!isObject(value)) return hashPrimitive(value);
+    if (depth > TREE_DEPTH_MAX) throw TOO_DEEP;
+    return this.#object(value, (child) => this.tree(child, depth + 1));
+  }
+
+  /** Numbers the objects breadth-first and hashes each once, with references as numbers. */
+  graph(root: object): number {
+    const numbers = new Map<object, number>([[root, 0]]);
+    const reference = (child: unknown) =>
+      isObject(child) ? mix(TAG.reference, numbers.get(child) ?? -1) : hashPrimitive(child);
+    let hash = 0;
+    for (const object of numbers.keys()) {
+      for (const child of referencesOf(object)) {
+        if (!numbers.has(child)) numbers.set(child, numbers.size);
+      }
+      hash = mix(hash, this.#object(object, reference));
+    }
+    return hash;
+  }
+
+  #object(value: object, hashOf: (child: unknown) => number): number {
+    if (Array.isArray(value)) {
+      let hash: number = TAG.array;
+      for (const item of value) hash = mix(hash, hashOf(item));
+      return hash;
+    }
+    if (isPlainObject(value)) return mix(TAG.object, sumOfProperties(value, hashOf));
+    let sum = 0;
+    if (types.isMap(value)) {
+      for (const [key, item] of value) sum = (sum + mix(hashOf(key), hashOf(item))) | 0;
+      return mix(TAG.map, sum);
+    }
+    if (types.isSet(value)) {
+      for (const item of value) sum = (sum + hashOf(item)) | 0;
+      return mix(TAG.set, sum);
+    }
+    if (types.isDate(value)) return mix(TAG.date, hashPrimitive(value.getTime()));
+    if (types.isRegExp(value)) return hashString(String(value));
+    if (types.isAnyArrayBuffer(value)) return mix(TAG.bytes, crc32(new Uint8Array(value)));
+    if (ArrayBuffer.isView(value)) {
+      const bytes = new Uint8Array(value.buffer, value.byteOffset, value.byteLength);
+      return mix(TAG.bytes, crc32(bytes));
+    }
+    this.hasInstances = true;
+    return mix(TAG.instance, sumOfProperties(value, hashOf));
+  }
+}
+
+function sumOfProperties(value: object, hashOf: (child: unknown) => number): number {
+  let sum = 0;
+  for (const key of Object.keys(value)) {
+    const item = (value as Record<string, unknown>)[key];
+    if (item !== undefined) sum = (sum + mix(hashString(key), hashOf(item))) | 0;
+  }
+  return sum;
+}
+
+/** The objects that `value` refers to, in an order that does not depend on insertion order. */
+function referencesOf(value: object): object[] {
+  if (types.isSet(value)) return [...value].filter(isObject);
+  const children = [...childrenOf(value)].filter((pair) => pair.some(isObject));
+  const rank = (key: unknown) => (isObject(key) ? 0 : hashPrimitive(key));
+  return children
+    .sort(([one], [other]) => rank(one) - rank(other))
+    .flat()
+    .filter(isObject);
+}
+
+function childrenOf(value: object): ReadonlyMap<unknown, unknown> {
+  if (types.isMap(value)) return value;
+  if (Array.isArray(value)) return new Map(value.entries());
+  return new Map(ArrayBuffer.isView(value) ? [] : Object.entries(value));
+}
+
+/**
+ * Locates a difference between two values whose hashes differ.
+ * @returns a path such as `state.users`. It stops at a Map, whose keys are user data.
+ */
+export function findDifference(one: unknown, other: unknown, path: string, depth = 0): string {
+  if (!isObject(one) || !isObject(other) || depth > PATH_DEPTH_MAX) return path;
+  if (types.isMap(one) || Array.isArray(one)) return path;
+  const [ours, theirs] = [childrenOf(one), childrenOf(other)];
+  for (const key of new Set([...ours.keys(), ...theirs.keys()])) {
+    const [mine, yours] = [ours.get(key), theirs.get(key)];
+    if (hashState(mine).hash === hashState(yours).hash) continue;
+    return findDifference(mine, yours, `${path}.${String(key)}`, depth + 1);
+  }
+  return path;
+}

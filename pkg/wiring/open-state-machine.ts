@@ -1,0 +1,116 @@
+import path from "node:path";
+import type { Config } from "../config/index.js";
+import { ReplicationError } from "../replication/index.js";
+import type { Logger } from "../runtime/index.js";
+import {
+  DefinedStateMachine,
+  defineStateMachine,
+  type ReplicatedStateMachine,
+  SnapshotStore,
+  type StateMachineDefinition,
+  StateMachineNode,
+} from "../state-machine/index.js";
+import { type CreateReplicatorOptions, createReplicatorOn } from "./create-replicator.js";
+import { databaseFile, openFolders } from "./data-layout.js";
+import { type NodeSystem, nodeSystem } from "./node-system.js";
+
+/** An application without a logger must still learn that its replicas diverge. */
+const errorsAsWarnings: Logger = {
+  log: (level, event, message, fields = {}) => {
+    if (level !== "error") return;
+    process.emitWarning(message, { code: event, detail: JSON.stringify(fields) });
+  },
+  child: () => errorsAsWarnings,
+};
+
+/**
+ * Starts a node of a state machine in the configured mode: loads its newest snapshot from
+ * `config.dataDir` and replays the log. Without a logger, errors become process warnings.
+ * @throws ReplicationError `INVALID` for `multi_region`; `STORAGE_FAILED` if the state cannot be
+ * recovered
+ */
+export async function openStateMachine<State extends object, Command, Result, Snapshot>(
+  definition: StateMachineDefinition<State, Command, Result, Snapshot>,
+  config: Config,
+  options: CreateReplicatorOptions = {},
+): Promise<ReplicatedStateMachine<State, Command, Result>> {
+  const system = nodeSystem();
+  const { logger = errorsAsWarnings, network = system.network } = options;
+  checkConfig(config, system);
+  defineStateMachine(definition);
+  const folders = { dataDir: config.dataDir, replicationDir: config.cluster.dataDir };
+  const lock = await openFolders(folders, system.fileSystem, logger);
+  let isLocked = true;
+  const onClosed = () => {
+    if (isLocked) lock.release();
+    isLocked = false;
+  };
+  try {
+    const all = { ...options, logger, onClosed };
+    return await openStateMachineOn({ ...system, network }, definition, config, all);
+  } catch (error) {
+    onClosed();
+    throw error;
+  }
+}
+
+/** The same on a machine that may be simulated. */
+export async function openStateMachineOn<State extends object, Command, Result, Snapshot>(
+  system: NodeSystem,
+  definition: StateMachineDefinition<State, Command, Result, Snapshot>,
+  config: Config,
+  options: CreateReplicatorOptions & { readonly logger: Logger; readonly onClosed?: () => void },
+): Promise<ReplicatedStateMachine<State, Command, Result>> {
+  const { logger, onClosed } = options;
+  const store = await SnapshotStore.open({
+    fileSystem: system.fileSystem,
+    logger,
+    directory: path.join(config.dataDir, "snapshots"),
+    // A node that is short of space frees its log by saving a snapshot, so half the reserve is usable.
+    reserveBytes: config.diskReserveBytes / 2,
+  });
+  const machine = await DefinedStateMachine.open<State>(definition, {
+    ...system,
+    store,
+    settings: config.logKeeping,
+    clusterId: config.cluster.clusterId,
+    nodeId: config.nodeId ?? "",
+    logger,
+    onClosed,
+  });
+  const limits = {
+    // The machine applies the threshold; the log follows every snapshot.
+    compactionThresholdEntries: 1,
+    segmentEntries: config.logKeeping.snapshotThresholdEntries,
+    ...options.limits,
+  };
+  let replicator: ReturnType<typeof createReplicatorOn> | undefined;
+  try {
+    replicator = createReplicatorOn(system, config, machine, { ...options, limits });
+    await replicator.start();
+    return new StateMachineNode(replicator, machine, config.cluster.readConsistency);
+  } catch (error) {
+    await replicator?.shutdown().catch(() => {});
+    await machine.close();
+    throw error;
+  }
+}
+
+function checkConfig(config: Config, { fileSystem }: NodeSystem): void {
+  if (config.mode === "multi_region") {
+    throw new ReplicationError(
+      "INVALID",
+      "defineStateMachine does not support multi_region: regions apply concurrent writes in different orders, so the state needs conflict resolution, which only the built-in graph has",
+      {
+        field: "NORNICDB_CLUSTER_MODE",
+        hint: "use raft with members in several regions, or openGraph",
+      },
+    );
+  }
+  if (fileSystem.exists(databaseFile(config))) {
+    throw new ReplicationError("INVALID", `${config.dataDir} holds a graph, not a state machine`, {
+      field: "NORNICDB_DATA_DIR",
+      hint: "choose another directory",
+    });
+  }
+}
