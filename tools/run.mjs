@@ -81,7 +81,8 @@ function buildTypes() {
   const types = at("node_modules/@types/better-sqlite3/index.d.ts");
   copyFileSync(types, path.join(folder, "better-sqlite3.d.cts"));
   // The same for programs in CommonJS, which get an entry of their own.
-  for (const name of ["index", "start-test-server", "test-server"]) {
+  const testing = ["index", "start-test-server", "test-server", "simulate", "simulation"];
+  for (const name of [...testing, "../../pkg/state-machine/definition"]) {
     const declared = at("dist/types/cmd/testing", name);
     const own = readFileSync(`${declared}.d.ts`, "utf8").replaceAll('.js"', '.cjs"');
     writeFileSync(`${declared}.d.cts`, own);

@@ -30,7 +30,22 @@ const { records } = await graph.query("MATCH (p:Person) RETURN p.name AS name");
 await graph.close();
 console.log(JSON.stringify(records));
 `;
+/** A state machine on one node, then in the simulator. */
+const MACHINE = `const machine = defineStateMachine({
+  initial: () => ({ names: [] }),
+  apply: (state, name) => void state.names.push({ name }),
+});
+await simulate({ machine, command: () => "Grace", seeds: 1, commands: 10 });
+const env = { NORNICDB_DATA_DIR: "./machine-" + process.argv[2] };
+const node = await openStateMachine(machine, loadConfig({ env }).config);
+await node.apply("Ada");
+console.log(await node.read((state) => JSON.stringify(state.names)));
+await node.close();
+`;
+const MACHINE_NAMES = "{ defineStateMachine, loadConfig, openStateMachine }";
 const PROGRAMS = {
+  "machine.mjs": `import ${MACHINE_NAMES} from "nornic-replication";\nimport { simulate } from "nornic-replication/testing";\n${MACHINE}`,
+  "machine.cjs": `const ${MACHINE_NAMES} = require("nornic-replication");\nconst { simulate } = require("nornic-replication/testing");\n(async () => {\n${MACHINE}})();\n`,
   "app.mjs": `import { openGraph } from "nornic-replication";\n${USE}`,
   "app.cjs": `const { openGraph } = require("nornic-replication");\n(async () => {\n${USE}})();\n`,
 };
@@ -43,6 +58,16 @@ export async function names(): Promise<string[]> {
   const { records } = await graph.query<{ name: string }>("MATCH (p) RETURN p.name AS name");
   await graph.close();
   return records.map(({ name }) => name);
+}
+const machine = e0.defineStateMachine({
+  initial: () => ({ total: 0 }),
+  apply: (state, amount: number) => (state.total += amount),
+});
+export async function total(config: e0.Config): Promise<number> {
+  await e2.simulate({ machine, command: (random) => random.between(1, 9), invariant: (state) => state.total > 0 });
+  // @ts-expect-error: commands are numbers
+  await e2.simulate({ machine, command: () => "1" });
+  return (await (await e0.openStateMachine(machine, config)).apply(1)).result;
 }
 `;
 const TYPESCRIPT = {

@@ -39,3 +39,4 @@ export {
 } from "./new-history.js";
 export { isNoSpace } from "./no-space.js";
 export { compareUtf8 } from "./text-order.js";
+export { once } from "./once.js";

@@ -1,4 +1,4 @@
-import { closeInOrder, parseNodeId } from "../base/index.js";
+import { closeInOrder, once, parseNodeId } from "../base/index.js";
 import type { Config } from "../config/index.js";
 import { settingOf } from "../config/settings.js";
 import {
@@ -53,6 +53,14 @@ export function createReplicator(
   const system = nodeSystem();
   const { network = system.network } = options;
   return createReplicatorOn({ ...system, network }, config, storage, options);
+}
+
+const loadHost = once(() => import("./open-host.js"));
+
+/** For simulations: loading a module takes real time, during which simulated time would run on. */
+export async function preloadModes(): Promise<void> {
+  const { loadHaMode, loadRaftMode } = await loadHost();
+  await Promise.all([loadHaMode(), loadRaftMode()]);
 }
 
 /** The same on a machine that may be simulated; `config.cluster.threads` is `single` then. */
@@ -166,7 +174,7 @@ async function openOn(
     return openWorkerChannel({ setup, limits, stateMachine, logger, timers: system.timers });
   }
   // Most have it in its own thread: then this one need not load it.
-  const { openHost } = await import("./open-host.js");
+  const { openHost } = await loadHost();
   const metrics = options.metrics ?? noMetrics;
   const readMetrics = async () => ({});
   let deliver: (message: FromNode) => void = () => {};

@@ -1,4 +1,4 @@
-import type { JsonValue } from "../base/index.js";
+import { type JsonValue, once } from "../base/index.js";
 import {
   ApplyWatchdog,
   type FromNode,
@@ -35,6 +35,9 @@ export interface Host {
   start(): Promise<void>;
   onMessage(message: ToNode): void;
 }
+
+export const loadHaMode = once(() => import("./open-ha-mode.js"));
+export const loadRaftMode = once(() => import("./open-raft-mode.js"));
 
 /** Deletes are taken while the disk is nearly full: they are the way out. */
 export function onlyDeletes(payload: Uint8Array): boolean {
@@ -76,7 +79,7 @@ export async function openHost(parts: OpenHostParts): Promise<Host> {
     };
     const { nodeId, clusterId } = setup.identity;
     if (setup.ha !== undefined) {
-      const { openHaMode } = await import("./open-ha-mode.js");
+      const { openHaMode } = await loadHaMode();
       const identity = { mode: "ha_standby" as const, nodeId, clusterId };
       return new NodeHost({ ...common, identity, mode: await openHaMode(levelled, setup.ha, log) });
     }
@@ -88,7 +91,7 @@ export async function openHost(parts: OpenHostParts): Promise<Host> {
         mode: new StandaloneMode({ nodeId, log, level }),
       });
     }
-    const { openRaftMode, openRegionMode } = await import("./open-raft-mode.js");
+    const { openRaftMode, openRegionMode } = await loadRaftMode();
     const { region } = setup.raft;
     const mode = region === undefined ? ("raft" as const) : ("multi_region" as const);
     const identity = { mode, nodeId, clusterId };

@@ -1,0 +1,73 @@
+import type { StateMachineDefinition } from "../../pkg/state-machine/definition.js";
+
+/** Seeded randomness: the same seed gives the same values. */
+export interface SimulationRandom {
+  /** An integer from `low` to `high`, both included. */
+  between(low: number, high: number): number;
+  pick<T>(choices: readonly T[]): T;
+  /** True in `numerator` of `denominator` calls. */
+  chance(numerator: number, denominator: number): boolean;
+}
+
+export interface SimulationOptions<State extends object, Command, Result, Snapshot = unknown> {
+  readonly machine: StateMachineDefinition<State, Command, Result, Snapshot>;
+  /** Generates the next command of a client. */
+  command(random: SimulationRandom): NoInfer<Command>;
+  /** Runs on every replica after every command. It fails by throwing or by returning false. */
+  invariant?(state: Readonly<NoInfer<State>>): unknown;
+  /** Number of runs. Default: 100, or 1 if `seed` is given. */
+  readonly seeds?: number | undefined;
+  /** Seed of the first run; the others follow it. Default: 1. */
+  readonly seed?: number | undefined;
+  /** Three nodes (`raft`, the default), a pair in `sync` with a witness, or one node. */
+  readonly mode?: "raft" | "ha_standby" | "standalone" | undefined;
+  /** Commands in each run. Default: 100. */
+  readonly commands?: number | undefined;
+  /** Receives every fault, command and log line, with its simulated time. */
+  log?(line: string): void;
+}
+
+/** Totals over all runs. */
+export interface SimulationReport {
+  readonly seeds: number;
+  readonly applied: number;
+  readonly rejected: number;
+  readonly crashes: number;
+  readonly partitions: number;
+  readonly snapshotsSaved: number;
+  /** Snapshots that a replica received from another one. */
+  readonly snapshotsTransferred: number;
+  /** A hash of every simulated event: equal for equal options and code. */
+  readonly trace: string;
+}
+
+/**
+ * - `invariant`: the invariant failed.
+ * - `nondeterminism`: the same commands gave different states or results.
+ * - `snapshot`: a restored snapshot differs from the state, or behaves differently.
+ * - `exception`: the state machine threw, or a command or result is not JSON.
+ * - `replication`: a write was lost or applied twice, or the cluster did not recover.
+ */
+export type SimulationFailureKind =
+  | "invariant"
+  | "nondeterminism"
+  | "snapshot"
+  | "exception"
+  | "replication";
+
+/** The first run that failed. `cause` is the application's exception, if there was one. */
+export class SimulationError extends Error {
+  override readonly name = "SimulationError";
+
+  constructor(
+    readonly kind: SimulationFailureKind,
+    readonly seed: number,
+    description: string,
+    options?: { readonly cause?: unknown },
+  ) {
+    super(
+      `seed ${seed}: ${description}\nReplay it with { seed: ${seed}, seeds: 1, log: console.log }`,
+      options,
+    );
+  }
+}

@@ -1,0 +1,93 @@
+import type { StateMachineDefinition } from "../../../pkg/state-machine/definition.js";
+import type { RunContext } from "./run-context.js";
+import type { Sandbox } from "./simulated-globals.js";
+
+/** One call of `apply`. */
+export interface Step {
+  readonly index: number;
+  readonly timestampMs: number;
+  readonly requestId: string;
+  /** As JSON: `apply` may keep and change the object. */
+  readonly command: string;
+}
+
+interface RecordedSnapshot {
+  readonly snapshot: unknown;
+  readonly history: Step[];
+}
+
+/**
+ * Records the commands that led to each state. The history travels in snapshots, so it shows exactly
+ * what a replica contains after any number of crashes and transfers.
+ */
+export class Recording {
+  readonly #context: RunContext;
+  readonly #histories = new WeakMap<object, Step[]>();
+  #latest: readonly Step[] = [];
+
+  constructor(context: RunContext) {
+    this.#context = context;
+  }
+
+  /** The history of the replica that applied a command most recently. */
+  get latest(): readonly Step[] {
+    return this.#latest;
+  }
+
+  historyOf(state: object): Step[] {
+    return this.#histories.get(state) ?? [];
+  }
+
+  /** The application's definition as one node runs it. */
+  instrument(
+    node: string,
+    sandbox: Sandbox,
+  ): StateMachineDefinition<object, unknown, unknown, RecordedSnapshot> {
+    const { machine } = this.#context.options;
+    return {
+      initial: () => sandbox(() => machine.initial()),
+      apply: (state, command, context) => {
+        const { index, timestampMs, requestId } = context;
+        const step = { index, timestampMs, requestId, command: JSON.stringify(command) };
+        const history = this.historyOf(state);
+        history.push(step);
+        this.#histories.set(state, history);
+        this.#latest = history;
+        try {
+          return sandbox(() => machine.apply(state, command, context));
+        } finally {
+          sandbox(() => this.#checkInvariant(node, state, step));
+        }
+      },
+      snapshot: (state) => ({
+        snapshot: sandbox(() => (machine.snapshot ? machine.snapshot(state) : state)),
+        history: this.historyOf(state),
+      }),
+      restore: ({ snapshot, history }) => {
+        const state = sandbox(() => (machine.restore ? machine.restore(snapshot) : snapshot));
+        if (typeof state === "object" && state !== null) this.#histories.set(state, history);
+        return state as object;
+      },
+      ...(machine.digest && { digest: (state) => sandbox(() => machine.digest?.(state)) }),
+    };
+  }
+
+  #checkInvariant(node: string, state: object, step: Step): void {
+    const context = this.#context;
+    const failed = () => `the invariant failed on node ${node} after ${describeStep(step)}`;
+    try {
+      const verdict = context.options.invariant?.(state);
+      if (verdict === false) context.fail("invariant", failed());
+      if (verdict instanceof Promise) {
+        verdict.catch(() => {});
+        context.fail("exception", "the invariant must be synchronous");
+      }
+    } catch (error) {
+      context.fail("invariant", `${failed()}: ${(error as Error)?.message ?? error}`, error);
+    }
+  }
+}
+
+export function describeStep({ index, command }: Step): string {
+  return `entry ${index}, ${command.slice(0, 200)}`;
+}

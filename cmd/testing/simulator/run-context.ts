@@ -1,0 +1,46 @@
+import { type SeededRandom, seededRandom, VirtualTime } from "../../../pkg/simulation/index.js";
+import type { SimulationFailureKind, SimulationOptions, SimulationReport } from "../simulation.js";
+
+export interface RunOptions extends SimulationOptions<object, unknown, unknown> {
+  readonly seed: number;
+  readonly mode: "raft" | "ha_standby" | "standalone";
+  readonly commands: number;
+}
+
+export interface Failure {
+  readonly kind: SimulationFailureKind;
+  readonly description: string;
+  readonly cause?: unknown;
+}
+
+export type Totals = Record<Exclude<keyof SimulationReport, "seeds" | "trace">, number>;
+
+/** What all parts of one run share. */
+export class RunContext {
+  readonly time = new VirtualTime();
+  readonly random: SeededRandom;
+  readonly options: RunOptions;
+  readonly totals: Totals;
+  /** The first one ends the run. */
+  failure: Failure | undefined;
+
+  constructor(options: RunOptions, totals: Totals) {
+    this.options = options;
+    this.totals = totals;
+    this.random = seededRandom(`state-machine-${options.seed}`);
+  }
+
+  fail(kind: SimulationFailureKind, description: string, cause?: unknown): void {
+    this.failure ??= { kind, description, cause };
+  }
+
+  log(line: string): void {
+    this.options.log?.(`${(this.time.monotonicMs() / 1_000).toFixed(3).padStart(8)} s  ${line}`);
+  }
+
+  sleep(lowMs: number, highMs = lowMs): Promise<void> {
+    return new Promise((resolve) => {
+      this.time.after(this.random.between(lowMs, highMs), resolve);
+    });
+  }
+}

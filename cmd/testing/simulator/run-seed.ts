@@ -1,0 +1,140 @@
+import { hashApplication } from "../../../pkg/state-machine/application-state.js";
+import { defineStateMachine } from "../../../pkg/state-machine/definition.js";
+import { OutcomeKind } from "../../../pkg/state-machine/request-cache.js";
+import { preloadModes } from "../../../pkg/wiring/create-replicator.js";
+import { Recording, type Step } from "./recording.js";
+import { type Reference, replay } from "./replay.js";
+import { type Failure, RunContext, type RunOptions, type Totals } from "./run-context.js";
+import { SimCluster } from "./sim-cluster.js";
+import { Workload } from "./workload.js";
+
+const CONVERGENCE_TIMEOUT_MS = 120_000;
+
+export interface RunResult {
+  readonly failure: Failure | undefined;
+  readonly trace: string;
+}
+
+interface Replica {
+  readonly name: string;
+  readonly history: readonly Step[];
+  readonly hash: number;
+}
+
+/**
+ * One run: faults while clients work, then none. The replicas must converge, and agree with a replay
+ * of their history and with every acknowledgement.
+ * @param previousTrace - of the run before, so that the last trace covers all runs
+ */
+export async function runSeed(
+  options: RunOptions,
+  totals: Totals,
+  previousTrace: string,
+): Promise<RunResult> {
+  defineStateMachine(options.machine);
+  await preloadModes();
+  const context = new RunContext(options, totals);
+  const recording = new Recording(context);
+  context.time.trace.note("previous", previousTrace);
+  let isDone = false;
+  void scenario(context, recording)
+    .catch((error: unknown) => context.fail("exception", String(error), error))
+    .finally(() => {
+      isDone = true;
+    });
+  // Every wait of the scenario has a timeout in simulated time.
+  const limit = { ticksMax: Number.POSITIVE_INFINITY };
+  await context.time.runUntil(() => isDone || context.failure !== undefined, limit);
+  return { failure: diagnose(context, recording), trace: context.time.trace.digest() };
+}
+
+/** A symptom in the cluster often has a cause that a replay can name exactly. */
+function diagnose(context: RunContext, recording: Recording): Failure | undefined {
+  if (context.failure === undefined) return undefined;
+  const replayed = replay(context, recording.latest);
+  return "kind" in replayed ? replayed : context.failure;
+}
+
+async function scenario(context: RunContext, recording: Recording): Promise<void> {
+  const cluster = new SimCluster(context, recording);
+  const workload = new Workload(context, cluster.hosts);
+  await cluster.start();
+  let isWorking = true;
+  const work = workload.run().finally(() => {
+    isWorking = false;
+  });
+  const injectFaults = async () => {
+    // A pair whose first primary fails before it has met its standby waits for an operator.
+    while (isWorking && recording.latest.length === 0) await context.sleep(100);
+    while (isWorking) {
+      await context.sleep(0, 1_000);
+      await cluster.injectFault();
+      await context.sleep(0, 3_000);
+    }
+  };
+  await Promise.all([work, injectFaults()]);
+  const replicas = await converge(context, cluster, recording);
+  if (replicas === undefined) return;
+  const { history } = replicas[0] as Replica;
+  const reference = replay(context, history);
+  if ("kind" in reference) {
+    context.failure ??= reference;
+    return;
+  }
+  for (const { name, hash } of replicas) {
+    if (hash === reference.hash) continue;
+    const description = `apply is not deterministic: node ${name} differs from a replay of its commands`;
+    context.fail("nondeterminism", description);
+  }
+  checkAcknowledgements(context, history, reference, workload.acknowledged);
+}
+
+/** Waits until every node has the same, complete history. */
+async function converge(
+  context: RunContext,
+  { hosts }: SimCluster,
+  recording: Recording,
+): Promise<readonly Replica[] | undefined> {
+  const deadlineMs = context.time.monotonicMs() + CONVERGENCE_TIMEOUT_MS;
+  while (context.time.monotonicMs() < deadlineMs) {
+    const reads = hosts.map(({ name, process }) => {
+      const describe = (state: object): Replica => ({
+        name,
+        history: [...recording.historyOf(state)],
+        hash: hashApplication(context.options.machine, state),
+      });
+      return process?.node?.read(describe, { level: "QUORUM" }).catch(() => undefined);
+    });
+    const replicas = (await Promise.all(reads)).filter((replica) => replica !== undefined);
+    const histories = new Set(replicas.map(({ history }) => JSON.stringify(history)));
+    if (replicas.length === hosts.length && histories.size === 1) return replicas;
+    await context.sleep(200);
+  }
+  context.fail("replication", "the replicas did not converge after the last fault");
+  return undefined;
+}
+
+function checkAcknowledgements(
+  context: RunContext,
+  history: readonly Step[],
+  { outcomes }: Reference,
+  acknowledged: ReadonlyMap<string, string>,
+): void {
+  const applied = new Set<string>();
+  for (const [at, { kind, text }] of outcomes.entries()) {
+    if (kind === OutcomeKind.rejected) continue;
+    // The retry of a rejected request continues as `id~2`.
+    const [id = ""] = (history[at] as Step).requestId.split("~");
+    const result = acknowledged.get(id);
+    if (applied.has(id)) context.fail("replication", `${id} was applied twice`);
+    else if (result === undefined) context.fail("replication", `${id} was rejected and applied`);
+    else if (result !== text) {
+      const description = `apply is not deterministic: ${id} returned ${result}, but ${text} in a replay`;
+      context.fail("nondeterminism", description);
+    }
+    applied.add(id);
+  }
+  for (const id of acknowledged.keys()) {
+    if (!applied.has(id)) context.fail("replication", `${id} was acknowledged and is lost`);
+  }
+}

@@ -1,0 +1,122 @@
+import { type Deferred, deferred } from "../../../pkg/base/index.js";
+import { type Config, loadConfig } from "../../../pkg/config/index.js";
+import type { Logger } from "../../../pkg/runtime/index.js";
+import {
+  type NodeTime,
+  ProcessNetwork,
+  type SeededRandom,
+  SimDisk,
+  type SimNetwork,
+} from "../../../pkg/simulation/index.js";
+import type { ReplicatedStateMachine } from "../../../pkg/state-machine/index.js";
+import { openStateMachineOn } from "../../../pkg/wiring/open-state-machine.js";
+import type { SimulationFailureKind } from "../simulation.js";
+import type { Recording } from "./recording.js";
+import type { RunContext } from "./run-context.js";
+import { createSandbox } from "./simulated-globals.js";
+
+/** Log events that no simulated fault justifies. */
+const FAILURES: Readonly<Record<string, SimulationFailureKind>> = {
+  apply_not_deterministic: "nondeterminism",
+  replica_differs: "nondeterminism",
+  snapshot_incomplete: "snapshot",
+  node_failed: "replication",
+  log_lost: "replication",
+  storage_lost: "replication",
+  snapshot_corrupt: "replication",
+};
+
+export interface SimProcess {
+  readonly clock: NodeTime;
+  readonly network: ProcessNetwork;
+  /** Resolves at the crash: calls into the process never settle after it. */
+  readonly crashed: Deferred<undefined>;
+  /** Set once the node has started. */
+  node?: ReplicatedStateMachine<object, unknown, unknown>;
+}
+
+export interface SimHostDeps {
+  readonly context: RunContext;
+  readonly recording: Recording;
+  readonly network: SimNetwork;
+}
+
+/** A host with its disk, on which the process of one node is started and crashed. */
+export class SimHost {
+  readonly name: string;
+  process: SimProcess | undefined;
+  readonly #deps: SimHostDeps;
+  readonly #config: Config;
+  readonly #random: SeededRandom;
+  readonly #disk: SimDisk;
+  #starts = 0;
+
+  constructor(name: string, env: Readonly<Record<string, string>>, deps: SimHostDeps) {
+    this.name = name;
+    this.#deps = deps;
+    this.#config = loadConfig({ env }).config;
+    this.#random = deps.context.random.fork(`host-${name}`);
+    this.#disk = new SimDisk({ time: deps.context.time, random: this.#random.fork("disk") });
+    this.#disk.syncDelayMs = this.#random.pick([0, 1, 5, 30]);
+  }
+
+  start(): void {
+    if (this.process !== undefined) return;
+    const { context, recording } = this.#deps;
+    this.#starts += 1;
+    const random = this.#random.fork(`process-${this.#starts}`);
+    const clock = context.time.clock({ skewMs: random.between(-500, 500) });
+    const network = new ProcessNetwork(this.#deps.network.host(this.name), clock);
+    const process: SimProcess = { clock, network, crashed: deferred() };
+    this.process = process;
+    const system = { clock, timers: clock, random, fileSystem: this.#disk, network };
+    const definition = recording.instrument(this.name, createSandbox(clock, random.fork("app")));
+    context.log(`${this.name} starts`);
+    openStateMachineOn(system, definition, this.#config, { logger: this.#logger(process) }).then(
+      (node) => {
+        process.node = node;
+      },
+      (error: Error) => {
+        if (this.process !== process) return;
+        context.fail("replication", `node ${this.name} does not start: ${error.message}`, error);
+      },
+    );
+  }
+
+  /** A power failure also loses or tears what was not synced, and resets no connection. */
+  crash(how: "kill" | "power failure"): void {
+    const { process, name } = this;
+    if (process === undefined) return;
+    const { context, network } = this.#deps;
+    context.log(`${name} crashes: ${how}`);
+    context.totals.crashes += 1;
+    this.process = undefined;
+    process.clock.halt();
+    process.network.end();
+    if (how === "kill") {
+      this.#disk.kill();
+      network.killHost(name);
+    } else {
+      this.#disk.crash();
+      network.vanishHost(name);
+    }
+    process.crashed.resolve(undefined);
+  }
+
+  #logger(process: SimProcess): Logger {
+    const { context } = this.#deps;
+    const logger: Logger = {
+      log: (level, event, message, fields = {}) => {
+        if (level === "debug" || this.process !== process) return;
+        const line = `${message} ${JSON.stringify(fields)}`;
+        context.log(`${this.name}: ${line}`);
+        if (event === "snapshot_saved") context.totals.snapshotsSaved += 1;
+        if (event === "snapshot_received") context.totals.snapshotsTransferred += 1;
+        const kind = FAILURES[event];
+        if (kind !== undefined) context.fail(kind, `node ${this.name}: ${line}`);
+      },
+      child: () => logger,
+    };
+    return logger;
+  }
+}

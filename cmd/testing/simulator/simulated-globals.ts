@@ -1,0 +1,38 @@
+import type { Clock, Random } from "../../../pkg/runtime/index.js";
+
+export type Sandbox = <T>(run: () => T) => T;
+
+/**
+ * Runs synchronous application code with a simulated `Date`, `performance.now` and `Math.random`.
+ * Real clocks often agree within a millisecond and never repeat, so with them a state machine that
+ * reads one would be caught only sometimes, and not again from the same seed.
+ */
+export function createSandbox(clock: Clock, random: Random): Sandbox {
+  const wallMs = () => clock.wallMs();
+  const simulatedDate = new Proxy(Date, {
+    apply: (real) => new real(wallMs()).toString(),
+    construct: (real, args, target) =>
+      Reflect.construct(real, args.length === 0 ? [wallMs()] : args, target),
+    get: (real, name) => (name === "now" ? wallMs : Reflect.get(real, name)),
+  });
+  const replacements: readonly (readonly [object, string, unknown])[] = [
+    [globalThis, "Date", simulatedDate],
+    [performance, "now", () => clock.monotonicMs()],
+    [Math, "random", () => random.below(2 ** 32) / 2 ** 32],
+  ];
+  return (run) => {
+    const originals = replacements.map(([owner, name, value]) => {
+      const original = Object.getOwnPropertyDescriptor(owner, name);
+      Object.defineProperty(owner, name, { value, configurable: true, writable: true });
+      return { owner, name, original };
+    });
+    try {
+      return run();
+    } finally {
+      for (const { owner, name, original } of originals) {
+        if (original === undefined) Reflect.deleteProperty(owner, name);
+        else Object.defineProperty(owner, name, original);
+      }
+    }
+  };
+}
