@@ -1,7 +1,9 @@
-import { spawn } from "node:child_process";
+import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { createInterface } from "node:readline";
+import { promisify } from "node:util";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { keyValue } from "../../examples/key-value/key-value.js";
 import { CounterMachine } from "../support/counter-machine.js";
@@ -14,6 +16,7 @@ import {
 } from "./support/embedded-cluster.js";
 import { writeKillAndCount } from "./support/key-value-run.js";
 import { createReplicator, loadConfig, openStateMachine } from "./support/library.js";
+import { codeBlocks } from "./support/markdown.js";
 import { ROOT } from "./support/nornicd.js";
 
 const WAIT = { timeout: 30_000, interval: 50 };
@@ -120,4 +123,17 @@ it("examples/key-value serves HTTP, also after a restart", async () => {
     expect((await fetch(url, { method: "DELETE" })).status).toBe(200);
     expect((await fetch(url)).status).toBe(404);
   });
+});
+
+it("docs/state-machines.md is one program, which prints what the page shows", async () => {
+  const [env] = await clusterEnvironments("standalone");
+  const blocks = codeBlocks(readFileSync(path.join(ROOT, "docs/state-machines.md"), "utf8"));
+  const texts = (language: string) =>
+    blocks.filter((block) => block.language === language).map(({ text }) => `${text}\n`);
+  // Inside the package, so that the program can import it by name.
+  const program = path.join(ROOT, "dist", `state-machines-page-${process.pid}.mjs`);
+  writeFileSync(program, texts("js").join(""));
+  onTestFinished(() => rmSync(program));
+  const output = await promisify(execFile)(process.execPath, [program], { env });
+  expect(output).toEqual({ stdout: texts("text").join(""), stderr: "" });
 });
