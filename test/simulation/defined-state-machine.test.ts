@@ -110,7 +110,7 @@ describe("commands", () => {
   it("SM-2 refuses what JSON would change, and copies results", async () => {
     const host = new Host();
     const node = await host.open(echo);
-    await expect(node.apply({ at: [new Date()] })).rejects.toThrow(
+    await expect(node.apply({ at: [new Date(0)] })).rejects.toThrow(
       "command.at[0] is an instance of Date",
     );
     await expect(node.apply(undefined)).rejects.toMatchObject({ code: "INVALID" });

@@ -45,8 +45,6 @@ describe("the injected world", () => {
   it("clocks, timers and randomness are reached through the runtime ports only", () => {
     const hits = code
       .filter(({ path }) => !ALLOWED.test(path))
-      // It plants these calls in state machines, for the simulator to catch.
-      .filter(({ path }) => path !== "test/simulation/published-simulator.test.ts")
       .flatMap(({ path, text }) =>
         text
           .split("\n")
