@@ -38,5 +38,5 @@ export {
   termOfNewHistory,
 } from "./new-history.js";
 export { isNoSpace } from "./no-space.js";
-export { compareUtf8 } from "./text-order.js";
 export { once } from "./once.js";
+export { compareUtf8 } from "./text-order.js";
