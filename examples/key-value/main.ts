@@ -1,7 +1,7 @@
 import { createServer, type IncomingMessage } from "node:http";
 import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
-import { loadConfig, openStateMachine, ReplicationError } from "../../pkg/index.js";
+import { openStateMachine, ReplicationError } from "../../pkg/index.js";
 import { type Command, keyValue } from "./key-value.js";
 
 const STATUS: Readonly<Record<string, number>> = {
@@ -13,7 +13,7 @@ const STATUS: Readonly<Record<string, number>> = {
   COMMIT_UNKNOWN: 504,
 };
 
-const store = await openStateMachine(keyValue, loadConfig({ env: process.env }).config);
+const store = await openStateMachine(keyValue, { env: process.env });
 
 async function handle(request: IncomingMessage): Promise<unknown> {
   const { pathname, searchParams } = new URL(request.url ?? "/", "http://localhost");

@@ -10,6 +10,7 @@ import {
   type StateMachineDefinition,
   StateMachineNode,
 } from "../state-machine/index.js";
+import { type ConfigSources, toConfig } from "./config-sources.js";
 import { type CreateReplicatorOptions, createReplicatorOn } from "./create-replicator.js";
 import { databaseFile, openFolders } from "./data-layout.js";
 import { type NodeSystem, nodeSystem } from "./node-system.js";
@@ -25,15 +26,17 @@ const errorsAsWarnings: Logger = {
 
 /**
  * Starts a node of a state machine in the configured mode: loads its newest snapshot from
- * `config.dataDir` and replays the log. Without a logger, errors become process warnings.
+ * the data directory and replays the log. Without a logger, errors become process warnings.
+ * @param source - where to read the settings, or a configuration from `loadConfig`
  * @throws ReplicationError `INVALID` for `multi_region`; `STORAGE_FAILED` if the state cannot be
  * recovered
  */
 export async function openStateMachine<State extends object, Command, Result, Snapshot>(
   definition: StateMachineDefinition<State, Command, Result, Snapshot>,
-  config: Config,
+  source: Config | ConfigSources,
   options: CreateReplicatorOptions = {},
 ): Promise<ReplicatedStateMachine<State, Command, Result>> {
+  const config = toConfig(source, options.logger);
   const system = nodeSystem();
   const { logger = errorsAsWarnings, network = system.network } = options;
   checkConfig(config, system);
@@ -97,6 +100,12 @@ export async function openStateMachineOn<State extends object, Command, Result, 
 }
 
 function checkConfig(config: Config, { fileSystem }: NodeSystem): void {
+  if (config.witness) {
+    throw new ReplicationError("INVALID", "a witness stores no data and has no state machine", {
+      field: "NORNICDB_WITNESS",
+      hint: "run it with nornicd --witness",
+    });
+  }
   if (config.mode === "multi_region") {
     throw new ReplicationError(
       "INVALID",

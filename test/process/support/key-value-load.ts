@@ -2,11 +2,11 @@
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { keyValue } from "../../../examples/key-value/key-value.js";
-import { loadConfig, openStateMachine, ReplicationError } from "../../../pkg/index.js";
+import { openStateMachine, ReplicationError } from "../../../pkg/index.js";
 
 const IN_FLIGHT = 512;
 
-const store = await openStateMachine(keyValue, loadConfig({ env: process.env }).config);
+const store = await openStateMachine(keyValue, { env: process.env });
 
 async function retry<T>(attempt: () => Promise<T>): Promise<T> {
   for (;;) {
