@@ -86,15 +86,23 @@ function toThing(data: unknown, keys: RegExp): ThingChange {
   check(fresh === undefined || typeof fresh === "boolean", "fresh");
   if (shape !== undefined) checkShape(key, shape);
   check(fresh !== true || key.startsWith("n:") || shape !== undefined, "shape");
+  // Every field is always set: one object shape keeps the code that merges changes monomorphic.
   return {
     key,
     life,
-    ...(fresh === true ? { fresh } : {}),
-    ...(shape === undefined ? {} : { shape: shape as JsonValue }),
-    labels: toList(labels ?? [], "labels").map(toLabel),
-    properties: [...toList(put ?? [], "put").map(toPut), ...toList(gone ?? [], "gone").map(toGone)],
-    runs: toList(runs ?? [], "runs").map(toNamedRun),
+    fresh: fresh === true ? fresh : undefined,
+    shape: shape as JsonValue | undefined,
+    labels: addAll([], labels, "labels", toLabel),
+    properties: addAll(addAll([], put, "put", toPut), gone, "gone", toGone),
+    runs: addAll([], runs, "runs", toNamedRun),
   };
+}
+
+/** @param data - a list that may be missing */
+function addAll<T>(items: T[], data: unknown, field: string, parse: (item: unknown) => T): T[] {
+  if (data === undefined || data === null) return items;
+  for (const item of toList(data, field)) items.push(parse(item));
+  return items;
 }
 
 function checkShape(key: string, shape: unknown): void {

@@ -4,6 +4,7 @@ import type { StrategyName } from "./region-settings.js";
 import type { RegionState } from "./region-state.js";
 import type { Told } from "./region-work.js";
 import type { ThingDraft } from "./thing-draft.js";
+import type { Dot } from "./version-vector.js";
 
 /** That a conflict came up; all of it is read under its id. */
 export type ConflictNotice = Pick<Conflict, "id" | "key" | "field" | "kind">;
@@ -27,12 +28,16 @@ export class ConflictNewsKeeper {
     if (told.length === 0) return;
     const keys = things.disputedKeys();
     if (keys.length === 0) return;
-    const dots = new Set(told.map(({ change }) => `${change.origin}:${change.seq}`));
+    const firstSeqs = new Map<string, number>();
+    for (const { change } of told) {
+      if (!firstSeqs.has(change.origin)) firstSeqs.set(change.origin, change.seq);
+    }
+    const isNew = ({ origin, seq }: Dot) => seq >= (firstSeqs.get(origin) ?? Infinity);
     for (const key of keys) {
       const thing = things.get(key);
       for (const conflict of thing === undefined ? [] : state.conflictsOf(thing)) {
         const sides = [conflict.winner, ...conflict.losers];
-        if (sides.some(({ origin, seq }) => dots.has(`${origin}:${seq}`))) this.add(conflict);
+        if (sides.some(isNew)) this.add(conflict);
       }
     }
   }

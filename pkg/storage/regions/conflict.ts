@@ -6,6 +6,7 @@ import {
   faceText,
   missingRuns,
   type Register,
+  type Run,
   type Version,
 } from "./register.js";
 import { type Stamp, stampText } from "./stamp.js";
@@ -70,6 +71,17 @@ export function conflictsOf(thing: Thing, conflictResolver: ConflictResolver): r
     if (increment !== undefined) found.push(increment);
   }
   return found;
+}
+
+/** Whether `conflictsOf` finds any, without the cost of describing them. */
+export function hasConflicts(thing: Thing, conflictResolver: ConflictResolver): boolean {
+  if (disagrees(thing.life)) return true;
+  if (!conflictResolver.isAlive(thing)) return false;
+  if (disagrees(thing.shape)) return true;
+  for (const register of thing.properties.values()) {
+    if (disagrees(register) || lostIncrements(register, conflictResolver).length > 0) return true;
+  }
+  return false;
 }
 
 /**
@@ -142,10 +154,9 @@ function incrementConflict(
   register: Register,
   conflictResolver: ConflictResolver,
 ): Conflict | undefined {
-  const winner = conflictResolver.winner(register);
-  if (winner?.value === undefined || typeof winner.value === "number") return undefined;
-  const missing = missingRuns(register, winner);
+  const missing = lostIncrements(register, conflictResolver);
   if (missing.length === 0) return undefined;
+  const winner = conflictResolver.winner(register) as Version;
   const dots = missing.map(({ origin, seq }) => `${origin}:${seq}`);
   return {
     id: `${idOf(key, field, [winner])}+${dots.join(",")}`,
@@ -155,6 +166,12 @@ function incrementConflict(
     winner: side(winner, winner.value),
     losers: missing.map((run) => side(run, run.total)),
   };
+}
+
+function lostIncrements(register: Register, conflictResolver: ConflictResolver): readonly Run[] {
+  const winner = register.runs && conflictResolver.winner(register);
+  const isNumeric = winner?.value === undefined || typeof winner.value === "number";
+  return isNumeric ? [] : missingRuns(register, winner);
 }
 
 export function side(version: Dot & Stamp, value: JsonValue | undefined): ConflictVersion {

@@ -1,7 +1,7 @@
 import { canonicalText, labelsText } from "../canonical.js";
 import { Draft } from "../graph/draft.js";
 import { type EdgeRecord, edgeRecord, type NodeRecord, nodeRecord } from "../graph/records.js";
-import { conflictsOf } from "./conflict.js";
+import { hasConflicts } from "./conflict.js";
 import type { ConflictResolver, Image } from "./conflict-resolver.js";
 import type { RegionState } from "./region-state.js";
 import { Mark, type RegionStore } from "./region-store.js";
@@ -126,7 +126,7 @@ function looksOf(thing: Thing | undefined, conflictResolver: ConflictResolver): 
   look(thing.shape);
   for (const register of thing.labels.values()) look(register);
   for (const register of thing.properties.values()) look(register);
-  const isDisputed = !isPlain && conflictsOf(thing, conflictResolver).length > 0;
+  const isDisputed = !isPlain && hasConflicts(thing, conflictResolver);
   const marks = (isFading ? Mark.fading : 0) | (isDisputed ? Mark.disputed : 0);
   return { marks, isPlain };
 }

@@ -10,6 +10,8 @@ import {
 import type { RegionRules } from "./rules.js";
 import type { Thing } from "./thing.js";
 
+type Registers = ReadonlyMap<string, Register>;
+
 /**
  * What a thing is after a change, of this region or another. The order of two changes that did not
  * know of each other makes no difference: each takes away only what its writer knew.
@@ -20,33 +22,58 @@ export function mergeThing(
   written: ThingChange,
   rules: RegionRules,
 ): Thing {
-  const { origin, seq, ms, counter, seen } = change;
-  const version = (value: Version["value"], contains?: Version["contains"]): Version => {
-    const plain = { origin, seq, ms, counter, value };
-    return contains === undefined ? plain : { ...plain, contains };
-  };
-  const add = (register: Register | undefined, next: Version): Register =>
-    addVersion(register ?? EMPTY_REGISTER, next, seen, rules);
   const start = written.fresh === true ? withoutKnown(thing, change, rules) : thing;
-  const labels = new Map(start.labels);
+  const { shape } = written;
+  return {
+    key: thing.key,
+    life: assign(thing.life, change, rules, written.life),
+    shape: shape === undefined ? start.shape : assign(start.shape, change, rules, shape),
+    labels: mergeLabels(start.labels, change, written, rules),
+    properties: mergeProperties(start.properties, change, written, rules),
+  };
+}
+
+function mergeLabels(before: Registers, change: Change, written: ThingChange, rules: RegionRules) {
+  if (written.labels.length === 0) return before;
+  const labels = copyOf(before);
   for (const [label, present] of written.labels) {
-    labels.set(label, add(labels.get(label), version(present)));
+    labels.set(label, assign(labels.get(label), change, rules, present));
   }
-  const properties = new Map(start.properties);
+  return labels;
+}
+
+function mergeProperties(
+  before: Registers,
+  change: Change,
+  written: ThingChange,
+  rules: RegionRules,
+) {
+  if (written.properties.length === 0 && written.runs.length === 0) return before;
+  const properties = copyOf(before);
   for (const { name, value, contains } of written.properties) {
-    properties.set(name, add(properties.get(name), version(value, contains)));
+    properties.set(name, assign(properties.get(name), change, rules, value, contains));
   }
   for (const [name, run] of written.runs) {
     properties.set(name, setRun(properties.get(name) ?? EMPTY_REGISTER, run));
   }
-  const { shape } = written;
-  return {
-    key: thing.key,
-    life: add(thing.life, version(written.life)),
-    shape: shape === undefined ? start.shape : add(start.shape, version(shape)),
-    labels,
-    properties,
-  };
+  return properties;
+}
+
+function assign(
+  register: Register | undefined,
+  { origin, seq, ms, counter, seen }: Change,
+  rules: RegionRules,
+  value: Version["value"],
+  contains?: Version["contains"],
+): Register {
+  const plain = { origin, seq, ms, counter, value };
+  const version = contains === undefined ? plain : { ...plain, contains };
+  return addVersion(register ?? EMPTY_REGISTER, version, seen, rules);
+}
+
+/** `new Map(iterable)` is slow even for an empty one, and new entities have only those. */
+function copyOf(registers: Registers): Map<string, Register> {
+  return registers.size === 0 ? new Map() : new Map(registers);
 }
 
 /** A new life begins: versions of the old one that its writer knew are gone. */
@@ -61,12 +88,11 @@ function withoutKnown(thing: Thing, change: Change, rules: RegionRules): Thing {
   };
 }
 
-function kept(
-  registers: ReadonlyMap<string, Register>,
-  drop: (register: Register) => Register,
-): ReadonlyMap<string, Register> {
-  const left = [...registers].map(([name, register]) => [name, drop(register)] as const);
-  return new Map(
-    left.filter(([, { versions, runs }]) => versions.length > 0 || runs !== undefined),
-  );
+function kept(registers: Registers, drop: (register: Register) => Register): Registers {
+  const left = new Map<string, Register>();
+  for (const [name, register] of registers) {
+    const rest = drop(register);
+    if (rest.versions.length > 0 || rest.runs !== undefined) left.set(name, rest);
+  }
+  return left;
 }

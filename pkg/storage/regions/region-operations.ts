@@ -2,6 +2,7 @@ import { type JsonValue, type RegionId, unreachable } from "../../base/index.js"
 import { ReplicationError } from "../../replication/errors.js";
 import type { Counts } from "../state-engine.js";
 import type { Base } from "./base.js";
+import type { Change } from "./change.js";
 import { isViolation } from "./constraint-violations.js";
 import { REGION_LIMITS } from "./limits.js";
 import type { Session } from "./materialize.js";
@@ -9,6 +10,7 @@ import { findConflict } from "./open-conflicts.js";
 import type { RegionOperation } from "./region-commands.js";
 import type { Region } from "./region-record.js";
 import type { RegionSettings } from "./region-settings.js";
+import type { RegionState } from "./region-state.js";
 import { type RegionWork, type Told, tell } from "./region-work.js";
 import { resolveConflict } from "./resolve-conflict.js";
 import type { RegionRules } from "./rules.js";
@@ -135,15 +137,29 @@ function adopt(settings: RegionSettings, context: Founded): RegionWork {
 
 function receive(operation: Step<"receive">, context: Founded): RegionWork {
   const session = context.open(context.region);
-  const { changes, texts, from, upTo, contains } = operation;
-  const isLost = session.state.isLost(from);
+  const { from, upTo, contains } = operation;
   // First, so that a remote definition under the same name is concurrent with the local one.
   const published = context.publishSchema(session);
+  const { told, stopped, clockAheadMs } = receiveChanges(operation, session.state, context.wallMs);
+  if (!session.state.isLost(from)) session.state.learn(from, upTo, contains);
+  const have = vectorPairs(session.state.meta.have);
+  const value = { op: "receive", applied: told.length, have, stopped, clockAheadMs };
+  return { ...session, told: [...published, ...told], published, value };
+}
+
+/** Applies changes in order, up to the first that cannot be applied yet. */
+function receiveChanges(
+  { changes, texts, from }: Step<"receive">,
+  state: RegionState,
+  wallMs: number,
+) {
+  const isLost = state.isLost(from);
   const told: Told[] = [];
   let clockAheadMs = 0;
   let stopped: JsonValue = null;
-  for (const [at, change] of changes.entries()) {
-    const received = isLost ? LOST : session.state.receive(change, context.wallMs);
+  for (let at = 0; at < changes.length && stopped === null; at += 1) {
+    const change = changes[at] as Change;
+    const received = isLost ? LOST : state.receive(change, wallMs);
     if (received.outcome === "applied") {
       clockAheadMs = Math.max(clockAheadMs, received.clockAheadMs);
       told.push({ change, text: texts[at] as string });
@@ -151,13 +167,9 @@ function receive(operation: Step<"receive">, context: Founded): RegionWork {
       const missing = "missing" in received ? vectorPairs(received.missing) : [];
       const { origin, seq } = change;
       stopped = { outcome: received.outcome, origin, seq, missing };
-      break;
     }
   }
-  if (!isLost) session.state.learn(from, upTo, contains);
-  const have = vectorPairs(session.state.meta.have);
-  const value = { op: "receive", applied: told.length, have, stopped, clockAheadMs };
-  return { ...session, told: [...published, ...told], published, value };
+  return { told, stopped, clockAheadMs };
 }
 
 function publishSchema(context: Founded): RegionWork {

@@ -8,7 +8,7 @@ import { stableVector, withoutForgotten } from "./retention.js";
 import type { RegionRules } from "./rules.js";
 import { CLOCK_START, type ClockReading, observe } from "./stamp.js";
 import { emptyThing, isEdgeKey, isNodeKey, type Thing } from "./thing.js";
-import { join, type VersionVector, withDot } from "./version-vector.js";
+import { covers, type Dot, join, type VersionVector } from "./version-vector.js";
 import { makeChange, type ThingWrite } from "./write-change.js";
 
 /** Where things are kept. Answers and changes are at once: they belong to one transaction. */
@@ -68,6 +68,8 @@ export class RegionState {
   readonly conflictResolver: ConflictResolver;
   #clock: ClockReading = CLOCK_START;
   #have: VersionVector = new Map();
+  /** Vectors made here and not handed out yet: a batch of changes advances them in place. */
+  readonly #unshared = new Set<VersionVector>();
   #known = new Map<RegionId, VersionVector>();
   #lost: ReadonlySet<RegionId> = new Set();
 
@@ -82,6 +84,7 @@ export class RegionState {
   }
 
   get meta(): RegionMeta {
+    this.#unshared.clear();
     return {
       clock: this.#clock,
       have: this.#have,
@@ -111,6 +114,7 @@ export class RegionState {
   ): Change {
     const { self } = this.#options;
     this.#clock = this.#rules.nextReading(this.#clock, wallMs);
+    this.#unshared.clear();
     const change = makeChange(writes, {
       dot: { origin: self, seq: (this.#have.get(self) ?? 0) + 1 },
       reading: this.#clock,
@@ -142,7 +146,7 @@ export class RegionState {
     const { clock, aheadMs } = observe(this.#clock, change, { wallMs, driftMsMax });
     this.#clock = clock;
     this.#apply(change);
-    this.#known.set(origin, join(withDot(known, change), change.seen));
+    this.#known.set(origin, join(this.#withDot(known, change), change.seen));
     return { outcome: "applied", clockAheadMs: aheadMs };
   }
 
@@ -233,7 +237,14 @@ export class RegionState {
       this.#store.set(written.key, mergeThing(thing, change, written, this.#rules));
     }
     this.#closed.add(change);
-    this.#have = withDot(this.#have, change);
+    this.#have = this.#withDot(this.#have, change);
+  }
+
+  #withDot(vector: VersionVector, dot: Dot): VersionVector {
+    if (covers(vector, dot)) return vector;
+    const own = this.#unshared.has(vector) ? (vector as Map<RegionId, number>) : new Map(vector);
+    this.#unshared.add(own);
+    return own.set(dot.origin, dot.seq);
   }
 
   #isNode(id: string): boolean {

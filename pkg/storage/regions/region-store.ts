@@ -55,6 +55,8 @@ export interface RegionStore extends GraphStore {
     after: TextRecord | undefined,
     place: ThingPlace,
   ): void;
+  /** Runs `body`, which changes each entity once at most, reads none and changes no index. */
+  batchInserts?(body: () => void): void;
   markThing(key: string, marks: number): void;
   /** Keys of edges of which any version hangs on the node, deleted and hidden ones too. */
   edgeKeysAt(nodeId: string): readonly string[];

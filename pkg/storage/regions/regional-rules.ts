@@ -123,7 +123,13 @@ export class RegionalRules implements StateRules {
   }
 
   #writeChanges(): void {
-    for (const run of this.#pending.take()) this.#store.appendChanges(run);
+    const region = this.#region;
+    for (const run of this.#pending.take()) {
+      // Remote changes are kept only to relay them; with two regions nobody else needs them.
+      const isRelayed = run.origin !== region?.settings.self;
+      const floor = isRelayed ? (region?.floor.get(run.origin as RegionId) ?? 0) : 0;
+      if (run.firstSeq + run.texts.length - 1 > floor) this.#store.appendChanges(run);
+    }
   }
 
   prepare(envelope: Envelope, index: number): Prepared {
@@ -192,14 +198,20 @@ export class RegionalRules implements StateRules {
 
   #prepared(work: RegionWork, version: number): Prepared {
     const { state, things, told, value } = work;
-    const keys = [...new Set([...things.changedKeys(), ...(work.keys ?? [])])];
+    const changed = things.changedKeys();
+    const keys = work.keys === undefined ? changed : [...new Set([...changed, ...work.keys])];
     const draft = materialize(work, keys, { own: work.draft, version });
     return {
       outcome: { ok: true, value },
       effects: effectsText(draft) ?? OMITTED,
       commit: (digest) => {
-        this.#graph.commit(draft, digest);
-        things.commit(digest, version);
+        const write = () => {
+          this.#graph.commit(draft, digest);
+          things.commit(digest, version);
+        };
+        const isBulk = keys.length > 1 && draft.indexes.size === 0;
+        if (isBulk && this.#store.batchInserts !== undefined) this.#store.batchInserts(write);
+        else write();
         for (const { change, text } of told) this.#pending.add(change, text);
         const region = work.region ?? (this.#region as Region);
         const floor = join(region.floor, state.stable());

@@ -108,10 +108,10 @@ export function faceOf(register: Register, version: Version | undefined): JsonVa
 
 /** True when the versions do not all show the same. */
 export function disagrees(register: Register): boolean {
-  const [first, ...rest] = register.versions;
-  if (first === undefined || rest.length === 0) return false;
-  const text = faceText(register, first);
-  return rest.some((version) => faceText(register, version) !== text);
+  const { versions } = register;
+  if (versions.length < 2) return false;
+  const text = faceText(register, versions[0] as Version);
+  return versions.some((version, at) => at > 0 && faceText(register, version) !== text);
 }
 
 /** Equal for equal faces and for nothing else. */

@@ -1,3 +1,4 @@
+import { BatchedInsert } from "../sqlite/batched-insert.js";
 import { type Connection, limitedBy, type Statement } from "../sqlite/connection.js";
 import { SqliteStore } from "../sqlite/sqlite-store.js";
 import {
@@ -42,7 +43,7 @@ export const NOTE_COLUMNS = "id, text, version, hash";
 export class SqliteRegionStore extends SqliteStore implements RegionStore {
   readonly #connection: Connection;
   readonly #thing: Statement;
-  readonly #addThing: Statement;
+  readonly #addThing: BatchedInsert;
   readonly #setThing: Statement;
   readonly #statements = new Map<string, Statement>();
 
@@ -50,7 +51,7 @@ export class SqliteRegionStore extends SqliteStore implements RegionStore {
     super(connection);
     this.#connection = connection;
     this.#thing = connection.prepare(`SELECT ${THING_COLUMNS} FROM region_things WHERE key = ?`);
-    this.#addThing = connection.prepare("INSERT INTO region_things VALUES (?, ?, ?, ?, ?)");
+    this.#addThing = new BatchedInsert(connection, "region_things", 5);
     this.#setThing = connection.prepare(
       "UPDATE region_things SET text = ?, version = ?, hash = ?, marks = ? WHERE key = ?",
     );
@@ -58,6 +59,10 @@ export class SqliteRegionStore extends SqliteStore implements RegionStore {
 
   thing(key: string): TextRecord | undefined {
     return this.#thing.get(key) as TextRecord | undefined;
+  }
+
+  override batchInserts(body: () => void): void {
+    super.batchInserts(() => this.#addThing.batch(body));
   }
 
   changeThing(
@@ -74,7 +79,7 @@ export class SqliteRegionStore extends SqliteStore implements RegionStore {
       return;
     }
     const { text, version, hash } = after;
-    if (before === undefined) this.#addThing.run(id, text, version, hash, marks);
+    if (before === undefined) this.#addThing.add(id, text, version, hash, marks);
     else this.#setThing.run(text, version, hash, marks, id);
     for (const end of newEnds)
       this.#run("INSERT OR IGNORE INTO region_ends VALUES (?, ?)", end, id);

@@ -13,6 +13,7 @@ import { endsOf, isEdgeKey, type Thing } from "./thing.js";
 import { readThing, thingText } from "./thing-text.js";
 
 interface Drafted {
+  readonly key: string;
   readonly before: TextRecord | undefined;
   /** Before the command. */
   readonly was: Thing | undefined;
@@ -85,7 +86,7 @@ export class ThingDraft implements ThingStore {
 
   /** Keys of what the command has changed. */
   changedKeys(): readonly string[] {
-    return [...this.#drafted].filter(([, { changed }]) => changed).map(([key]) => key);
+    return this.#keysWhere(({ changed }) => changed);
   }
 
   /** Notes what it is to be found by; one that can no longer be made from the graph is stored. */
@@ -97,14 +98,14 @@ export class ThingDraft implements ThingStore {
 
   /** Of what the command has looked at: what is in conflict, or hidden by one, after it. */
   disputedKeys(): readonly string[] {
-    const isDisputed = (marks: number) =>
-      marks !== UNKNOWN && (marks & (Mark.disputed | Mark.hidden)) !== 0;
-    return [...this.#drafted].filter(([, { marks }]) => isDisputed(marks)).map(([key]) => key);
+    return this.#keysWhere(
+      ({ marks }) => marks !== UNKNOWN && (marks & (Mark.disputed | Mark.hidden)) !== 0,
+    );
   }
 
   commit(digest: DigestSums, version: number): void {
-    for (const [key, drafted] of this.#drafted) {
-      const { before, thing, changed, marks } = drafted;
+    for (const drafted of this.#drafted.values()) {
+      const { key, before, thing, changed, marks } = drafted;
       if (!changed) {
         if (marks !== UNKNOWN && before !== undefined) this.#store.markThing(key, marks);
         continue;
@@ -114,6 +115,12 @@ export class ThingDraft implements ThingStore {
       digest.change(thingDigestKey(key), before?.hash ?? 0, after?.hash ?? 0);
       this.#store.changeThing(before, after, placeOf(key, drafted));
     }
+  }
+
+  #keysWhere(isWanted: (drafted: Drafted) => boolean): readonly string[] {
+    const keys: string[] = [];
+    for (const drafted of this.#drafted.values()) if (isWanted(drafted)) keys.push(drafted.key);
+    return keys;
   }
 
   *#marked(marks: number, after: string, limit: number): Iterable<Thing> {
@@ -129,7 +136,7 @@ export class ThingDraft implements ThingStore {
     const before = this.#store.thing(key);
     const was =
       before === undefined ? baseThing(this.#store, this.#base, key) : readThing(key, before.text);
-    const drafted = { before, was, thing: was, changed: false, marks: UNKNOWN };
+    const drafted = { key, before, was, thing: was, changed: false, marks: UNKNOWN };
     this.#drafted.set(key, drafted);
     return drafted;
   }
@@ -140,7 +147,8 @@ const UNKNOWN = -1;
 const NO_ENDS: readonly string[] = [];
 
 function placeOf(key: string, { before, was, thing, marks }: Drafted): ThingPlace {
-  if (!isEdgeKey(key)) return { marks: marks === UNKNOWN ? 0 : marks, newEnds: [], oldEnds: [] };
+  if (!isEdgeKey(key))
+    return { marks: marks === UNKNOWN ? 0 : marks, newEnds: NO_ENDS, oldEnds: NO_ENDS };
   const old = before === undefined || was === undefined ? NO_ENDS : endsOf(was);
   const now = thing === undefined ? NO_ENDS : endsOf(thing);
   return {

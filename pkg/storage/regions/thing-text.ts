@@ -1,4 +1,5 @@
 import type { JsonValue, RegionId } from "../../base/index.js";
+import { quoted } from "../canonical.js";
 import type { Register, Run, Version } from "./register.js";
 import type { Thing } from "./thing.js";
 
@@ -48,7 +49,7 @@ class Writer {
   close(body: string): string {
     let writes = "";
     for (const { origin, seq, ms, counter } of this.#writes) {
-      writes += `${writes === "" ? "" : ","}[${JSON.stringify(origin)},${seq},${ms},${counter}]`;
+      writes += `${writes === "" ? "" : ","}[${quoted(origin)},${seq},${ms},${counter}]`;
     }
     return `[${writes}],${body}`;
   }
@@ -56,7 +57,7 @@ class Writer {
   named(registers: ReadonlyMap<string, Register>): string {
     let text = "";
     for (const [name, register] of registers) {
-      text += `${text === "" ? "" : ","}[${JSON.stringify(name)},${this.register(register)}]`;
+      text += `${text === "" ? "" : ","}[${quoted(name)},${this.register(register)}]`;
     }
     return `[${text}]`;
   }
@@ -70,7 +71,7 @@ class Writer {
   #version(version: Version): string {
     const write = this.#write(version);
     const { value, contains } = version;
-    const shown = value === undefined ? "null" : JSON.stringify(value);
+    const shown = valueText(value ?? null);
     if (contains === undefined) return value === undefined ? `[${write}]` : `[${write},${shown}]`;
     return `[${write},${shown},${this.#runs(contains)}${value === undefined ? ",0" : ""}]`;
   }
@@ -86,6 +87,12 @@ class Writer {
     }
     return this.#writes.push(write) - 1;
   }
+}
+
+/** As `JSON.stringify`, whose set-up costs more than a short scalar does. */
+function valueText(value: JsonValue): string {
+  if (typeof value === "boolean") return value ? "true" : "false";
+  return typeof value === "string" ? quoted(value) : JSON.stringify(value);
 }
 
 type WriteList = readonly WriteData[];

@@ -14,9 +14,10 @@ export interface Thing {
   readonly properties: ReadonlyMap<string, Register>;
 }
 
+const NONE: ReadonlyMap<string, Register> = new Map();
+
 export function emptyThing(key: string): Thing {
-  const life = EMPTY_REGISTER;
-  return { key, life, shape: EMPTY_REGISTER, labels: new Map(), properties: new Map() };
+  return { key, life: EMPTY_REGISTER, shape: EMPTY_REGISTER, labels: NONE, properties: NONE };
 }
 
 export function isNodeKey(key: string): boolean {

@@ -40,11 +40,6 @@ export function join(a: VersionVector, b: VersionVector): VersionVector {
   return joined;
 }
 
-/** What it knows, and that write with those before it. */
-export function withDot(vector: VersionVector, dot: Dot): VersionVector {
-  return covers(vector, dot) ? vector : new Map(vector).set(dot.origin, dot.seq);
-}
-
 /** As JSON, by region. */
 export function vectorPairs(vector: VersionVector): (readonly [RegionId, number])[] {
   return [...vector].sort(([a], [b]) => (a < b ? -1 : 1));

@@ -23,7 +23,7 @@ export interface SqliteModel<Rules extends StateRules> {
   readonly indexes?: string | undefined;
   /** A file that holds this becomes one of the model by these tables; position and content stay. */
   readonly growsFrom?: Pick<SqliteModel<StateRules>, "name" | "tables" | "check"> | undefined;
-  /** One command may be hundreds of changes: the thread that writes them is given more room. */
+  /** One command may be hundreds of changes: the writer gets a larger heap, and commits a backlog less often. */
   readonly hasLargeCommands?: true;
   open(connection: Connection): ModelStore<Rules>;
   /** Answers from what `connection` sees, in slices; see `ComparableContent`. */

@@ -22,6 +22,7 @@ import {
   soundNode,
 } from "../graph/records.js";
 import { replaceRow } from "../tables/replace-row.js";
+import { BatchedInsert } from "./batched-insert.js";
 import { type Connection, limitedBy, type Statement } from "./connection.js";
 import { type FillSizes, IndexEntries, type StoredIndex } from "./index-entries.js";
 import { mendThing } from "./mend-thing.js";
@@ -52,7 +53,7 @@ export class SqliteStore implements GraphStore {
   #indexes = new Map<string, StoredIndex>();
   #definitions: readonly IndexRecord[] = [];
   readonly #getNode: Statement;
-  readonly #addNode: Statement;
+  readonly #addNode: BatchedInsert;
   readonly #setNode: Statement;
   readonly #addLabel: Statement;
 
@@ -63,7 +64,7 @@ export class SqliteStore implements GraphStore {
     this.#getNode = connection
       .prepare("SELECT rowid, labels, properties, version, hash FROM nodes WHERE id = ?")
       .raw();
-    this.#addNode = connection.prepare("INSERT INTO nodes VALUES (?, ?, ?, ?, ?)");
+    this.#addNode = new BatchedInsert(connection, "nodes", 5);
     this.#setNode = connection.prepare(
       "UPDATE nodes SET labels = ?, properties = ?, version = ?, hash = ? WHERE rowid = ?",
     );
@@ -211,13 +212,18 @@ export class SqliteStore implements GraphStore {
       .all({ node, type: type ?? null, limit }) as number[];
   }
 
+  /** `body` may change each node once, and must not read nodes or change indexes. */
+  batchInserts(body: () => void): void {
+    this.#addNode.batch(body);
+  }
+
   /** @param before - what `node` gave */
   changeNode(id: string, before: NodeRecord | undefined, after: NodeRecord | undefined): void {
     if (before?.labels !== after?.labels) this.#changeLabels(id, before?.labels, after?.labels);
     this.entries.change(id, before, after);
     if (after === undefined) this.#prepared("DELETE FROM nodes WHERE id = ?").run(id);
     else if (before === undefined) {
-      this.#addNode.run(id, after.labels, after.properties, after.version, after.hash);
+      this.#addNode.add(id, after.labels, after.properties, after.version, after.hash);
     } else {
       const { row } = before as StoredNode;
       const { labels, properties, version, hash } = after;

@@ -54,6 +54,13 @@ export interface WriterOptions<Rules extends StateRules> {
 
 /** Longest that applied entries stay in an open transaction. */
 const COMMIT_EVERY_MS = 100;
+/**
+ * The same while a region applies a backlog, where every commit rewrites the same index pages.
+ * Reads do not wait for it: they force a commit.
+ */
+const BACKLOG_COMMIT_EVERY_MS = 500;
+/** Size from which a command of such a model counts as part of a backlog. */
+const BACKLOG_ENTRY_BYTES = 32 * 1024;
 /** Entries in one transaction at most. */
 const COMMIT_ENTRIES_MAX = 16_384;
 /** How often it is looked whether there is room again for what can wait. */
@@ -258,9 +265,16 @@ export class SqliteWriter<Rules extends StateRules> {
     const isDue = this.#shortOfRoom || this.#uncommitted >= COMMIT_ENTRIES_MAX;
     if (timers === undefined || isDue) this.commit();
     else {
-      this.#cancelCommit ??= timers.after(COMMIT_EVERY_MS, () => this.#onCommitDue());
+      this.#cancelCommit ??= timers.after(this.#commitDelayMs(entries), () => this.#onCommitDue());
     }
     return results;
+  }
+
+  #commitDelayMs(entries: readonly Entry[]): number {
+    const isBacklog =
+      this.#options.model.hasLargeCommands &&
+      entries.some(({ payload }) => payload.length >= BACKLOG_ENTRY_BYTES);
+    return isBacklog ? BACKLOG_COMMIT_EVERY_MS : COMMIT_EVERY_MS;
   }
 
   #applyMending<Results>(entries: readonly Entry[], apply: () => Results): Results {
