@@ -47,7 +47,7 @@ export async function finalCheck(cluster: RaftCluster, clients: Clients): Promis
 }
 
 /** A node that finds no leader for a moment has compared nothing yet. */
-async function verify(node: RaftNode): Promise<HttpAnswer> {
+export async function verify(node: RaftNode): Promise<HttpAnswer> {
   for (let tries = 1; ; tries += 1) {
     const verified = await node.post("/admin/verify", {});
     if (verified.body.replicas?.result !== "unknown" || tries === TRIES_MAX) return verified;

@@ -372,7 +372,7 @@ function nodeName(index: number): string {
   return `n${index + 1}`;
 }
 
-function bytesUnder(directory: string): number {
+export function bytesUnder(directory: string): number {
   let bytes = 0;
   for (const entry of readdirSync(directory, { withFileTypes: true, recursive: true })) {
     if (!entry.isFile()) continue;

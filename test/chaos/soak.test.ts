@@ -1,0 +1,93 @@
+import { readdirSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
+import { expect, it } from "vitest";
+import { STORAGE_LIMITS } from "../../pkg/storage/limits.js";
+import { type SeededRandom, seededRandom } from "../support/index.js";
+import { verify } from "./support/final-check.js";
+import { bytesUnder, RaftCluster, type RaftNode } from "./support/raft-cluster.js";
+import { SoakClients } from "./support/soak-clients.js";
+
+const MINUTES = Number(process.env.CHAOS_MINUTES ?? 30);
+const NODES = Number(process.env.CHAOS_NODES ?? 3);
+const CLIENTS = Number(process.env.CHAOS_CLIENTS ?? 64);
+const DURATION_MS = MINUTES * 60_000;
+const SAMPLE_MS = 2_000;
+const SAMPLES_PER_FAULT = 10;
+const OUTAGE_MS = 3_000;
+const GROWTH_MAX = 1.1;
+const MIB = 1024 * 1024;
+
+const RESOURCES = {
+  "memory, MiB": (node: RaftNode) => node.rssBytes() / MIB,
+  "file handles": (node: RaftNode) => readdirSync(`/proc/${node.server?.process.pid}/fd`).length,
+  "disk, MiB": (node: RaftNode) => bytesUnder(node.dataDir) / MIB,
+};
+
+/** The first node is never restarted, so that a leak in it accumulates for the whole run. */
+async function injectFault(cluster: RaftCluster, random: SeededRandom): Promise<void> {
+  const node = random.chance(1, 2) ? await cluster.leader() : random.pick(cluster.nodes);
+  const signal =
+    node.index === 0 ? "SIGSTOP" : random.pick(["SIGKILL", "SIGTERM", "SIGSTOP"] as const);
+  if (signal === "SIGSTOP") node.pause();
+  else await node.kill(signal);
+  await sleep(OUTAGE_MS);
+  if (signal === "SIGSTOP") node.resume();
+  else await node.start();
+}
+
+/** The highest value of any node, in each third of the run. */
+const peaks = Object.entries(RESOURCES).map(([name, read]) => ({ name, read, thirds: [0, 0, 0] }));
+let writesInFirstThird = 0;
+
+/** @returns the number of faults */
+async function soak(cluster: RaftCluster, clients: SoakClients): Promise<number> {
+  const random = seededRandom(1);
+  const startMs = performance.now();
+  let faults = 0;
+  for (let sample = 1; clients.problems.length === 0; sample += 1) {
+    await sleep(SAMPLE_MS);
+    const third = Math.floor((3 * (performance.now() - startMs)) / DURATION_MS);
+    if (third > 2) break;
+    if (third === 0) writesInFirstThird = clients.writes;
+    for (const { read, thirds } of peaks) {
+      thirds[third] = Math.max(thirds[third] as number, ...cluster.nodes.map(read));
+    }
+    if (sample % SAMPLES_PER_FAULT !== 0) continue;
+    await injectFault(cluster, random);
+    faults += 1;
+    if (faults % 10 === 0) console.log(`${faults} faults, ${clients.writes} writes`);
+  }
+  return faults;
+}
+
+const timeout = DURATION_MS + 600_000;
+
+it(`${MINUTES} minutes of load and faults on ${NODES} nodes lose nothing`, {
+  timeout,
+}, async () => {
+  await using cluster = await RaftCluster.start({ nodes: NODES });
+  const clients = new SoakClients(cluster.nodes, CLIENTS);
+  const faults = await soak(cluster, clients).finally(() => clients.stop());
+  console.log(`${clients.writes} writes, ${clients.reads} reads, ${faults} faults`);
+  expect(clients.problems).toEqual([]);
+  await cluster.converged();
+  for (const node of cluster.nodes) {
+    const statement = "MATCH (c:C) RETURN elementId(c), c.n";
+    const { body } = await node.post("/query?consistency=QUORUM", { statement });
+    expect(new Map(body.rows), node.id).toEqual(clients.counters);
+    expect((await verify(node)).body, node.id).toMatchObject({ equal: true });
+  }
+  expect(cluster.leaderships().doubled).toEqual([]);
+});
+
+it("resources in the last third stay within 10 % of their peaks in the middle third", ({
+  skip,
+}) => {
+  for (const { name, thirds } of peaks)
+    console.log(`${name}: ${thirds.map(Math.round).join(", ")}`);
+  const isFull = writesInFirstThird > STORAGE_LIMITS.rememberedRequestsMax;
+  skip(!isFull, "retention was not full after the first third: raise CHAOS_MINUTES");
+  for (const { name, thirds } of peaks) {
+    expect(thirds[2], name).toBeLessThanOrEqual(GROWTH_MAX * (thirds[1] as number));
+  }
+});
