@@ -10,7 +10,6 @@ import {
   toBookmark,
   type WriteAnswer,
   type WriteOptions,
-  withStoredNames,
 } from "../service/index.js";
 import type {
   Change,
@@ -25,7 +24,14 @@ import type {
   PropertyRange,
   PropertyValue,
 } from "../storage/index.js";
-import { fromPlain, type Plain, storedName, toStoredMap, type ValueMap } from "../values/index.js";
+import {
+  fromPlain,
+  type Plain,
+  storedName,
+  toStoredMap,
+  type ValueMap,
+  withStoredNames,
+} from "../values/index.js";
 import { fieldsOf, type PlainRecord, toRecords } from "./plain-rows.js";
 
 /** What a query answers: each record is an object by column. */

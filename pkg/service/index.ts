@@ -65,5 +65,4 @@ export type {
   WriteOptions,
 } from "./service.js";
 export type { ServiceStorage } from "./service-storage.js";
-export { withStoredNames } from "./stored-names.js";
 export { toWaitMs } from "./wait.js";

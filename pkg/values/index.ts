@@ -34,6 +34,7 @@ export {
   toStoredMap,
   withEqualNumbers,
 } from "./stored.js";
+export { withStoredNames } from "./stored-names.js";
 export { type BetweenUnit, durationBetween } from "./temporal/between.js";
 export {
   civilOf,

@@ -1,5 +1,5 @@
 import type { JsonObject, JsonValue } from "../../base/index.js";
-import { ReplicationError, withStoredNames } from "../../service/index.js";
+import { ReplicationError } from "../../service/index.js";
 import {
   fromJson,
   fromStored,
@@ -9,6 +9,7 @@ import {
   toJson,
   toStored,
   ValueError,
+  withStoredNames,
 } from "../../values/index.js";
 
 export type Fields = Readonly<Record<string, unknown>>;

@@ -1,4 +1,4 @@
-import { isUnescaped, storedName } from "../values/index.js";
+import { isUnescaped, storedName } from "./stored.js";
 
 /**
  * Escapes the property names that an operation gives as strings: those of indexes, constraints,
