@@ -1,9 +1,12 @@
 // Bundles what runs: a program or thread that loads one file starts in a tenth of the time that
 // it takes to find and compile five hundred.
-import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { createRequire } from "node:module";
 import path from "node:path";
 import { build } from "esbuild";
 import { directImports } from "./direct-imports.mjs";
+import { licensesOf } from "./licenses.mjs";
+import { loadOnDemand } from "./load-on-demand.mjs";
 
 /**
  * What is built, by the name of its file in `dist/lib`. Programs and threads are bundles of their own,
@@ -55,9 +58,13 @@ const PROGRAMS = {
   "examples/people/main.js": "own-people",
 };
 
-/** A native module, and what fastify would load for schemas and injected requests: we use neither. */
+/** `dependencies` are installed beside the package, so that users can audit and update them. */
+const { dependencies } = createRequire(import.meta.url)("../package.json");
+const ON_DEMAND = ["ws", "yaml"];
+
 const EXTERNAL = [
-  "better-sqlite3",
+  ...Object.keys(dependencies),
+  // fastify would load these for schemas and injected requests: we use neither.
   "@fastify/ajv-compiler",
   "@fastify/fast-json-stringify-compiler",
   "light-my-request",
@@ -85,7 +92,7 @@ export async function bundle(root) {
         platform: "node",
         target: "node20.19",
         external: EXTERNAL,
-        plugins: [directImports],
+        plugins: [directImports, loadOnDemand(ON_DEMAND)],
         banner: { js: BANNER },
         sourcemap: true,
         sourcesContent: false,
@@ -117,27 +124,11 @@ function buildCommonJs(dist, root) {
     format: "cjs",
     platform: "node",
     target: "node20.19",
-    external: ["./serve-node.js"],
+    external: [...EXTERNAL, "./serve-node.js"],
     plugins: [directImports],
     banner: { js: 'const ownUrl = require("node:url").pathToFileURL(__filename).href;' },
     define: { "import.meta.url": "ownUrl" },
     metafile: true,
     logLevel: "warning",
   });
-}
-
-/** Whoever passes on the code of others passes on its terms. */
-function licensesOf(root, sources) {
-  const folders = new Set(
-    sources.flatMap((file) => /^.*node_modules\/(@[^/]+\/)?[^/]+/.exec(file)?.[0] ?? []),
-  );
-  const texts = [...folders].sort().map((folder) => {
-    const { name, version, license } = JSON.parse(
-      readFileSync(path.join(root, folder, "package.json"), "utf8"),
-    );
-    const file = readdirSync(path.join(root, folder)).find((one) => /^licen[cs]e/i.test(one));
-    const terms = file === undefined ? "" : readFileSync(path.join(root, folder, file), "utf8");
-    return `${name} ${version} (${license})\n\n${terms.trim()}\n`;
-  });
-  return texts.join(`\n${"-".repeat(80)}\n`);
 }

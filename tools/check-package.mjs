@@ -1,25 +1,29 @@
-// Checks what would be published: the file list, the entry points and their types.
+// Checks what would be published: the file list, the entry points, their types and the links.
 import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import path from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { publint } from "publint";
 import { formatMessage } from "publint/utils";
+import { brokenLinks } from "./broken-links.mjs";
+import { npmCommand } from "./programs.mjs";
 
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), "..");
 const manifest = JSON.parse(readFileSync(path.join(root, "package.json"), "utf8"));
 const problems = [];
 
-const packed = spawnSync("npm", ["pack", "--dry-run", "--json", "--ignore-scripts"], {
+const packed = spawnSync(...npmCommand(["pack", "--dry-run", "--json", "--ignore-scripts"]), {
   cwd: root,
   encoding: "utf8",
 });
 const files = JSON.parse(packed.stdout)[0].files.map((file) => file.path);
 const expected =
-  /^(dist\/((cmd|lib)\/.*\.c?js|lib\/LICENSES\.txt|types\/.*\.d\.c?ts)|examples\/(deploy|monitoring)\/[\w.-]+|package\.json|README\.md|LICENSE|CHANGELOG\.md)$/;
+  /^(dist\/((cmd|lib)\/.*\.c?js|lib\/LICENSES\.txt|types\/.*\.d\.c?ts)|docs\/.*\.md|examples\/[\w-]+\/[\w.-]+|package\.json|README\.md|LICENSE|CHANGELOG\.md)$/;
 for (const file of files) {
   if (!expected.test(file) || /\.test\./.test(file)) problems.push(`stray file: ${file}`);
 }
+
+problems.push(...brokenLinks(files, (file) => readFileSync(path.join(root, file), "utf8")));
 
 /** Of an entry of `exports`, whatever its conditions. */
 const filesOf = (entry) =>

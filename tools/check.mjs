@@ -1,16 +1,17 @@
-// Everything that must hold on main, whatever fails on the way. Ends with the line `N passed, N failed`.
+// Everything that must hold on main, whatever fails on the way. Ends with the line `N passed, N failed, N skipped`.
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, mkdtempSync, openSync, readFileSync, rmSync } from "node:fs";
 import os from "node:os";
 import path from "node:path";
+import { npmCommand } from "./programs.mjs";
 
-/** One after the other. The test commands are those of the README and of docs/contributing.md. */
+/** npm commands, run in order. The test commands are those of the README and of docs/contributing.md. */
 const STEPS = [
-  { name: "lint", command: "npm run lint" },
-  { name: "quick tests", command: "npm test", flags: ["--project=!simulation"] },
-  { name: "slow tests", command: "npm run test:slow", flags: ["--project=!simulation"] },
-  { name: "package", command: "npm run package -- --from file" },
+  { name: "lint", command: "run lint" },
+  { name: "quick tests", command: "test", flags: ["--project=!simulation"] },
+  { name: "slow tests", command: "run test:slow", flags: ["--project=!simulation"] },
+  { name: "package", command: "run package -- --from file" },
 ];
 
 /**
@@ -19,7 +20,7 @@ const STEPS = [
  */
 const SIMULATIONS = {
   name: "simulations",
-  command: "npm run test:slow",
+  command: "run test:slow",
   flags: ["--project=simulation"],
   isBeside: true,
 };
@@ -33,7 +34,9 @@ export async function check(root) {
   counts.push(await simulations);
   rmSync(results, { recursive: true });
   const sum = (key) => counts.reduce((total, count) => total + count[key], 0);
-  process.stdout.write(`${sum("passed")} passed, ${sum("failed")} failed\n`);
+  process.stdout.write(
+    `${sum("passed")} passed, ${sum("failed")} failed, ${sum("skipped")} skipped\n`,
+  );
   return sum("failed") === 0 ? 0 : 1;
 }
 
@@ -43,10 +46,10 @@ async function runStep({ name, command, flags, isBeside }, { root, results }) {
   const file = path.join(results, name.replaceAll(" ", "-"));
   const report = `${file}.json`;
   const reporters = ["--reporter=default", "--reporter=json", `--outputFile=${report}`];
-  const [program, ...args] = [
+  const [program, args] = npmCommand([
     ...command.split(" "),
     ...(flags ? ["--", ...flags, ...reporters] : []),
-  ];
+  ]);
   const printed = `${file}.txt`;
   const out = isBeside ? openSync(printed, "w") : "inherit";
   const child = spawn(program, args, { cwd: root, stdio: ["ignore", out, out] });
@@ -54,10 +57,18 @@ async function runStep({ name, command, flags, isBeside }, { root, results }) {
   const [status] = await once(child, "exit");
   if (isBeside) process.stdout.write(readFileSync(printed));
   const tests = existsSync(report) ? JSON.parse(readFileSync(report, "utf8")) : undefined;
-  const passed = tests?.numPassedTests ?? 0;
-  // A step may fail without a failed test: a file that cannot be loaded, a type that is wrong.
-  const failed = Math.max(tests?.numFailedTests ?? 0, status === 0 ? 0 : 1);
+  const counts = countTests(tests, status);
   const seconds = Math.round((performance.now() - startMs) / 1000);
-  process.stdout.write(`${name}: ${failed === 0 ? "ok" : "failed"} after ${seconds} s\n`);
-  return { passed, failed };
+  process.stdout.write(`${name}: ${counts.failed === 0 ? "ok" : "failed"} after ${seconds} s\n`);
+  return counts;
+}
+
+/** @param report - vitest's JSON report, if the step wrote one @param status - the step's exit code */
+export function countTests(report, status) {
+  return {
+    passed: report?.numPassedTests ?? 0,
+    // A step may fail without a failed test: a file that cannot be loaded, a type that is wrong.
+    failed: Math.max(report?.numFailedTests ?? 0, status === 0 ? 0 : 1),
+    skipped: (report?.numPendingTests ?? 0) + (report?.numTodoTests ?? 0),
+  };
 }

@@ -36,12 +36,12 @@ export const directImports = {
   setup({ onLoad }) {
     const indexes = new Map();
     const placeOf = (file, name) => {
-      if (!file.endsWith("/index.ts")) return { file, name };
+      if (path.basename(file) !== "index.ts") return { file, name };
       if (!indexes.has(file)) indexes.set(file, readIndex(file));
       const next = indexes.get(file).get(name);
       return next === undefined ? { file, name } : placeOf(next.file, next.name);
     };
-    onLoad({ filter: /\/(pkg|cmd|test|examples)\/.*\.ts$/ }, async ({ path: importer }) => {
+    onLoad({ filter: /[\\/](pkg|cmd|test|examples)[\\/].*\.ts$/ }, async ({ path: importer }) => {
       const text = await readFile(importer, "utf8");
       const contents = text.replace(IMPORT, (whole, list, target) => {
         const direct = namesIn(list).map(({ inside, outside }) => {

@@ -10,9 +10,10 @@ import {
   writeFileSync,
 } from "node:fs";
 import path from "node:path";
-import { fileURLToPath } from "node:url";
+import { fileURLToPath, pathToFileURL } from "node:url";
 import { check } from "./check.mjs";
 import { runCluster } from "./cluster.mjs";
+import { npmCommand, toolScript } from "./programs.mjs";
 import { tryPackage } from "./try-package.mjs";
 
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), "..");
@@ -51,7 +52,7 @@ function install() {
   if (modifiedMs(at("node_modules/.package-lock.json")) >= modifiedMs(at("package-lock.json")))
     return;
   process.stderr.write("Installing dependencies (the first time takes a minute or two) …\n");
-  runQuietly("npm", ["ci", "--no-audit", "--no-fund"]);
+  runQuietly(...npmCommand(["ci", "--no-audit", "--no-fund"]));
 }
 
 const BUILT = ["pkg", "cmd", "examples", "test/contract", "test/process/support"];
@@ -72,7 +73,7 @@ async function build() {
 
 /** The declarations of what is published, which only a package needs. */
 function buildTypes() {
-  runQuietly(bin("tsc"), ["-p", "tsconfig.build.json"]);
+  runQuietly(process.execPath, [toolScript(root, "tsc"), "-p", "tsconfig.build.json"]);
   // Who uses the package has better-sqlite3, but not the package of its types: they go with ours.
   const folder = at("dist/types/pkg/storage/sqlite");
   const user = path.join(folder, "connection.d.ts");
@@ -92,12 +93,13 @@ function buildTypes() {
 /** Runs a built program in this very process, so that signals and exit codes are its own. */
 async function runBuilt(file, args) {
   process.argv = [process.execPath, at("dist", file), ...args];
-  await import(at("dist", file));
+  await import(pathToFileURL(at("dist", file)).href);
 }
 
-const bin = (name) => at("node_modules/.bin", name);
-const vitest = (...args) => run(bin("vitest"), ["run", ...args]);
-const testLane = (lane, args) => run(bin("vitest"), ["run", ...args], { LANE: lane });
+const runTool = (name, args, environment) =>
+  run(process.execPath, [toolScript(root, name), ...args], environment);
+const vitest = (...args) => runTool("vitest", ["run", ...args]);
+const testLane = (lane, args) => runTool("vitest", ["run", ...args], { LANE: lane });
 /** `npm test -- FILE` is to find the file in whatever lane it is. */
 const isAboutFiles = (args) => args.some((arg) => !arg.startsWith("-"));
 
@@ -116,12 +118,12 @@ const COMMANDS = {
   slow: async (args) => testLane("slow", args),
   check: async () => process.exit(await check(root)),
   coverage: async (args) => vitest("--coverage", ...args),
-  format: async () => run(bin("biome"), ["check", "--write", "."]),
+  format: async () => runTool("biome", ["check", "--write", "."]),
   lint: async () => {
-    run(bin("biome"), ["ci", "."]);
-    run(bin("tsc"), ["-p", "tsconfig.json"]);
-    run(bin("depcruise"), ["pkg", "cmd", "examples"]);
-    run(bin("knip"), []);
+    runTool("biome", ["ci", "."]);
+    runTool("tsc", ["-p", "tsconfig.json"]);
+    runTool("depcruise", ["pkg", "cmd", "examples"]);
+    runTool("knip", []);
   },
   package: async (args) => {
     buildTypes();
@@ -137,7 +139,7 @@ const COMMANDS = {
 };
 
 async function runBench(args) {
-  run(bin("tsc"), ["-p", "tsconfig.bench.json"]);
+  runTool("tsc", ["-p", "tsconfig.bench.json"]);
   await runBuilt("bench/test/bench/main.js", args);
 }
 
@@ -150,14 +152,14 @@ function runSimulation(args) {
     else if (args[at] === "--count") environment.SIM_COUNT = args[++at];
     else rest.push(args[at]);
   }
-  run(bin("vitest"), ["run", "--project", "simulation", ...rest], environment);
+  runTool("vitest", ["run", "--project", "simulation", ...rest], environment);
 }
 
 /** usage: scenario [A | B | C | D | standalone | raft | modes | part of a suite's name] … */
 function runScenarios(args) {
   const environment = { SCENARIO: args.join(" ") };
   const flags = ["--reporter", "verbose", "--passWithNoTests"];
-  run(bin("vitest"), ["run", "--project", "scenario", ...flags], environment);
+  runTool("vitest", ["run", "--project", "scenario", ...flags], environment);
 }
 
 const [name, ...args] = process.argv.slice(2);

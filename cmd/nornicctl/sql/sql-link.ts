@@ -1,5 +1,6 @@
 import { connect } from "node:net";
 import pg from "pg";
+import { DatabaseError, serialize } from "pg-protocol";
 import { connectionReason } from "../../../pkg/runtime/node/index.js";
 import { EXIT, type ExitCode } from "../../exit-codes.js";
 import { Failure } from "../failure.js";
@@ -53,8 +54,6 @@ interface Key {
   readonly processID: number;
   readonly secretKey: number;
 }
-
-const CANCEL_REQUEST = 80_877_102;
 
 /** One node, asked over PostgreSQL's protocol. */
 export class SqlLink {
@@ -127,14 +126,11 @@ export class SqlLink {
   /** Ends the statement under way. */
   cancel(): void {
     const { processID, secretKey } = this.#client as unknown as Key;
-    const request = Buffer.alloc(16);
-    for (const [at, value] of [16, CANCEL_REQUEST, processID, secretKey].entries())
-      request.writeInt32BE(value, at * 4);
     const { host, port } = this.#client;
     // If it fails, the statement goes on, which everybody sees.
     connect({ host, port })
       .on("error", () => {})
-      .end(request);
+      .end(serialize.cancel(processID, secretKey));
   }
 
   async close(): Promise<void> {
@@ -142,8 +138,7 @@ export class SqlLink {
   }
 
   #failed(error: unknown, text: string): Failure {
-    if (error instanceof pg.DatabaseError && error.severity !== "FATAL")
-      return ofState(error, text);
+    if (error instanceof DatabaseError && error.severity !== "FATAL") return ofState(error, text);
     const message = `${this.#address}: the connection was lost; the last write may have taken effect`;
     const next = "read whether it took effect before you repeat it";
     return new Failure(EXIT.failed, "COMMIT_UNKNOWN", message, next, { cause: error });
@@ -172,7 +167,7 @@ function configOf({ host, port }: Place, { token, trust }: SqlLinkOptions): pg.C
 }
 
 function refused(address: string, error: unknown): Failure {
-  if (error instanceof pg.DatabaseError) {
+  if (error instanceof DatabaseError) {
     const { exit, code, message, next } = ofState(error, "");
     return new Failure(exit, code, `${address}: ${message}`, next, { cause: error });
   }
@@ -184,7 +179,7 @@ function refused(address: string, error: unknown): Failure {
 }
 
 /** @param text - of the statement, for the place of the error in it */
-function ofState(error: pg.DatabaseError, text: string): Failure {
+function ofState(error: DatabaseError, text: string): Failure {
   const { code = "XX000", detail, hint, position } = error;
   const before = text.slice(0, Number(position ?? 0) - 1).split("\n");
   const place =

@@ -1,35 +1,25 @@
+import { Writer } from "pg-protocol/dist/buffer-writer.js";
 import { type Encoding, type SqlColumn, type SqlNotice, UTF8 } from "../../query/index.js";
 import type { Failure } from "./failures.js";
 
-/** What the server sends, as bytes: a letter, the length with itself, and the content. */
+/** Each message is built and flushed in one synchronous call, so all connections share the writer. */
+const writer = new Writer(64);
+
+/** @param parts - raw bytes, null-terminated UTF-8 strings, and 32-bit integers */
 function message(type: string, ...parts: readonly (Buffer | string | number)[]): Buffer {
-  const content = parts.map((part) => {
-    if (typeof part === "string") return Buffer.from(`${part}\0`);
-    return typeof part === "number" ? int32(part) : part;
-  });
-  const head = Buffer.alloc(5);
-  head.write(type, "latin1");
-  head.writeInt32BE(
-    content.reduce((sum, part) => sum + part.length, 4),
-    1,
-  );
-  return Buffer.concat([head, ...content]);
+  writer.clear();
+  for (const part of parts) {
+    if (typeof part === "string") writer.addCString(part);
+    else if (typeof part === "number") writer.addInt32(part);
+    else writer.add(part);
+  }
+  return flush(type);
 }
+
+const flush = (type: string): Buffer => writer.flush(type.charCodeAt(0));
 
 /** Names and messages must reach the client even if its encoding lacks one of their characters. */
 const label = (text: string, encoding: Encoding): Buffer => encoding.encode(`${text}\0`, "?");
-
-function int32(value: number): Buffer {
-  const bytes = Buffer.alloc(4);
-  bytes.writeInt32BE(value | 0);
-  return bytes;
-}
-
-function int16(value: number): Buffer {
-  const bytes = Buffer.alloc(2);
-  bytes.writeInt16BE(value);
-  return bytes;
-}
 
 export const authenticationOk = () => message("R", 0);
 export const askPassword = () => message("R", 3);
@@ -63,8 +53,12 @@ export const commandComplete = (tag: string) => message("C", tag);
 export const notification = ({ channel, payload, processId }: SqlNotice, encoding: Encoding) =>
   message("A", processId, encoding.encode(`${channel}\0${payload}\0`));
 
-export const parameterDescription = (types: readonly number[]) =>
-  message("t", int16(types.length), ...types);
+export function parameterDescription(types: readonly number[]): Buffer {
+  writer.clear();
+  writer.addInt16(types.length);
+  for (const type of types) writer.addInt32(type);
+  return flush("t");
+}
 
 /** @param formats - one for each column, or one for all */
 export function rowDescription(
@@ -72,26 +66,29 @@ export function rowDescription(
   encoding: Encoding,
   formats: readonly number[] = [],
 ): Buffer {
-  const fields = columns.flatMap(({ name, typeOid, typeSize, typeModifier }, at) => {
+  writer.clear();
+  writer.addInt16(columns.length);
+  for (const [at, { name, typeOid, typeSize, typeModifier }] of columns.entries()) {
     const format = formats.length === 1 ? formats[0] : formats[at];
-    return [
-      label(name, encoding),
-      0,
-      int16(0),
-      typeOid,
-      int16(typeSize),
-      typeModifier,
-      int16(format ?? 0),
-    ];
-  });
-  return message("T", int16(columns.length), ...fields);
+    // The zeros say that the column belongs to no table.
+    writer.add(label(name, encoding)).addInt32(0).addInt16(0);
+    writer.addInt32(typeOid).addInt16(typeSize).addInt32(typeModifier);
+    writer.addInt16(format ?? 0);
+  }
+  return flush("T");
 }
 
-export const copyOut = (columns: number) =>
-  message("H", Buffer.of(0), int16(columns), Buffer.alloc(columns * 2));
+function textCopy(type: "G" | "H", columns: number): Buffer {
+  writer.clear();
+  writer.add(Buffer.of(0)).addInt16(columns);
+  writer.add(Buffer.alloc(columns * 2));
+  return flush(type);
+}
 
-/** The client says by itself what its columns are. */
-export const copyIn = () => message("G", Buffer.of(0), int16(0));
+export const copyOut = (columns: number) => textCopy("H", columns);
+
+/** Announces no columns: the client knows its own. */
+export const copyIn = () => textCopy("G", 0);
 
 type Severity = "ERROR" | "FATAL" | "WARNING";
 

@@ -1,3 +1,4 @@
+import { BufferReader } from "pg-protocol/dist/buffer-reader.js";
 import { type Encoding, type SqlArguments, UTF8 } from "../../query/index.js";
 import { protocolViolation } from "./failures.js";
 
@@ -20,8 +21,9 @@ export type Request =
   | { readonly kind: "execute"; readonly portal: string; readonly rowsMax: number }
   | { readonly kind: "sync" | "flush" | "terminate" | "ignored" | "function-call" };
 
-/** Reads the fields of a message. */
+/** Reads the fields of a message. Adds what `BufferReader` lacks: bounds checks, and strict decoding in the client's encoding. */
 export class Fields {
+  readonly #reader = new BufferReader();
   readonly #bytes: Buffer;
   readonly #encoding: Encoding;
   #at = 0;
@@ -39,28 +41,35 @@ export class Fields {
   text(): string {
     const end = this.#bytes.indexOf(0, this.#at);
     if (end < 0) throw protocolViolation("invalid string in message");
-    const text = this.#encoding.decode(this.#bytes.subarray(this.#at, end));
-    this.#at = end + 1;
+    const text = this.#encoding.decode(this.bytes(end - this.#at));
+    this.#at += 1;
     return text;
   }
 
   bytes(count: number): Buffer {
-    if (count < 0 || this.#at + count > this.#bytes.length)
-      throw protocolViolation("insufficient data left in message");
-    this.#at += count;
-    return this.#bytes.subarray(this.#at - count, this.#at);
+    return this.#take(count).bytes(count);
   }
 
   rest(): Buffer {
     return this.bytes(this.#bytes.length - this.#at);
   }
 
+  /** Unsigned, as PostgreSQL reads counts. */
   int16(): number {
-    return this.bytes(2).readUInt16BE();
+    return this.#take(2).int16() & 0xffff;
   }
 
   int32(): number {
-    return this.bytes(4).readInt32BE();
+    return this.#take(4).int32();
+  }
+
+  /** @returns the reader, positioned at the next `count` bytes */
+  #take(count: number): BufferReader {
+    if (count < 0 || this.#at + count > this.#bytes.length)
+      throw protocolViolation("insufficient data left in message");
+    this.#reader.setBuffer(this.#at, this.#bytes);
+    this.#at += count;
+    return this.#reader;
   }
 
   list<T>(read: () => T): readonly T[] {

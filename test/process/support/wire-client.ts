@@ -1,5 +1,7 @@
 import { connect, type Socket } from "node:net";
+import type { NoticeMessage } from "pg-protocol/dist/messages.js";
 import { ask, messageOf } from "../../support/sql/bare-connection.js";
+import { type Answer, ResponseDecoder } from "../../support/sql/response-decoder.js";
 
 /** `<FC>` stands for that byte. */
 const bytesOf = (text: string): Buffer =>
@@ -29,7 +31,7 @@ function rowOf(content: Buffer): string {
 }
 
 /** @returns undefined for a message that transcripts leave out */
-function describe(type: string, content: Buffer): string | undefined {
+function describe({ type, content, message }: Answer): string | undefined {
   switch (type) {
     case "T":
       return `(${shown(content.subarray(2, content.indexOf(0, 2)))})`;
@@ -43,7 +45,7 @@ function describe(type: string, content: Buffer): string | undefined {
       return STATES[content.toString()];
     case "E":
     case "N": {
-      const [, severity, code] = /\0V(\w+)\0C(\w{5})/.exec(content.toString("latin1")) ?? [];
+      const { severity, code } = message as NoticeMessage;
       return severity === "NOTICE" ? undefined : `${severity} ${code}`;
     }
     default:
@@ -55,7 +57,8 @@ function describe(type: string, content: Buffer): string | undefined {
 export class WireClient {
   readonly #socket: Socket;
   readonly #chunks: AsyncIterator<Buffer>;
-  #pending: Buffer = Buffer.alloc(0);
+  readonly #decoder = new ResponseDecoder();
+  #pending: Answer[] = [];
   /** The response to the startup message. */
   greeting = "";
 
@@ -107,16 +110,15 @@ export class WireClient {
     this.#socket.write(Buffer.concat(messages));
     const parts: string[] = [];
     for (;;) {
-      const bytes = this.#pending;
-      if (bytes.length < 5 || bytes.length <= bytes.readInt32BE(1)) {
+      const answer = this.#pending.shift();
+      if (answer === undefined) {
         const chunk = await this.#chunks.next();
         if (chunk.done) return parts.join("; ");
-        this.#pending = Buffer.concat([bytes, chunk.value]);
+        this.#pending = this.#decoder.push(chunk.value);
         continue;
       }
-      const [type, end] = [bytes.toString("latin1", 0, 1), 1 + bytes.readInt32BE(1)];
-      this.#pending = bytes.subarray(end);
-      const part = describe(type, bytes.subarray(5, end));
+      const { type } = answer;
+      const part = describe(answer);
       // Whether a RowDescription precedes an error depends on when the server detects it.
       if (type === "E" && parts.at(-1)?.startsWith("(")) parts.pop();
       if (part !== undefined) parts.push(part);

@@ -1,10 +1,12 @@
 import { Duplex } from "node:stream";
+import type { DatabaseError, ReadyForQueryMessage } from "pg-protocol/dist/messages.js";
 import { PostgresConnection } from "../../../pkg/frontend/postgres/connection.js";
 import { POSTGRES_LIMITS, type PostgresLimits } from "../../../pkg/frontend/postgres/limits.js";
 import type { SqlHost } from "../../../pkg/query/sql/sql-host.js";
 import { SqlSession } from "../../../pkg/query/sql/sql-session.js";
 import { systemRandom, systemTimers } from "../../../pkg/runtime/node/index.js";
 import { type AuthenticationPolicy, Authenticator } from "../../../pkg/service/index.js";
+import { type Answer, ResponseDecoder } from "./response-decoder.js";
 import type { SqlRoom } from "./sql-room.js";
 
 /** A message of a client: its letter, and parts that are texts (ended by 0), numbers of 32 bits, or bytes. */
@@ -85,10 +87,7 @@ function sqlOf(room: SqlRoom, waits: Set<() => void>, hasTables: boolean) {
   };
 }
 
-export interface Answer {
-  readonly type: string;
-  readonly content: Buffer;
-}
+export type { Answer };
 
 /** A connection without a socket: bytes are pushed into `stream`, answers are in `received`. */
 export function openBareConnection(
@@ -101,18 +100,12 @@ export function openBareConnection(
   const surprises: unknown[] = [];
   const clock = { nowMs: 0, monotonicMs: () => clock.nowMs, wallMs: () => clock.nowMs };
   const logger = { log: (...line: unknown[]) => void surprises.push(line), child: () => logger };
-  let bytes = Buffer.alloc(0);
+  const decoder = new ResponseDecoder();
   let isTaking = true;
   const stream = new Duplex({
     read() {},
     write(more: Buffer, _encoding, done) {
-      bytes = Buffer.concat([bytes, more]);
-      while (bytes.length >= 5 && bytes.length > bytes.readInt32BE(1)) {
-        const end = 1 + bytes.readInt32BE(1);
-        const type = String.fromCharCode(bytes[0] as number);
-        received.push({ type, content: bytes.subarray(5, end) });
-        bytes = bytes.subarray(end);
-      }
+      for (const answer of decoder.push(more)) received.push(answer);
       if (isTaking) done();
     },
   });
@@ -164,10 +157,9 @@ export async function signIn(...given: Parameters<typeof openBareConnection>) {
   return { ...peer, send, greeting: peer.letters() };
 }
 
-function lettersOf({ type, content }: Answer): string {
-  if (type === "Z") return `Z${content.toString()}`;
-  if (type !== "E") return type;
-  return `E${/(?:^|\0)C(\w{5})\0/.exec(content.toString())?.[1]}`;
+function lettersOf({ type, message }: Answer): string {
+  if (type === "Z") return `Z${(message as ReadyForQueryMessage).status}`;
+  return type === "E" ? `E${(message as DatabaseError).code}` : type;
 }
 
 /** Lets everything happen that waits for nothing from outside. */

@@ -1,6 +1,8 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { DataRowMessage } from "pg-protocol/dist/messages.js";
+import { Parser } from "pg-protocol/dist/parser.js";
 import { KeyLocks } from "../../../pkg/query/key-locks.js";
 import { NoticeFeed } from "../../../pkg/query/sql/notice-feed.js";
 import type {
@@ -195,16 +197,9 @@ export function settledValue<T>(answer: SqlAnswer<T>): T {
 /** Texts of the fields of DataRow messages. */
 export function readRows(bytes: Buffer): readonly TextRow[] {
   const rows: TextRow[] = [];
-  for (let at = 0; at < bytes.length; at += 1 + bytes.readInt32BE(at + 1)) {
-    const row: (string | null)[] = [];
-    let field = at + 7;
-    for (let left = bytes.readInt16BE(at + 5); left > 0; left -= 1) {
-      const size = bytes.readInt32BE(field);
-      field += 4;
-      row.push(size < 0 ? null : bytes.toString("utf8", field, field + size));
-      field += Math.max(size, 0);
-    }
-    rows.push(row);
-  }
+  new Parser().parse(bytes, (message) => {
+    if (message instanceof DataRowMessage) rows.push(message.fields);
+    else throw new Error(`expected a DataRow, got ${message.name}`);
+  });
   return rows;
 }

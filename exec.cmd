@@ -1,0 +1,2 @@
+@rem cmd.exe has no exec. npm scripts use it so that signals reach Node instead of a shell.
+@%*

@@ -1,0 +1,53 @@
+// Collects the licence terms of the packages that are bundled into `dist/lib`.
+import { existsSync, readdirSync, readFileSync } from "node:fs";
+import path from "node:path";
+
+/** Terms of packages that publish only a link to them, as `NAME.txt`. */
+const SUPPLIED = "tools/licenses";
+/** The shortest licences in use, such as 0BSD, have about 600 characters; a name or a link has fewer. */
+const TERMS_CHARACTERS_MIN = 400;
+
+/**
+ * @param {string} root - of the checkout
+ * @param {readonly string[]} sources - bundled files, relative to the root, with `/`
+ * @returns {string} the text of LICENSES.txt
+ * @throws when a package has no terms
+ */
+export function licensesOf(root, sources) {
+  const folders = new Set(
+    sources.flatMap((file) => /^.*node_modules\/(@[^/]+\/)?[^/]+/.exec(file)?.[0] ?? []),
+  );
+  const texts = [...folders].sort().map((relative) => {
+    const folder = path.join(root, relative);
+    const { name, version, license } = JSON.parse(read(folder, "package.json"));
+    const supplied = `${SUPPLIED}/${name}.txt`;
+    const terms = [...publishedTerms(folder), read(root, supplied)].find(
+      (text) => text.length >= TERMS_CHARACTERS_MIN,
+    );
+    if (terms === undefined)
+      throw new Error(
+        `${name} ${version} is bundled without licence terms: put them in ${supplied}`,
+      );
+    return `${name} ${version} (${license})\n\n${terms}\n`;
+  });
+  return texts.join(`\n${"-".repeat(80)}\n`);
+}
+
+/** Licence files first, then the licence section of the README. */
+function publishedTerms(folder) {
+  const named = (pattern) =>
+    readdirSync(folder)
+      .filter((file) => pattern.test(file))
+      .map((file) => read(folder, file));
+  const section = (text) =>
+    text
+      .split(/^#+ *licen[cs]e.*$/im)[1]
+      ?.split(/^#+ /m)[0]
+      .trim() ?? "";
+  return [...named(/^licen[cs]e/i), ...named(/^readme/i).map(section)];
+}
+
+function read(folder, file) {
+  const at = path.join(folder, file);
+  return existsSync(at) ? readFileSync(at, "utf8").trim() : "";
+}

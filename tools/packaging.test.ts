@@ -1,0 +1,119 @@
+import { spawnSync } from "node:child_process";
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import path from "node:path";
+import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { ROOT } from "./tidy/sources.js";
+
+/** The tools are JavaScript without declarations. */
+const tool = (name: string) => import(path.join(ROOT, "tools", `${name}.mjs`));
+const manifest = JSON.parse(readFileSync(path.join(ROOT, "package.json"), "utf8"));
+
+let folder = "";
+beforeEach(() => {
+  folder = mkdtempSync(path.join(tmpdir(), "packaging-"));
+});
+afterEach(() => rmSync(folder, { recursive: true }));
+
+function write(files: Readonly<Record<string, string>>): void {
+  for (const [file, text] of Object.entries(files)) {
+    mkdirSync(path.dirname(path.join(folder, file)), { recursive: true });
+    writeFileSync(path.join(folder, file), text);
+  }
+}
+
+describe("dependencies", () => {
+  it.each(["better-sqlite3", "env-var", "pg-protocol", "ws", "yaml"])(
+    "%s is installed, not bundled",
+    (name) => {
+      expect(manifest.dependencies).toHaveProperty(name);
+      const lib = path.join(ROOT, "dist/lib");
+      const bundling = readdirSync(lib).filter(
+        (file) =>
+          file.endsWith("js") &&
+          readFileSync(path.join(lib, file), "utf8").includes(`node_modules/${name}/`),
+      );
+      expect(bundling).toEqual([]);
+    },
+  );
+});
+
+describe("licence terms", () => {
+  const TERMS = "Permission is hereby granted. ".repeat(20).trim();
+  const collect = async (files: Readonly<Record<string, string>>) => {
+    write({ "node_modules/a/package.json": '{"name":"a","version":"1.0.0","license":"MIT"}' });
+    write(files);
+    return (await tool("licenses")).licensesOf(folder, ["pkg/x.ts", "node_modules/a/lib/x.js"]);
+  };
+
+  it.each([
+    { "node_modules/a/LICENCE.md": TERMS },
+    { "node_modules/a/Readme.md": `# a\n\n## License\n\n${TERMS}\n\n## Thanks\n` },
+    { "tools/licenses/a.txt": TERMS },
+  ])("are found in each place: %#", async (files) => {
+    expect(await collect(files)).toBe(`a 1.0.0 (MIT)\n\n${TERMS}\n`);
+  });
+
+  it.each([
+    {},
+    { "node_modules/a/LICENSE": "\n" },
+    { "node_modules/a/README.md": "## License\n\n[MIT](https://other.example/)\n" },
+  ])("fail the build when missing: %#", async (files) => {
+    await expect(collect(files)).rejects.toThrow(/a 1.0.0 .* tools\/licenses\/a.txt/);
+  });
+});
+
+it("reports links and hints whose target is not packaged", async () => {
+  const files: Record<string, string> = {
+    "README.md":
+      "[a](docs/a.md#x) [b](docs/) [c](https://other.example) [d](#y) `f[0](z)` [e](pkg)",
+    "docs/a.md": "[up](../README.md)\n```js\nf[0](z)\n```\n[r]: b.md\n",
+    "dist/lib/x.js": '"docs/a.md lists them"; "see docs/gone.md"',
+  };
+  const { brokenLinks } = await tool("broken-links");
+  expect(brokenLinks(Object.keys(files), (file: string) => files[file])).toEqual([
+    "broken link in README.md: pkg is not in the package",
+    "broken link in docs/a.md: docs/b.md is not in the package",
+    "broken link in dist/lib/x.js: docs/gone.md is not in the package",
+  ]);
+});
+
+it("counts passed, failed and skipped tests of a vitest run", async () => {
+  write({
+    "a.test.js": `it("a", () => {}); it("b", () => { throw 1; }); it.runIf(false)("c", () => {});
+      it("d", (context) => context.skip()); describe.runIf(false)("e", () => { it("f", () => {}); });`,
+  });
+  const vitest = (await tool("programs")).toolScript(ROOT, "vitest");
+  const args = [vitest, "run", "--globals", "--reporter=json"];
+  const { stdout, status } = spawnSync(process.execPath, args, { cwd: folder, encoding: "utf8" });
+  const { countTests } = await tool("check");
+  expect(countTests(JSON.parse(stdout), status)).toEqual({ passed: 1, failed: 1, skipped: 3 });
+  expect(countTests(undefined, 1)).toEqual({ passed: 0, failed: 1, skipped: 0 });
+});
+
+describe("on Windows", () => {
+  it("npm is started as a script, because npm.cmd needs a shell", async () => {
+    const { npmCommand } = await tool("programs");
+    const execPath = "C:\\Program Files\\nodejs\\node.exe";
+    const command = (env: object) => npmCommand(["ci"], { platform: "win32", execPath, env });
+    const bundled = "C:\\Program Files\\nodejs\\node_modules\\npm\\bin\\npm-cli.js";
+    expect(command({})).toEqual([execPath, [bundled, "ci"]]);
+    expect(command({ npm_execpath: "D:\\yarn.js" })).toEqual([execPath, [bundled, "ci"]]);
+    expect(command({ npm_execpath: "D:\\npm-cli.js" })[1]).toEqual(["D:\\npm-cli.js", "ci"]);
+  });
+
+  it("every npm script starts a program that cmd.exe finds", () => {
+    const batchFiles = readdirSync(ROOT).filter((file) => file.endsWith(".cmd"));
+    const known = ["node", ...batchFiles.map((file) => path.basename(file, ".cmd"))];
+    for (const script of Object.values<string>(manifest.scripts))
+      expect(known).toContain(script.split(" ")[0]);
+  });
+});
+
+it("the prepare script runs the tools of a checkout, and passes without them", () => {
+  const prepare = () =>
+    spawnSync(manifest.scripts.prepare, { cwd: folder, shell: true, encoding: "utf8" });
+  expect(prepare()).toMatchObject({ status: 0, stdout: "" });
+  write({ "tools/run.mjs": "console.log(process.argv.slice(2).join()); throw new Error();" });
+  expect(prepare()).toMatchObject({ status: 1, stdout: "prepare\n" });
+});

@@ -1,0 +1,31 @@
+// Starts npm and the development tools without a shell. On Windows `npm` and the files in
+// `node_modules/.bin` are batch files, which `spawn` rejects; their scripts run everywhere.
+import { readFileSync } from "node:fs";
+import path from "node:path";
+
+/**
+ * @param {readonly string[]} args
+ * @param {Pick<NodeJS.Process, "platform" | "execPath" | "env">} host
+ * @returns {[program: string, args: string[]]}
+ */
+export function npmCommand(args, { platform, execPath, env } = process) {
+  if (platform !== "win32") return ["npm", [...args]];
+  // yarn and pnpm set this variable to their own scripts.
+  const script = env.npm_execpath?.endsWith("npm-cli.js")
+    ? env.npm_execpath
+    : path.win32.join(path.win32.dirname(execPath), "node_modules/npm/bin/npm-cli.js");
+  return [execPath, [script, ...args]];
+}
+
+const PACKAGES = { biome: "@biomejs/biome", depcruise: "dependency-cruiser", tsc: "typescript" };
+
+/**
+ * @param {string} root - of the checkout
+ * @param {string} name - as in `node_modules/.bin`
+ * @returns {string} the script to run with Node
+ */
+export function toolScript(root, name) {
+  const folder = path.join(root, "node_modules", PACKAGES[name] ?? name);
+  const { bin } = JSON.parse(readFileSync(path.join(folder, "package.json"), "utf8"));
+  return path.join(folder, bin[name]);
+}
