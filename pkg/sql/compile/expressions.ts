@@ -15,7 +15,7 @@ import { checkSortable, commonType, comparable, compare, operate, sortable } fro
 import { quantifiedSql } from "./quantified.js";
 import type { Scope } from "./scope.js";
 import { type Column, quoteText, type Typed } from "./typed.js";
-import { isVolatile, perRow } from "./volatile.js";
+import { checkFitsSubquery, evaluatedOnce, isVolatile, perRow } from "./volatile.js";
 
 /** A select in the words of SQLite; its columns are called `c1`, `c2`, … */
 export interface Query {
@@ -244,6 +244,12 @@ export abstract class ExpressionCompiler {
       throw new SqlError("42809", "op ANY/ALL (array) requires array on right side", { position });
     const array = isVector ? `_vector_items(${list.sql})` : list.sql;
     const item: Typed = { sql: "value", type: isVector ? "int4" : elementOf(list.type) };
+    // A NULL array gives the same result as one NULL element, and this form evaluates it once.
+    if (isVolatile(array))
+      return {
+        sql: quantified(value, `json_each(coalesce(${array}, '[null]'))`, item),
+        type: "bool",
+      };
     const sql = quantified(value, `json_each(${array})`, item);
     return { sql: `iif(${array} IS NULL, NULL, ${sql})`, type: "bool" };
   }
@@ -360,7 +366,7 @@ export abstract class ExpressionCompiler {
     if (kind === "scalar") {
       const more = call.isDistinct || call.order.length > 0 || call.filter !== null;
       if (more) throw new SqlError("42809", `${name} is not an aggregate function`, { position });
-      return perRow(value, scope.rowTables);
+      return perRow(name, value, scope.rowTables);
     }
     scope.uses.length = uses;
     return this.#aggregate(call, scope);
@@ -531,7 +537,7 @@ function numberOf(text: string): Typed {
 /** A value inside of JSON that SQLite makes. */
 function jsonItem({ sql, type }: Typed): string {
   if (type === "jsonb" || type === "json" || isArray(type)) return `json(${sql})`;
-  if (type === "bool") return `json(iif(${sql} IS NULL, NULL, iif(${sql}, 'true', 'false')))`;
+  if (type === "bool") return `json(CASE ${sql} WHEN 1 THEN 'true' WHEN 0 THEN 'false' END)`;
   if (/^(int|float|numeric)/.test(type) && type !== "interval") return sql;
   if (isText(type)) return sql;
   const text = `_cast_text(${sql}, ${quoteText(type)})`;
@@ -564,7 +570,7 @@ const extreme =
 const joinedTexts = (given: readonly Typed[], context: CastContext) =>
   given.map((value) => {
     const { sql, type } = decide(value, "text", context);
-    if (type === "bool") return `iif(${sql} IS NULL, NULL, iif(${sql}, 't', 'f'))`;
+    if (type === "bool") return `CASE ${sql} WHEN 1 THEN 't' WHEN 0 THEN 'f' END`;
     return cast({ sql, type }, "text", context).sql;
   });
 
@@ -617,11 +623,16 @@ const SPECIAL: Readonly<Record<string, Special>> = {
     if (first === undefined || second === undefined || given.length > 2)
       throw new SqlError("42601", "NULLIF takes two arguments", { position });
     const value = decide(first, second.type, context);
-    const isSame = compare("=", value, second, context, position).sql;
-    return {
-      sql: `CASE WHEN ${isSame} THEN NULL ELSE ${value.sql} END`,
-      type: value.type === "varchar" ? "text" : value.type,
-    };
+    const type = value.type === "varchar" ? "text" : value.type;
+    const [a, b] = comparable("=", value, second, context, position);
+    if (a === value.sql) return { sql: `nullif(${a}, ${b})`, type };
+    // The comparison converts the value, so the SQL names it twice.
+    const unlessEqual = (one: Typed) =>
+      `iif(${compare("=", one, second, context, position).sql}, NULL, ${one.sql})`;
+    if (!isVolatile(value.sql)) return { sql: unlessEqual(value), type };
+    for (const one of given) checkFitsSubquery(one, "in NULLIF of a volatile value", position);
+    const { from, column } = evaluatedOnce(value);
+    return { sql: `(SELECT ${unlessEqual(column)} FROM ${from})`, type };
   },
   greatest: extreme("max"),
   least: extreme("min"),

@@ -131,10 +131,10 @@ function calculate(left: Typed, right: Typed, operator: string): Typed {
   const isLiteral = /^-?\d+(\.\d+)?$/.test(right.sql) && Number(right.sql) !== 0;
   const divisor = isLiteral ? right.sql : `_not_zero(${right.sql})`;
   if (operator === "%") {
-    // SQLite takes whole numbers alone.
+    // SQLite's operator takes integers only.
     const sql = isInteger(result)
       ? `(${left.sql} % ${divisor})`
-      : `(${left.sql} - trunc(${left.sql} * 1.0 / ${divisor}) * ${right.sql})`;
+      : `_remainder(${left.sql}, ${divisor})`;
     return { sql, type: result };
   }
   if (operator !== "/") return { sql: `(${left.sql} ${operator} ${right.sql})`, type: result };

@@ -1,8 +1,8 @@
-import { SqlError, unsupported } from "../errors.js";
+import { SqlError } from "../errors.js";
 import type { CastContext } from "./casts.js";
 import { comparable, operate } from "./operators.js";
 import type { Typed } from "./typed.js";
-import { isVolatile } from "./volatile.js";
+import { checkFitsSubquery, evaluatedOnce, isVolatile } from "./volatile.js";
 
 /** `left operator ANY (items)` or `left operator ALL (items)`. */
 export interface Quantified {
@@ -49,15 +49,11 @@ export function quantifiedSql(quantified: Quantified, context: CastContext): str
 /** IN is three-valued in the same way: ALL means that no result is false, ANY that one is true. */
 function elementwise(quantified: Quantified, context: CastContext): string {
   const { operator, isAll, left, items, item, position } = quantified;
-  const { sql, type } = operate(operator, left, item, context, position);
+  const once = isVolatile(left.sql) ? evaluatedOnce(left) : undefined;
+  const { sql, type } = operate(operator, once?.column ?? left, item, context, position);
   if (type !== "bool")
     throw new SqlError("42809", "op ANY/ALL requires operator to yield boolean", { position });
-  // SQLite would compute these over the elements.
-  if (/\bcount\(\*\)|\) OVER \(/.test(left.sql.replace(/'[^']*'|\(SELECT _only_one.*/gs, "")))
-    throw unsupported(
-      `count(*) or a window function before ${operator} ANY or ALL`,
-      position,
-      "compute it in a subquery",
-    );
-  return `(${isAll ? "0 NOT IN" : "1 IN"} (SELECT ${sql} FROM ${items}))`;
+  checkFitsSubquery(left, `before ${operator} ANY or ALL`, position);
+  const from = once === undefined ? items : `${once.from} CROSS JOIN ${items}`;
+  return `(${isAll ? "0 NOT IN" : "1 IN"} (SELECT ${sql} FROM ${from}))`;
 }

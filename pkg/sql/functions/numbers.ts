@@ -50,6 +50,10 @@ export const NUMBER_FUNCTIONS: Readonly<Record<string, SqlFunction>> = {
     if (value === 0n || value === 0) throw new SqlError("22012", "division by zero");
     return value;
   },
+  remainder: (dividend: bigint | number, divisor: bigint | number) => {
+    const [a, b] = [Number(dividend), Number(divisor)];
+    return a - Math.trunc(a / b) * b;
+  },
   limit: (rows: bigint) => {
     if (rows < 0n) throw new SqlError("2201W", "LIMIT and OFFSET must not be negative");
     return rows;

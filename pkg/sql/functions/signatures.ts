@@ -30,7 +30,7 @@ btrim(text, text) text = trim($1, $2)
 ltrim(text, text) text = ltrim($1, $2)
 rtrim(text, text) text = rtrim($1, $2)
 strpos(text, text) int4 = instr($1, $2)
-starts_with(text, text) bool = (substr($1, 1, length($2)) = $2)
+starts_with(text, text) bool = (instr($1, $2) = 1)
 reverse(text) text
 repeat(text, int4) text
 lpad(text, int4) text = _lpad($1, $2, ' ')
@@ -52,7 +52,7 @@ regexp_replace(text, text, text) text = _regexp_replace($1, $2, $3, '')
 regexp_replace(text, text, text, text) text
 regexp_match(text, text) text[]
 substring(text, text) text = _substring_match($1, $2)
-overlay(text, text, int4) text = _overlay($1, $2, $3, length($2))
+overlay(text, text, int4) text
 overlay(text, text, int4, int4) text
 sha256(bytea) bytea
 similar_to(text, text) bool

@@ -211,7 +211,7 @@ export const TEXT_FUNCTIONS: Readonly<Record<string, SqlFunction>> = {
     const found = regularExpression(pattern, "").exec(text);
     return found === null ? null : found.length > 1 ? (found[1] ?? null) : found[0];
   },
-  overlay: (text: string, by: string, from: bigint, count: bigint) => {
+  overlay: (text: string, by: string, from: bigint, count = BigInt([...by].length)) => {
     if (from <= 0n) throw new SqlError("22011", "negative substring length not allowed");
     const characters = [...text];
     const start = Number(from) - 1;
