@@ -3,7 +3,6 @@ import {
   existsSync,
   fdatasync,
   fstatSync,
-  fsync,
   ftruncateSync,
   lstatSync,
   mkdirSync,
@@ -19,7 +18,8 @@ import {
 import { dirname, resolve } from "node:path";
 import type { File, FileSystem } from "../file-system.js";
 import { takeFileLock } from "./file-lock.js";
-import { codeOf, hasCode, systemError } from "./system-error.js";
+import { syncDirectory } from "./sync-path.js";
+import { hasCode, systemError } from "./system-error.js";
 import { freeBytes } from "./volume.js";
 
 const FLAGS = { read: "r", write: "r+", create: "wx+" } as const;
@@ -70,18 +70,6 @@ function makeFolder(path: string): void {
     mkdirSync(path, { mode: 0o700 });
   } catch (error) {
     if (!hasCode(error, "EEXIST")) throw error;
-  }
-}
-
-async function syncDirectory(path: string): Promise<void> {
-  const fd = openSync(path, "r");
-  try {
-    await new Promise<void>((done, fail) => {
-      // EINVAL: this file system cannot sync folders, as those of automounts. SQLite ignores it too.
-      fsync(fd, (error) => (error && codeOf(error) !== "EINVAL" ? fail(error) : done()));
-    });
-  } finally {
-    closeSync(fd);
   }
 }
 

@@ -15,6 +15,7 @@ export {
 } from "./metrics.js";
 export { nodeNetwork } from "./network.js";
 export { systemRandom } from "./random.js";
+export { syncDirectoryNow, syncFileNow } from "./sync-path.js";
 export { connectionReason } from "./system-error.js";
 export {
   limitGarbage,

@@ -28,7 +28,8 @@ export function volumeBytes(path: string): number {
  */
 function unitOf(path: string, stats: StatsFs & { readonly frsize?: number }): number {
   if (stats.frsize !== undefined) return stats.frsize;
-  if (COUNT_IN_BSIZE.has(stats.type)) return stats.bsize;
+  // Elsewhere `bsize` is the unit, and `stat` is another program or missing.
+  if (process.platform !== "linux" || COUNT_IN_BSIZE.has(stats.type)) return stats.bsize;
   let unit = units.get(path);
   if (unit === undefined) {
     unit = askStat(path) ?? stats.bsize;

@@ -34,6 +34,9 @@ export const limitedBy = (parameter: "?" | "@limit") => `LIMIT ${parameter} + 0`
 const PRAGMAS: Readonly<Record<string, string | number>> = {
   journal_mode: "wal",
   synchronous: 1,
+  // On macOS a plain fsync leaves data in the drive's cache. No effect on other systems.
+  fullfsync: 1,
+  checkpoint_fullfsync: 1,
   wal_autocheckpoint: 0,
   foreign_keys: 0,
   mmap_size: MMAP_BYTES,

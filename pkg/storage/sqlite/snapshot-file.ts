@@ -1,4 +1,4 @@
-import { closeSync, fsyncSync, openSync, readdirSync, renameSync, rmSync, statSync } from "node:fs";
+import { closeSync, openSync, readdirSync, renameSync, rmSync, statSync } from "node:fs";
 import { open, rm } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import type { Position } from "../../base/index.js";
@@ -8,6 +8,7 @@ import {
   type SnapshotReader,
   StateMachineError,
 } from "../../replication/ports/index.js";
+import { syncDirectoryNow, syncFileNow } from "../../runtime/node/index.js";
 import type { Pause } from "../content/inspect-content.js";
 import { assertSound } from "../damage.js";
 import type { StateRules } from "../state-engine.js";
@@ -148,18 +149,9 @@ async function snapshotProblem(
  * the new one, and no old -wal file meets a new database.
  */
 export function installSnapshot(file: string, path: string): void {
-  syncPath(file);
+  syncFileNow(file);
   for (const side of ["-wal", "-shm"]) rmSync(`${path}${side}`, { force: true });
-  syncPath(dirname(path));
+  syncDirectoryNow(dirname(path));
   renameSync(file, path);
-  syncPath(dirname(path));
-}
-
-function syncPath(path: string): void {
-  const descriptor = openSync(path, "r");
-  try {
-    fsyncSync(descriptor);
-  } finally {
-    closeSync(descriptor);
-  }
+  syncDirectoryNow(dirname(path));
 }

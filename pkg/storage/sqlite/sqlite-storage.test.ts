@@ -85,6 +85,8 @@ describe("ST-27 a file that must not be used is refused", () => {
       const connection = openConnection(path, mode);
       expect(connection.pragma("synchronous", { simple: true })).toBe(1);
       expect(connection.pragma("wal_autocheckpoint", { simple: true })).toBe(0);
+      expect(connection.pragma("fullfsync", { simple: true })).toBe(1);
+      expect(connection.pragma("checkpoint_fullfsync", { simple: true })).toBe(1);
       expect(connection.pragma("journal_mode", { simple: true })).toBe("wal");
       connection.close();
     }

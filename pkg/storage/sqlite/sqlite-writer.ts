@@ -1,4 +1,4 @@
-import { closeSync, fdatasyncSync, fsyncSync, openSync, statSync } from "node:fs";
+import { statSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { dirname } from "node:path";
 import { NO_POSITION, type Position } from "../../base/index.js";
@@ -13,7 +13,7 @@ import {
   StateMachineError,
 } from "../../replication/ports/index.js";
 import type { Cancel, Logger, Timers } from "../../runtime/index.js";
-import { freeBytes } from "../../runtime/node/index.js";
+import { freeBytes, syncDirectoryNow, syncFileNow } from "../../runtime/node/index.js";
 import { isDamagedFile } from "../damage.js";
 import { changesFloor } from "../graph/queries.js";
 import { ownedByLog } from "../offline-writes.js";
@@ -662,7 +662,8 @@ function isFull(error: unknown): boolean {
 }
 
 async function syncWal(path: string): Promise<void> {
-  const file = await open(`${path}-wal`, "r");
+  // Windows syncs no read-only handle.
+  const file = await open(`${path}-wal`, "r+");
   try {
     await file.datasync();
   } finally {
@@ -673,15 +674,6 @@ async function syncWal(path: string): Promise<void> {
 /** What an earlier process wrote and did not sync counts as durable only after this. */
 function syncFilesNow(path: string): void {
   // Never the database itself: closing any descriptor of it drops SQLite's locks on it.
-  for (const [file, sync] of [
-    [`${path}-wal`, fdatasyncSync],
-    [dirname(path), fsyncSync],
-  ] as const) {
-    const descriptor = openSync(file, "r");
-    try {
-      sync(descriptor);
-    } finally {
-      closeSync(descriptor);
-    }
-  }
+  syncFileNow(`${path}-wal`);
+  syncDirectoryNow(dirname(path));
 }

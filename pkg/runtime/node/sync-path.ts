@@ -1,0 +1,49 @@
+import { closeSync, fsync, fsyncSync, openSync } from "node:fs";
+import { codeOf, systemError } from "./system-error.js";
+
+/** Node cannot sync a directory on Windows. NTFS journals names itself; SQLite and PostgreSQL rely on that too. */
+const SYNCS_DIRECTORIES = process.platform !== "win32";
+
+/** Makes the creations, renames and removals in a directory durable. */
+export async function syncDirectory(path: string): Promise<void> {
+  if (!SYNCS_DIRECTORIES) return;
+  const fd = openSync(path, "r");
+  try {
+    await new Promise<void>((done, fail) => fsync(fd, (error) => (error ? fail(error) : done())));
+  } catch (error) {
+    throwUnlessUnsupported(error, path);
+  } finally {
+    closeSync(fd);
+  }
+}
+
+/** As `syncDirectory`, but blocks the thread. */
+export function syncDirectoryNow(path: string): void {
+  if (!SYNCS_DIRECTORIES) return;
+  const fd = openSync(path, "r");
+  try {
+    fsyncSync(fd);
+  } catch (error) {
+    throwUnlessUnsupported(error, path);
+  } finally {
+    closeSync(fd);
+  }
+}
+
+/** Opens the file for writing: Windows syncs no read-only handle. */
+export function syncFileNow(path: string): void {
+  const fd = openSync(path, "r+");
+  try {
+    fsyncSync(fd);
+  } finally {
+    closeSync(fd);
+  }
+}
+
+function throwUnlessUnsupported(error: unknown, path: string): void {
+  // The file system has no directory sync, as with automounts. SQLite ignores this too.
+  if (codeOf(error) === "EINVAL") return;
+  if (codeOf(error) !== "EPERM") throw error;
+  const message = `EPERM: the system does not permit fsync of the directory ${path}, so new files would not be durable; use a local file system`;
+  throw systemError("EPERM", message, error);
+}
