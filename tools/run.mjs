@@ -48,9 +48,19 @@ function newestMs(directory) {
   return newest;
 }
 
+/** A checkout or rebase renews the lock file's time, often without changing a version. */
+function isInstalled() {
+  const files = [at("package-lock.json"), at("node_modules/.package-lock.json")];
+  if (!existsSync(files[1])) return false;
+  if (modifiedMs(files[1]) >= modifiedMs(files[0])) return true;
+  const [locked, installed] = files.map((file) => JSON.parse(readFileSync(file, "utf8")).packages);
+  return Object.entries(locked).every(([folder, { version, optional }]) =>
+    folder in installed ? installed[folder].version === version : folder === "" || optional,
+  );
+}
+
 function install() {
-  if (modifiedMs(at("node_modules/.package-lock.json")) >= modifiedMs(at("package-lock.json")))
-    return;
+  if (isInstalled()) return;
   process.stderr.write("Installing dependencies (the first time takes a minute or two) …\n");
   runQuietly(...npmCommand(["ci", "--no-audit", "--no-fund"]));
 }
