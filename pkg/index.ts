@@ -21,6 +21,8 @@ export {
   type Transaction,
 } from "./library/index.js";
 export { QueryError } from "./query/index.js";
+export * from "./replication/client/index.js";
+export type { FailoverEvent } from "./replication/failover-log.js";
 export {
   type ApplyOptions,
   type Command,
@@ -35,6 +37,7 @@ export {
   type ReadLevel,
   type ReadOptions,
   type Receipt,
+  type RegionHealth,
   ReplicationError,
   type Replicator,
   type ReplicatorEvent,

@@ -1,6 +1,14 @@
 import { closeInOrder, once, parseNodeId } from "../base/index.js";
 import type { Config } from "../config/index.js";
 import { settingOf } from "../config/settings.js";
+import type { ReplicatorDeps } from "../replication/client/base-replicator.js";
+import {
+  type AnyReplicator,
+  HaStandbyReplicator,
+  MultiRegionReplicator,
+  RaftReplicator,
+  StandaloneReplicator,
+} from "../replication/client/index.js";
 import {
   checkLimits,
   DEFAULT_LIMITS,
@@ -10,7 +18,6 @@ import {
   type OpenChannel,
   ReplicationError,
   type ReplicationLimits,
-  ReplicatorClient,
 } from "../replication/index.js";
 import type { StateMachine } from "../replication/ports/index.js";
 import {
@@ -22,7 +29,12 @@ import {
   silentLogger,
 } from "../runtime/index.js";
 import { CheckedStateMachine, DefinedStateMachine } from "../state-machine/index.js";
-import { connectStateMachine, type WriterPortSource } from "../storage/index.js";
+import {
+  type ConflictReads,
+  connectStateMachine,
+  encodeRegionOperation,
+  type WriterPortSource,
+} from "../storage/index.js";
 import { OfflineWrites } from "../storage/offline-writes.js";
 import { toHaSetup } from "./ha-setup.js";
 import { type StoredIdentity, settleIdentity } from "./node-identity.js";
@@ -49,7 +61,7 @@ export function createReplicator(
   config: Config,
   storage: StateMachine & Partial<WriterPortSource>,
   options: CreateReplicatorOptions = {},
-): ReplicatorClient {
+): AnyReplicator {
   const system = nodeSystem();
   const { network = system.network } = options;
   return createReplicatorOn({ ...system, network }, config, storage, options);
@@ -69,7 +81,7 @@ export function createReplicatorOn(
   config: Config,
   storage: StateMachine & Partial<WriterPortSource>,
   options: CreateReplicatorOptions,
-): ReplicatorClient {
+): AnyReplicator {
   if (config.mode === "multi_region" && storage.regions === undefined) {
     throw new ReplicationError("INVALID", "this storage cannot hold what several regions write", {
       field: "storage",
@@ -91,8 +103,8 @@ export function createReplicatorOn(
   checkLimits(limits);
   if (!(storage instanceof DefinedStateMachine)) warnOfSnapshotSettings(config, options.logger);
   const { clock, timers, random } = system;
-  return new ReplicatorClient({
-    mode: config.mode,
+  const deps: ReplicatorDeps = {
+    stateMachine,
     nodeId: config.nodeId === null ? null : (parseNodeId(config.nodeId) ?? null),
     clock,
     timers,
@@ -103,7 +115,19 @@ export function createReplicatorOn(
     open: openAfterIdentity(system, config, stateMachine, (identity) =>
       openOn(system, config, stateMachine, options, limits, identity),
     ),
+  };
+  if (config.mode === "standalone") return new StandaloneReplicator(deps);
+  if (config.mode === "ha_standby") return new HaStandbyReplicator(deps);
+  if (config.mode === "raft") return new RaftReplicator(deps);
+  return new MultiRegionReplicator({
+    ...deps,
+    conflictStore: listsConflicts(storage) ? storage : undefined,
+    encodeResolution: (id, choice) => encodeRegionOperation({ op: "resolve", id, choice }),
   });
+}
+
+function listsConflicts(storage: StateMachine): storage is StateMachine & ConflictReads {
+  return "conflicts" in storage && "endedConflicts" in storage;
 }
 
 /** Default for an application's state machine. The built-in stores run statements that cannot report progress. */

@@ -70,6 +70,10 @@ const ACTIONS: Readonly<Record<string, (args: Args) => Question<RaftInput>>> = {
     kind: "change_members",
     change: { kind: "promote", id: toId(args.node_id, "node_id") },
   }),
+  "demote member": (args) => ({
+    kind: "change_members",
+    change: { kind: "demote", id: toId(args.node_id, "node_id") },
+  }),
   "transfer leadership": (args) => ({
     kind: "transfer",
     target: args.target === undefined || args.target === null ? null : toId(args.target, "target"),

@@ -1,0 +1,100 @@
+import type { JsonValue, Position } from "../../base/index.js";
+import type { SnapshotReader, StateMachine } from "../ports/index.js";
+import type { Mode, ReadLevel } from "../replicator.js";
+import { type ClientParts, ReplicatorClient } from "./replicator-client.js";
+
+export interface ReplicatorDeps extends Omit<ClientParts, "mode"> {
+  readonly stateMachine: Pick<StateMachine, "snapshot">;
+}
+
+export interface OperationOptions {
+  /**
+   * In milliseconds; the default depends on the operation. A timeout rejects with `COMMIT_UNKNOWN`
+   * and does not cancel the operation.
+   */
+  readonly timeoutMs?: number | undefined;
+}
+
+export interface SnapshotOptions extends OperationOptions {
+  /** The snapshot contains every write that a read at this level would see. Default: `LEADER`. */
+  readonly level?: ReadLevel | undefined;
+}
+
+/** The position up to which the state is durable. */
+export interface CompactionResult extends Position {
+  /** The oldest entry still in the log. */
+  readonly firstIndex: number;
+}
+
+export interface UpgradeStatus {
+  /** The format level in force. */
+  readonly level: number;
+  /** The newest level that this node supports. */
+  readonly newest: number;
+  readonly members: readonly {
+    readonly node: string;
+    /** `old`: runs an older version. `silent`: did not respond. */
+    readonly state: "ready" | "old" | "silent";
+    readonly level: number | null;
+    readonly newest: number | null;
+    readonly reason: string | null;
+  }[];
+}
+
+/** Covers an election, or the expiry of a dead primary's lease. */
+const OPERATION_TIMEOUT_MS = 12_000;
+/** For operations that read or write the whole state. */
+export const BULK_TIMEOUT_MS = 240_000;
+
+/** The operations of every mode. */
+export abstract class BaseReplicator<M extends Mode> extends ReplicatorClient {
+  /** Equal to `mode()`; as a property it lets TypeScript narrow an `AnyReplicator`. */
+  readonly kind: M;
+  readonly #stateMachine: ReplicatorDeps["stateMachine"];
+
+  protected constructor(kind: M, deps: ReplicatorDeps) {
+    super({ ...deps, mode: kind });
+    this.kind = kind;
+    this.#stateMachine = deps.stateMachine;
+  }
+
+  /**
+   * Opens a consistent snapshot of this node's state, in the format that `StateMachine.restore`
+   * reads. Writes continue meanwhile. The caller closes it.
+   */
+  async snapshot({ level = "LEADER", timeoutMs }: SnapshotOptions = {}): Promise<SnapshotReader> {
+    await this.read(level, { timeoutMs });
+    return this.#stateMachine.snapshot();
+  }
+
+  /** Makes this node's state durable and drops the log segments that are no longer needed. */
+  async compact({ timeoutMs = BULK_TIMEOUT_MS }: OperationOptions = {}): Promise<CompactionResult> {
+    type Response = Position & { first_index: number };
+    const { index, term, first_index } = await this.admin<Response>("compact", {}, { timeoutMs });
+    return { index, term, firstIndex: first_index };
+  }
+
+  /** @throws ReplicationError `CONFLICT` if the state machine has no format levels */
+  upgradeStatus(options?: OperationOptions): Promise<UpgradeStatus> {
+    return this.admin("upgrade status", {}, options);
+  }
+
+  /**
+   * Raises the format to the newest level. Older versions cannot join afterwards.
+   * @throws ReplicationError `CONFLICT` naming the members that are not ready
+   */
+  finishUpgrade(options?: OperationOptions): Promise<UpgradeStatus & { readonly raised: boolean }> {
+    return this.admin("finish upgrade", {}, options);
+  }
+
+  /** Sends an admin command, without the arguments that are undefined. */
+  protected async admin<Response>(
+    action: string,
+    args: Readonly<Record<string, JsonValue | undefined>>,
+    { timeoutMs = OPERATION_TIMEOUT_MS }: OperationOptions = {},
+  ): Promise<Response> {
+    const defined = Object.entries(args).filter(([, value]) => value !== undefined);
+    const given = Object.fromEntries(defined) as Record<string, JsonValue>;
+    return (await this.order(action, given, { timeoutMs })) as Response;
+  }
+}

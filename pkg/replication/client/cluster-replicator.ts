@@ -1,0 +1,62 @@
+import type { Position } from "../../base/index.js";
+import type { FailoverEvent } from "../failover-log.js";
+import type { Mode } from "../replicator.js";
+import type { RoundReport } from "../verification/report.js";
+import { BaseReplicator, BULK_TIMEOUT_MS, type OperationOptions } from "./base-replicator.js";
+
+export interface TransferOptions extends OperationOptions {
+  /** The id of the next leader. Default: the most up-to-date node. */
+  readonly target?: string | undefined;
+}
+
+export interface TransferResult extends Position {
+  /** The node that was asked to take over. */
+  readonly successor?: string;
+}
+
+export interface VerificationResult {
+  /** Of the last round. `unknown`: no difference was found, but a replica did not respond. */
+  readonly result: RoundReport["result"];
+  /** Oldest first. A round that finds a difference starts a repair, which the next one checks. */
+  readonly rounds: readonly RoundReport[];
+}
+
+interface VerifyResponse extends VerificationResult {
+  /** The next leader's response, if the leader itself differed. */
+  readonly then?: VerifyResponse | null;
+}
+
+/** The operations of every mode with several nodes. Any node accepts them. */
+export abstract class ClusterReplicator<M extends Mode> extends BaseReplicator<M> {
+  /** Hands leadership to another node without losing a write. */
+  abstract transferLeadership(options?: TransferOptions): Promise<TransferResult>;
+
+  /** Compares the full content of all replicas, and repairs those that differ from the majority. */
+  async verify({
+    timeoutMs = BULK_TIMEOUT_MS,
+  }: OperationOptions = {}): Promise<VerificationResult> {
+    let response = await this.admin<VerifyResponse>("verify", {}, { timeoutMs });
+    const rounds = [...response.rounds];
+    while (response.then) {
+      response = response.then;
+      rounds.push(...response.rounds);
+    }
+    return { result: response.result, rounds };
+  }
+
+  /**
+   * Replaces the state of a follower or standby with a snapshot of a verified replica.
+   * @returns the log index of the snapshot
+   */
+  reseed(
+    nodeId: string,
+    { timeoutMs = BULK_TIMEOUT_MS }: OperationOptions = {},
+  ): Promise<{ readonly index: number }> {
+    return this.admin("reseed", { node_id: nodeId }, { timeoutMs });
+  }
+
+  /** Role changes that this node has recorded. */
+  failovers(options?: OperationOptions): Promise<readonly FailoverEvent[]> {
+    return this.admin("failovers", {}, options);
+  }
+}

@@ -1,0 +1,166 @@
+import type { JsonValue, Position } from "../../base/index.js";
+import { BULK_TIMEOUT_MS, type OperationOptions, type ReplicatorDeps } from "./base-replicator.js";
+import {
+  ClusterReplicator,
+  type TransferOptions,
+  type TransferResult,
+} from "./cluster-replicator.js";
+
+export interface PromoteOptions extends OperationOptions {
+  /** Promote a standby that is not in sync. Acknowledged writes that it lacks are lost. */
+  readonly force?: boolean | undefined;
+  /** With `force`: you confirm that the nodes that do not respond are stopped. */
+  readonly othersStopped?: boolean | undefined;
+}
+
+export interface PromotionResult extends Position {
+  /** This node was the primary before the call. */
+  readonly already: boolean;
+}
+
+export interface FailoverPauseResult {
+  /** End of the pause, in milliseconds since the epoch; null: not paused. */
+  readonly until: number | null;
+  /** Nodes that could not be told, and keep their previous setting. */
+  readonly failed: readonly { readonly node: string; readonly reason: string }[];
+}
+
+/** Writes that a former primary had logged and the new primary lacks. */
+export interface SalvageFile {
+  readonly id: string;
+  readonly firstIndex: number;
+  readonly lastIndex: number;
+  readonly commands: number;
+  readonly sizeBytes: number;
+  /** Milliseconds since the epoch. */
+  readonly createdAt: number;
+  readonly replayedAt: number | null;
+}
+
+export interface SalvagedWrite {
+  readonly index: number;
+  readonly term: number;
+  readonly requestId: string | undefined;
+  /** `Command.type` */
+  readonly type: number;
+  /** `Command.data` parsed as JSON; undefined if it is not JSON. */
+  readonly json: JsonValue | undefined;
+  /** `Command.data` in base64; undefined if it is JSON. */
+  readonly base64: string | undefined;
+}
+
+export interface SalvagePageOptions extends OperationOptions {
+  /** `next` of the previous page. */
+  readonly after?: number | undefined;
+  /** 1 to 1,000. Default: 1,000. */
+  readonly limit?: number | undefined;
+}
+
+export interface SalvagePage {
+  readonly writes: readonly SalvagedWrite[];
+  /** null on the last page. */
+  readonly next: number | null;
+}
+
+export interface SalvageReplayResult {
+  readonly applied: number;
+  /** Writes whose request id had been applied before. */
+  readonly duplicates: number;
+  readonly refusedCount: number;
+  /** The first 1,000. */
+  readonly refused: readonly {
+    readonly index: number;
+    readonly code: string;
+    readonly message: string;
+  }[];
+}
+
+interface FileResponse extends Pick<SalvageFile, "id" | "commands"> {
+  readonly first: number;
+  readonly last: number;
+  readonly size_bytes: number;
+  readonly at: number;
+  readonly replayed_at: number | null;
+}
+
+interface WriteResponse extends Pick<SalvagedWrite, "index" | "term" | "type"> {
+  readonly request_id?: string;
+  readonly operations?: JsonValue;
+  readonly data?: string;
+}
+
+interface ReplayResponse extends Pick<SalvageReplayResult, "applied" | "refused"> {
+  readonly known: number;
+  readonly refused_count: number;
+}
+
+/**
+ * Mode `ha_standby`: a primary streams its WAL to standbys, and acknowledges a write as its sync
+ * mode requires. Promotion and salvage act on this node; the other operations on the whole pair.
+ */
+export class HaStandbyReplicator extends ClusterReplicator<"ha_standby"> {
+  /** Use `createReplicator`. */
+  constructor(deps: ReplicatorDeps) {
+    super("ha_standby", deps);
+  }
+
+  /** Makes this standby the primary after the primary has failed. */
+  async promote(options: PromoteOptions = {}): Promise<PromotionResult> {
+    const args = { force: options.force, others_stopped: options.othersStopped };
+    type Response = Position & { already?: boolean };
+    const { index, term, already = false } = await this.admin<Response>("promote", args, options);
+    return { index, term, already };
+  }
+
+  /** A planned switchover: the primary waits for a standby to catch up, then they swap roles. */
+  transferLeadership(options: TransferOptions = {}): Promise<TransferResult> {
+    return this.admin("switch over", { target: options.target }, options);
+  }
+
+  /** Suspends automatic failover for up to 7 days. The pause survives restarts. */
+  pauseFailover(durationMs: number, options?: OperationOptions): Promise<FailoverPauseResult> {
+    return this.admin("pause failover", { for_ms: durationMs }, options);
+  }
+
+  resumeFailover(options?: OperationOptions): Promise<FailoverPauseResult> {
+    return this.admin("resume failover", {}, options);
+  }
+
+  async listSalvage(options?: OperationOptions): Promise<readonly SalvageFile[]> {
+    const { files } = await this.admin<{ files: FileResponse[] }>("list salvage", {}, options);
+    return files.map((file) => ({
+      id: file.id,
+      firstIndex: file.first,
+      lastIndex: file.last,
+      commands: file.commands,
+      sizeBytes: file.size_bytes,
+      createdAt: file.at,
+      replayedAt: file.replayed_at,
+    }));
+  }
+
+  async readSalvage(id: string, options: SalvagePageOptions = {}): Promise<SalvagePage> {
+    type Response = { entries: WriteResponse[]; after: number | null };
+    const args = { id, after: options.after, limit: options.limit };
+    const { entries, after } = await this.admin<Response>("show salvage", args, options);
+    const writes = entries.map(({ index, term, type, request_id, operations, data }) => {
+      return { index, term, type, requestId: request_id, json: operations, base64: data };
+    });
+    return { writes, next: after };
+  }
+
+  /** Sends the writes to the primary under their original request ids. Idempotent. */
+  async replaySalvage(
+    id: string,
+    { timeoutMs = BULK_TIMEOUT_MS }: OperationOptions = {},
+  ): Promise<SalvageReplayResult> {
+    const report = await this.admin<ReplayResponse>("replay salvage", { id }, { timeoutMs });
+    const { applied, known, refused_count, refused } = report;
+    return { applied, duplicates: known, refusedCount: refused_count, refused };
+  }
+
+  /** Deletes the file, and with it the only copy of writes that were not replayed. */
+  async discardSalvage(id: string, options?: OperationOptions): Promise<void> {
+    await this.admin("discard salvage", { id }, options);
+  }
+}

@@ -1,0 +1,178 @@
+import { type Awaitable, type JsonValue, parseRequestId } from "../../base/index.js";
+import type { Command } from "../command.js";
+import { ReplicationError } from "../errors.js";
+import type { Health, Receipt, RegionHealth, WriteOptions } from "../replicator.js";
+import type { OperationOptions, ReplicatorDeps } from "./base-replicator.js";
+import { RaftGroupReplicator } from "./raft-replicator.js";
+
+/** One of the concurrent writes of a conflict. */
+export interface ConflictSide {
+  /** The region that accepted the write. */
+  readonly origin: string;
+  /** Its sequence number in that region. */
+  readonly seq: number;
+  /** Its HLC timestamp. */
+  readonly clock: string;
+  /** Missing for a deletion. */
+  readonly value?: JsonValue | undefined;
+}
+
+/** Concurrent writes of several regions that disagree on a field, or together violate a constraint. */
+export interface RegionConflict {
+  /** The same in every region. */
+  readonly id: string;
+  /** The entity, such as `n:ID` for a node or `e:ID` for an edge. */
+  readonly key: string;
+  /** Such as `property:NAME`. */
+  readonly field: string;
+  /** Such as `value` or `update_delete`. */
+  readonly kind: string;
+  /** The write that reads return. */
+  readonly winner: ConflictSide;
+  readonly losers: readonly ConflictSide[];
+  /** How an ended conflict ended; missing while it is open. */
+  readonly how?: "overwritten" | "resolved";
+}
+
+export type ConflictChoice =
+  | { readonly keep: "winner" }
+  | { readonly keep: "loser"; readonly origin: string; readonly seq: number }
+  /** A new value; for properties only. */
+  | { readonly value: JsonValue };
+
+export interface ConflictPageOptions {
+  /** Default: `open`. */
+  readonly state?: "open" | "ended" | undefined;
+  /** `next` of the previous page. */
+  readonly after?: string | undefined;
+  /** 1 to 1,000. Default: 100. */
+  readonly limit?: number | undefined;
+}
+
+export interface RegionConflictPage {
+  readonly conflicts: readonly RegionConflict[];
+  /** null on the last page. */
+  readonly next: string | null;
+}
+
+export interface ResolveConflictOptions extends WriteOptions {
+  /** Makes a retry idempotent. Generated if missing. */
+  readonly requestId?: string | undefined;
+}
+
+export interface RegionPromotionResult {
+  readonly promoted: string;
+  readonly epoch: number;
+  /** The region that was promoted before. */
+  readonly was: string | null;
+  /** For each region, how many of its changes are known to exist and have not arrived here. */
+  readonly missing: readonly { readonly region: string; readonly missing: number }[];
+}
+
+type StoredPage = Awaitable<Pick<RegionConflictPage, "conflicts"> & { next: string | undefined }>;
+
+export interface MultiRegionDeps extends ReplicatorDeps {
+  /** undefined: the storage does not list conflicts. */
+  readonly conflictStore:
+    | {
+        conflicts(after: string, limit: number): StoredPage;
+        endedConflicts(after: string, limit: number): StoredPage;
+      }
+    | undefined;
+  readonly encodeResolution: (id: string, choice: ConflictChoice) => Command;
+}
+
+const PAGE_DEFAULT = 100;
+const PAGE_MAX = 1_000;
+
+/**
+ * Mode `multi_region`: each region is a Raft group that accepts writes and streams them to the
+ * others. Membership and leadership operations act on this node's region.
+ */
+export class MultiRegionReplicator extends RaftGroupReplicator<"multi_region"> {
+  readonly #deps: MultiRegionDeps;
+
+  /** Use `createReplicator`. */
+  constructor(deps: MultiRegionDeps) {
+    super("multi_region", deps);
+    this.#deps = deps;
+  }
+
+  /** The other regions, as this region's leader sees them. */
+  async regions(options?: OperationOptions): Promise<readonly RegionHealth[]> {
+    return (await this.admin<Health>("describe", {}, options)).regions ?? [];
+  }
+
+  /** Marks this region as the promoted one, and reports the changes that it lacks. */
+  promoteRegion(options?: OperationOptions): Promise<RegionPromotionResult> {
+    return this.admin("promote region", {}, options);
+  }
+
+  /** Stops streaming to a lost region, and stops retaining changes for it. */
+  async giveUpRegion(region: string, options?: OperationOptions): Promise<void> {
+    await this.admin("give up region", { region }, options);
+  }
+
+  /** Resumes streaming to a region that was given up. It must be reachable and recent enough. */
+  async readmitRegion(region: string, options?: OperationOptions): Promise<void> {
+    await this.admin("readmit region", { region }, options);
+  }
+
+  /** Makes data restored from another region's snapshot this region's own. */
+  adoptRegion(
+    options?: OperationOptions,
+  ): Promise<{ readonly region: string; readonly was: string }> {
+    return this.admin("adopt region", {}, options);
+  }
+
+  /** Conflicts in this node's state: open ones by key, ended ones newest first. */
+  async listConflicts(options: ConflictPageOptions = {}): Promise<RegionConflictPage> {
+    const { state = "open", after = "", limit = PAGE_DEFAULT } = options;
+    if (state !== "open" && state !== "ended") throw invalid("state", "must be open or ended");
+    if (typeof after !== "string") throw invalid("after", "must be next of the previous page");
+    if (!Number.isInteger(limit) || limit < 1 || limit > PAGE_MAX) {
+      throw invalid("limit", `must be an integer from 1 to ${PAGE_MAX}`);
+    }
+    const store = this.#deps.conflictStore;
+    if (store === undefined) throw invalid("storage", "lists no conflicts: use openRegionStorage");
+    await this.read("ONE");
+    const page = await (state === "open"
+      ? store.conflicts(after, limit)
+      : store.endedConflicts(after, limit));
+    return { conflicts: page.conflicts, next: page.next ?? null };
+  }
+
+  /** Resolves an open conflict with a write, which reaches the other regions like any other. */
+  async resolveConflict(
+    id: string,
+    choice: ConflictChoice,
+    options: ResolveConflictOptions = {},
+  ): Promise<Receipt> {
+    if (typeof id !== "string" || id === "") throw invalid("id", "must be the id of a conflict");
+    const given = options.requestId;
+    const requestId = typeof given === "string" ? parseRequestId(given) : undefined;
+    if (given !== undefined && requestId === undefined) {
+      throw invalid("requestId", "must be 1 to 128 printable ASCII characters");
+    }
+    const command = this.#deps.encodeResolution(id, checkChoice(choice));
+    return this.apply({ ...command, requestId }, options);
+  }
+}
+
+/** Drops other fields, so that a `ConflictSide` can be spread into a choice of a loser. */
+function checkChoice(choice: ConflictChoice): ConflictChoice {
+  const { keep, origin, seq, value } = Object(choice);
+  if (keep === "winner") return { keep };
+  if (keep === "loser" && typeof origin === "string" && Number.isInteger(seq)) {
+    return { keep, origin, seq };
+  }
+  if (keep === undefined && value !== undefined) return { value };
+  throw invalid(
+    "choice",
+    'must be { keep: "winner" }, { keep: "loser", origin, seq } or { value }',
+  );
+}
+
+function invalid(field: string, problem: string): ReplicationError {
+  return new ReplicationError("INVALID", `${field} ${problem}`, { field });
+}

@@ -1,0 +1,95 @@
+import type { Position } from "../../base/index.js";
+import { ReplicationError } from "../errors.js";
+import type { Health } from "../replicator.js";
+import type { OperationOptions, ReplicatorDeps } from "./base-replicator.js";
+import {
+  ClusterReplicator,
+  type TransferOptions,
+  type TransferResult,
+} from "./cluster-replicator.js";
+
+export interface RaftMember {
+  readonly id: string;
+  /** `host:port` of its cluster port. */
+  readonly address: string;
+  readonly role: "leader" | "follower" | "learner";
+  /** The leader is in contact with it. */
+  readonly healthy: boolean;
+  /** Entries of the leader's log that it lacks; null until it has responded to this leader. */
+  readonly lagEntries: number | null;
+}
+
+/**
+ * The operations of a Raft group: a `raft` cluster, or one region. A membership change resolves
+ * with the position of its committed log entry, and is refused if it would lose the quorum.
+ */
+export abstract class RaftGroupReplicator<
+  M extends "raft" | "multi_region",
+> extends ClusterReplicator<M> {
+  /**
+   * The members as the leader sees them, ordered by id.
+   * @throws ReplicationError `NO_LEADER`
+   */
+  async members(options?: OperationOptions): Promise<readonly RaftMember[]> {
+    const leader = await this.admin<Health>("describe", {}, options);
+    if (leader.role !== "leader") {
+      throw new ReplicationError("NO_LEADER", "no leader is known", {
+        retryAfterMs: 1_000,
+        hint: "health().peers lists the members that this node knows",
+      });
+    }
+    const members = leader.peers.map(
+      ({ id, address, role, healthy, lag }): RaftMember => ({
+        id,
+        address,
+        role: role === "learner" ? "learner" : "follower",
+        healthy,
+        lagEntries: lag,
+      }),
+    );
+    const address = leader.address ?? "";
+    members.push({ id: leader.nodeId, address, role: "leader", healthy: true, lagEntries: 0 });
+    return members.sort((a, b) => (a.id < b.id ? -1 : 1));
+  }
+
+  /** Adds a node as a learner; the leader makes it a voter once it has caught up. */
+  addVoter(nodeId: string, address: string, options?: OperationOptions): Promise<Position> {
+    return this.admin("add member", { node_id: nodeId, address }, options);
+  }
+
+  /** Adds a node that replicates the log and serves reads, but does not vote. */
+  addLearner(nodeId: string, address: string, options?: OperationOptions): Promise<Position> {
+    return this.admin("add member", { node_id: nodeId, address, learner: true }, options);
+  }
+
+  /** Makes a learner a voter once it has caught up. */
+  promoteLearner(nodeId: string, options?: OperationOptions): Promise<Position> {
+    return this.admin("promote", { node_id: nodeId }, options);
+  }
+
+  /** Makes a voter a learner. */
+  demoteVoter(nodeId: string, options?: OperationOptions): Promise<Position> {
+    return this.admin("demote member", { node_id: nodeId }, options);
+  }
+
+  removeMember(nodeId: string, options?: OperationOptions): Promise<Position> {
+    return this.admin("remove member", { node_id: nodeId }, options);
+  }
+
+  transferLeadership(options: TransferOptions = {}): Promise<TransferResult> {
+    return this.admin("transfer leadership", { target: options.target }, options);
+  }
+
+  /** The leader resigns, even if no voter is ready to take over. */
+  stepDown(options?: OperationOptions): Promise<TransferResult> {
+    return this.admin("step down", {}, options);
+  }
+}
+
+/** Mode `raft`: a write is acknowledged once a majority of the voters has it on disk. */
+export class RaftReplicator extends RaftGroupReplicator<"raft"> {
+  /** Use `createReplicator`. */
+  constructor(deps: ReplicatorDeps) {
+    super("raft", deps);
+  }
+}

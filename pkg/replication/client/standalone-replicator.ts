@@ -1,0 +1,9 @@
+import { BaseReplicator, type ReplicatorDeps } from "./base-replicator.js";
+
+/** Mode `standalone`: one node. A write is acknowledged once it is in the local WAL and applied. */
+export class StandaloneReplicator extends BaseReplicator<"standalone"> {
+  /** Use `createReplicator`. */
+  constructor(deps: ReplicatorDeps) {
+    super("standalone", deps);
+  }
+}
