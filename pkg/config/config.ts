@@ -48,13 +48,15 @@ export interface ClusterConfig {
   /** Entries a read at `ONE` may be behind; null: any number. */
   readonly maxLagEntries: number | null;
   readonly verifyIntervalMs: number;
+  readonly verifySampleRatio: number;
   /** Null: the default, which depends on the state machine. */
   readonly applyTimeoutMs: number | null;
   /** Of storage and queries. */
   readonly threads: "worker" | "single";
   /** Replication has a thread too; otherwise it runs in the one that opens it. */
   readonly isReplicationApart: boolean;
-  readonly writeConsistency: Values["cluster.write_consistency"];
+  /** If not set: the level that the mode satisfies by itself. */
+  readonly writeConsistency: NonNullable<Values["cluster.write_consistency"]>;
   readonly readConsistency: ReadLevel;
 }
 
@@ -65,6 +67,7 @@ export interface RaftConfig {
   readonly electionTimeoutMs: number;
   readonly heartbeatMs: number;
   readonly leaderLeaseMs: number;
+  /** Infinity if not set. */
   readonly maxAppendEntries: number;
   readonly maxInflight: number;
 }
@@ -212,9 +215,11 @@ export function buildConfig(v: Values, derived: Derived): Config {
       maxLagEntries: v["cluster.max_lag"],
       applyTimeoutMs: v["cluster.apply_timeout"],
       verifyIntervalMs: v["cluster.verify_interval"],
+      verifySampleRatio: v["cluster.verify_sample_ratio"],
       threads: v["cluster.threads"] === "single" ? "single" : "worker",
       isReplicationApart: v["cluster.threads"] === "worker",
-      writeConsistency: v["cluster.write_consistency"],
+      writeConsistency:
+        v["cluster.write_consistency"] ?? (mode === "ha_standby" ? "ONE" : "QUORUM"),
       readConsistency: v["cluster.read_consistency"] ?? defaultReadLevel(mode),
     },
     logKeeping: {
@@ -249,7 +254,7 @@ function buildRaft(v: Values): RaftConfig {
     electionTimeoutMs: v["cluster.raft.election_timeout"],
     heartbeatMs: v["cluster.raft.heartbeat_timeout"],
     leaderLeaseMs: v["cluster.raft.leader_lease_timeout"],
-    maxAppendEntries: v["cluster.raft.max_append_entries"],
+    maxAppendEntries: v["cluster.raft.max_append_entries"] ?? Number.POSITIVE_INFINITY,
     maxInflight: v["cluster.raft.max_inflight_logs"],
   };
 }

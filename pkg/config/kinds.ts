@@ -71,6 +71,19 @@ export function count(min: number, max: number): Kind<number> {
   };
 }
 
+export function ratio(min: number): Kind<number> {
+  return {
+    name: "ratio",
+    allowed: `a decimal number from ${min} to 1`,
+    schema: { type: "number", minimum: min, maximum: 1 },
+    parse(text) {
+      const value = /^\d*\.?\d+$/.test(text) ? Number(text) : Number.NaN;
+      return value >= min && value <= 1 ? value : undefined;
+    },
+    format: String,
+  };
+}
+
 const TRUE = ["true", "1", "yes", "on"];
 const FALSE = ["false", "0", "no", "off"];
 

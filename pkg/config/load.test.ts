@@ -29,6 +29,7 @@ const sentences = (env: Record<string, string>) => renderProblems(problemsOf({ e
 const EXAMPLES: Record<string, { good: [string, string]; bad: string[] }> = {
   duration: { good: ["2s", "3s"], bad: ["0", "-1s", "NaN", "1000000000000ms", "5 parsecs"] },
   number: { good: ["7", "8"], bad: ["-1", "NaN", "1.5", "10000000000000", "7x"] },
+  ratio: { good: ["0.25", "1"], bad: ["0", "1.5", "-0.1", "10%", "NaN"] },
   boolean: { good: ["true", "false"], bad: ["maybe", "2"] },
   text: { good: ["a/b", "c/d"], bad: ["a\u0000b", "x".repeat(5000)] },
   path: {
@@ -428,10 +429,11 @@ describe("loadConfig", () => {
     expect(warningsOf({ NORNICDB_CLUSTER_HA_HEARTBEAT_MS: "500" })).toBe(
       "NORNICDB_CLUSTER_HA_HEARTBEAT_MS: has no effect in mode standalone, only in ha_standby",
     );
+    const level = (value: string) => ({ ...CLUSTER, NORNICDB_CLUSTER_WRITE_CONSISTENCY: value });
+    expect(warningsOf(level("ALL"))).toBe("");
+    expect(warningsOf(level("ONE"))).toContain("in mode raft a write always waits for a majority");
     expect(warningsOf({ NORNICDB_CLUSTER_HA_HEARTBEAT_MS: "1000" })).toBe("");
-    expect(warningsOf({ ...CLUSTER, NORNICDB_CLUSTER_RAFT_MAX_APPEND_ENTRIES: "5" })).toBe(
-      "NORNICDB_CLUSTER_RAFT_MAX_APPEND_ENTRIES: has no effect: a bound in bytes decides",
-    );
+    expect(warningsOf({ ...CLUSTER, NORNICDB_CLUSTER_RAFT_MAX_APPEND_ENTRIES: "5" })).toBe("");
     const witness = { NORNICDB_WITNESS: "true", NORNICDB_CLUSTER_BIND_ADDR: "127.0.0.1:7688" };
     expect(warningsOf(witness)).toBe("");
     expect(warningsOf({ ...witness, NORNICDB_CLUSTER_HA_LEASE_TTL: "4s" })).toContain(

@@ -5,11 +5,11 @@ import { type SettingName, settingOf, type Values } from "./settings.js";
  * @param v - all settings; one that says the same as its default is never blamed
  */
 export function whyNoEffect(name: SettingName, v: Values): string | undefined {
-  const { kind, default: preset, unused, modes } = settingOf(name);
+  const { kind, default: preset, modes } = settingOf(name);
   const value: unknown = v[name];
   if (value === null) return undefined;
   if (preset !== null && kind.format(value) === kind.format(kind.parse(preset))) return undefined;
-  if (unused !== undefined) return `has no effect: ${unused}`;
+  if (name === "cluster.write_consistency") return whyWeaker(v);
   if (modes === undefined) return undefined;
   const mode = v["cluster.mode"];
   if (!v.witness) {
@@ -18,4 +18,17 @@ export function whyNoEffect(name: SettingName, v: Values): string | undefined {
   }
   // A witness serves pairs of any cluster; what all clustered modes have it has, too.
   return modes.length > 2 ? undefined : "has no effect on a witness: set it on the nodes";
+}
+
+/** A write consistency below that of the mode changes nothing. */
+function whyWeaker(v: Values): string | undefined {
+  const level = v["cluster.write_consistency"];
+  if (level !== "ONE" && level !== "LOCAL_ONE") return undefined;
+  const mode = v["cluster.mode"];
+  if (mode === "raft" || mode === "multi_region") {
+    return `has no effect: in mode ${mode} a write always waits for a majority`;
+  }
+  const syncMode = v["cluster.ha.sync_mode"];
+  if (mode === "standalone" || syncMode === "async") return undefined;
+  return `has no effect: in sync mode ${syncMode} a write waits for a standby`;
 }

@@ -14,6 +14,7 @@ import {
   origin,
   path,
   peer,
+  ratio,
   remoteAddress,
   secret,
   syncFallback,
@@ -32,8 +33,6 @@ export interface Setting<T> {
   readonly secret?: true;
   /** A running node takes a new value on SIGHUP, and reads the file again that it names. */
   readonly live?: true;
-  /** Why it is taken and changes nothing, as a part of a sentence. */
-  readonly unused?: string;
   /** Where it matters; everywhere when missing. */
   readonly modes?: readonly Mode[];
 }
@@ -48,12 +47,6 @@ function optional<T>(kind: Kind<T>, doc: string, more: Partial<Given<T>> = {}): 
   return { kind, default: null, doc, ...more } as Setting<T | null>;
 }
 
-/** Taken from settings that exist elsewhere, or that did something once. */
-function unused<T>(kind: Kind<T>, fallback: string, why: string, more: Partial<Given<T>> = {}) {
-  return setting(kind, fallback, `Not used: ${why}.`, { ...more, unused: why });
-}
-
-const SQL_UNTOLD = "nodes do not tell each other where they serve SQL";
 const CLUSTERED: readonly Mode[] = ["ha_standby", "raft", "multi_region"];
 const LIVE_CLUSTERED = { modes: CLUSTERED, live: true } as const;
 const HA = { modes: ["ha_standby"] } as const;
@@ -119,9 +112,10 @@ export const SETTINGS = {
   ),
   "sql.enabled": setting(bool, "false", "Serve SQL over the PostgreSQL protocol."),
   "sql.addr": setting(listenAddress, "127.0.0.1:5432", "Where SQL listens; port 0 picks one."),
-  "sql.advertise_addr": optional(remoteAddress, `Not used: ${SQL_UNTOLD}.`, {
-    unused: SQL_UNTOLD,
-  }),
+  "sql.advertise_addr": optional(
+    remoteAddress,
+    "Where clients reach SQL, as `GET /` reports it; the listen address.",
+  ),
 
   "tls.enabled": setting(bool, "false", "TLS for clients, over HTTP, Bolt and SQL."),
   "tls.cert_file": optional(path, "PEM certificate that clients see, and the ones it rests on.", {
@@ -188,6 +182,12 @@ export const SETTINGS = {
     duration({ minMs: 1_000, maxMs: DAY }),
     "30s",
     "Time between two rounds that compare replicas.",
+    { modes: CLUSTERED },
+  ),
+  "cluster.verify_sample_ratio": setting(
+    ratio(0.001),
+    "0.1",
+    "Share of the 1,024 shards whose stored data one round samples, up to 100 keys each. Digests of all shards are compared in every round.",
     { modes: CLUSTERED },
   ),
   "cluster.apply_timeout": optional(
@@ -273,10 +273,10 @@ export const SETTINGS = {
     "May found the cluster of itself and peers.",
     RAFT,
   ),
-  "cluster.raft.learner": unused(
+  "cluster.raft.learner": setting(
     bool,
     "false",
-    "`member add --learner` joins a node without a vote",
+    "Stay a learner: whenever this node is made a voter, it asks the leader to demote it.",
     RAFT,
   ),
   "cluster.raft.peers": setting(
@@ -313,11 +313,10 @@ export const SETTINGS = {
     "10000",
     "Entries kept behind a snapshot for slow followers.",
   ),
-  "cluster.raft.max_append_entries": unused(
+  "cluster.raft.max_append_entries": optional(
     count(1, 100_000),
-    "64",
-    "a bound in bytes decides",
-    RAFT,
+    "Maximum entries in one append request to a follower.",
+    { ...RAFT, defaultNote: "as many as fit 1 MiB" },
   ),
   "cluster.raft.commit_timeout": setting(
     duration({ minMs: 1, maxMs: 10 * MINUTE }),
@@ -375,10 +374,10 @@ export const SETTINGS = {
     "Which of two concurrent writes in two regions stays.",
     REGIONS,
   ),
-  "cluster.write_consistency": unused(
+  "cluster.write_consistency": optional(
     choice("ONE", "QUORUM", "ALL", "LOCAL_ONE", "LOCAL_QUORUM"),
-    "QUORUM",
-    "a write waits for what its mode requires",
+    "Replicas that must have a write on disk before this node acknowledges it. Never weakens the mode.",
+    { defaultNote: "what the mode requires" },
   ),
   "cluster.read_consistency": optional(
     choice(...READ_LEVELS),

@@ -249,8 +249,8 @@ async function listenHttp(
   const server: HttpServer = await createHttpServer({
     service: parts.service,
     queries: parts.queries,
-    boltUrl: parts.boltUrl,
-    sqlUrl: parts.sqlUrl,
+    boltUrl: publicUrl(config, config.bolt, parts.boltUrl),
+    sqlUrl: publicUrl(config, config.sql, parts.sqlUrl),
     address: config.http.address,
     ...originPolicyOf(config),
     trustedProxies: config.http.trustedProxies,
@@ -275,6 +275,13 @@ async function listenHttp(
     reloadTls: (renewed) => server.reloadTls(renewed),
     close: () => server.close(),
   };
+}
+
+/** The URL of a listener, with the endpoint's advertised address if it has one. */
+function publicUrl(config: Config, endpoint: EndpointConfig, url: string | null): string | null {
+  if (url === null || endpoint.advertise === null) return url;
+  const { protocol, port } = new URL(url);
+  return `${protocol}//${advertised(config, endpoint, Number(port))}`;
 }
 
 function advertisedUrl(config: Config, httpUrl: string | null): string | null {

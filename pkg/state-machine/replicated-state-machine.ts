@@ -1,11 +1,11 @@
 import { parseRequestId } from "../base/index.js";
+import type { AnyReplicator } from "../replication/client/index.js";
 import {
   type Health,
   type ReadLevel,
   type ReadOptions,
   type Receipt,
   ReplicationError,
-  type ReplicatorClient,
   type WriteOptions,
 } from "../replication/index.js";
 import { READ_LEVELS } from "../replication/replicator.js";
@@ -36,7 +36,7 @@ export interface CommandReceipt<Result> extends Omit<Receipt, "result"> {
 /** One running node of a state machine; see `openStateMachine`. */
 export interface ReplicatedStateMachine<State, Command, Result> extends AsyncDisposable {
   /** For leadership, membership and events. */
-  readonly replicator: ReplicatorClient;
+  readonly replicator: AnyReplicator;
   /**
    * Replicates a command through the leader, from any node.
    * @throws ReplicationError: `COMMIT_UNKNOWN` if the command may have been applied; with any other
@@ -58,12 +58,12 @@ export interface ReplicatedStateMachine<State, Command, Result> extends AsyncDis
 export class StateMachineNode<State extends object, Command, Result>
   implements ReplicatedStateMachine<State, Command, Result>
 {
-  readonly replicator: ReplicatorClient;
+  readonly replicator: AnyReplicator;
   readonly #machine: DefinedStateMachine<State>;
   readonly #readLevel: ReadLevel;
 
   constructor(
-    replicator: ReplicatorClient,
+    replicator: AnyReplicator,
     machine: DefinedStateMachine<State>,
     readLevel: ReadLevel,
   ) {

@@ -41,6 +41,7 @@ import { type StoredIdentity, settleIdentity } from "./node-identity.js";
 import { toNodeSetup } from "./node-setup.js";
 import { type NodeSystem, nodeSystem } from "./node-system.js";
 import { openWorkerChannel } from "./worker-channel.js";
+import { toWritePolicy } from "./write-policy.js";
 
 export interface CreateReplicatorOptions {
   /** Nothing is logged without one. */
@@ -111,6 +112,7 @@ export function createReplicatorOn(
     createRequestId: createRequestIds({ clock, random }),
     limits,
     maxLagEntries: config.cluster.maxLagEntries,
+    writePolicy: toWritePolicy(config),
     abandonStateMachine: checked && ((idleMs) => checked.abandon(idleMs)),
     open: openAfterIdentity(system, config, stateMachine, (identity) =>
       openOn(system, config, stateMachine, options, limits, identity),

@@ -45,6 +45,7 @@ function haSettings(config: Config, identity: StoredIdentity): HaSettings {
     batchTimeoutMs: ha.walBatchTimeoutMs,
     retryMs: logKeeping.commitTimeoutMs,
     verifyIntervalMs: cluster.verifyIntervalMs,
+    verifySampleRatio: cluster.verifySampleRatio,
   };
 }
 

@@ -127,8 +127,11 @@ function raftSettings({ raft, cluster, logKeeping }: Config, identity: StoredIde
     heartbeatMs: raft.heartbeatMs,
     leaderLeaseMs: raft.leaderLeaseMs,
     inflightMessagesMax: raft.maxInflight,
+    appendEntriesMax: Number.isFinite(raft.maxAppendEntries) ? raft.maxAppendEntries : undefined,
+    learner: raft.learner,
     retryMs: logKeeping.commitTimeoutMs,
     verifyIntervalMs: cluster.verifyIntervalMs,
+    verifySampleRatio: cluster.verifySampleRatio,
   };
 }
 

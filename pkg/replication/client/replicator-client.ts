@@ -33,6 +33,7 @@ import type { AnswerData, FromNode, NodeChannel, OpenChannel, ToNode } from "./c
 import { durabilityRefusal } from "./durability.js";
 import { GatheredWrites } from "./gathered-writes.js";
 import { PendingWrites } from "./pending-writes.js";
+import { WriteConsistency, type WritePolicy } from "./write-consistency.js";
 
 export interface ClientParts {
   readonly mode: Mode;
@@ -45,6 +46,8 @@ export interface ClientParts {
   readonly limits: ReplicationLimits;
   /** Of a read at `ONE` that names none; null or missing: any. */
   readonly maxLagEntries?: number | null;
+  /** Missing: writes wait only for the rule of the mode. */
+  readonly writePolicy?: WritePolicy | undefined;
   /**
    * Gives up on a call into the application's state machine that has made no progress for `idleMs`.
    * @returns which call that is; undefined if there is none
@@ -70,6 +73,7 @@ export class ReplicatorClient implements Replicator {
   readonly #parts: ClientParts;
   readonly #gathered: GatheredWrites;
   readonly #pending: PendingWrites;
+  readonly #consistency: WriteConsistency | undefined;
   readonly #asked = new InFlightMap<number, Deferred<Asked>>();
   readonly #listeners = new Set<(event: ReplicatorEvent) => void>();
   readonly #started = deferred();
@@ -90,6 +94,18 @@ export class ReplicatorClient implements Replicator {
       this.#channel?.send(message),
     );
     this.#pending = new PendingWrites(parts.clock, parts.timers);
+    this.#consistency =
+      parts.writePolicy &&
+      new WriteConsistency({
+        ...parts,
+        policy: parts.writePolicy,
+        submit: (command, timeoutMs, options) => {
+          // The node may have stopped while the write waited for admission.
+          const refusal = this.#refusal();
+          return refusal ? Promise.reject(refusal) : this.#submit(command, timeoutMs, options);
+        },
+        request: (action, timeoutMs) => this.order(action, {}, { timeoutMs }),
+      });
     this.#stopped.promise.catch(() => {});
     this.#started.promise.catch(() => {});
   }
@@ -140,6 +156,12 @@ export class ReplicatorClient implements Replicator {
     }
     const timeoutMs =
       options.timeoutMs || this.#parts.limits.commitTimeoutMs + sizeMs(command.data.byteLength);
+    if (this.#consistency !== undefined)
+      return this.#consistency.write(command, timeoutMs, options);
+    return this.#submit(command, timeoutMs, options);
+  }
+
+  #submit(command: Command, timeoutMs: number, options: WriteOptions): Promise<Receipt> {
     const { requestId } = command;
     return requestId === undefined
       ? this.#propose(command, this.#parts.createRequestId(), timeoutMs, options)
@@ -225,14 +247,11 @@ export class ReplicatorClient implements Replicator {
       return new ReplicationError("SHUTTING_DOWN", "the node is stopping");
     }
     if (this.#phase === "closed") return new ReplicationError("CLOSED", "the node was shut down");
-    if (this.#pending.size >= this.#parts.limits.pendingProposalsMax) {
-      return new ReplicationError(
-        "OVERLOADED",
-        `${this.#pending.size} writes are waiting already`,
-        {
-          retryAfterMs: this.#parts.limits.applyRetryMs,
-        },
-      );
+    const waiting = this.#pending.size + (this.#consistency?.size ?? 0);
+    if (waiting >= this.#parts.limits.pendingProposalsMax) {
+      return new ReplicationError("OVERLOADED", `${waiting} writes are waiting already`, {
+        retryAfterMs: this.#parts.limits.applyRetryMs,
+      });
     }
     return undefined;
   }
@@ -438,6 +457,7 @@ export class ReplicatorClient implements Replicator {
     const failure = this.#failure;
     for (const call of this.#gathered.discard()) this.#pending.reject(call, failure);
     this.#pending.abandon(`the node failed: ${failure.message}`, failure);
+    this.#consistency?.abandon();
     for (const asked of this.#asked.values()) asked.reject(failure);
   }
 
@@ -454,6 +474,9 @@ export class ReplicatorClient implements Replicator {
     const stopMs = this.#parts.limits.drainTimeoutMs + STOP_EXTRA_MS;
     let stuck = await this.#awaitStart(stopMs);
     this.#phase = "closing";
+    if (this.#consistency !== undefined) {
+      await this.#consistency.drain(this.#parts.limits.drainTimeoutMs);
+    }
     this.#gathered.flush();
     this.#channel?.send({ kind: "stop" });
     const { timers, abandonStateMachine } = this.#parts;
@@ -473,6 +496,7 @@ export class ReplicatorClient implements Replicator {
       cancelAbandon?.();
       this.#phase = "closed";
       this.#pending.abandon("the node was shut down before it was answered");
+      this.#consistency?.abandon();
       await this.#channel?.close();
     }
   }

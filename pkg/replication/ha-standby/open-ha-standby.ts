@@ -49,6 +49,7 @@ export interface HaSettings {
   /** Longest that a write of unknown fate is waited for. */
   readonly retryMs: number;
   readonly verifyIntervalMs: number;
+  readonly verifySampleRatio?: number | undefined;
 }
 
 export interface OpenHaStandbyParts {
@@ -117,6 +118,7 @@ export async function openHaStandby(parts: OpenHaStandbyParts): Promise<HaMode> 
           logger,
           metrics,
           intervalMs: settings.verifyIntervalMs,
+          sampleRatio: settings.verifySampleRatio,
         },
         host,
       ),

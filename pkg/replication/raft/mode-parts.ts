@@ -1,5 +1,5 @@
 import type { JsonValue, NodeId } from "../../base/index.js";
-import type { Clock, Timers } from "../../runtime/index.js";
+import type { Clock, Logger, Timers } from "../../runtime/index.js";
 import type { Order } from "../driver/mode.js";
 import type { FailoverLog } from "../failover-log.js";
 import type { LogStore, Transport } from "../ports/index.js";
@@ -32,6 +32,9 @@ export interface RaftModeParts {
   /** Clusters that share the format level with this one. */
   readonly neighbours?: Neighbours | undefined;
   readonly failovers: FailoverLog;
+  /** See `RaftSettings.learner`. */
+  readonly isLearner?: boolean | undefined;
+  readonly logger: Logger;
   readonly clock: Clock;
   readonly timers: Timers;
   readonly timing: RaftTiming;

@@ -25,6 +25,7 @@ import type { RaftCore } from "./core/step.js";
 import { isChanging } from "./core/view.js";
 import { KeptMembers } from "./kept-members.js";
 import { LeaderWrites } from "./leader-writes.js";
+import { LearnerSetting } from "./learner-setting.js";
 import { toAppend } from "./messages.js";
 import { membersEvent, modeHealth, replicaPosition, silentMs } from "./mode-health.js";
 import type { RaftModeParts } from "./mode-parts.js";
@@ -64,6 +65,7 @@ export class RaftMode
   readonly #commitTimes = new CommitTimes();
   protected readonly orders: RaftOrders;
   readonly #whereabouts: Whereabouts;
+  readonly #learner: LearnerSetting;
   protected readonly verification: Verification;
   protected readonly upgrade: Upgrade;
   #snapshots: RaftSnapshots | undefined;
@@ -128,6 +130,12 @@ export class RaftMode
       health: () => this.bound().health(),
       call: (to, message) => this.call(to, message, FRONT_ENDS_CALL_MS),
       order,
+    });
+    this.#learner = new LearnerSetting({
+      self: own.id,
+      logger: parts.logger,
+      membership,
+      order: (order, settle) => this.orders.begin(order, settle),
     });
     this.verification = parts.openVerification(this.verificationHost("transfer leadership"));
     this.upgrade = new Upgrade({
@@ -399,6 +407,7 @@ export class RaftMode
     this.#peers.sweep();
     if (this.#leader === null) this.#peers.lookElsewhere();
     this.#whereabouts.tick(nowMs);
+    if (this.#parts.isLearner && this.#leader !== null) this.#learner.tick(nowMs);
   }
 
   async #onRequest(from: NodeId, message: PeerMessage): Promise<PeerMessage> {

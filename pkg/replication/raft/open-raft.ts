@@ -36,6 +36,11 @@ export interface RaftSettings {
   readonly retryMs: number;
   /** Between two comparisons of replicas; missing: 30 s. */
   readonly verifyIntervalMs?: number | undefined;
+  readonly verifySampleRatio?: number | undefined;
+  /** In one append request; missing: only the size in bytes limits it. */
+  readonly appendEntriesMax?: number | undefined;
+  /** This node gives up any vote that it is granted. */
+  readonly learner?: boolean | undefined;
 }
 
 export interface OpenRaftParts {
@@ -80,12 +85,20 @@ export async function openRaft(parts: OpenRaftParts): Promise<RaftMode> {
     founders: settings.founders,
     ticks: toTicks(settings, timing.tickMs),
     tickMs: timing.tickMs,
-    limits: { ...DEFAULT_RAFT_LIMITS, inflightMessagesMax: settings.inflightMessagesMax },
+    limits: {
+      ...DEFAULT_RAFT_LIMITS,
+      inflightMessagesMax: settings.inflightMessagesMax,
+      ...(settings.appendEntriesMax !== undefined && {
+        batchEntriesMax: settings.appendEntriesMax,
+      }),
+    },
   });
   return new RaftMode({
     core,
     own: { id: nodeId, address: settings.address },
     configured: settings.founders,
+    isLearner: settings.learner,
+    logger: parts.logger,
     log,
     transport: parts.transport,
     members,
@@ -116,6 +129,7 @@ export async function openRaft(parts: OpenRaftParts): Promise<RaftMode> {
           logger: parts.logger,
           metrics: parts.metrics ?? noMetrics,
           intervalMs: settings.verifyIntervalMs ?? VERIFY_INTERVAL_MS,
+          sampleRatio: settings.verifySampleRatio,
         },
         host,
       ),

@@ -59,11 +59,11 @@ export class Rounds {
   }
 
   /** VF-2, VF-5: kept sums and a sample; a difference is looked into at once. */
-  async sample(round: number): Promise<RoundReport> {
+  async sample(round: number, ratio?: number): Promise<RoundReport> {
     const { members, index } = await this.#mark();
     const sample = {
       kind: "sample" as const,
-      shards: sampleShards(round),
+      shards: sampleShards(round, ratio),
       keysMax: VERIFY_LIMITS.sampleKeysMax,
       seed: index,
     };

@@ -64,6 +64,8 @@ export interface VerificationParts {
   readonly metrics: Metrics;
   /** Between two rounds, in milliseconds. */
   readonly intervalMs: number;
+  /** Share of the shards that a periodic round samples; missing: a tenth. */
+  readonly sampleRatio?: number | undefined;
 }
 
 const DURATION_BUCKETS = [0.01, 0.05, 0.1, 0.5, 1, 5, 10, 30];
@@ -92,7 +94,7 @@ export class Verification {
     this.#parts = parts;
     this.#host = host;
     const { metrics, clock } = parts;
-    this.#round = Math.floor(clock.wallMs() / parts.intervalMs) % VERIFY_LIMITS.sampleRounds;
+    this.#round = Math.floor(clock.wallMs() / parts.intervalMs);
     this.#meters = {
       rounds: metrics.counter(
         "nornicdb_verification_rounds_total",
@@ -244,7 +246,9 @@ export class Verification {
   async reseed(node: NodeId): Promise<JsonValue> {
     while (this.#running !== undefined) await this.#running.promise;
     return this.#alone(async () => {
-      const report = await this.#publish(() => this.#rounds.sample(this.#round));
+      const report = await this.#publish(() =>
+        this.#rounds.sample(this.#round, this.#parts.sampleRatio),
+      );
       return { index: await this.#rounds.reseed(node, report) };
     });
   }
@@ -295,7 +299,7 @@ export class Verification {
     this.#isUrgent = false;
     try {
       const report = await this.#publish(() =>
-        isUrgent ? this.#rounds.full() : this.#rounds.sample(this.#round),
+        isUrgent ? this.#rounds.full() : this.#rounds.sample(this.#round, this.#parts.sampleRatio),
       );
       if (report.depth === "sample") this.#round += 1;
       const actions = report.nodes.map(({ action }) => action);

@@ -100,6 +100,19 @@ describe("VF-5 the sample", () => {
     }
   });
 
+  test.each([0.001, 0.03, 0.3, 0.75, 1])(
+    "VF-5 a ratio of %d takes that share, and every shard in turn",
+    (ratio) => {
+      for (const first of [0, 999_999, 1_798_000_000]) {
+        const length = Math.ceil(1 / ratio);
+        const rounds = Array.from({ length }, (_, at) => sampleShards(first + at, ratio));
+        expect(new Set(rounds.flat()).size).toBe(1_024);
+        for (const shards of rounds)
+          expect(Math.abs(new Set(shards).size - 1_024 * ratio)).toBeLessThan(1);
+      }
+    },
+  );
+
   const one = { shard: 3, count: 2, keys: [7, 8], prefixHashes: [1, 1], checksums: [5, 6] };
   test.each([
     ["count", { count: 3 }],

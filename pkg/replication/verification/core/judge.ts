@@ -2,13 +2,22 @@ import type { NodeId } from "../../../base/index.js";
 import type { ContentKey, ShardSample } from "../../ports/index.js";
 import { VERIFY_LIMITS } from "./limits.js";
 
-/** The shards of a sampled round: each shard once in `sampleRounds` rounds in a row. */
-export function sampleShards(round: number): readonly number[] {
-  const { shards, sampleRounds } = VERIFY_LIMITS;
-  const place = round % sampleRounds;
-  const from = Math.floor((place * shards) / sampleRounds);
-  const to = Math.floor(((place + 1) * shards) / sampleRounds);
-  return Array.from({ length: to - from }, (_, offset) => from + offset);
+const MILLION = 1_000_000;
+
+/** The shards of a sampled round: a window of `ratio` of all shards, which each round moves on. */
+export function sampleShards(
+  round: number,
+  ratio = 1 / VERIFY_LIMITS.sampleRounds,
+): readonly number[] {
+  const { shards } = VERIFY_LIMITS;
+  // In integers, so that rounding never skips or repeats a shard.
+  const step = shards * Math.round(ratio * MILLION);
+  const place = round % MILLION;
+  const from = Math.floor((place * step) / MILLION);
+  const to = Math.floor(((place + 1) * step) / MILLION);
+  return Array.from({ length: to - from }, (_, offset) => (from + offset) % shards).sort(
+    (a, b) => a - b,
+  );
 }
 
 /** Everything of two samples that differs; keys beyond what both have looked at do not count. */

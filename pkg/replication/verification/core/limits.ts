@@ -1,7 +1,7 @@
 /** Every bound of the comparison of replicas. */
 export const VERIFY_LIMITS = {
   shards: 1_024,
-  /** A sample takes every shard once in so many rounds. */
+  /** By default a sample takes every shard once in so many rounds. */
   sampleRounds: 10,
   /** Keys of one shard in a sample. */
   sampleKeysMax: 100,

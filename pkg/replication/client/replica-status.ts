@@ -1,0 +1,68 @@
+import type { JsonValue } from "../../base/index.js";
+import type { Health, Mode, RegionHealth } from "../replicator.js";
+
+/** How far one other node or region has come. */
+export interface ReplicaProgress {
+  readonly name: string;
+  readonly isReachable: boolean;
+  /** A node's durable log index, or the number of this region's changes that a region contains. */
+  readonly reached: number;
+}
+
+/** The leader's view of replication at one moment. */
+export interface ReplicaStatus {
+  readonly term: number;
+  readonly durableIndex: number;
+  /** The other voters, or the standbys. */
+  readonly nodes: readonly ReplicaProgress[];
+  /** Without those that were given up. */
+  readonly regions: readonly ReplicaProgress[];
+  /** The number of changes that this region has made. */
+  readonly regionSeq: number;
+}
+
+interface RegionStatusResponse {
+  readonly region: string;
+  readonly contains: Readonly<Record<string, number>>;
+  readonly regions: readonly (Pick<RegionHealth, "region" | "state"> & { lag_entries: number })[];
+}
+
+/**
+ * Asks the leader, with admin commands that every released version answers.
+ * @returns undefined if no leader responded
+ */
+export async function fetchReplicaStatus(
+  mode: Mode,
+  request: (action: string) => Promise<JsonValue>,
+): Promise<ReplicaStatus | undefined> {
+  let ofRegions: RegionStatusResponse | undefined;
+  let leader: Health;
+  try {
+    // Regions first: if the term is still a write's term afterwards, its leader gave both responses.
+    if (mode === "multi_region") ofRegions = (await request("region status")) as never;
+    leader = (await request("describe")) as never;
+  } catch {
+    return undefined;
+  }
+  if (leader.role !== "leader" && leader.role !== "primary") return undefined;
+  const regionSeq = ofRegions?.contains[ofRegions.region] ?? 0;
+  return {
+    term: leader.term,
+    durableIndex: leader.durableIndex,
+    nodes: leader.peers
+      .filter(({ role }) => role !== "learner")
+      .map(({ id, healthy, lag, state }) => ({
+        name: id,
+        isReachable: healthy,
+        reached: lag === null || state === "syncing" ? 0 : leader.lastIndex - lag,
+      })),
+    regions: (ofRegions?.regions ?? [])
+      .filter(({ state }) => state !== "given_up")
+      .map(({ region, state, lag_entries }) => ({
+        name: `region ${region}`,
+        isReachable: state === "streaming" || state === "waiting",
+        reached: regionSeq - lag_entries,
+      })),
+    regionSeq,
+  };
+}

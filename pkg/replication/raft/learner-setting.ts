@@ -1,0 +1,54 @@
+import type { NodeId } from "../../base/index.js";
+import type { Logger } from "../../runtime/index.js";
+import type { Order, SettleOrder } from "../driver/mode.js";
+import { ReplicationError } from "../errors.js";
+import { findVoter, isJoint, type Membership } from "./core/membership.js";
+
+export interface LearnerSettingDeps {
+  readonly self: NodeId;
+  readonly logger: Logger;
+  membership(): Membership;
+  /** Sends an admin command to the leader. */
+  order(order: Order, settle: SettleOrder): void;
+}
+
+const RETRY_MS = 1_000;
+
+/**
+ * RB-16: keeps a node that is configured as a learner out of the voters. Only the log decides who
+ * votes, so the node asks the leader to demote it, and votes until that change is committed.
+ */
+export class LearnerSetting {
+  readonly #deps: LearnerSettingDeps;
+  #nextMs = Number.NEGATIVE_INFINITY;
+  #lastRefusal: string | undefined;
+
+  constructor(deps: LearnerSettingDeps) {
+    this.#deps = deps;
+  }
+
+  /** Call while a leader is known. */
+  tick(nowMs: number): void {
+    const { self, order } = this.#deps;
+    const membership = this.#deps.membership();
+    if (nowMs < this.#nextMs || isJoint(membership) || !findVoter(membership, self)) return;
+    this.#nextMs = Number.POSITIVE_INFINITY;
+    order({ action: "demote member", args: { node_id: self } }, (outcome) => {
+      this.#nextMs = nowMs + RETRY_MS;
+      this.#report(outcome instanceof ReplicationError ? outcome.message : undefined);
+    });
+  }
+
+  #report(refusal: string | undefined): void {
+    const { logger } = this.#deps;
+    if (refusal === undefined) {
+      const text = "[raft] Gave up the vote because NORNICDB_CLUSTER_RAFT_LEARNER is set";
+      logger.log("warn", "learner_demoted", text);
+    } else if (refusal !== this.#lastRefusal) {
+      const text =
+        "[raft] NORNICDB_CLUSTER_RAFT_LEARNER is set, but this node still votes; retrying";
+      logger.log("warn", "learner_still_votes", text, { reason: refusal });
+    }
+    this.#lastRefusal = refusal;
+  }
+}
