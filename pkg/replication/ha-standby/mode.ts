@@ -14,7 +14,6 @@ import { VERIFY_LIMITS, type Verification } from "../verification/index.js";
 import type { HaCopies } from "./copies.js";
 import type { HaInput } from "./core/effects.js";
 import type { HaState } from "./core/state.js";
-import { EntrySender } from "./entry-sender.js";
 import { HaWrites } from "./ha-writes.js";
 import { haHealth, primaryOf, replicaPosition } from "./health.js";
 import { LeaseKeeper } from "./lease-keeper.js";
@@ -27,6 +26,7 @@ import { HaPeers, type PeerAddress } from "./peers.js";
 import { HaReads, READ_HERE } from "./reads.js";
 import { SALVAGE_READ_BYTES } from "./salvage/salvage-files.js";
 import { SalvageOrders } from "./salvage-orders.js";
+import { EntrySender } from "./wal-streamer.js";
 
 /** Entries kept for a standby that is away; further behind, it copies everything (FC-048). */
 const RETAINED_ENTRIES_MAX = 250_000;

@@ -2,8 +2,8 @@ import type { LogIndex } from "../../../base/index.js";
 import { applyUpTo, releaseReads, retryApply, takeApplied } from "../../core/applying.js";
 import type { Durability } from "../../core/state.js";
 import { refuse } from "../../core/turn.js";
-import { hasAuthority, peersOf, setsInForce } from "./authority.js";
 import type { HaInput } from "./effects.js";
+import { hasAuthority, peersOf, setsInForce } from "./failover/authority.js";
 import type { Owed, Peer } from "./state.js";
 import type { Turn } from "./turn.js";
 

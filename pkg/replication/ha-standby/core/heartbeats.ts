@@ -7,12 +7,12 @@ import {
   onRoundAnswered,
 } from "../../progress/index.js";
 import type { HaHeartbeatResponse, WalAck } from "../messages.js";
-import { hasAuthority, surelyInSync } from "./authority.js";
+import { hasAuthority, surelyInSync } from "./failover/authority.js";
 import { freshPeer } from "./peer.js";
 import { tableOf } from "./positions.js";
 import type { Peer } from "./state.js";
-import { replicateTo } from "./streaming.js";
 import type { Turn } from "./turn.js";
+import { replicateTo } from "./wal-streamer.js";
 
 type Standing = Pick<WalAck, "aligned" | "received" | "durable">;
 

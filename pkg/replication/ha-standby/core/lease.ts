@@ -1,9 +1,9 @@
 import type { NodeId, Term } from "../../../base/index.js";
 import { leadershipOf, note, setLead } from "../../core/turn.js";
 import type { LeaseRecord } from "../../ports/index.js";
-import { hasAuthority } from "./authority.js";
 import { advanceCommit, payOwed } from "./commit.js";
 import type { ArbiterOutcome } from "./effects.js";
+import { hasAuthority } from "./failover/authority.js";
 import { adopt } from "./in-sync.js";
 import { stepDown } from "./roles.js";
 import { askArbiter, type Turn } from "./turn.js";

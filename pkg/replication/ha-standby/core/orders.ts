@@ -3,16 +3,16 @@ import { leadershipOf, note, refuse, send, setLead } from "../../core/turn.js";
 import { obstacleOf } from "../../driver/obstacles.js";
 import { lastPosition } from "../../progress/index.js";
 import type { Promote } from "../messages.js";
+import type { HaInput } from "./effects.js";
 import {
   hasArbiter,
   hasAuthority,
   isArbiterSilent,
   perhapsInSync,
   surelyInSync,
-} from "./authority.js";
-import { BY_ITSELF, startClaim } from "./claim.js";
-import type { HaInput } from "./effects.js";
-import { ARBITER_SILENT, isReady } from "./grounds.js";
+} from "./failover/authority.js";
+import { BY_ITSELF, startClaim } from "./failover/promotion.js";
+import { ARBITER_SILENT, isReady } from "./failover/promotion-reason.js";
 import { releaseLease, stepDown } from "./roles.js";
 import type { Turn } from "./turn.js";
 

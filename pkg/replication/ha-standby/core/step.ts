@@ -2,12 +2,17 @@ import { type NodeId, type Term, unreachable } from "../../../base/index.js";
 import { onApplyRefused } from "../../core/applying.js";
 import { beginTurn, finishTurn, inSeconds, note } from "../../core/turn.js";
 import type { HaMessage } from "../messages.js";
-import { holdsLease } from "./authority.js";
-import { advanceClaim, onClaimAnswer, onFenceResponse, onPositionAnswer } from "./claim.js";
 import { advanceCommit, onApplied, onApplyRetry, payOwed } from "./commit.js";
 import { onPersisted, onPersistRefused, onRecovered } from "./durability.js";
 import type { ArbiterOutcome, HaInput, HaStep } from "./effects.js";
-import { onFence, onPositionQuery } from "./fencing.js";
+import { holdsLease } from "./failover/authority.js";
+import { onFence, onPositionQuery } from "./failover/fencing.js";
+import {
+  advanceClaim,
+  onClaimAnswer,
+  onFenceResponse,
+  onPositionAnswer,
+} from "./failover/promotion.js";
 import { onHeartbeatResponse, onWalAck } from "./heartbeats.js";
 import { tendInSync } from "./in-sync.js";
 import { assertHaInvariants } from "./invariants.js";
@@ -27,10 +32,10 @@ import { RULES, type Rules } from "./rules.js";
 import { stageOf } from "./stage.js";
 import { onEchoed, onHeartbeat, onWalBatch } from "./standby.js";
 import { copyState, type HaState, INITIAL_HA_STATE } from "./state.js";
-import { onEntriesSent, onUnreachable } from "./streaming.js";
 import { onStalled, onTick } from "./tick.js";
 import { type Pair, setEpoch, type Turn } from "./turn.js";
 import { type HaView, viewOf } from "./view.js";
+import { onEntriesSent, onUnreachable } from "./wal-streamer.js";
 import { onDisk, onPropose, onRead, onStop } from "./writes.js";
 
 /** A pair (or one primary with several standbys) as a pure function of state and input. */

@@ -1,7 +1,7 @@
 import { leadershipOf, note, refuse, setLead } from "../../core/turn.js";
-import { noteAuthority } from "./authority.js";
-import { advanceClaim, BY_ITSELF, sendFences, startClaim } from "./claim.js";
 import { advanceCommit, answerReads, payOwed } from "./commit.js";
+import { noteAuthority } from "./failover/authority.js";
+import { advanceClaim, BY_ITSELF, sendFences, startClaim } from "./failover/promotion.js";
 import { broadcastHeartbeat } from "./heartbeats.js";
 import { tendInSync } from "./in-sync.js";
 import { renewLease, tendLease } from "./lease.js";

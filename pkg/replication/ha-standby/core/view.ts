@@ -2,7 +2,7 @@ import type { LogIndex, NodeId, Term } from "../../../base/index.js";
 import { beginTurn } from "../../core/turn.js";
 import type { CoreView } from "../../driver/effects.js";
 import { obstacleOf } from "../../driver/obstacles.js";
-import { hasAuthority } from "./authority.js";
+import { hasAuthority } from "./failover/authority.js";
 import { type Stage, stageOf } from "./stage.js";
 import type { HaState } from "./state.js";
 import type { CoreParts, Pair } from "./turn.js";

@@ -3,14 +3,14 @@ import { logWrites } from "../../core/log.js";
 import { note, refuse } from "../../core/turn.js";
 import type { Proposal } from "../../driver/effects.js";
 import { afterDiskCheck, fullnessOf } from "../../driver/obstacles.js";
-import { hasAuthority, peersOf, perhapsInSync } from "./authority.js";
 import { advanceCommit, answerReads } from "./commit.js";
 import type { HaEffect, HaInput } from "./effects.js";
+import { hasAuthority, peersOf, perhapsInSync } from "./failover/authority.js";
 import { handOver } from "./orders.js";
 import { endClaim } from "./roles.js";
 import type { Peer } from "./state.js";
-import { replicateAll } from "./streaming.js";
 import type { Turn } from "./turn.js";
+import { replicateAll } from "./wal-streamer.js";
 
 type Of<Kind extends HaInput["kind"]> = Extract<HaInput, { kind: Kind }>;
 export type Refusal = Pick<Extract<HaEffect, { kind: "refuse" }>, "code" | "reason">;

@@ -1,14 +1,14 @@
-import type { NodeId, Term } from "../../../base/index.js";
-import { note, send } from "../../core/turn.js";
-import type { LeaseAnswer } from "../../ports/index.js";
-import type { FenceResponse, PositionAnswer } from "../messages.js";
-import type { ArbiterOutcome } from "./effects.js";
+import type { NodeId, Term } from "../../../../base/index.js";
+import { note, send } from "../../../core/turn.js";
+import type { LeaseAnswer } from "../../../ports/index.js";
+import type { FenceResponse, PositionAnswer } from "../../messages.js";
+import type { ArbiterOutcome } from "../effects.js";
+import { isSameSet } from "../lease.js";
+import { becomePrimary, endClaim, releaseLease } from "../roles.js";
+import type { Claim, Grounds } from "../state.js";
+import { askArbiter, setEpoch, type Turn, takeId } from "../turn.js";
 import { isClear } from "./fencing.js";
-import { ARBITER_SILENT, basisOf, decide } from "./grounds.js";
-import { isSameSet } from "./lease.js";
-import { becomePrimary, endClaim, releaseLease } from "./roles.js";
-import type { Claim, Grounds } from "./state.js";
-import { askArbiter, setEpoch, type Turn, takeId } from "./turn.js";
+import { ARBITER_SILENT, basisOf, decide } from "./promotion-reason.js";
 
 type Order = Pick<Claim, "ticket" | "force" | "othersStopped">;
 export const BY_ITSELF: Order = { ticket: null, force: false, othersStopped: false };

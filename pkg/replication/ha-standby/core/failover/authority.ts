@@ -1,7 +1,7 @@
-import type { NodeId } from "../../../base/index.js";
-import { note, setLead } from "../../core/turn.js";
-import type { Peer } from "./state.js";
-import type { Turn } from "./turn.js";
+import type { NodeId } from "../../../../base/index.js";
+import { note, setLead } from "../../../core/turn.js";
+import type { Peer } from "../state.js";
+import type { Turn } from "../turn.js";
 
 const NEVER = Number.NEGATIVE_INFINITY;
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
-import type { HaMessage } from "../messages.js";
-import type { Rules } from "./rules.js";
-import { inEpoch, Lab, name, TICKS } from "./testing.js";
+import type { HaMessage } from "../../messages.js";
+import type { Rules } from "../rules.js";
+import { inEpoch, Lab, name, TICKS } from "../testing.js";
 
 const LONG = 100;
 const leads = (lab: Lab, id: string) => () => lab.view(id).isLeader;

@@ -1,12 +1,27 @@
-import { inWords, type NodeId } from "../../../base/index.js";
-import { note, send } from "../../core/turn.js";
-import { lastPosition } from "../../progress/index.js";
-import type { Fence, PositionQuery } from "../messages.js";
+import { inWords, type NodeId } from "../../../../base/index.js";
+import { note, send } from "../../../core/turn.js";
+import { lastPosition } from "../../../progress/index.js";
+import type { Fence, PositionQuery } from "../../messages.js";
+import {
+  claimWithoutDelay,
+  endClaim,
+  releaseLease,
+  stepDown,
+  stepDownToReclaim,
+} from "../roles.js";
+import type { Claim, Grounds } from "../state.js";
+import { durablePosition, setEpoch, type Turn } from "../turn.js";
 import { holdsLease, perhapsInSync } from "./authority.js";
-import { ahead, basisOf, behind, type Decision, fail, go, missing, WAIT } from "./grounds.js";
-import { claimWithoutDelay, endClaim, releaseLease, stepDown, stepDownToReclaim } from "./roles.js";
-import type { Claim, Grounds } from "./state.js";
-import { durablePosition, setEpoch, type Turn } from "./turn.js";
+import {
+  ahead,
+  basisOf,
+  behind,
+  type Decision,
+  fail,
+  go,
+  missing,
+  WAIT,
+} from "./promotion-reason.js";
 
 /** HA-3: the epoch is written down before the answer leaves; a lower or equal one is refused. */
 export function onFence(turn: Turn, from: NodeId, message: Fence): void {

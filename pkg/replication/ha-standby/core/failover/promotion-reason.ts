@@ -1,8 +1,8 @@
-import { inWords, type NodeId, type Position, type Term } from "../../../base/index.js";
-import type { LeaseRecord } from "../../ports/index.js";
-import { lastPosition } from "../../progress/index.js";
-import type { Claim, Grounds } from "./state.js";
-import type { Turn } from "./turn.js";
+import { inWords, type NodeId, type Position, type Term } from "../../../../base/index.js";
+import type { LeaseRecord } from "../../../ports/index.js";
+import { lastPosition } from "../../../progress/index.js";
+import type { Claim, Grounds } from "../state.js";
+import type { Turn } from "../turn.js";
 
 /** What a claim does next. */
 export type Decision =

@@ -5,8 +5,8 @@ import type { SendEntries } from "../core/sending.js";
 import type { LogStore } from "../ports/index.js";
 import type { HaInput } from "./core/effects.js";
 import type { HaState } from "./core/state.js";
-import { EntrySender } from "./entry-sender.js";
 import type { WalBatch } from "./messages.js";
+import { EntrySender } from "./wal-streamer.js";
 
 const to = "b" as NodeId;
 const GATHER_MS = 5;

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import type { Rules } from "./rules.js";
-import { Lab, TICKS } from "./testing.js";
+import type { Rules } from "../rules.js";
+import { Lab, TICKS } from "../testing.js";
 
 const LEASE = TICKS.ttlTicks - TICKS.driftTicks;
 
