@@ -1,26 +1,16 @@
-import {
-  type Deferred,
-  deferred,
-  InvariantViolation,
-  invariant,
-  type LogIndex,
-  type Position,
-} from "../../base/index.js";
-import type { Cancel, Clock, Timers } from "../../runtime/index.js";
+import { InvariantViolation, invariant, type Position } from "../../base/index.js";
+import type { Clock } from "../../runtime/index.js";
 import { ReplicationError } from "../errors.js";
-import type { ReplicationLimits } from "../limits.js";
 import {
   type ApplyResult,
   type Entry,
   type HardState,
   LogError,
   type LogStore,
-  type StateMachine,
-  StateMachineError,
 } from "../ports/index.js";
-import type { LevelInForce } from "../upgrade/level-in-force.js";
 import type { Core, CoreView, Effect, Input } from "./effects.js";
 import type { Answer } from "./tickets.js";
+import { WalApplier, type WalApplierDeps } from "./wal-applier.js";
 
 export type TicketAnswer = Answer & { readonly ticket: number };
 
@@ -36,21 +26,11 @@ export interface DriverListener {
   onFailure(error: Error): void;
 }
 
-export interface DriverParts<E> {
-  readonly log: LogStore;
-  readonly stateMachine: StateMachine;
-  readonly limits: ReplicationLimits;
+export interface DriverParts<E> extends WalApplierDeps {
   readonly listener: DriverListener;
   readonly clock: Clock;
-  readonly timers: Timers;
-  /** Whether anybody waits for what is applied here. */
-  readonly isAwaited: () => boolean;
   /** The effects that only the mode knows; may call `input`, which waits for the step's end. */
   readonly carryOut: (effect: E) => void;
-  /** Called when a marker was applied; later entries wait until this resolves. Optional. */
-  readonly atMarker?: ((marker: Entry) => Promise<void>) | undefined;
-  /** Of the state machine; missing: it has none. */
-  readonly level?: LevelInForce | undefined;
 }
 
 /** Inputs that must be handled before any other that waits. */
@@ -61,14 +41,15 @@ type EffectOf<Kind extends Effect["kind"]> = Extract<Effect, { kind: Kind }>;
 /**
  * The effect loop that every mode shares. It owns the order of things: an effect is carried out
  * before the next one, one sync is under way at a time, and what gathers meanwhile shares the next
- * (group commit); the state machine gets batches as far ahead as it allows. A failure of the log or of the state machine ends it: from then
- * on inputs are ignored and no answer is given.
+ * (group commit); committed entries go to the `WalApplier`. A failure of the log or of the state
+ * machine ends it: from then on inputs are ignored and no answer is given.
  */
 export class Driver<
   State,
   I extends { readonly kind: string },
   E extends { readonly kind: string },
 > {
+  readonly applier: WalApplier;
   readonly #core: Core<State, I, E>;
   readonly #parts: DriverParts<E>;
   #state: State;
@@ -80,21 +61,6 @@ export class Driver<
   /** `seq` of the newest `persist`. */
   #persistSeq = 0;
   #syncWanted = false;
-  #applied: Position;
-  /** Handed to the state machine; not below `#applied`. */
-  #handedOut: LogIndex;
-  /** Asked for by the core. */
-  #applyUpTo: LogIndex;
-  /** Nobody waits for what was asked for: it waits for more (DR-13). */
-  #gathering: Cancel | undefined;
-  /** What had gathered is being applied, and all that is asked for meanwhile. */
-  #catchingUp: Deferred | undefined;
-  #applyCalls = 0;
-  /** The last batch handed out ends in a halt: nothing more is until that is dealt with. */
-  #standing = false;
-  /** A batch found no room: nothing more is handed out until the position is known. */
-  #applyRefused = false;
-  #results = new Map<number, ApplyResult>();
   /** By ticket: applied, and not to be answered yet. */
   readonly #held = new Map<number, { readonly result: ApplyResult; readonly term: number }>();
   #answers: TicketAnswer[] = [];
@@ -105,9 +71,12 @@ export class Driver<
     this.#core = core;
     this.#parts = parts;
     this.#state = core.initial;
-    this.#applied = applied;
-    this.#handedOut = applied.index;
-    this.#applyUpTo = applied.index;
+    const host = {
+      input: (input: Input) => this.input(input),
+      hasFailed: () => this.#failure !== undefined,
+      fail: (error: unknown) => this.fail(error),
+    };
+    this.applier = new WalApplier(parts, host, applied);
   }
 
   view(): CoreView {
@@ -117,37 +86,17 @@ export class Driver<
     return this.#viewed.view;
   }
 
-  get applied(): Position {
-    return this.#applied;
-  }
-
   get failure(): Error | undefined {
     return this.#failure;
   }
 
   /** True when no sync and no apply is under way. */
   get idle(): boolean {
-    return !this.#syncing && !this.#applying;
-  }
-
-  get #applying(): boolean {
-    return this.#applyCalls > 0 || this.#applyRefused;
+    return !this.#syncing && !this.applier.isBusy;
   }
 
   get state(): State {
     return this.#state;
-  }
-
-  /**
-   * Asks the state machine where it is: its last commit may have failed while nobody applied, and
-   * then the log must bring it forward again.
-   */
-  async noticeFallback(): Promise<void> {
-    const expected = this.#applied;
-    if (this.#applying || this.#failure !== undefined) return;
-    const position = await this.#parts.stateMachine.getWALPosition();
-    if (this.#applying || this.#applied !== expected || position.index >= expected.index) return;
-    this.#fallBack(position);
   }
 
   /** Steps the core; effects of this input are carried out before the call returns. */
@@ -189,8 +138,8 @@ export class Driver<
     this.#core.assertInvariants(step.state);
     this.#state = step.state;
     for (const effect of step.effects) this.#carryOut(effect);
-    // Whoever waited for these results has been answered by now. A new map, see `InFlightMap`.
-    if (input.kind === "applied") this.#results = new Map();
+    // Whoever waited for these results has been answered by now.
+    if (input.kind === "applied") this.applier.clearResults();
   }
 
   #report(): void {
@@ -209,13 +158,16 @@ export class Driver<
         this.#persist(shared);
         return;
       case "apply":
-        this.#apply(shared.upTo);
+        this.applier.apply(shared.upTo);
         return;
       case "answer":
         this.#answer(shared);
         return;
       case "hold":
-        this.#held.set(shared.ticket, { result: this.#resultAt(shared.index), term: shared.term });
+        this.#held.set(shared.ticket, {
+          result: this.applier.resultAt(shared.index),
+          term: shared.term,
+        });
         return;
       case "settle":
         this.#settle(shared);
@@ -268,160 +220,8 @@ export class Driver<
     }
   }
 
-  #apply(upTo: LogIndex): void {
-    this.#applyUpTo = upTo;
-    const { limits, timers, isAwaited } = this.#parts;
-    const count = upTo - this.#handedOut;
-    const isWanted = this.#catchingUp !== undefined || isAwaited();
-    if (isWanted || count >= limits.applyBatchEntriesMax) this.#handOut();
-    else if (count > 0) {
-      this.#gathering ??= timers.after(limits.applyGatherMs, () => void this.catchUp());
-    }
-  }
-
-  /**
-   * Applies what has gathered.
-   * @returns a promise that resolves once that is done, or cannot be; undefined: nothing had gathered
-   */
-  catchUp(): Promise<void> | undefined {
-    if (this.#gathering === undefined) return this.#catchingUp?.promise;
-    const catchingUp = deferred();
-    this.#catchingUp = catchingUp;
-    try {
-      this.#handOut();
-    } catch (error) {
-      this.#fail(error);
-      this.#report();
-    }
-    return catchingUp.promise;
-  }
-
-  #endCatchUp(): void {
-    this.#catchingUp?.resolve();
-    this.#catchingUp = undefined;
-  }
-
-  /** What has gathered is not applied any more, or is asked for anew. */
-  #dropGathered(): void {
-    this.#gathering?.();
-    this.#gathering = undefined;
-    this.#endCatchUp();
-  }
-
-  #handOut(): void {
-    this.#gathering?.();
-    this.#gathering = undefined;
-    const { log, stateMachine, limits } = this.#parts;
-    const callsMax = stateMachine.applyAheadMax ?? 1;
-    while (
-      this.#handedOut < this.#applyUpTo &&
-      this.#applyCalls < callsMax &&
-      !this.#applyRefused &&
-      !this.#standing &&
-      this.#failure === undefined
-    ) {
-      const from = (this.#handedOut + 1) as LogIndex;
-      const to = Math.min(
-        this.#applyUpTo,
-        this.#handedOut + limits.applyBatchEntriesMax,
-      ) as LogIndex;
-      const entries = this.#upToHalt(log.read(from, to, limits.applyBatchBytesMax));
-      const last = entries.at(-1);
-      invariant(last !== undefined, "committed entries can be read from the log");
-      this.#standing = this.#isHalt(last);
-      this.#handedOut = last.index;
-      this.#applyCalls += 1;
-      void this.#applyBatch(entries, last);
-    }
-  }
-
-  /** The mode looks at the state exactly there, or everything behind it is applied differently. */
-  #isHalt({ kind }: Entry): boolean {
-    return kind === "level" || (kind === "marker" && this.#parts.atMarker !== undefined);
-  }
-
-  #upToHalt(entries: readonly Entry[]): readonly Entry[] {
-    const at = entries.findIndex((entry) => this.#isHalt(entry));
-    return at < 0 ? entries : entries.slice(0, at + 1);
-  }
-
-  async #atHalt(entry: Entry): Promise<void> {
-    if (entry.kind === "level") await this.#parts.level?.look();
-    else await this.#parts.atMarker?.(entry);
-  }
-
-  async #applyBatch(entries: readonly Entry[], last: Entry): Promise<void> {
-    const isHalt = this.#isHalt(last);
-    let results: readonly ApplyResult[];
-    try {
-      results = await this.#parts.stateMachine.applyBatch(entries);
-      if (isHalt) await this.#atHalt(last);
-      // A level may bring a command along, which has its own.
-      if (isHalt && results.at(-1)?.index !== last.index) results = [...results, done(last)];
-    } catch (error) {
-      this.#applyCalls -= 1;
-      if (isHalt) this.#standing = false;
-      await this.#onApplyError(error);
-      return;
-    }
-    this.#applyCalls -= 1;
-    if (isHalt) this.#standing = false;
-    if (this.#failure === undefined) this.#onApplied(results, last);
-  }
-
-  #onApplied(results: readonly ApplyResult[], last: Position): void {
-    try {
-      invariant(!this.#applyRefused, "nothing behind a refused batch is applied");
-      for (const result of results) this.#results.set(result.index, result);
-      this.#applied = { index: last.index, term: last.term };
-      this.input({ kind: "applied", upTo: this.#applied });
-      this.#apply(this.#applyUpTo);
-      if (this.#applied.index >= this.#applyUpTo) this.#endCatchUp();
-    } catch (error) {
-      this.#fail(error);
-      this.#report();
-    }
-  }
-
-  /** When the last batch under way has come back, the state machine says where it is. */
-  async #onApplyError(error: unknown): Promise<void> {
-    try {
-      if (!(error instanceof StateMachineError && error.code === "STORAGE_FULL")) throw error;
-      this.#applyRefused = true;
-      if (this.#applyCalls > 0) return;
-      const position = await this.#parts.stateMachine.getWALPosition();
-      this.#applyRefused = false;
-      this.#fallBack(position);
-    } catch (fatal) {
-      this.#fail(fatal);
-      this.#report();
-    }
-  }
-
-  #fallBack(position: Position): void {
-    this.restored(position);
-    this.input({ kind: "apply_refused", position });
-  }
-
-  /** The state machine is at another place now; only while no apply is under way. */
-  restored(position: Position): void {
-    invariant(this.#applyCalls === 0, "nothing is applied while the state is replaced");
-    this.#applied = position;
-    this.#handedOut = position.index;
-    this.#applyUpTo = position.index;
-    this.#dropGathered();
-    // Whatever is wrong with the state machine, its next batch will say.
-    this.#parts.level?.look().catch(() => {});
-  }
-
-  #resultAt(index: LogIndex): ApplyResult {
-    const result = this.#results.get(index);
-    invariant(result !== undefined, "an applied command has a result");
-    return result;
-  }
-
   #answer({ ticket, index, term, durability }: EffectOf<"answer">): void {
-    this.#answers.push({ ticket, result: this.#resultAt(index), term, durability });
+    this.#answers.push({ ticket, result: this.applier.resultAt(index), term, durability });
   }
 
   #settle({ ticket, durability }: EffectOf<"settle">): void {
@@ -445,7 +245,7 @@ export class Driver<
   /** Takes nothing in any more: from here on log and state machine may be closed. */
   end(): void {
     this.#ended = true;
-    this.#dropGathered();
+    this.applier.dropGathered();
     this.#inputs.length = 0;
   }
 
@@ -460,7 +260,7 @@ export class Driver<
     this.#failure = error instanceof Error ? error : new Error(String(error));
     this.#inputs.length = 0;
     this.#answers = [];
-    this.#dropGathered();
+    this.applier.dropGathered();
     this.#parts.listener.onFailure(this.#failure);
     if (error instanceof InvariantViolation) throw error;
   }
@@ -473,10 +273,6 @@ function save(log: LogStore, hard: HardState | undefined, entries: readonly Entr
   }
   if (hard !== undefined) log.saveHardState(hard);
   if (entries.length > 0) log.append(entries);
-}
-
-function done({ index }: Entry): ApplyResult {
-  return { index, replayed: false, ok: true, value: null };
 }
 
 /**

@@ -77,10 +77,10 @@ test("DR-13 what nobody waits for is applied together, after a moment or when it
   expect(batches).toEqual([3]);
   await commit(4);
   await commit(5);
-  await driver.catchUp();
-  expect(driver.applied.index).toBe(5);
+  await driver.applier.catchUp();
+  expect(driver.applier.applied.index).toBe(5);
   expect(batches).toEqual([3, 2]);
-  expect(driver.catchUp()).toBeUndefined();
+  expect(driver.applier.catchUp()).toBeUndefined();
   await commit(5 + DEFAULT_LIMITS.applyBatchEntriesMax);
   expect(batches).toEqual([3, 2, DEFAULT_LIMITS.applyBatchEntriesMax]);
 });
@@ -88,10 +88,10 @@ test("DR-13 what nobody waits for is applied together, after a moment or when it
 test("DR-13 what is committed while gathered entries are applied does not gather anew", async () => {
   const { driver, batches, commit } = await start(false);
   await commit(1);
-  const caughtUp = driver.catchUp();
+  const caughtUp = driver.applier.catchUp();
   driver.input({ kind: "commit", upTo: 2 as LogIndex });
   await caughtUp;
-  expect(driver.applied.index).toBe(2);
+  expect(driver.applier.applied.index).toBe(2);
   expect(batches).toEqual([1, 1]);
 });
 
@@ -99,8 +99,8 @@ test("DR-13 whoever waits for gathered entries goes on when they cannot be appli
   const { driver, commit, refuse } = await start(false);
   await commit(1);
   refuse();
-  await driver.catchUp();
-  expect(driver.applied.index).toBe(0);
+  await driver.applier.catchUp();
+  expect(driver.applier.applied.index).toBe(0);
 });
 
 test.each(["end", "fail"] as const)(
@@ -109,7 +109,7 @@ test.each(["end", "fail"] as const)(
     const { time, driver, batches, commit } = await start(false);
     await commit(1);
     driver[how](new Error("the disk is gone"));
-    expect(driver.catchUp()).toBeUndefined();
+    expect(driver.applier.catchUp()).toBeUndefined();
     await time.advance(DEFAULT_LIMITS.applyGatherMs);
     expect(batches).toEqual([]);
   },

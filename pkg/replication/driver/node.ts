@@ -131,8 +131,8 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       clock: parts.clock,
       pendingReadsMax: parts.limits.pendingReadsMax,
       view: () => this.#driver.view(),
-      applied: () => this.#driver.applied,
-      catchUp: () => this.#driver.catchUp(),
+      applied: () => this.#driver.applier.applied,
+      catchUp: () => this.#driver.applier.catchUp(),
       ask: ({ level, key }, settle) => mode.read(level, key, settle),
       answer: (call, outcome) => parts.listener.onRead(call, outcome),
     });
@@ -153,7 +153,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       ...parts,
       beforeCut: (upTo) => mode.beforeCut(upTo),
       cut: (base) => mode.cut(base),
-      noticeFallback: () => this.#driver.noticeFallback(),
+      noticeFallback: () => this.#driver.applier.noticeFallback(),
     });
     this.#scrubbing = new Scrubbing({
       ...parts,
@@ -166,10 +166,10 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       append: (writes) => this.#append(writes),
       state: () => this.#driver.state,
       view: () => this.#driver.view(),
-      applied: () => this.#driver.applied,
+      applied: () => this.#driver.applier.applied,
       health: () => this.health(),
       pace: () => this.#pace.minutes(),
-      restored: (position) => this.#driver.restored(position),
+      restored: (position) => this.#driver.applier.restored(position),
       applyingAtOnce: (work) => this.#applyingAtOnce(work),
       exclusively: (body) => this.#driver.exclusively(body),
       tell: (event) => parts.listener.onEvent(event),
@@ -340,7 +340,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
 
   async #applyingAtOnce<T>(work: () => Promise<T>): Promise<T> {
     this.#urgentCount += 1;
-    void this.#driver.catchUp();
+    void this.#driver.applier.catchUp();
     try {
       return await work();
     } finally {
@@ -358,7 +358,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     const before = this.#lastView;
     const view = this.#driver.view();
     this.#lastView = view;
-    if (this.#isAwaited()) void this.#driver.catchUp();
+    if (this.#isAwaited()) void this.#driver.applier.catchUp();
     if (before.state === "starting" && view.state !== "starting") this.#ready.resolve();
     this.#parts.mode.stepped?.();
     this.#reads.release();

@@ -26,7 +26,7 @@ import { HaPeers, type PeerAddress } from "./peers.js";
 import { HaReads, READ_HERE } from "./reads.js";
 import { SALVAGE_READ_BYTES } from "./salvage/salvage-files.js";
 import { SalvageOrders } from "./salvage-orders.js";
-import { EntrySender } from "./wal-streamer.js";
+import { WalStreamer } from "./wal-streamer.js";
 
 /** Entries kept for a standby that is away; further behind, it copies everything (FC-048). */
 const RETAINED_ENTRIES_MAX = 250_000;
@@ -42,7 +42,7 @@ export class HaMode
   readonly #parts: HaModeParts;
   readonly #names: Names;
   readonly #peers: HaPeers;
-  readonly #sender: EntrySender;
+  readonly #streamer: WalStreamer;
   readonly #lease: LeaseKeeper;
   protected readonly orders: HaOrders;
   readonly #reads: HaReads;
@@ -68,7 +68,7 @@ export class HaMode
     this.#probeMs = clock.monotonicMs();
     this.#meters = new HaMeters({ ...parts, nameOf: (id) => this.#peers.nameOf(id) });
     this.#peers = this.#openPeers();
-    this.#sender = this.#openSender();
+    this.#streamer = this.#openStreamer();
     this.#lease = this.#openLease();
     this.#writes = new HaWrites({
       ...timing,
@@ -80,7 +80,7 @@ export class HaMode
       located: (error) => this.#names.toLeader(error),
       append: (writes) => {
         this.append(writes);
-        this.#sender.hurry(writes);
+        this.#streamer.hurry(writes);
       },
       call: (to, message, timeoutMs) => this.call(to, message, timeoutMs),
     });
@@ -194,8 +194,8 @@ export class HaMode
     });
   }
 
-  #openSender(): EntrySender {
-    return new EntrySender({
+  #openStreamer(): WalStreamer {
+    return new WalStreamer({
       ...this.#parts,
       ...this.#parts.timing,
       state: () => this.bound().state(),
@@ -243,7 +243,7 @@ export class HaMode
         this.#peers.send(effect.to, effect.body);
         return;
       case "send_entries":
-        this.#sender.take(effect);
+        this.#streamer.take(effect);
         return;
       case "echo":
         this.bound().input({ kind: "echoed", seq: effect.seq });
@@ -367,7 +367,7 @@ export class HaMode
   }
 
   protected override async closeParts(): Promise<void> {
-    this.#sender.close();
+    this.#streamer.close();
     await this.verification.close();
     this.#peers.close();
     await this.#lease.close();

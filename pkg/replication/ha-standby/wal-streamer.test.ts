@@ -6,7 +6,7 @@ import type { LogStore } from "../ports/index.js";
 import type { HaInput } from "./core/effects.js";
 import type { HaState } from "./core/state.js";
 import type { WalBatch } from "./messages.js";
-import { EntrySender } from "./wal-streamer.js";
+import { WalStreamer } from "./wal-streamer.js";
 
 const to = "b" as NodeId;
 const GATHER_MS = 5;
@@ -33,7 +33,7 @@ function open(gatherMs = GATHER_MS) {
         payload: new Uint8Array(1),
       })),
   };
-  const sender = new EntrySender({
+  const sender = new WalStreamer({
     log: log as unknown as LogStore,
     timers: time,
     gatherMs,

@@ -8,7 +8,7 @@ import type { HaInput } from "./core/effects.js";
 import type { HaState } from "./core/state.js";
 import { toWalBatch, type WalBatch } from "./messages.js";
 
-export interface EntrySenderParts extends EntriesReceiver<WalBatch> {
+export interface WalStreamerDeps extends EntriesReceiver<WalBatch> {
   readonly log: LogStore;
   readonly timers: Timers;
   /** How long entries may gather that nobody waits for, in milliseconds; 0: not at all. */
@@ -23,14 +23,16 @@ const asksStandby = ({ durability }: Pick<Write, "durability">) =>
   durability !== undefined && durability !== "local";
 
 /**
- * HB-52: sends entries at once, unless nobody waits for a standby's word. Then few of them gather
- * first: each message costs both nodes more than what is in it.
+ * HB-52: streams the WAL to each standby. The core (`core/wal-streamer.ts`) tracks each standby's
+ * position and window, and names the range to send. A range leaves at once if a write waits for a
+ * standby's acknowledgement; otherwise entries are batched for `gatherMs`, because a message costs
+ * both nodes more than its entries do.
  */
-export class EntrySender {
-  readonly #parts: EntrySenderParts;
+export class WalStreamer {
+  readonly #parts: WalStreamerDeps;
   readonly #gathering = new Map<NodeId, { readonly effect: SendEntries; readonly stop: Cancel }>();
 
-  constructor(parts: EntrySenderParts) {
+  constructor(parts: WalStreamerDeps) {
     this.#parts = parts;
   }
 

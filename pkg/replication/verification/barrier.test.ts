@@ -86,11 +86,11 @@ test("VF-1 nothing after a marker is applied before it is dealt with, and its pr
   driver.input({ kind: "begin", upTo: 5 as LogIndex });
   await settle();
   expect(storage.getWALPosition().index).toBe(3);
-  expect(driver.applied.index).toBe(2);
+  expect(driver.applier.applied.index).toBe(2);
   expect(answers).toEqual([]);
   standing.resolve();
   await settle();
-  expect(driver.applied.index).toBe(5);
+  expect(driver.applier.applied.index).toBe(5);
   expect(markers.map(({ index }) => index)).toEqual([3, 5]);
   expect(answers).toMatchObject([{ ticket: 1, result: { index: 3, ok: true, value: null } }]);
   await log.close();

@@ -1,0 +1,250 @@
+import {
+  type Deferred,
+  deferred,
+  invariant,
+  type LogIndex,
+  type Position,
+} from "../../base/index.js";
+import type { Cancel, Timers } from "../../runtime/index.js";
+import type { ReplicationLimits } from "../limits.js";
+import {
+  type ApplyResult,
+  type Entry,
+  type LogStore,
+  type StateMachine,
+  StateMachineError,
+} from "../ports/index.js";
+import type { LevelInForce } from "../upgrade/level-in-force.js";
+import type { Input } from "./effects.js";
+
+export interface WalApplierDeps {
+  readonly log: LogStore;
+  readonly stateMachine: StateMachine;
+  readonly limits: ReplicationLimits;
+  readonly timers: Timers;
+  /** Whether a client waits for what is applied here. */
+  readonly isAwaited: () => boolean;
+  /** Called when a marker was applied; later entries wait until this resolves. Optional. */
+  readonly atMarker?: ((marker: Entry) => Promise<void>) | undefined;
+  /** Of the state machine; missing: it has none. */
+  readonly level?: LevelInForce | undefined;
+}
+
+/** The driver, as its applier sees it. */
+interface ApplierHost {
+  input(input: Input): void;
+  hasFailed(): boolean;
+  fail(error: unknown): void;
+}
+
+/**
+ * Applies committed entries to the state machine in log order, in every mode. It reads batches from
+ * the WAL, keeps up to `applyAheadMax` of them in flight, pauses after a marker or a format level,
+ * and resumes from the state machine's own position after a full disk.
+ */
+export class WalApplier {
+  readonly #deps: WalApplierDeps;
+  readonly #host: ApplierHost;
+  #applied: Position;
+  /** Handed to the state machine; not below `#applied`. */
+  #handedOut: LogIndex;
+  /** Asked for by the core. */
+  #applyUpTo: LogIndex;
+  /** Nobody waits for what was asked for: it waits for more (DR-13). */
+  #gathering: Cancel | undefined;
+  /** What had gathered is being applied, and all that is asked for meanwhile. */
+  #catchingUp: Deferred | undefined;
+  #applyCalls = 0;
+  /** The last batch handed out ends in a halt: nothing more is until that is dealt with. */
+  #standing = false;
+  /** A batch found no room: nothing more is handed out until the position is known. */
+  #applyRefused = false;
+  #results = new Map<number, ApplyResult>();
+
+  constructor(deps: WalApplierDeps, host: ApplierHost, applied: Position) {
+    this.#deps = deps;
+    this.#host = host;
+    this.#applied = applied;
+    this.#handedOut = applied.index;
+    this.#applyUpTo = applied.index;
+  }
+
+  get applied(): Position {
+    return this.#applied;
+  }
+
+  get isBusy(): boolean {
+    return this.#applyCalls > 0 || this.#applyRefused;
+  }
+
+  /**
+   * Asks the state machine where it is: its last commit may have failed while nobody applied, and
+   * then the log must bring it forward again.
+   */
+  async noticeFallback(): Promise<void> {
+    const expected = this.#applied;
+    if (this.isBusy || this.#host.hasFailed()) return;
+    const position = await this.#deps.stateMachine.getWALPosition();
+    if (this.isBusy || this.#applied !== expected || position.index >= expected.index) return;
+    this.#fallBack(position);
+  }
+
+  /** The core has committed the log up to `upTo`. */
+  apply(upTo: LogIndex): void {
+    this.#applyUpTo = upTo;
+    const { limits, timers, isAwaited } = this.#deps;
+    const count = upTo - this.#handedOut;
+    const isWanted = this.#catchingUp !== undefined || isAwaited();
+    if (isWanted || count >= limits.applyBatchEntriesMax) this.#handOut();
+    else if (count > 0) {
+      this.#gathering ??= timers.after(limits.applyGatherMs, () => void this.catchUp());
+    }
+  }
+
+  /**
+   * Applies what has gathered.
+   * @returns a promise that resolves once that is done, or cannot be; undefined: nothing had gathered
+   */
+  catchUp(): Promise<void> | undefined {
+    if (this.#gathering === undefined) return this.#catchingUp?.promise;
+    const catchingUp = deferred();
+    this.#catchingUp = catchingUp;
+    try {
+      this.#handOut();
+    } catch (error) {
+      this.#host.fail(error);
+    }
+    return catchingUp.promise;
+  }
+
+  #endCatchUp(): void {
+    this.#catchingUp?.resolve();
+    this.#catchingUp = undefined;
+  }
+
+  /** What has gathered is not applied any more, or is asked for anew. */
+  dropGathered(): void {
+    this.#gathering?.();
+    this.#gathering = undefined;
+    this.#endCatchUp();
+  }
+
+  #handOut(): void {
+    this.#gathering?.();
+    this.#gathering = undefined;
+    const { log, stateMachine, limits } = this.#deps;
+    const callsMax = stateMachine.applyAheadMax ?? 1;
+    while (
+      this.#handedOut < this.#applyUpTo &&
+      this.#applyCalls < callsMax &&
+      !this.#applyRefused &&
+      !this.#standing &&
+      !this.#host.hasFailed()
+    ) {
+      const from = (this.#handedOut + 1) as LogIndex;
+      const to = Math.min(
+        this.#applyUpTo,
+        this.#handedOut + limits.applyBatchEntriesMax,
+      ) as LogIndex;
+      const entries = this.#upToHalt(log.read(from, to, limits.applyBatchBytesMax));
+      const last = entries.at(-1);
+      invariant(last !== undefined, "committed entries can be read from the log");
+      this.#standing = this.#isHalt(last);
+      this.#handedOut = last.index;
+      this.#applyCalls += 1;
+      void this.#applyBatch(entries, last);
+    }
+  }
+
+  /** The mode looks at the state exactly there, or everything behind it is applied differently. */
+  #isHalt({ kind }: Entry): boolean {
+    return kind === "level" || (kind === "marker" && this.#deps.atMarker !== undefined);
+  }
+
+  #upToHalt(entries: readonly Entry[]): readonly Entry[] {
+    const at = entries.findIndex((entry) => this.#isHalt(entry));
+    return at < 0 ? entries : entries.slice(0, at + 1);
+  }
+
+  async #atHalt(entry: Entry): Promise<void> {
+    if (entry.kind === "level") await this.#deps.level?.look();
+    else await this.#deps.atMarker?.(entry);
+  }
+
+  async #applyBatch(entries: readonly Entry[], last: Entry): Promise<void> {
+    const isHalt = this.#isHalt(last);
+    let results: readonly ApplyResult[];
+    try {
+      results = await this.#deps.stateMachine.applyBatch(entries);
+      if (isHalt) await this.#atHalt(last);
+      // A level may bring a command along, which has its own.
+      if (isHalt && results.at(-1)?.index !== last.index) results = [...results, done(last)];
+    } catch (error) {
+      this.#applyCalls -= 1;
+      if (isHalt) this.#standing = false;
+      await this.#onApplyError(error);
+      return;
+    }
+    this.#applyCalls -= 1;
+    if (isHalt) this.#standing = false;
+    if (!this.#host.hasFailed()) this.#onApplied(results, last);
+  }
+
+  #onApplied(results: readonly ApplyResult[], last: Position): void {
+    try {
+      invariant(!this.#applyRefused, "nothing behind a refused batch is applied");
+      for (const result of results) this.#results.set(result.index, result);
+      this.#applied = { index: last.index, term: last.term };
+      this.#host.input({ kind: "applied", upTo: this.#applied });
+      this.apply(this.#applyUpTo);
+      if (this.#applied.index >= this.#applyUpTo) this.#endCatchUp();
+    } catch (error) {
+      this.#host.fail(error);
+    }
+  }
+
+  /** When the last batch under way has come back, the state machine says where it is. */
+  async #onApplyError(error: unknown): Promise<void> {
+    try {
+      if (!(error instanceof StateMachineError && error.code === "STORAGE_FULL")) throw error;
+      this.#applyRefused = true;
+      if (this.#applyCalls > 0) return;
+      const position = await this.#deps.stateMachine.getWALPosition();
+      this.#applyRefused = false;
+      this.#fallBack(position);
+    } catch (fatal) {
+      this.#host.fail(fatal);
+    }
+  }
+
+  #fallBack(position: Position): void {
+    this.restored(position);
+    this.#host.input({ kind: "apply_refused", position });
+  }
+
+  /** The state machine is at another place now; only while no apply is under way. */
+  restored(position: Position): void {
+    invariant(this.#applyCalls === 0, "nothing is applied while the state is replaced");
+    this.#applied = position;
+    this.#handedOut = position.index;
+    this.#applyUpTo = position.index;
+    this.dropGathered();
+    // Whatever is wrong with the state machine, its next batch will say.
+    this.#deps.level?.look().catch(() => {});
+  }
+
+  resultAt(index: LogIndex): ApplyResult {
+    const result = this.#results.get(index);
+    invariant(result !== undefined, "an applied command has a result");
+    return result;
+  }
+
+  /** A new map rather than `clear`; see `InFlightMap`. */
+  clearResults(): void {
+    this.#results = new Map();
+  }
+}
+
+function done({ index }: Entry): ApplyResult {
+  return { index, replayed: false, ok: true, value: null };
+}
