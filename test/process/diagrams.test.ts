@@ -73,15 +73,16 @@ describe("diagrams", () => {
     expect([...names].filter((name) => !reached.has(name))).toEqual([]);
   });
 
-  it.each(["docs/architecture/diagrams/README.md", "docs/architecture/object-catalogue.md"])(
-    "%s: what it draws can be read",
-    (page) => {
-      const blocks = codeBlocks(readFileSync(path.join(ROOT, page), "utf8"));
-      const drawn = blocks.filter(({ language }) => language === "mermaid");
-      expect(drawn.length).toBeGreaterThan(0);
-      for (const { text } of drawn) readMermaid(text);
-    },
-  );
+  it.each([
+    "docs/architecture/diagrams/README.md",
+    "docs/architecture/replication.md",
+    "docs/architecture/object-catalogue.md",
+  ])("%s: what it draws can be read", (page) => {
+    const blocks = codeBlocks(readFileSync(path.join(ROOT, page), "utf8"));
+    const drawn = blocks.filter(({ language }) => language === "mermaid");
+    expect(drawn.length).toBeGreaterThan(0);
+    for (const { text } of drawn) readMermaid(text);
+  });
 
   it.each([
     ["sequenceDiagram\nparticipant A as a\nA->>B: to nobody", '"B" is not declared'],
