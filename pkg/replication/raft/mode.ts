@@ -131,12 +131,7 @@ export class RaftMode
       call: (to, message) => this.call(to, message, FRONT_ENDS_CALL_MS),
       order,
     });
-    this.#learner = new LearnerSetting({
-      self: own.id,
-      logger: parts.logger,
-      membership,
-      order: (order, settle) => this.orders.begin(order, settle),
-    });
+    this.#learner = this.#openLearnerSetting();
     this.verification = parts.openVerification(this.verificationHost("transfer leadership"));
     this.upgrade = new Upgrade({
       self: own.id,
@@ -156,6 +151,15 @@ export class RaftMode
       state: () => this.bound().state(),
       silentMs: () => timing.tickMs * this.core.view(this.bound().state()).silentTicks,
       append: (writes) => this.append(writes),
+    });
+  }
+
+  #openLearnerSetting(): LearnerSetting {
+    return new LearnerSetting({
+      self: this.#parts.own.id,
+      logger: this.#parts.logger,
+      membership: () => this.#membership(),
+      order: (order, settle) => this.orders.begin(order, settle),
     });
   }
 

@@ -14,7 +14,7 @@ import type { LogStore, StateMachine, Transport } from "../ports/index.js";
 import type { LevelInForce } from "../upgrade/index.js";
 import { Verification } from "../verification/index.js";
 import type { KeysOf } from "./blocked-keys.js";
-import { DEFAULT_RAFT_LIMITS, type RaftTicks } from "./core/options.js";
+import { DEFAULT_RAFT_LIMITS, type RaftLimits, type RaftTicks } from "./core/options.js";
 import { createRaftCore } from "./core/step.js";
 import { MembersFile } from "./members-file.js";
 import { RaftMode } from "./mode.js";
@@ -85,13 +85,7 @@ export async function openRaft(parts: OpenRaftParts): Promise<RaftMode> {
     founders: settings.founders,
     ticks: toTicks(settings, timing.tickMs),
     tickMs: timing.tickMs,
-    limits: {
-      ...DEFAULT_RAFT_LIMITS,
-      inflightMessagesMax: settings.inflightMessagesMax,
-      ...(settings.appendEntriesMax !== undefined && {
-        batchEntriesMax: settings.appendEntriesMax,
-      }),
-    },
+    limits: toLimits(settings),
   });
   return new RaftMode({
     core,
@@ -133,12 +127,7 @@ export async function openRaft(parts: OpenRaftParts): Promise<RaftMode> {
         },
         host,
       ),
-    failovers: FailoverLog.open({
-      fileSystem,
-      directory: parts.directory,
-      clock,
-      logger: parts.logger,
-    }),
+    failovers: FailoverLog.open(parts),
     level: parts.level,
     keysOf: parts.keysOf,
     work: parts.work,
@@ -172,6 +161,11 @@ const HEARTBEATS_MISSED = 2;
 /** How often a node wakes for its timing, in milliseconds. */
 export function raftTickMs({ heartbeatMs }: RaftSettings): number {
   return Math.max(1, Math.min(TICK_MS_MAX, Math.floor(heartbeatMs / TICKS_PER_HEARTBEAT)));
+}
+
+function toLimits({ inflightMessagesMax, appendEntriesMax }: RaftSettings): RaftLimits {
+  const limits = { ...DEFAULT_RAFT_LIMITS, inflightMessagesMax };
+  return appendEntriesMax === undefined ? limits : { ...limits, batchEntriesMax: appendEntriesMax };
 }
 
 function toTiming(settings: RaftSettings): RaftTiming {
