@@ -19,7 +19,8 @@ export function brokenLinks(files, read) {
   });
 }
 
-const PAGE_IN_MESSAGE = /(?<![\w/])docs\/[\w/-]+\.md/g;
+/** Our directories are lower case; the bundled fastify names its own `docs/Reference`. */
+const PAGE_IN_MESSAGE = /(?<![\w/])docs\/([a-z-]+\/)*[\w-]+\.md/g;
 const LINK = /\]\(([^)\s]+)[^)]*\)|^\[[^\]]+\]: +(\S+)/gm;
 
 function linkTargets(file, text) {

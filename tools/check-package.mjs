@@ -18,7 +18,7 @@ const packed = spawnSync(...npmCommand(["pack", "--dry-run", "--json", "--ignore
 });
 const files = JSON.parse(packed.stdout)[0].files.map((file) => file.path);
 const expected =
-  /^(dist\/((cmd|lib)\/.*\.c?js|lib\/LICENSES\.txt|types\/.*\.d\.c?ts)|docs\/.*\.md|examples\/[\w-]+\/[\w.-]+|package\.json|README\.md|LICENSE|CHANGELOG\.md)$/;
+  /^(dist\/((cmd|lib)\/.*\.c?js|lib\/LICENSES\.txt|types\/.*\.d\.c?ts)|docs\/.*\.m?md|examples\/[\w-]+\/[\w.-]+|package\.json|README\.md|LICENSE|CHANGELOG\.md)$/;
 for (const file of files) {
   if (!expected.test(file) || /\.test\./.test(file)) problems.push(`stray file: ${file}`);
 }
