@@ -43,12 +43,13 @@ describe("the tour", () => {
 describe("the README", () => {
   const examples = codeBlocks(readFileSync(path.join(ROOT, "README.md"), "utf8"));
 
-  async function runExample(language: string, prepare: (text: string) => string): Promise<string> {
-    const { text } = examples.find((one) => one.language === language) as CodeBlock;
+  async function runExample(call: string, prepare = (text: string) => text): Promise<string> {
+    const { text } = examples.find((one) => one.text.includes(call)) as CodeBlock;
     const file = path.join(ROOT, "dist", `readme-example-${process.pid}.mjs`);
     writeFileSync(file, prepare(text));
     try {
-      return (await run(process.execPath, [file], { cwd: folder })).stdout.trim();
+      const cwd = mkdtempSync(path.join(folder, "readme-"));
+      return (await run(process.execPath, [file], { cwd })).stdout.trim();
     } finally {
       rmSync(file);
     }
@@ -57,10 +58,14 @@ describe("the README", () => {
   it("its driver example runs as it stands", async () => {
     const line = /Bolt at bolt:\/\/127\.0\.0\.1:(\d+)/;
     const port = await until("the log names it", async () => line.exec(server.log())?.at(1));
-    expect(await runExample("js", (text) => text.replace("7687", port))).toBe("Ada");
+    expect(await runExample("neo4j.driver(", (text) => text.replace("7687", port))).toBe("Ada");
   });
 
   it("its library example runs as it stands, in plain JavaScript", async () => {
-    expect(await runExample("ts", (text) => text)).toBe("[ { name: 'Ada' } ]");
+    expect(await runExample("openGraph(")).toBe("[ { name: 'Ada' } ]");
+  });
+
+  it("its Replicator example runs as it stands", async () => {
+    expect(await runExample("openReplicator(")).toBe("Ada");
   });
 });

@@ -1,0 +1,56 @@
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import path from "node:path";
+import { pathToFileURL } from "node:url";
+import { expect, it, onTestFinished, vi } from "vitest";
+import { freePorts } from "../../cmd/testing/free-ports.js";
+import type { RaftReplicator } from "../../pkg/index.js";
+import { clusterEnvironments } from "./support/embedded-cluster.js";
+import { runNode } from "./support/ended.js";
+import { openReplicator, storage } from "./support/library.js";
+import { codeBlocks } from "./support/markdown.js";
+import { ROOT } from "./support/nornicd.js";
+
+const read = (file: string) => readFileSync(path.join(ROOT, file), "utf8");
+const example = (call: string) =>
+  codeBlocks(read("docs/replicator.md")).find(({ text }) => text.includes(call))?.text ?? "missing";
+
+it("the page shows the front end that CI runs", () => {
+  const program = read("examples/front-end/server.mjs").replace(/^\/\/.*\n/, "");
+  expect(`${example("createServer(")}\n`).toBe(program);
+});
+
+it("the page's contract test passes", async () => {
+  // Inside the package, so that the program can import it by name.
+  const folder = mkdtempSync(path.join(ROOT, "dist/page-"));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const network = pathToFileURL(path.join(ROOT, "examples/front-end/unix-network.mjs")).href;
+  const program = path.join(folder, "network.mjs");
+  writeFileSync(program, example("networkContract(").replace("./unix-network.mjs", network));
+  const { code, out } = await runNode([program]);
+  expect([code, out]).toEqual([0, expect.stringMatching(/pass [1-9]/)]);
+});
+
+it("an embedded cluster adds a member as the page says", async () => {
+  const founders = await clusterEnvironments("raft");
+  const [first = {}] = founders;
+  const address = `127.0.0.1:${(await freePorts(1))[0]}`;
+  const joiner = {
+    ...first,
+    NORNICDB_DATA_DIR: `${first.NORNICDB_DATA_DIR}-d`,
+    NORNICDB_CLUSTER_NODE_ID: "d",
+    NORNICDB_CLUSTER_BIND_ADDR: address,
+    NORNICDB_CLUSTER_RAFT_BOOTSTRAP: "false",
+  };
+  const nodes = await Promise.all([...founders, joiner].map((env) => openReplicator({ env })));
+  onTestFinished(async () => void (await Promise.all(nodes.map((node) => node.close()))));
+  const replicator = nodes[0]?.replicator as RaftReplicator;
+  const wait = { timeout: 120_000 };
+  const command = storage.encodeOperations([{ op: "put_node", id: "a" }]);
+  const receipt = await vi.waitFor(() => replicator.apply(command), wait);
+  await vi.waitFor(() => replicator.addVoter("d", address), wait);
+  await vi.waitFor(async () => {
+    expect((await replicator.members()).at(-1)).toMatchObject({ id: "d", role: "follower" });
+    const position = await nodes[3]!.replicator.read("ONE", { after: receipt });
+    expect(await nodes[3]!.storage.getNode("a", position)).toMatchObject({ id: "a" });
+  }, wait);
+});
