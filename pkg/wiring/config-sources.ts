@@ -46,10 +46,28 @@ export function loadSources(sources: ConfigSources, logger: Logger | undefined):
   for (const problem of loaded.warnings) {
     warn(logger, "configuration_doubtful", renderProblems([problem]));
   }
+  warnOfUnused(loaded, /^log\./, "the library logs to its option `logger`", logger);
   return loaded;
 }
 
-/** @throws ConfigError for invalid settings, and for a key that is not a source */
+function warnOfUnused(
+  { origins, values }: LoadedConfig,
+  settings: RegExp,
+  reason: string,
+  logger: Logger | undefined,
+): void {
+  const given = [...origins]
+    .filter(([name, { source }]) => settings.test(name) && source !== "default")
+    .filter(([name]) => values[name] !== false)
+    .map(([, { detail }]) => detail);
+  if (given.length === 0) return;
+  warn(logger, "configuration_doubtful", `${given.join(", ")}: has no effect: ${reason}`);
+}
+
+/**
+ * The configuration of a node whose front end is the application's.
+ * @throws ConfigError for invalid settings, and for a key that is not a source
+ */
 export function toConfig(source: Config | ConfigSources, logger: Logger | undefined): Config {
   if ("logKeeping" in source) return source;
   const sentence = `is not one of ${SOURCES.join(", ")}. Settings belong in \`settings\`, other options in the last argument; of loadConfig's result, pass \`config\``;
@@ -57,7 +75,10 @@ export function toConfig(source: Config | ConfigSources, logger: Logger | undefi
     .filter((key) => !SOURCES.includes(key))
     .map((setting) => ({ setting, given: null, allowed: null, nearest: null, sentence }));
   if (problems.length > 0) throw new ConfigError(problems.slice(0, 1));
-  return loadSources(source, logger).config;
+  const loaded = loadSources(source, logger);
+  const reason = "only openGraph and nornicd serve and authenticate clients";
+  warnOfUnused(loaded, /^(auth|import_dir|(http|bolt|sql|tls)\.)/, reason, logger);
+  return loaded.config;
 }
 
 /** An application without a logger gets a process warning, which Node prints to standard error. */

@@ -64,6 +64,20 @@ describe("openReplicator", () => {
     await (await openReplicator({ dataDir: folder })).close();
   });
 
+  it("names the settings that only a server uses", async () => {
+    const { logger, warnings } = recorder();
+    const env = {
+      NORNICDB_AUTH: "ann:secret-word",
+      NORNICDB_BOLT_ENABLED: "false",
+      NORNICDB_LOG_LEVEL: "debug",
+    };
+    await (await openReplicator({ env, dataDir: folder }, { logger })).close();
+    expect(warnings).toEqual([
+      expect.stringContaining(" NORNICDB_LOG_LEVEL: has no effect"),
+      expect.stringContaining(" NORNICDB_AUTH: has no effect"),
+    ]);
+  });
+
   it("rejects a misplaced option and a witness by name", async () => {
     const misplaced = { dataDir: folder, logger: recorder().logger };
     await expect(openReplicator(misplaced)).rejects.toThrow(/logger: is not one of env/);
