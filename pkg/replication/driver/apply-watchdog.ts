@@ -35,6 +35,7 @@ export class ApplyWatchdog extends ForwardingStateMachine {
   #progressMs = 0;
   #timer: Cancel | undefined;
   #stall: string | undefined;
+  #closed = false;
 
   constructor(inner: StateMachine, deps: ApplyWatchdogDeps) {
     super(inner);
@@ -58,6 +59,7 @@ export class ApplyWatchdog extends ForwardingStateMachine {
   }
 
   override close(): Awaitable<void> {
+    this.#closed = true;
     this.#timer?.();
     return super.close();
   }
@@ -87,6 +89,8 @@ export class ApplyWatchdog extends ForwardingStateMachine {
   }
 
   readonly #onProgress = (): void => {
+    // A call that ends after the close must not start a timer that keeps the process alive.
+    if (this.#closed) return;
     const { clock, timers, logger, timeoutMs } = this.#deps;
     this.#progressMs = clock.monotonicMs();
     this.#timer ??= timers.after(timeoutMs, () => this.#check());
