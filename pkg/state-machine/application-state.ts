@@ -78,9 +78,10 @@ export class ApplicationState<State extends object> {
   /**
    * Serializes the state and proves that it can be restored. The log is truncated behind a snapshot,
    * so a field that it omits would be lost on every replica.
+   * @param reportProgress - called between the passes over the state
    * @throws ReplicationError `STORAGE_FAILED` naming the field that does not survive
    */
-  serialize(): Buffer {
+  serialize(reportProgress = () => {}): Buffer {
     const definition = this.#definition;
     const snapshot = snapshotOf(definition, this.value);
     let bytes: Buffer;
@@ -89,8 +90,12 @@ export class ApplicationState<State extends object> {
     } catch (error) {
       throw userCodeError("snapshot cannot be serialized", error);
     }
+    reportProgress();
     const restored = ApplicationState.deserialize(definition, bytes);
-    if (restored.hash() === this.hash()) return bytes;
+    reportProgress();
+    const restoredHash = restored.hash();
+    reportProgress();
+    if (restoredHash === this.hash()) return bytes;
     const [ours, theirs] = [this, restored].map(({ value }) => comparedPart(definition, value));
     const path = findDifference(ours, theirs, "state");
     throw contractError(`snapshot is incomplete: ${path} differs after snapshot() and restore()`);

@@ -45,6 +45,8 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
   #snapshotDefect: string | undefined;
   /** Saves, restores and the close run one at a time. Never rejects. */
   #queue: Promise<unknown> = Promise.resolve();
+  /** Of the last batch. Batches wait behind a snapshot, which must not count as a stall. */
+  #reportProgress = () => {};
   #timer: Cancel | undefined;
   #failure: Error | undefined;
   #closing: Promise<void> | undefined;
@@ -87,6 +89,7 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
   applyBatch(entries: readonly Entry[], reportProgress = () => {}): readonly ApplyResult[] {
     const state = this.#validState();
     const results: ApplyResult[] = [];
+    this.#reportProgress = reportProgress;
     try {
       for (const entry of entries) {
         const result = state.apply(entry, reportProgress);
@@ -224,7 +227,7 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
   /** Synchronous, so the image is of exactly one position. */
   #capture(): MachineImage {
     const state = this.#validState();
-    return this.#checkRoundTrip(() => state.toImage());
+    return this.#checkRoundTrip(() => state.toImage(this.#reportProgress));
   }
 
   #checkRoundTrip<T extends { readonly stateBytes: number }>(serialize: () => T): T {

@@ -82,8 +82,9 @@ export class MachineState<State extends object> {
     return this.#position;
   }
 
-  toImage(): MachineImage {
-    const state = this.application.serialize();
+  toImage(reportProgress: () => void): MachineImage {
+    const state = this.application.serialize(reportProgress);
+    reportProgress();
     const requests = this.#requests.toImage(this.#position.index);
     const header = serialize({ requests, outcomesHash: this.#outcomesHash } satisfies Header);
     const length = Buffer.alloc(4);
