@@ -149,6 +149,8 @@ export class IndexEntries implements Work {
     this.#sets = [...this.#sets, index];
     this.#setFill(index.id, "");
     if (!isGradual || this.#isSmall(index)) this.complete(index);
+    // At once, or the index would be reported online before range seeks can use it.
+    if (isGradual) this.addOrders();
   }
 
   /** The entries of the one are those of the other from now on. */
