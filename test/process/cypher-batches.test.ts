@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { type SeededRandom, seededRandom } from "../support/seeded-random.js";
+import { type SeededRandom, seededRandom } from "../../pkg/simulation/seeded-random.js";
 import { ask } from "./support/ask.js";
 import { useCypherServer } from "./support/cypher-server.js";
 import { until } from "./support/raft-cluster.js";

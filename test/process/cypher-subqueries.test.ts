@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from "vitest";
-import { type SeededRandom, seededRandom } from "../support/seeded-random.js";
+import { type SeededRandom, seededRandom } from "../../pkg/simulation/seeded-random.js";
 import { useCypherServer } from "./support/cypher-server.js";
 
 const { rows, value } = useCypherServer();

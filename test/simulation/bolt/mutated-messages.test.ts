@@ -1,5 +1,6 @@
 import { expect, it } from "vitest";
 import { systemTimers } from "../../../pkg/runtime/node/index.js";
+import { type SeededRandom, seededRandom } from "../../../pkg/simulation/seeded-random.js";
 import {
   bytesOf,
   CHOICE,
@@ -8,7 +9,6 @@ import {
   type Step,
   settle,
 } from "../../support/bolt/bare-connection.js";
-import { type SeededRandom, seededRandom } from "../../support/seeded-random.js";
 
 /** `SIM_COUNT` damaged messages, each among others that are whole. */
 const COUNT = Number(process.env.SIM_COUNT ?? 1_000);

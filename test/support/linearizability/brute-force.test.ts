@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { type SeededRandom, seededRandom } from "../seeded-random.js";
+import { type SeededRandom, seededRandom } from "../../../pkg/simulation/seeded-random.js";
 import { hasOrder } from "./brute-force.js";
 import { checkLinearizability, type Operation } from "./index.js";
 import { mutateHistory, randomHistory, wildHistory } from "./random-history.js";

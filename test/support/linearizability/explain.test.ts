@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { seededRandom } from "../seeded-random.js";
+import { seededRandom } from "../../../pkg/simulation/seeded-random.js";
 import { hasOrder } from "./brute-force.js";
 import { checkLinearizability, type Explanation, type Operation } from "./index.js";
 import { mutateHistory, randomHistory } from "./random-history.js";

@@ -1,4 +1,4 @@
-import type { SeededRandom } from "../seeded-random.js";
+import type { SeededRandom } from "../../../pkg/simulation/seeded-random.js";
 import type { Expectation, Operation, Value } from "./operation.js";
 
 export interface RandomHistoryOptions {

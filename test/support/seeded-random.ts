@@ -1,1 +1,0 @@
-export * from "../../pkg/simulation/seeded-random.js";
