@@ -185,6 +185,19 @@ export function writeState(connection: Connection, state: EngineState): void {
   writeMeta(connection, DIGEST_KEY, bytes);
 }
 
+const stateReaders = new WeakMap<Connection, Statement>();
+
+/** One statement, so that outside a transaction no commit can fall between the two rows. */
+function readStateRows(connection: Connection): readonly unknown[] {
+  let statement = stateReaders.get(connection);
+  if (statement === undefined) {
+    const value = "(SELECT value FROM meta WHERE key = ?)";
+    statement = connection.prepare(`SELECT ${value}, ${value}`).raw();
+    stateReaders.set(connection, statement);
+  }
+  return statement.get(STATE_KEY, DIGEST_KEY) as unknown[];
+}
+
 /** Written last; versions before it read over it. */
 const SUM = /,"sum":(\d+)\}$/;
 
@@ -193,8 +206,7 @@ const SUM = /,"sum":(\d+)\}$/;
  * @throws StateMachineError `STORAGE_DAMAGED`
  */
 export function readState(connection: Connection): EngineState | undefined {
-  const text = readMeta(connection, STATE_KEY);
-  const digest = readMeta(connection, DIGEST_KEY);
+  const [text, digest] = readStateRows(connection);
   if (typeof text !== "string" || !Buffer.isBuffer(digest)) return undefined;
   const sum = SUM.exec(text);
   const summed = sum === null ? text : `${text.slice(0, sum.index)}}`;
