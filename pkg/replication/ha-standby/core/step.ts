@@ -1,6 +1,7 @@
 import { type NodeId, type Term, unreachable } from "../../../base/index.js";
 import { onApplyRefused } from "../../core/applying.js";
 import { beginTurn, finishTurn, inSeconds, note } from "../../core/turn.js";
+import { firstOfTerm } from "../../progress/index.js";
 import type { HaMessage } from "../messages.js";
 import { advanceCommit, onApplied, onApplyRetry, payOwed } from "./commit.js";
 import { onPersisted, onPersistRefused, onRecovered } from "./durability.js";
@@ -82,7 +83,7 @@ function settle(turn: Turn, before: HaState): void {
     const { pausedSince } = s.lead;
     const paused =
       pausedSince === null ? "" : `; writes paused for ${inSeconds(turn, s.now - pausedSince)}`;
-    note(turn, "primary_ready", `from entry ${readyIndex} on${paused}`);
+    note(turn, "primary_ready", `from entry ${firstOfTerm(s.log, readyIndex)} on${paused}`);
     if (ticket !== null) {
       turn.effects.push({ kind: "done", ticket, index: readyIndex, term: s.hard.term });
       s.lead = { ...s.lead, ticket: null };
