@@ -108,17 +108,23 @@ describe("HB-52 entries that nobody waits for", () => {
     expect(told).toHaveLength(1);
   });
 
-  it("do not leave after the epoch, or from where the stream is no more", async () => {
+  it("are dropped when an acknowledgement overtakes them, and the stream resumes", async () => {
+    const { time, stream, ask, sent, told } = open();
+    ask();
+    stream.next = 3;
+    await time.advance(2 * GATHER_MS);
+    expect(sent()).toEqual([]);
+    expect(told).toMatchObject([{ kind: "sent", upTo: 2, bytes: 0 }]);
+  });
+
+  it("do not leave after the epoch, or after the close", async () => {
     const later = open();
     later.ask();
     later.state.hard.term = 2;
-    const elsewhere = open();
-    elsewhere.ask();
-    elsewhere.stream.next = 3;
     const closed = open();
     closed.ask();
     closed.sender.close();
-    for (const { time, sent, told } of [later, elsewhere, closed]) {
+    for (const { time, sent, told } of [later, closed]) {
       await time.advance(2 * GATHER_MS);
       expect(sent()).toEqual([]);
       expect(told).toEqual([]);

@@ -1,4 +1,4 @@
-import type { NodeId } from "../../base/index.js";
+import type { LogIndex, NodeId } from "../../base/index.js";
 import type { Cancel, Timers } from "../../runtime/index.js";
 import type { SendEntries } from "../core/sending.js";
 import { type EntriesReceiver, sendEntries } from "../driver/send-entries.js";
@@ -78,7 +78,14 @@ export class WalStreamer {
     const { lead, hard, log: outline } = state();
     const { effect } = gathered;
     if (lead === null || hard.term !== effect.term) return;
-    if (lead.peers.get(to)?.progress.next !== effect.from) return;
+    const next = lead.peers.get(to)?.progress.next;
+    if (next === undefined) return;
+    if (next !== effect.from) {
+      // The core keeps the stream paused until it gets an answer, so report that nothing was sent.
+      const before = (next - 1) as LogIndex;
+      sentLater({ kind: "sent", to, term: effect.term, upTo: before, bytes: 0, compacted: false });
+      return;
+    }
     const { last: upTo } = outline;
     sentLater(this.#send({ ...effect, upTo, commit: hard.commit }));
   }
