@@ -11,7 +11,7 @@ export interface SeededRandom extends Random {
   readonly seed: string;
   /** True in `numerator` of `denominator` cases; always draws one number. */
   chance(numerator: number, denominator: number): boolean;
-  /** Whole number from `low` to `high`, both included. */
+  /** An integer from `low` to `high`, inclusive. */
   between(low: number, high: number): number;
   pick<T>(choices: readonly T[]): T;
   /** A new array in random order. */

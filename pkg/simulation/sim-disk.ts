@@ -36,7 +36,7 @@ const CHANCES: CrashChances = { keepPercent: 50, tornPercent: 10 };
 /**
  * A disk with a page cache that a power cut empties. Paths are absolute. It is the file system of
  * one machine; after `crash` or `kill` every file handle and lock of the ended process is dead, and
- * syncs under way never come back, just as the code that waited for them.
+ * syncs in flight never complete, so the code that awaits them never resumes.
  */
 export class SimDisk implements FileSystem {
   readonly hits: DiskHits = {
@@ -201,7 +201,7 @@ export class SimDisk implements FileSystem {
     for (const go of waiting) this.#time.soon(go);
   }
 
-  /** Turns one bit round on the medium; no reader is told. */
+  /** Silently flips one bit on the medium. */
   corrupt(path: string, offset: number, bit: number): void {
     const full = normal(path);
     const entry = this.#folders.get(full);

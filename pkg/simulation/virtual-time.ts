@@ -5,7 +5,7 @@ import { NodeTime } from "./node-time.js";
 import { settle } from "./settle.js";
 import { TraceHash } from "./trace-hash.js";
 
-/** 2026-01-01T00:00:00Z: where simulated wall clocks start unless told otherwise. */
+/** 2026-01-01T00:00:00Z: where simulated wall clocks start by default. */
 const WALL_START_MS = 1_767_225_600_000;
 
 export interface ClockOptions {

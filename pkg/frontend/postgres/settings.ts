@@ -167,7 +167,7 @@ export class Settings {
     return this.#text;
   }
 
-  /** What a client is told at its start, and whenever it changes. */
+  /** Sent as ParameterStatus at startup and after each change. */
   get reported(): readonly (readonly [name: string, value: string])[] {
     const own = SETTINGS.filter(({ isReported }) => isReported).map(({ name }) => name);
     return [...own, ...TOLD].map((name) => [name, this.#get(name.toLowerCase())]);

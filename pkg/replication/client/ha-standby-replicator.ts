@@ -21,7 +21,7 @@ export interface PromotionResult extends Position {
 export interface FailoverPauseResult {
   /** End of the pause, in milliseconds since the epoch; null: not paused. */
   readonly until: number | null;
-  /** Nodes that could not be told, and keep their previous setting. */
+  /** Unreachable nodes, which keep their previous setting. */
   readonly failed: readonly { readonly node: string; readonly reason: string }[];
 }
 

@@ -203,7 +203,7 @@ export class WalApplier {
     }
   }
 
-  /** When the last batch under way has come back, the state machine says where it is. */
+  /** After the last batch in flight returns, the state machine reports its position. */
   async #onApplyError(error: unknown): Promise<void> {
     try {
       if (!(error instanceof StateMachineError && error.code === "STORAGE_FULL")) throw error;
@@ -222,7 +222,7 @@ export class WalApplier {
     this.#host.input({ kind: "apply_refused", position });
   }
 
-  /** The state machine is at another place now; only while no apply is under way. */
+  /** The state machine moved to another position. Call only with no apply in flight. */
   restored(position: Position): void {
     invariant(this.#applyCalls === 0, "nothing is applied while the state is replaced");
     this.#applied = position;

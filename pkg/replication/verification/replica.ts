@@ -150,7 +150,7 @@ export class Replica {
 
   /**
    * VF-17: a repair is ordered only for a replica that has answered, so one from before this contact
-   * is over. The comparison at a recent marker may still be under way, and is answered.
+   * is over. The comparison at a recent marker may still be running, and is answered.
    */
   async #replay(index: LogIndex, replayedUpTo: number): Promise<void> {
     const isAsked = this.#waiting.some((one) => one.index <= index);
