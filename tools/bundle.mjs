@@ -14,7 +14,7 @@ import { loadOnDemand } from "./load-on-demand.mjs";
  */
 const BUNDLES = [
   {
-    index: "pkg/index.ts",
+    index: "pkg/api/index.ts",
     storage: "pkg/storage/index.ts",
     contract: "test/contract/index.ts",
     testing: "cmd/testing/index.ts",

@@ -1,7 +1,7 @@
 import { mkdirSync } from "node:fs";
 import path from "node:path";
 import { parseArgs } from "node:util";
-import { createReplicator, loadConfig, type Replicator } from "../../pkg/index.js";
+import { createReplicator, loadConfig, type Replicator } from "../../pkg/api/index.js";
 import {
   encodeObjectOperation,
   type ObjectCatalogue,

@@ -2,7 +2,7 @@
 // know, and whom they may want to know.
 import { createServer, type IncomingMessage } from "node:http";
 import { parseArgs } from "node:util";
-import { type ErrorCode, openGraph, ReplicationError } from "../../pkg/index.js";
+import { type ErrorCode, openGraph, ReplicationError } from "../../pkg/api/index.js";
 
 const { values } = parseArgs({
   options: {

@@ -1,7 +1,7 @@
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
-import { createReplicator, loadConfig, type Replicator } from "../../pkg/index.js";
+import { createReplicator, loadConfig, type Replicator } from "../../pkg/api/index.js";
 import { encodeOperations, openSqliteStorage } from "../../pkg/storage/index.js";
 import { databaseFile } from "../../pkg/wiring/index.js";
 import { closedLoop, interleave } from "./support/closed-loop.js";

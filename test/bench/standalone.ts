@@ -11,7 +11,7 @@ import {
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { fileURLToPath } from "node:url";
-import { createReplicator, loadConfig } from "../../pkg/index.js";
+import { createReplicator, loadConfig } from "../../pkg/api/index.js";
 import { encodeOperations, openSqliteStorage } from "../../pkg/storage/index.js";
 import {
   closedLoop,

@@ -5,7 +5,7 @@ import path from "node:path";
 import neo4j from "neo4j-driver";
 import pg from "pg";
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
-import type { Logger, Network, OpenGraphOptions } from "../../pkg/index.js";
+import type { Logger, Network, OpenGraphOptions } from "../../pkg/api/index.js";
 import { clusterEnvironments } from "./support/embedded-cluster.js";
 import { runNode } from "./support/ended.js";
 import { loadConfig, openGraph, openReplicator, storage } from "./support/library.js";

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, describe, expect, it } from "vitest";
 import { freePorts } from "../../cmd/testing/free-ports.js";
-import type { Replicator } from "../../pkg/index.js";
+import type { Replicator } from "../../pkg/api/index.js";
 import type { ObjectOperation, SqliteObjectCatalogue } from "../../pkg/storage/index.js";
 import { runNode } from "./support/ended.js";
 import { createReplicator, loadConfig, storage } from "./support/library.js";

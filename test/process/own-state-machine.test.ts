@@ -1,7 +1,7 @@
 import { rmSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, it, onTestFinished } from "vitest";
-import type { Entry, Position } from "../../pkg/index.js";
+import type { Entry, Position } from "../../pkg/api/index.js";
 import { CounterMachine, increment } from "../support/counter-machine.js";
 import {
   clusterEnvironments,

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, expect, it, onTestFinished } from "vitest";
 import { run } from "../../cmd/nornicctl/testing.js";
-import { openGraph, type ReplicationError } from "../../pkg/index.js";
+import { openGraph, type ReplicationError } from "../../pkg/api/index.js";
 import { inspectStore, openRegionStorage } from "../../pkg/storage/index.js";
 import { directoryHashes } from "./support/directory-hashes.js";
 import { runNode, runNornicd } from "./support/ended.js";

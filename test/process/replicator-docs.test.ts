@@ -3,7 +3,7 @@ import path from "node:path";
 import { pathToFileURL } from "node:url";
 import { expect, it, onTestFinished, vi } from "vitest";
 import { freePorts } from "../../cmd/testing/free-ports.js";
-import type { RaftReplicator } from "../../pkg/index.js";
+import type { RaftReplicator } from "../../pkg/api/index.js";
 import { clusterEnvironments } from "./support/embedded-cluster.js";
 import { runNode } from "./support/ended.js";
 import { openReplicator, storage } from "./support/library.js";

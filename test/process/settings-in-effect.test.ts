@@ -1,8 +1,8 @@
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer } from "node:net";
 import { describe, expect, it, onTestFinished } from "vitest";
+import type { Mode, ReplicationError, Replicator } from "../../pkg/api/index.js";
 import { NO_POSITION } from "../../pkg/base/index.js";
-import type { Mode, ReplicationError, Replicator } from "../../pkg/index.js";
 import { ask } from "./support/ask.js";
 import { clusterEnvironments, type Environment } from "./support/embedded-cluster.js";
 import { startNornicd } from "./support/nornicd.js";

@@ -1,6 +1,6 @@
 import { mkdirSync } from "node:fs";
 import path from "node:path";
-import { createReplicator, loadConfig, type Replicator } from "../../../pkg/index.js";
+import { createReplicator, loadConfig, type Replicator } from "../../../pkg/api/index.js";
 import { encodeOperations, openSqliteStorage } from "../../../pkg/storage/index.js";
 import { databaseFile } from "../../../pkg/wiring/index.js";
 import { freePort, type Server, startNornicd, waitFor } from "./processes.js";

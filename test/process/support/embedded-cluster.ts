@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { onTestFinished } from "vitest";
 import { freePorts } from "../../../cmd/testing/free-ports.js";
-import type { LogFields, Logger } from "../../../pkg/index.js";
+import type { LogFields, Logger } from "../../../pkg/api/index.js";
 
 export type EmbeddedMode = "standalone" | "ha_standby" | "raft";
 export type Environment = Readonly<Record<string, string>>;

@@ -2,7 +2,7 @@
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { keyValue } from "../../../examples/key-value/key-value.js";
-import { openStateMachine, ReplicationError } from "../../../pkg/index.js";
+import { openStateMachine, ReplicationError } from "../../../pkg/api/index.js";
 
 const IN_FLIGHT = 512;
 

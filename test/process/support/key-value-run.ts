@@ -3,7 +3,7 @@ import { once } from "node:events";
 import path from "node:path";
 import { createInterface } from "node:readline";
 import { expect, onTestFinished } from "vitest";
-import type { Health } from "../../../pkg/index.js";
+import type { Health } from "../../../pkg/api/index.js";
 import { clusterEnvironments, type Environment } from "./embedded-cluster.js";
 import { ROOT } from "./nornicd.js";
 

@@ -8,5 +8,5 @@ export const {
   openGraph,
   openReplicator,
   openStateMachine,
-}: typeof import("../../../pkg/index.js") = await built("index");
+}: typeof import("../../../pkg/api/index.js") = await built("index");
 export const storage: typeof import("../../../pkg/storage/index.js") = await built("storage");

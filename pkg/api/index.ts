@@ -1,11 +1,11 @@
-export type { LogIndex, NodeId, Position, RequestId, Term } from "./base/index.js";
+export type { LogIndex, NodeId, Position, RequestId, Term } from "../base/index.js";
 export {
   type Config,
   ConfigError,
   type LoadedConfig,
   type LoadOptions,
   loadConfig,
-} from "./config/index.js";
+} from "../config/index.js";
 export {
   type Condition,
   type FindQuery,
@@ -19,10 +19,10 @@ export {
   type QueryAnswer,
   type QueryOptions,
   type Transaction,
-} from "./library/index.js";
-export { QueryError } from "./query/index.js";
-export * from "./replication/client/index.js";
-export type { FailoverEvent } from "./replication/failover-log.js";
+} from "../library/index.js";
+export { QueryError } from "../query/index.js";
+export * from "../replication/client/index.js";
+export type { FailoverEvent } from "../replication/failover-log.js";
 export {
   type ApplyOptions,
   type Command,
@@ -42,15 +42,15 @@ export {
   type Replicator,
   type ReplicatorEvent,
   type WriteOptions,
-} from "./replication/index.js";
+} from "../replication/index.js";
 export type {
   ApplyResult,
   Digest,
   Entry,
   SnapshotReader,
   StateMachine,
-} from "./replication/ports/index.js";
-export { StateMachineError } from "./replication/ports/index.js";
+} from "../replication/ports/index.js";
+export { StateMachineError } from "../replication/ports/index.js";
 export type {
   Address,
   ConnectOptions,
@@ -64,7 +64,7 @@ export type {
   Stream,
   StreamHandlers,
   TlsOptions,
-} from "./runtime/index.js";
+} from "../runtime/index.js";
 export {
   type ApplyContext,
   type CommandOptions,
@@ -76,12 +76,12 @@ export {
   type ReplicatedStateMachine,
   type StateMachineDefinition,
   type StateReadOptions,
-} from "./state-machine/index.js";
+} from "../state-machine/index.js";
 export {
   type ConfigSources,
   type CreateReplicatorOptions,
   createReplicator,
   openReplicator,
   type ReplicatorNode,
-} from "./wiring/index.js";
-export { openStateMachine } from "./wiring/open-state-machine.js";
+} from "../wiring/index.js";
+export { openStateMachine } from "../wiring/open-state-machine.js";
