@@ -15,7 +15,7 @@ import { loadOnDemand } from "./load-on-demand.mjs";
 const BUNDLES = [
   {
     index: "pkg/api/index.ts",
-    storage: "pkg/storage/index.ts",
+    storage: "pkg/api/storage.ts",
     contract: "test/contract/index.ts",
     testing: "cmd/testing/index.ts",
     "serve-node": "cmd/testing/serve-node.ts",

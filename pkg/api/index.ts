@@ -1,3 +1,8 @@
+/**
+ * The entry point `nornic-replication`. Only names listed in this package are public; the index
+ * files of the other packages are internal.
+ */
+
 export type { LogIndex, NodeId, Position, RequestId, Term } from "../base/index.js";
 export {
   type Config,
@@ -21,7 +26,36 @@ export {
   type Transaction,
 } from "../library/index.js";
 export { QueryError } from "../query/index.js";
-export * from "../replication/client/index.js";
+export {
+  type AnyReplicator,
+  type CompactionResult,
+  type ConflictChoice,
+  type ConflictPageOptions,
+  type ConflictSide,
+  type FailoverPauseResult,
+  HaStandbyReplicator,
+  MultiRegionReplicator,
+  type OperationOptions,
+  type PromoteOptions,
+  type PromotionResult,
+  type RaftMember,
+  RaftReplicator,
+  type RegionConflict,
+  type RegionConflictPage,
+  type RegionPromotionResult,
+  type ResolveConflictOptions,
+  type SalvagedWrite,
+  type SalvageFile,
+  type SalvagePage,
+  type SalvagePageOptions,
+  type SalvageReplayResult,
+  type SnapshotOptions,
+  StandaloneReplicator,
+  type TransferOptions,
+  type TransferResult,
+  type UpgradeStatus,
+  type VerificationResult,
+} from "../replication/client/index.js";
 export type { FailoverEvent } from "../replication/failover-log.js";
 export {
   type ApplyOptions,

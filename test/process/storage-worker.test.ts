@@ -4,13 +4,13 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import type { Storage } from "../../pkg/api/storage.js";
 import { deferred, parseRegionId, type RegionId, toLogIndex } from "../../pkg/base/index.js";
 import { systemTimers } from "../../pkg/runtime/node/index.js";
-import type { Storage } from "../../pkg/storage/index.js";
 import { Entries } from "../contract/entries.js";
 import { storageContract } from "../contract/storage-contract.js";
 
-type StorageRoom = typeof import("../../pkg/storage/index.js");
+type StorageRoom = typeof import("../../pkg/api/storage.js");
 
 let room: StorageRoom;
 let folder: string;
@@ -120,7 +120,7 @@ test("MR-21 MR-25 a region in threads tells, lists, survives and is copied as on
 
 test("ST-30 another thread's state machine client sees and does the same as the storage", async () => {
   const { machine: storage, destroy } = await open();
-  const source = storage as typeof storage & import("../../pkg/storage/index.js").WriterPortSource;
+  const source = storage as typeof storage & import("../../pkg/api/storage.js").WriterPortSource;
   const remote = room.connectStateMachine(source.writerPort());
   const log = new Entries();
   await remote.applyBatch([log.command([{ op: "put_node", id: "a" }]), log.other("marker")]);
@@ -177,7 +177,7 @@ test("ST-33 when a thread dies every call fails and the owner is told (FC-191)",
     threads: "worker",
     onFailure: failed.resolve,
   });
-  const source = storage as typeof storage & import("../../pkg/storage/index.js").WriterPortSource;
+  const source = storage as typeof storage & import("../../pkg/api/storage.js").WriterPortSource;
   const remote = room.connectStateMachine(source.writerPort());
   await remote.getWALPosition();
   // Our own threads never send this; it stands for a mistake that ends the thread.

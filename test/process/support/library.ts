@@ -9,4 +9,4 @@ export const {
   openReplicator,
   openStateMachine,
 }: typeof import("../../../pkg/api/index.js") = await built("index");
-export const storage: typeof import("../../../pkg/storage/index.js") = await built("storage");
+export const storage: typeof import("../../../pkg/api/storage.js") = await built("storage");

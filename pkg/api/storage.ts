@@ -1,0 +1,129 @@
+/** The entry point `nornic-replication/storage`. Every released name stays exported. */
+
+export {
+  APPLIES_FROM,
+  isInForce,
+  LEVEL_FIRST,
+  LEVEL_NEWEST,
+  type LevelFeature,
+} from "../storage/format-level.js";
+export {
+  type DecodedCommand,
+  decodeCommand,
+  encodeOfQuery,
+  encodeOperations,
+  encodeRepeatable,
+} from "../storage/graph/commands.js";
+export type {
+  Change,
+  EdgeQuery,
+  Effect,
+  GraphCounts,
+  GraphEdge,
+  GraphNode,
+  GraphReader,
+  NodeQuery,
+  Operation,
+  OperationResult,
+  Page,
+  Precondition,
+  Properties,
+  PropertyRange,
+  PropertyValue,
+  PutEdge,
+  PutNode,
+} from "../storage/graph/graph.js";
+export {
+  type CommandKeys,
+  edgeKey,
+  keysOfCommand,
+  nodeKey,
+} from "../storage/graph/keys-of-command.js";
+export { OPERATION_FIELDS } from "../storage/graph/operation-fields.js";
+export { checkBookmark, checkNotLost } from "../storage/graph/queries.js";
+export { DEFINITION_TYPES, type SchemaDefinition } from "../storage/graph/schema-definition.js";
+export { inspectOperations, validateOperations } from "../storage/graph/validate.js";
+export type { GraphSource, SourceEdge, SourceNode } from "../storage/graph-source.js";
+export {
+  containsCommand,
+  inspectStore,
+  type StoreInfo,
+  storeProblem,
+} from "../storage/inspect-store.js";
+export { STORAGE_LIMITS } from "../storage/limits.js";
+export {
+  createMemoryStorage,
+  type MemoryStorage,
+  type MemoryStorageOptions,
+} from "../storage/memory/memory-storage.js";
+export type {
+  CatalogueCounts,
+  Evictable,
+  ObjectCatalogue,
+  ObjectEffect,
+  ObjectOperation,
+  ObjectResult,
+  PendingPut,
+  Replica,
+  Segment,
+  StoredObject,
+} from "../storage/objects/catalogue.js";
+export { encodeObjectOperation, ObjectCommandType } from "../storage/objects/commands.js";
+export { OBJECT_LIMITS } from "../storage/objects/limits.js";
+export { ObjectLeases, type ObjectLeasesOptions } from "../storage/objects/object-leases.js";
+export {
+  type ObjectCatalogueOptions,
+  openObjectCatalogue,
+  type SqliteObjectCatalogue,
+} from "../storage/objects/open-object-catalogue.js";
+export {
+  type EvictionPlan,
+  type EvictionWish,
+  planEviction,
+} from "../storage/objects/plan-eviction.js";
+export {
+  type ConflictReads,
+  openRegionStorage,
+  type RegionStorage,
+  type RegionStorageOptions,
+} from "../storage/open-region-storage.js";
+export { openSqliteStorage } from "../storage/open-sqlite-storage.js";
+export type { ClosedConflict, Conflict, ConflictVersion } from "../storage/regions/conflict.js";
+export type { ConflictNews, ConflictNotice } from "../storage/regions/conflict-news.js";
+export type { Image, Resolver } from "../storage/regions/conflict-resolver.js";
+export { REGION_LIMITS } from "../storage/regions/limits.js";
+export {
+  encodeRegionOperation,
+  REGION_COMMAND,
+  type RegionOperation,
+} from "../storage/regions/region-commands.js";
+export type { ConflictPage, EndedConflict } from "../storage/regions/region-reader.js";
+export {
+  type RegionSettings,
+  STRATEGIES,
+  type StrategyName,
+} from "../storage/regions/region-settings.js";
+export type { Choice } from "../storage/regions/resolve-conflict.js";
+export { KEY_REUSED } from "../storage/request-memory.js";
+export { copyRegionAsGraph, dropRegionTables } from "../storage/revert-region.js";
+export { sqliteVersion } from "../storage/sqlite/connection.js";
+export { type GraphSnapshot, GraphSnapshots } from "../storage/sqlite/graph-snapshots.js";
+export { renameCluster } from "../storage/sqlite/rename-cluster.js";
+export type { OwnRow, OwnSteps, RowOverlay } from "../storage/sqlite/row-overlay.js";
+export { isRegionFileError } from "../storage/sqlite/schema.js";
+export { type SqlExtensions, SqlReader, type SqlRows } from "../storage/sqlite/sql-reader.js";
+export type { SqliteStorage, SqliteStorageOptions } from "../storage/sqlite/sqlite-storage.js";
+export type { Storage } from "../storage/storage.js";
+export { encodeRows, type RowCommand, type RowStep } from "../storage/tables/row-command.js";
+export { NOTICE_SPACE } from "../storage/tables/row-store.js";
+export { serveSharedWriter } from "../storage/threads/serve-shared-writer.js";
+export {
+  connectStateMachine,
+  type OptionalMembers,
+  optionalMembersOf,
+  serveStateMachine,
+  type WriterPortSource,
+} from "../storage/threads/state-machine-port.js";
+export { CallClient, serveCalls } from "../storage/threads/thread-calls.js";
+export type { WriterWorkerData } from "../storage/threads/worker-messages.js";
+export { VERSION_GUARDS } from "../storage/version-guards.js";
