@@ -41,9 +41,9 @@ const OWN_BUNDLES = [
   { "own-objects": "examples/objects/main.ts" },
   { "own-files": "examples/files/main.ts" },
   { "own-key-value": "examples/key-value/main.ts" },
-  { "own-key-value-load": "test/process/support/key-value-load.ts" },
+  { "own-key-value-load": "test/harness/key-value-load.ts" },
   { "own-people": "examples/people/main.ts" },
-  { "own-transport-peer": "test/process/support/transport-peer-process.ts" },
+  { "own-transport-peer": "test/harness/transport-peer-process.ts" },
 ];
 
 /** Programs are called by these paths, by people and by their services. */

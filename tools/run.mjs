@@ -65,7 +65,7 @@ function install() {
   runQuietly(...npmCommand(["ci", "--no-audit", "--no-fund"]));
 }
 
-const BUILT = ["pkg", "cmd", "examples", "test/contract", "test/process/support"];
+const BUILT = ["pkg", "cmd", "examples", "test/contract", "test/harness"];
 
 /** Whatever is older than its sources is built anew. Types are checked by `lint`, not here. */
 async function build() {

@@ -9,7 +9,7 @@ import {
 } from "../../pkg/replication/ports/index.js";
 import { nodeFileSystem, systemClock } from "../../pkg/runtime/node/index.js";
 import type { SqliteStorage } from "../../pkg/storage/index.js";
-import { firstIndexOf } from "../../pkg/storage/log/index.js";
+import { firstIndexOf } from "../../pkg/wal/index.js";
 import { type DataFolders, databaseFile, logFolder, setAside } from "../../pkg/wiring/index.js";
 import { EXIT } from "../exit-codes.js";
 import type { Answer } from "./answer.js";

@@ -4,7 +4,7 @@ import { ConfigError, type LoadedConfig, renderProblems } from "../../pkg/config
 import { LogError } from "../../pkg/replication/ports/index.js";
 import type { FileSystem } from "../../pkg/runtime/index.js";
 import { nodeFileSystem, systemClock } from "../../pkg/runtime/node/index.js";
-import { verifyLog } from "../../pkg/storage/log/index.js";
+import { verifyLog } from "../../pkg/wal/index.js";
 import { type DataFolders, logFolder } from "../../pkg/wiring/index.js";
 import { bytesText } from "./answer.js";
 import { causeText } from "./failure.js";

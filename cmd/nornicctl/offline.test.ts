@@ -18,7 +18,7 @@ import { encodeSnapshot } from "../../pkg/replication/snapshot/index.js";
 import { noMetrics, silentLogger } from "../../pkg/runtime/index.js";
 import { nodeFileSystem, systemClock, systemRandom } from "../../pkg/runtime/node/index.js";
 import { type Operation, openSqliteStorage } from "../../pkg/storage/index.js";
-import { openSegmentedLog } from "../../pkg/storage/log/index.js";
+import { openSegmentedLog } from "../../pkg/wal/index.js";
 import { settleIdentity } from "../../pkg/wiring/index.js";
 import { Entries } from "../../test/contract/entries.js";
 import { checkClock, checkNodeVersion, checkOpenFiles } from "./doctor-machine.js";

@@ -4,7 +4,7 @@ import { formatHostPort, type LoadedConfig } from "../../pkg/config/index.js";
 import { makeOnlyVoter, readStanding, type Standing } from "../../pkg/replication/raft/index.js";
 import { noMetrics, silentLogger } from "../../pkg/runtime/index.js";
 import { nodeFileSystem, systemClock, systemRandom } from "../../pkg/runtime/node/index.js";
-import { openSegmentedLog } from "../../pkg/storage/log/index.js";
+import { openSegmentedLog } from "../../pkg/wal/index.js";
 import { logFolder, type StoredIdentity, settleIdentity } from "../../pkg/wiring/index.js";
 import { EXIT } from "../exit-codes.js";
 import { type Answer, rangeText, table } from "./answer.js";

@@ -9,7 +9,7 @@ import {
   inspectStore,
   type StoreInfo,
 } from "../../pkg/storage/index.js";
-import { type LogView, readLog } from "../../pkg/storage/log/index.js";
+import { type LogView, readLog } from "../../pkg/wal/index.js";
 import {
   type DataFolders,
   databaseFile,

@@ -18,7 +18,7 @@ import {
   renameCluster,
   type SqliteStorage,
 } from "../../pkg/storage/index.js";
-import { openSegmentedLog } from "../../pkg/storage/log/index.js";
+import { openSegmentedLog } from "../../pkg/wal/index.js";
 import {
   type DataFolders,
   databaseFile,

@@ -1,5 +1,5 @@
 import { nodeFileSystem } from "../../pkg/runtime/node/index.js";
-import { cutLog, type LogInfo, verifyLog } from "../../pkg/storage/log/index.js";
+import { cutLog, type LogInfo, verifyLog } from "../../pkg/wal/index.js";
 import { type DataFolders, logFolder } from "../../pkg/wiring/index.js";
 import { EXIT } from "../exit-codes.js";
 import { type Answer, bytesText, rangeText, table } from "./answer.js";

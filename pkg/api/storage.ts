@@ -1,5 +1,21 @@
 /** The entry point `nornic-replication/storage`. Every released name stays exported. */
 
+export type { ClosedConflict, Conflict, ConflictVersion } from "../storage/crdt/conflict.js";
+export type { ConflictNews, ConflictNotice } from "../storage/crdt/conflict-news.js";
+export type { Image, Resolver } from "../storage/crdt/conflict-resolver.js";
+export { REGION_LIMITS } from "../storage/crdt/limits.js";
+export {
+  encodeRegionOperation,
+  REGION_COMMAND,
+  type RegionOperation,
+} from "../storage/crdt/region-commands.js";
+export type { ConflictPage, EndedConflict } from "../storage/crdt/region-reader.js";
+export {
+  type RegionSettings,
+  STRATEGIES,
+  type StrategyName,
+} from "../storage/crdt/region-settings.js";
+export type { Choice } from "../storage/crdt/resolve-conflict.js";
 export {
   APPLIES_FROM,
   isInForce,
@@ -88,22 +104,6 @@ export {
   type RegionStorageOptions,
 } from "../storage/open-region-storage.js";
 export { openSqliteStorage } from "../storage/open-sqlite-storage.js";
-export type { ClosedConflict, Conflict, ConflictVersion } from "../storage/regions/conflict.js";
-export type { ConflictNews, ConflictNotice } from "../storage/regions/conflict-news.js";
-export type { Image, Resolver } from "../storage/regions/conflict-resolver.js";
-export { REGION_LIMITS } from "../storage/regions/limits.js";
-export {
-  encodeRegionOperation,
-  REGION_COMMAND,
-  type RegionOperation,
-} from "../storage/regions/region-commands.js";
-export type { ConflictPage, EndedConflict } from "../storage/regions/region-reader.js";
-export {
-  type RegionSettings,
-  STRATEGIES,
-  type StrategyName,
-} from "../storage/regions/region-settings.js";
-export type { Choice } from "../storage/regions/resolve-conflict.js";
 export { KEY_REUSED } from "../storage/request-memory.js";
 export { copyRegionAsGraph, dropRegionTables } from "../storage/revert-region.js";
 export { sqliteVersion } from "../storage/sqlite/connection.js";

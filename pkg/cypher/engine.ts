@@ -18,10 +18,10 @@ import { CYPHER_LIMITS } from "./limits.js";
 import { findMatches } from "./match/find.js";
 import { NamesInUse } from "./names-in-use.js";
 import { type Notice, noticesOf } from "./notices.js";
+import type { Query, SchemaCommand, Statement } from "./parser/ast.js";
+import { parse, tooDeep } from "./parser/parse.js";
 import type { Procedure, QueryContext } from "./run/context.js";
 import { Running } from "./run/running.js";
-import type { Query, SchemaCommand, Statement } from "./syntax/ast.js";
-import { parse, tooDeep } from "./syntax/parse.js";
 
 export interface EngineOptions {
   /** Queries may call these with `CALL name(…)`. */

@@ -10,6 +10,7 @@ export { Execution, type Progress } from "./execution.js";
 export type { DraftChanges, EdgeChange, NodeChange } from "./graph/changes.js";
 export { Draft, type DraftOptions, type Page, type Seen } from "./graph/draft.js";
 export type { Notice } from "./notices.js";
+export type { SchemaCommand, TypeName } from "./parser/ast.js";
 export { renderPlan } from "./plan-text.js";
 export type {
   Catalog,
@@ -21,5 +22,3 @@ export type {
   QueryClock,
   QueryContext,
 } from "./run/context.js";
-
-export type { SchemaCommand, TypeName } from "./syntax/ast.js";

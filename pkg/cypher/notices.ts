@@ -7,7 +7,7 @@ import type {
   PathPattern,
   Query,
   SingleQuery,
-} from "./syntax/ast.js";
+} from "./parser/ast.js";
 
 /** Something that the author of a query may not have meant; it runs all the same. */
 export interface Notice {

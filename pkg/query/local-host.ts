@@ -1,5 +1,6 @@
 import { hash } from "node:crypto";
 import { invariant } from "../base/index.js";
+import { csvReader } from "../csv/folder.js";
 import {
   CypherEngine,
   CypherError,
@@ -13,7 +14,6 @@ import { parseStoredMap, type ValueMap } from "../values/index.js";
 import { APOC } from "./apoc.js";
 import { catalogOf } from "./catalog.js";
 import { surveyConstraint } from "./constraint-builds.js";
-import { csvReader } from "./csv/folder.js";
 import { IndexWait } from "./index-wait.js";
 import { QUERY_LIMITS } from "./limits.js";
 import { operationsOfDraft } from "./operations-of-draft.js";

@@ -13,6 +13,15 @@ export { propertyFunctions } from "./graph/property-functions.js";
 export { ColumnTooNarrow } from "./graph/property-types.js";
 export { LabelShape } from "./graph/shape.js";
 export { graphViews } from "./graph/views.js";
+export { ISOLATION_LEVELS, parseStatements, type Statement } from "./parser/commands.js";
+export type {
+  Command,
+  CopyIn,
+  CopyOptions,
+  DefinitionCommand,
+  TransactionModes,
+  WriteCommand,
+} from "./parser/tree.js";
 export {
   type PreparedRows,
   type PreparedWriting,
@@ -28,15 +37,6 @@ export {
   type Format,
   type RowEncoder,
 } from "./row-encoder.js";
-export { ISOLATION_LEVELS, parseStatements, type Statement } from "./syntax/commands.js";
-export type {
-  Command,
-  CopyIn,
-  CopyOptions,
-  DefinitionCommand,
-  TransactionModes,
-  WriteCommand,
-} from "./syntax/tree.js";
 export { insertOfCopy, readCopied } from "./tables/copied-rows.js";
 export {
   isSchema,

@@ -3,7 +3,7 @@ import type { Relations } from "./compile/relations.js";
 import { SelectCompiler } from "./compile/selects.js";
 import { type Column, columnOf, quoteText, scaleOf } from "./compile/typed.js";
 import { SqlError } from "./errors.js";
-import type { Command, Select, WriteCommand } from "./syntax/tree.js";
+import type { Command, Select, WriteCommand } from "./parser/tree.js";
 import { type PreparedWrite, prepareWrite } from "./tables/prepare-write.js";
 import type { TextContext } from "./types/text.js";
 import type { SqlType } from "./types/types.js";

@@ -1,5 +1,5 @@
 import type { Column } from "./compile/typed.js";
-import type { CopyOptions } from "./syntax/tree.js";
+import type { CopyOptions } from "./parser/tree.js";
 import { toBinary } from "./types/binary.js";
 import { type Encoding, encodingNamed } from "./types/encodings.js";
 import type { Cell } from "./types/items.js";

@@ -1,3 +1,15 @@
+export type { ClosedConflict, Conflict, ConflictVersion } from "./crdt/conflict.js";
+export type { ConflictNews, ConflictNotice } from "./crdt/conflict-news.js";
+export type { Image, Resolver } from "./crdt/conflict-resolver.js";
+export { REGION_LIMITS } from "./crdt/limits.js";
+export {
+  encodeRegionOperation,
+  REGION_COMMAND,
+  type RegionOperation,
+} from "./crdt/region-commands.js";
+export type { ConflictPage, EndedConflict } from "./crdt/region-reader.js";
+export { type RegionSettings, STRATEGIES, type StrategyName } from "./crdt/region-settings.js";
+export type { Choice } from "./crdt/resolve-conflict.js";
 export {
   APPLIES_FROM,
   isInForce,
@@ -76,18 +88,6 @@ export {
   type RegionStorageOptions,
 } from "./open-region-storage.js";
 export { openSqliteStorage } from "./open-sqlite-storage.js";
-export type { ClosedConflict, Conflict, ConflictVersion } from "./regions/conflict.js";
-export type { ConflictNews, ConflictNotice } from "./regions/conflict-news.js";
-export type { Image, Resolver } from "./regions/conflict-resolver.js";
-export { REGION_LIMITS } from "./regions/limits.js";
-export {
-  encodeRegionOperation,
-  REGION_COMMAND,
-  type RegionOperation,
-} from "./regions/region-commands.js";
-export type { ConflictPage, EndedConflict } from "./regions/region-reader.js";
-export { type RegionSettings, STRATEGIES, type StrategyName } from "./regions/region-settings.js";
-export type { Choice } from "./regions/resolve-conflict.js";
 export { KEY_REUSED } from "./request-memory.js";
 export { copyRegionAsGraph, dropRegionTables } from "./revert-region.js";
 export { sqliteVersion } from "./sqlite/connection.js";

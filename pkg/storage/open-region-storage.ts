@@ -2,21 +2,17 @@ import type { Awaitable } from "../base/index.js";
 import { ReplicationError } from "../replication/errors.js";
 import type { RegionLog } from "../replication/ports/index.js";
 import { type FileLock, silentLogger } from "../runtime/index.js";
+import type { Conflict } from "./crdt/conflict.js";
+import type { ConflictNews } from "./crdt/conflict-news.js";
+import type { Resolver } from "./crdt/conflict-resolver.js";
+import type { RegionalOptions } from "./crdt/open-session.js";
+import type { WriterRegionLog } from "./crdt/region-log.js";
+import { regionModel } from "./crdt/region-model.js";
+import { type ConflictPage, type EndedConflict, RegionFileReader } from "./crdt/region-reader.js";
+import type { Region } from "./crdt/region-record.js";
+import type { RegionalRules } from "./crdt/regional-rules.js";
+import { REGION_RULES, type RegionRules } from "./crdt/rules.js";
 import { STORAGE_LIMITS } from "./limits.js";
-import type { Conflict } from "./regions/conflict.js";
-import type { ConflictNews } from "./regions/conflict-news.js";
-import type { Resolver } from "./regions/conflict-resolver.js";
-import type { RegionalOptions } from "./regions/open-session.js";
-import type { WriterRegionLog } from "./regions/region-log.js";
-import { regionModel } from "./regions/region-model.js";
-import {
-  type ConflictPage,
-  type EndedConflict,
-  RegionFileReader,
-} from "./regions/region-reader.js";
-import type { Region } from "./regions/region-record.js";
-import type { RegionalRules } from "./regions/regional-rules.js";
-import { REGION_RULES, type RegionRules } from "./regions/rules.js";
 import { openFile } from "./sqlite/open-file.js";
 import { latestRegionLog } from "./sqlite/region-log.js";
 import { SingleThreadStorage } from "./sqlite/single-storage.js";

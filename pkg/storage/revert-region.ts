@@ -1,11 +1,11 @@
 import { closeSync, openSync } from "node:fs";
 import { ReplicationError } from "../replication/errors.js";
 import type { Entry } from "../replication/ports/index.js";
+import type { Region } from "./crdt/region-record.js";
+import { REGION_TABLE_NAMES } from "./crdt/sqlite-regions.js";
 import { assertSound } from "./damage.js";
 import { openRegionStorage } from "./open-region-storage.js";
 import { openSqliteStorage } from "./open-sqlite-storage.js";
-import type { Region } from "./regions/region-record.js";
-import { REGION_TABLE_NAMES } from "./regions/sqlite-regions.js";
 import { openConnection, readStore } from "./sqlite/connection.js";
 import { graphModel } from "./sqlite/graph-model.js";
 import { openFile } from "./sqlite/open-file.js";

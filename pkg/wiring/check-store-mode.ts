@@ -8,7 +8,7 @@ import {
   type StoreInfo,
   storeProblem,
 } from "../storage/index.js";
-import type { LogView } from "../storage/log/index.js";
+import type { LogView } from "../wal/index.js";
 import { databaseFile } from "./data-layout.js";
 
 /** Whether a region was bootstrapped in a region's store, or will be when its log is replayed. */

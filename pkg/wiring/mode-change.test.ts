@@ -3,7 +3,7 @@ import { SimDisk, seededRandom, VirtualTime } from "../../test/support/index.js"
 import type { LogIndex, NodeId, Term } from "../base/index.js";
 import { encodeMembership, MembersFile, type Membership } from "../replication/raft/index.js";
 import { noMetrics, silentLogger } from "../runtime/index.js";
-import { openSegmentedLog } from "../storage/log/index.js";
+import { openSegmentedLog } from "../wal/index.js";
 import { checkModeChange } from "./mode-change.js";
 import type { ClusterPort, NodeSetup } from "./node-setup.js";
 

@@ -1,7 +1,7 @@
 import { ReplicationError } from "../replication/index.js";
 import { MembersFile } from "../replication/raft/index.js";
 import type { FileSystem } from "../runtime/index.js";
-import type { LogView } from "../storage/log/index.js";
+import type { LogView } from "../wal/index.js";
 import { addressAsName } from "./ha-setup.js";
 import type { StoredIdentity } from "./node-identity.js";
 import type { NodeSetup } from "./node-setup.js";

@@ -13,7 +13,7 @@ import { LevelInForce } from "../replication/upgrade/index.js";
 import { ReplaceableState } from "../replication/verification/index.js";
 import type { Logger, Metrics } from "../runtime/index.js";
 import { decodeCommand } from "../storage/index.js";
-import { openSegmentedLog } from "../storage/log/index.js";
+import { openSegmentedLog } from "../wal/index.js";
 import { ClusterLinks } from "./cluster-links.js";
 import { checkModeChange } from "./mode-change.js";
 import type { NodeSetup } from "./node-setup.js";

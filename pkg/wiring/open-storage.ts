@@ -6,7 +6,7 @@ import { StateMachineError } from "../replication/ports/index.js";
 import type { Logger } from "../runtime/index.js";
 import { nodeFileSystem, systemClock, systemTimers, threadProgram } from "../runtime/node/index.js";
 import { openRegionStorage, openSqliteStorage, type SqliteStorage } from "../storage/index.js";
-import { firstIndexOf } from "../storage/log/index.js";
+import { firstIndexOf } from "../wal/index.js";
 import { databaseFile, logFolder } from "./data-layout.js";
 
 /**

@@ -5,7 +5,7 @@ import { describeFailure, fromErrorData, ReplicationError } from "../replication
 import { StateMachineError } from "../replication/ports/index.js";
 import type { Listener, TlsOptions } from "../runtime/index.js";
 import { threadProgram } from "../runtime/node/index.js";
-import { readLog } from "../storage/log/index.js";
+import { readLog } from "../wal/index.js";
 import { authenticationOf } from "./authentication.js";
 import { checkStoreMode } from "./check-store-mode.js";
 import { clientTlsOf } from "./client-tls.js";

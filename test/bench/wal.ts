@@ -5,7 +5,7 @@ import { type LogIndex, type Term, toTerm } from "../../pkg/base/index.js";
 import type { Entry } from "../../pkg/replication/ports/index.js";
 import { noMetrics, silentLogger } from "../../pkg/runtime/index.js";
 import { nodeFileSystem, systemClock } from "../../pkg/runtime/node/index.js";
-import { openSegmentedLog, type SegmentedLog } from "../../pkg/storage/log/index.js";
+import { openSegmentedLog, type SegmentedLog } from "../../pkg/wal/index.js";
 import {
   cpuSampler,
   median,

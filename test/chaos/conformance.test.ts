@@ -6,7 +6,7 @@ import { BoltServer, QuerySessions } from "../../pkg/frontend/bolt/index.js";
 import { silentLogger } from "../../pkg/runtime/index.js";
 import { systemClock, systemTimers } from "../../pkg/runtime/node/index.js";
 import { Authenticator } from "../../pkg/service/index.js";
-import { ROOT } from "../process/support/nornicd.js";
+import { ROOT } from "../harness/nornicd.js";
 import { readScenarios, runScenario, TCK_DIRECTORY } from "../support/cypher/tck-scenarios.js";
 import { openQueryRoom } from "../support/query-room.js";
 import { graphOf } from "./support/driver-graph.js";

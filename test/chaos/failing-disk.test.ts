@@ -3,9 +3,9 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, it } from "vitest";
-import { startNornicd } from "../process/support/nornicd.js";
-import { checkPairs, PairWriters, verifyDigest } from "../process/support/pair-writers.js";
-import { loopVolume, memoryVolume } from "../process/support/volumes.js";
+import { startNornicd } from "../harness/nornicd.js";
+import { checkPairs, PairWriters, verifyDigest } from "../harness/pair-writers.js";
+import { loopVolume, memoryVolume } from "../harness/volumes.js";
 
 const MIB = 1024 * 1024;
 

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { fullDiskLoop } from "../process/support/full-disk.js";
+import { fullDiskLoop } from "../harness/full-disk.js";
 
 const ROUNDS = Number(process.env.CHAOS_ROUNDS ?? 50);
 /** The changes kept for consumers hold what was deleted: in the end they alone fill a small volume. */

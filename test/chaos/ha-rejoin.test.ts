@@ -3,7 +3,7 @@ import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import Database from "better-sqlite3";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { memoryVolume } from "../process/support/volumes.js";
+import { memoryVolume } from "../harness/volumes.js";
 import { Clients } from "./support/clients.js";
 import { finalCheck } from "./support/final-check.js";
 import { FAST_PAIR, HaPair, type HaPairOptions } from "./support/ha-pair.js";

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { KINDS, LiveChanges } from "../process/support/live-changes.js";
+import { KINDS, LiveChanges } from "../harness/live-changes.js";
 
 const ROUNDS = Number(process.env.CHAOS_ROUNDS ?? 3);
 /** To each group of nodes that hold the same data. */

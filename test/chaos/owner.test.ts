@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, describe, expect, it } from "vitest";
-import { twoContainersLoop } from "../process/support/containers.js";
+import { twoContainersLoop } from "../harness/containers.js";
 
 const ROUNDS = Number(process.env.CHAOS_ROUNDS ?? 100);
 const dataDir = mkdtempSync(path.join(tmpdir(), "nornic-owner-"));

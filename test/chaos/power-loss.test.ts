@@ -1,9 +1,9 @@
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, it } from "vitest";
-import { startNornicd } from "../process/support/nornicd.js";
-import { checkPairs, PairWriters, verifyDigest } from "../process/support/pair-writers.js";
-import { cutPower, loopVolume } from "../process/support/volumes.js";
+import { startNornicd } from "../harness/nornicd.js";
+import { checkPairs, PairWriters, verifyDigest } from "../harness/pair-writers.js";
+import { cutPower, loopVolume } from "../harness/volumes.js";
 
 const CUTS = Number(process.env.CHAOS_CUTS ?? 10);
 

@@ -2,15 +2,9 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { ask } from "../process/support/ask.js";
-import { RaftCluster } from "../process/support/raft-cluster.js";
-import {
-  commands,
-  makeStore,
-  type Outcome,
-  tryAlone,
-  tryFollower,
-} from "../process/support/rotten.js";
+import { ask } from "../harness/ask.js";
+import { RaftCluster } from "../harness/raft-cluster.js";
+import { commands, makeStore, type Outcome, tryAlone, tryFollower } from "../harness/rotten.js";
 
 const ROUNDS = Number(process.env.CHAOS_ROUNDS ?? 60);
 const FIRST = Number(process.env.CHAOS_SEED ?? 1);

@@ -3,13 +3,13 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, afterEach, beforeAll, expect, it, type TestContext } from "vitest";
 import { LEVEL_NEWEST } from "../../pkg/storage/index.js";
-import { ask } from "../process/support/ask.js";
-import { runNode } from "../process/support/ended.js";
-import { HaPair } from "../process/support/ha-pair.js";
-import { NORNICCTL } from "../process/support/nornicd.js";
-import { RaftCluster, until } from "../process/support/raft-cluster.js";
-import { RegionsCluster } from "../process/support/regions-cluster.js";
-import { buildReleased } from "../process/support/released.js";
+import { ask } from "../harness/ask.js";
+import { runNode } from "../harness/ended.js";
+import { HaPair } from "../harness/ha-pair.js";
+import { NORNICCTL } from "../harness/nornicd.js";
+import { RaftCluster, until } from "../harness/raft-cluster.js";
+import { RegionsCluster } from "../harness/regions-cluster.js";
+import { buildReleased } from "../harness/released.js";
 
 /** Members of the released version and of this one, under writes, before and after the format level is raised. */
 const folder = mkdtempSync(path.join(tmpdir(), "mixed-versions-"));

@@ -3,8 +3,8 @@ import pg from "pg";
 import { expect, it, onTestFinished } from "vitest";
 import { WebSocket } from "ws";
 import { MessageWriter, type Value } from "../../pkg/values/index.js";
-import { send, startServingNode } from "./support/access.js";
-import { openGraph } from "./support/library.js";
+import { send, startServingNode } from "../harness/access.js";
+import { openGraph } from "../harness/library.js";
 
 const API = "/db/neo4j/query/v2";
 const statement = "CREATE (:M)";

@@ -17,11 +17,11 @@ import {
   systemTimers,
 } from "../../pkg/runtime/node/index.js";
 import { createTransport } from "../../pkg/transport/index.js";
-import { EtcdProcess } from "./support/etcd-process.js";
-import { etcdProgram } from "./support/etcd-program.js";
-import type { CodeBlock } from "./support/markdown.js";
-import { realTime } from "./support/real-time.js";
-import { installPrograms, Runbook } from "./support/runbook.js";
+import { EtcdProcess } from "../harness/etcd-process.js";
+import { etcdProgram } from "../harness/etcd-program.js";
+import type { CodeBlock } from "../harness/markdown.js";
+import { realTime } from "../harness/real-time.js";
+import { installPrograms, Runbook } from "../harness/runbook.js";
 
 const PAGE = "docs/operations/arbiter.md";
 const SECRET = "the secret of all pairs";

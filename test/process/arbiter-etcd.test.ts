@@ -7,10 +7,10 @@ import type { Arbiter, Transport } from "../../pkg/replication/ports/index.js";
 import type { TlsOptions } from "../../pkg/runtime/index.js";
 import { nodeHttpClient, systemTimers } from "../../pkg/runtime/node/index.js";
 import { type ArbiterUnderTest, arbiterContract } from "../contract/arbiter-contract.js";
-import { certify, makeAuthority } from "./support/certificates.js";
-import { EtcdProcess } from "./support/etcd-process.js";
-import { etcdProgram } from "./support/etcd-program.js";
-import { realTime } from "./support/real-time.js";
+import { certify, makeAuthority } from "../harness/certificates.js";
+import { EtcdProcess } from "../harness/etcd-process.js";
+import { etcdProgram } from "../harness/etcd-program.js";
+import { realTime } from "../harness/real-time.js";
 
 const TTL_MS = 1_000;
 const A = parseNodeId("a") as NodeId;

@@ -6,9 +6,9 @@ import { connect } from "node:tls";
 import neo4j, { type Driver } from "neo4j-driver";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { freePorts } from "../../cmd/testing/free-ports.js";
-import { certify, makeAuthority } from "./support/certificates.js";
-import { startNornicd } from "./support/nornicd.js";
-import { RaftCluster, until } from "./support/raft-cluster.js";
+import { certify, makeAuthority } from "../harness/certificates.js";
+import { startNornicd } from "../harness/nornicd.js";
+import { RaftCluster, until } from "../harness/raft-cluster.js";
 
 const folder = mkdtempSync(path.join(tmpdir(), "bolt-"));
 const BOLT = { NORNICDB_BOLT_ENABLED: "true", NORNICDB_BOLT_ADDR: "127.0.0.1:0" };

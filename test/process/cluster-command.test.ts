@@ -6,10 +6,10 @@ import path from "node:path";
 import neo4j, { type Driver } from "neo4j-driver";
 import { afterAll, expect, it } from "vitest";
 import { freePorts } from "../../cmd/testing/free-ports.js";
-import { ask } from "./support/ask.js";
-import { rowsOf } from "./support/cypher-server.js";
-import { NORNICD, ROOT } from "./support/nornicd.js";
-import { until } from "./support/raft-cluster.js";
+import { ask } from "../harness/ask.js";
+import { rowsOf } from "../harness/cypher-server.js";
+import { NORNICD, ROOT } from "../harness/nornicd.js";
+import { until } from "../harness/raft-cluster.js";
 
 const folder = mkdtempSync(path.join(tmpdir(), "cluster-command-"));
 const stops: (() => Promise<unknown>)[] = [];

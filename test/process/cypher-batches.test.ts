@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
 import { type SeededRandom, seededRandom } from "../../pkg/simulation/seeded-random.js";
-import { ask } from "./support/ask.js";
-import { useCypherServer } from "./support/cypher-server.js";
-import { until } from "./support/raft-cluster.js";
+import { ask } from "../harness/ask.js";
+import { useCypherServer } from "../harness/cypher-server.js";
+import { until } from "../harness/raft-cluster.js";
 
 const { rows, value, clear, dump, driver, url } = useCypherServer();
 

@@ -1,6 +1,6 @@
 import { describe, expect, it, onTestFinished } from "vitest";
-import { useCypherServer } from "./support/cypher-server.js";
-import { openGraph } from "./support/library.js";
+import { useCypherServer } from "../harness/cypher-server.js";
+import { openGraph } from "../harness/library.js";
 
 const { rows, value } = useCypherServer();
 

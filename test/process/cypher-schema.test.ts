@@ -3,10 +3,10 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { encodeOperations } from "../../pkg/storage/index.js";
-import { ask } from "./support/ask.js";
-import { useCypherServer } from "./support/cypher-server.js";
-import { openGraph } from "./support/library.js";
-import { until } from "./support/raft-cluster.js";
+import { ask } from "../harness/ask.js";
+import { useCypherServer } from "../harness/cypher-server.js";
+import { openGraph } from "../harness/library.js";
+import { until } from "../harness/raft-cluster.js";
 
 const { rows, value, driver, url } = useCypherServer();
 const names = async (what: string) => (await rows(`SHOW ${what} YIELD name`)).flat().sort();

@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { NORNICCTL, type Nornicd, startNornicd } from "./support/nornicd.js";
+import { NORNICCTL, type Nornicd, startNornicd } from "../harness/nornicd.js";
 
 const folder = mkdtempSync(path.join(tmpdir(), "cypher-shell-"));
 let server: Nornicd;

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from "vitest";
 import { type SeededRandom, seededRandom } from "../../pkg/simulation/seeded-random.js";
-import { useCypherServer } from "./support/cypher-server.js";
+import { useCypherServer } from "../harness/cypher-server.js";
 
 const { rows, value } = useCypherServer();
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
-import { ask } from "./support/ask.js";
-import { useCypherServer } from "./support/cypher-server.js";
-import { openGraph } from "./support/library.js";
+import { ask } from "../harness/ask.js";
+import { useCypherServer } from "../harness/cypher-server.js";
+import { openGraph } from "../harness/library.js";
 
 const { rows, value, driver, url } = useCypherServer({ NODE_OPTIONS: "--max-old-space-size=150" });
 

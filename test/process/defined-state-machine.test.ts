@@ -6,18 +6,18 @@ import { createInterface } from "node:readline";
 import { promisify } from "node:util";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { keyValue } from "../../examples/key-value/key-value.js";
-import { CounterMachine } from "../support/counter-machine.js";
 import {
   clusterEnvironments,
   type EmbeddedMode,
   type Environment,
   type LogLine,
   recordingLogger,
-} from "./support/embedded-cluster.js";
-import { writeKillAndCount } from "./support/key-value-run.js";
-import { createReplicator, loadConfig, openStateMachine } from "./support/library.js";
-import { codeBlocks } from "./support/markdown.js";
-import { ROOT } from "./support/nornicd.js";
+} from "../harness/embedded-cluster.js";
+import { writeKillAndCount } from "../harness/key-value-run.js";
+import { createReplicator, loadConfig, openStateMachine } from "../harness/library.js";
+import { codeBlocks } from "../harness/markdown.js";
+import { ROOT } from "../harness/nornicd.js";
+import { CounterMachine } from "../support/counter-machine.js";
 
 const WAIT = { timeout: 30_000, interval: 50 };
 const PUT = { op: "put", key: "a", value: "1" } as const;

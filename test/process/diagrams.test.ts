@@ -3,10 +3,10 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { describe, expect, it } from "vitest";
 import { STAGES } from "../../pkg/replication/ha-standby/core/index.js";
-import { runNode } from "./support/ended.js";
-import { codeBlocks } from "./support/markdown.js";
-import { readMermaid } from "./support/mermaid.js";
-import { ROOT } from "./support/nornicd.js";
+import { runNode } from "../harness/ended.js";
+import { codeBlocks } from "../harness/markdown.js";
+import { readMermaid } from "../harness/mermaid.js";
+import { ROOT } from "../harness/nornicd.js";
 
 const FOLDER = path.join(ROOT, "docs/architecture/diagrams");
 const read = (name: string) => readFileSync(path.join(FOLDER, name), "utf8");

@@ -18,14 +18,14 @@ import { SNAPSHOT_LIMITS } from "../../pkg/replication/snapshot/core/limits.js";
 import { VERIFY_LIMITS } from "../../pkg/replication/verification/core/limits.js";
 import { SERVICE_LIMITS } from "../../pkg/service/limits.js";
 import { MACHINE_LIMITS } from "../../pkg/state-machine/limits.js";
+import { REGION_LIMITS } from "../../pkg/storage/crdt/limits.js";
 import { STORAGE_LIMITS } from "../../pkg/storage/limits.js";
-import { LOG_LIMITS } from "../../pkg/storage/log/limits.js";
 import { OBJECT_LIMITS } from "../../pkg/storage/objects/limits.js";
-import { REGION_LIMITS } from "../../pkg/storage/regions/limits.js";
 import { DEFAULT_LIMITS as TRANSPORT_LIMITS } from "../../pkg/transport/tcp/options.js";
-import { runNode } from "./support/ended.js";
-import { anchors, commandTexts } from "./support/markdown.js";
-import { NORNICCTL, NORNICD, ROOT } from "./support/nornicd.js";
+import { LOG_LIMITS } from "../../pkg/wal/limits.js";
+import { runNode } from "../harness/ended.js";
+import { anchors, commandTexts } from "../harness/markdown.js";
+import { NORNICCTL, NORNICD, ROOT } from "../harness/nornicd.js";
 
 const read = (file: string): string => readFileSync(path.join(ROOT, file), "utf8");
 

@@ -3,12 +3,12 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
-import { ask } from "./support/ask.js";
-import { runNode } from "./support/ended.js";
-import { openGraph } from "./support/library.js";
-import { NORNICCTL, ROOT, startNornicd } from "./support/nornicd.js";
-import { until } from "./support/raft-cluster.js";
-import { RegionsCluster } from "./support/regions-cluster.js";
+import { ask } from "../harness/ask.js";
+import { runNode } from "../harness/ended.js";
+import { openGraph } from "../harness/library.js";
+import { NORNICCTL, ROOT, startNornicd } from "../harness/nornicd.js";
+import { until } from "../harness/raft-cluster.js";
+import { RegionsCluster } from "../harness/regions-cluster.js";
 
 const installed = (file: string): unknown =>
   JSON.parse(readFileSync(path.join(ROOT, "node_modules", file), "utf8"));

@@ -6,10 +6,10 @@ import neo4j from "neo4j-driver";
 import pg from "pg";
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import type { Logger, Network, OpenGraphOptions } from "../../pkg/api/index.js";
-import { clusterEnvironments } from "./support/embedded-cluster.js";
-import { runNode } from "./support/ended.js";
-import { loadConfig, openGraph, openReplicator, storage } from "./support/library.js";
-import { ROOT } from "./support/nornicd.js";
+import { clusterEnvironments } from "../harness/embedded-cluster.js";
+import { runNode } from "../harness/ended.js";
+import { loadConfig, openGraph, openReplicator, storage } from "../harness/library.js";
+import { ROOT } from "../harness/nornicd.js";
 
 let folder: string;
 beforeEach(() => {

@@ -6,9 +6,9 @@ import path from "node:path";
 import { createInterface } from "node:readline";
 import neo4j from "neo4j-driver";
 import { afterEach, beforeEach, expect, it } from "vitest";
-import { runNode } from "./support/ended.js";
-import { codeBlocks } from "./support/markdown.js";
-import { ROOT } from "./support/nornicd.js";
+import { runNode } from "../harness/ended.js";
+import { codeBlocks } from "../harness/markdown.js";
+import { ROOT } from "../harness/nornicd.js";
 
 let folder: string;
 beforeEach(() => {

@@ -15,11 +15,11 @@ import path from "node:path";
 import { build } from "esbuild";
 import pg from "pg";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { directoryHashes } from "./support/directory-hashes.js";
-import { runNornicd } from "./support/ended.js";
-import { ROOT, startNornicd } from "./support/nornicd.js";
-import { BOLT_AND_SQL, listenersOf } from "./support/recorded-queries.js";
-import { unpackReleased } from "./support/released-files.js";
+import { directoryHashes } from "../harness/directory-hashes.js";
+import { runNornicd } from "../harness/ended.js";
+import { ROOT, startNornicd } from "../harness/nornicd.js";
+import { BOLT_AND_SQL, listenersOf } from "../harness/recorded-queries.js";
+import { unpackReleased } from "../harness/released-files.js";
 
 const folder = mkdtempSync(path.join(tmpdir(), "failed-start-"));
 const at = (name: string) => path.join(folder, name);

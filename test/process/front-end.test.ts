@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { it, onTestFinished } from "vitest";
 import { MODES } from "../../pkg/replication/replicator.js";
-import { NORNICD, ROOT } from "./support/nornicd.js";
+import { NORNICD, ROOT } from "../harness/nornicd.js";
 
 const { tryFrontEnd }: { tryFrontEnd(mode: string, options: object): Promise<void> } = await import(
   new URL("../../tools/try-front-end.mjs", import.meta.url).href

@@ -2,9 +2,9 @@ import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, describe, expect, it } from "vitest";
-import { fullDiskLoop, longestPause, NodeVolumes } from "./support/full-disk.js";
-import { HaPair } from "./support/ha-pair.js";
-import { RaftCluster, until } from "./support/raft-cluster.js";
+import { fullDiskLoop, longestPause, NodeVolumes } from "../harness/full-disk.js";
+import { HaPair } from "../harness/ha-pair.js";
+import { RaftCluster, until } from "../harness/raft-cluster.js";
 
 const folder = mkdtempSync(path.join(tmpdir(), "nornic-full-"));
 const volumes = new NodeVolumes();

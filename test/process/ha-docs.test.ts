@@ -2,13 +2,13 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { ask } from "./support/ask.js";
-import { runNode } from "./support/ended.js";
-import { Machines } from "./support/machines.js";
-import type { CodeBlock } from "./support/markdown.js";
-import { NORNICCTL } from "./support/nornicd.js";
-import { until } from "./support/raft-cluster.js";
-import { Runbook } from "./support/runbook.js";
+import { ask } from "../harness/ask.js";
+import { runNode } from "../harness/ended.js";
+import { Machines } from "../harness/machines.js";
+import type { CodeBlock } from "../harness/markdown.js";
+import { NORNICCTL } from "../harness/nornicd.js";
+import { until } from "../harness/raft-cluster.js";
+import { Runbook } from "../harness/runbook.js";
 
 const PAGE = "docs/operations/ha-standby.md";
 /** As `docs/operations/arbiter.md` has it, on a machine of its own. */

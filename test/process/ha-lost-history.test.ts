@@ -5,11 +5,11 @@ import neo4j from "neo4j-driver";
 import pg from "pg";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { freePorts } from "../../cmd/testing/free-ports.js";
-import { type Answer, ask } from "./support/ask.js";
-import { runNode } from "./support/ended.js";
-import { HaPair } from "./support/ha-pair.js";
-import { NORNICCTL } from "./support/nornicd.js";
-import { until } from "./support/raft-cluster.js";
+import { type Answer, ask } from "../harness/ask.js";
+import { runNode } from "../harness/ended.js";
+import { HaPair } from "../harness/ha-pair.js";
+import { NORNICCTL } from "../harness/nornicd.js";
+import { until } from "../harness/raft-cluster.js";
 
 const folder = mkdtempSync(path.join(tmpdir(), "ha-lost-history-"));
 const INCREMENTS = 3;

@@ -2,11 +2,11 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterEach, beforeEach, it } from "vitest";
-import { ask } from "./support/ask.js";
-import { runNode } from "./support/ended.js";
-import { HaPair } from "./support/ha-pair.js";
-import { NORNICCTL } from "./support/nornicd.js";
-import { buildReleased } from "./support/released.js";
+import { ask } from "../harness/ask.js";
+import { runNode } from "../harness/ended.js";
+import { HaPair } from "../harness/ha-pair.js";
+import { NORNICCTL } from "../harness/nornicd.js";
+import { buildReleased } from "../harness/released.js";
 
 let folder: string;
 let pair: HaPair | undefined;

@@ -2,10 +2,10 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { ask } from "./support/ask.js";
-import { HaPair } from "./support/ha-pair.js";
-import { NornicdbPeer } from "./support/nornicdb-peer.js";
-import { until } from "./support/raft-cluster.js";
+import { ask } from "../harness/ask.js";
+import { HaPair } from "../harness/ha-pair.js";
+import { NornicdbPeer } from "../harness/nornicdb-peer.js";
+import { until } from "../harness/raft-cluster.js";
 
 let folder: string;
 let pair: HaPair;

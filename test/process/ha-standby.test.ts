@@ -2,11 +2,11 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { ask } from "./support/ask.js";
-import { runNode } from "./support/ended.js";
-import { HaPair, type PairOptions } from "./support/ha-pair.js";
-import { NORNICCTL, startNornicd } from "./support/nornicd.js";
-import { until } from "./support/raft-cluster.js";
+import { ask } from "../harness/ask.js";
+import { runNode } from "../harness/ended.js";
+import { HaPair, type PairOptions } from "../harness/ha-pair.js";
+import { NORNICCTL, startNornicd } from "../harness/nornicd.js";
+import { until } from "../harness/raft-cluster.js";
 
 let folder: string;
 let pair: HaPair;

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, it } from "vitest";
-import { KINDS, LiveChanges } from "./support/live-changes.js";
+import { KINDS, LiveChanges } from "../harness/live-changes.js";
 
 describe.each(KINDS)("docs/operations/live-changes.md: in $name, under writes,", (kind) => {
   const changes = new LiveChanges(kind);

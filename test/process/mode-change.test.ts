@@ -2,11 +2,11 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { ask } from "./support/ask.js";
-import { runNode } from "./support/ended.js";
-import { HaPair } from "./support/ha-pair.js";
-import { NORNICCTL, type Nornicd, startNornicd } from "./support/nornicd.js";
-import { until } from "./support/raft-cluster.js";
+import { ask } from "../harness/ask.js";
+import { runNode } from "../harness/ended.js";
+import { HaPair } from "../harness/ha-pair.js";
+import { NORNICCTL, type Nornicd, startNornicd } from "../harness/nornicd.js";
+import { until } from "../harness/raft-cluster.js";
 
 const folder = mkdtempSync(path.join(tmpdir(), "mode-change-"));
 const members = new Map<string, Nornicd>();

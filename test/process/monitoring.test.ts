@@ -7,8 +7,8 @@ import path from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { parse } from "yaml";
 import { freePorts } from "../../cmd/testing/free-ports.js";
-import { ask } from "./support/ask.js";
-import { type Nornicd, ROOT, startNornicd } from "./support/nornicd.js";
+import { ask } from "../harness/ask.js";
+import { type Nornicd, ROOT, startNornicd } from "../harness/nornicd.js";
 
 const FILES = path.join(ROOT, "examples/monitoring");
 const read = (name: string) => readFileSync(path.join(FILES, name), "utf8");

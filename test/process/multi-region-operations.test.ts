@@ -2,11 +2,11 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterEach, beforeEach, expect, it } from "vitest";
-import { Counting } from "./support/counting.js";
-import { runNode } from "./support/ended.js";
-import { NORNICCTL } from "./support/nornicd.js";
-import { until } from "./support/raft-cluster.js";
-import { RegionsCluster } from "./support/regions-cluster.js";
+import { Counting } from "../harness/counting.js";
+import { runNode } from "../harness/ended.js";
+import { NORNICCTL } from "../harness/nornicd.js";
+import { until } from "../harness/raft-cluster.js";
+import { RegionsCluster } from "../harness/regions-cluster.js";
 
 let folder: string;
 let regions: RegionsCluster;

@@ -4,12 +4,12 @@ import { mkdtempSync, readdirSync, renameSync, rmdirSync, rmSync } from "node:fs
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { ask } from "./support/ask.js";
-import { NodeVolumes } from "./support/full-disk.js";
-import { Machines } from "./support/machines.js";
-import type { CodeBlock } from "./support/markdown.js";
-import { until } from "./support/raft-cluster.js";
-import { Runbook } from "./support/runbook.js";
+import { ask } from "../harness/ask.js";
+import { NodeVolumes } from "../harness/full-disk.js";
+import { Machines } from "../harness/machines.js";
+import type { CodeBlock } from "../harness/markdown.js";
+import { until } from "../harness/raft-cluster.js";
+import { Runbook } from "../harness/runbook.js";
 
 const PAGE = "docs/operations/README.md";
 const SLOW_SYNC = ["-e", "trace=fdatasync", "-e", "inject=fdatasync:delay_enter=300000"];

@@ -5,10 +5,10 @@ import { afterAll, describe, expect, it } from "vitest";
 import { freePorts } from "../../cmd/testing/free-ports.js";
 import type { Replicator } from "../../pkg/api/index.js";
 import type { ObjectOperation, SqliteObjectCatalogue } from "../../pkg/storage/index.js";
-import { runNode } from "./support/ended.js";
-import { createReplicator, loadConfig, storage } from "./support/library.js";
-import { ROOT } from "./support/nornicd.js";
-import { until } from "./support/raft-cluster.js";
+import { runNode } from "../harness/ended.js";
+import { createReplicator, loadConfig, storage } from "../harness/library.js";
+import { ROOT } from "../harness/nornicd.js";
+import { until } from "../harness/raft-cluster.js";
 
 const { encodeObjectOperation, openObjectCatalogue } = storage;
 

@@ -2,15 +2,15 @@ import { rmSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, it, onTestFinished } from "vitest";
 import type { Entry, Position } from "../../pkg/api/index.js";
-import { CounterMachine, increment } from "../support/counter-machine.js";
 import {
   clusterEnvironments,
   type EmbeddedMode,
   type Environment,
   type LogLine,
   recordingLogger,
-} from "./support/embedded-cluster.js";
-import { createReplicator, loadConfig } from "./support/library.js";
+} from "../harness/embedded-cluster.js";
+import { createReplicator, loadConfig } from "../harness/library.js";
+import { CounterMachine, increment } from "../support/counter-machine.js";
 
 const WAIT = { timeout: 20_000, interval: 50 };
 const never = () => new Promise<never>(() => {});

@@ -12,11 +12,11 @@ import {
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, describe, expect, it } from "vitest";
-import { ask } from "./support/ask.js";
-import { startContained, twoContainersLoop } from "./support/containers.js";
-import { runNornicd } from "./support/ended.js";
-import { ROOT, startNornicd } from "./support/nornicd.js";
-import { memoryVolume } from "./support/volumes.js";
+import { ask } from "../harness/ask.js";
+import { startContained, twoContainersLoop } from "../harness/containers.js";
+import { runNornicd } from "../harness/ended.js";
+import { ROOT, startNornicd } from "../harness/nornicd.js";
+import { memoryVolume } from "../harness/volumes.js";
 
 const folder = mkdtempSync(path.join(tmpdir(), "nornic-owner-"));
 const at = (name: string) => path.join(folder, name);

@@ -7,10 +7,10 @@ import { promisify } from "node:util";
 import pg from "pg";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { freePorts } from "../../cmd/testing/free-ports.js";
-import { certify, makeAuthority } from "./support/certificates.js";
-import { isInstalled } from "./support/installed.js";
-import { type Nornicd, startNornicd } from "./support/nornicd.js";
-import { RaftCluster, until } from "./support/raft-cluster.js";
+import { certify, makeAuthority } from "../harness/certificates.js";
+import { isInstalled } from "../harness/installed.js";
+import { type Nornicd, startNornicd } from "../harness/nornicd.js";
+import { RaftCluster, until } from "../harness/raft-cluster.js";
 
 const run = promisify(execFile);
 const folder = mkdtempSync(path.join(tmpdir(), "postgres-"));

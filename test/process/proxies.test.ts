@@ -9,8 +9,8 @@ import {
   type ProxyName,
   type RunningProxy,
   startProxy,
-} from "./support/proxies.js";
-import { RaftCluster, until } from "./support/raft-cluster.js";
+} from "../harness/proxies.js";
+import { RaftCluster, until } from "../harness/raft-cluster.js";
 
 const IDS = ["n1", "n2", "n3"];
 const STEPS = 40;

@@ -1,8 +1,8 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { afterAll, expect, it } from "vitest";
-import { ask } from "./support/ask.js";
-import { startNornicd } from "./support/nornicd.js";
+import { ask } from "../harness/ask.js";
+import { startNornicd } from "../harness/nornicd.js";
 
 const dataDir = mkdtempSync(`${tmpdir()}/queries-`);
 afterAll(() => rmSync(dataDir, { recursive: true }));

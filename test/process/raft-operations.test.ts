@@ -2,10 +2,10 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { ask } from "./support/ask.js";
-import { type Ended, runNode } from "./support/ended.js";
-import { NORNICCTL } from "./support/nornicd.js";
-import { RaftCluster, until } from "./support/raft-cluster.js";
+import { ask } from "../harness/ask.js";
+import { type Ended, runNode } from "../harness/ended.js";
+import { NORNICCTL } from "../harness/nornicd.js";
+import { RaftCluster, until } from "../harness/raft-cluster.js";
 
 const FOUNDERS = ["n1", "n2", "n3"];
 const folder = mkdtempSync(path.join(tmpdir(), "raft-operations-"));

@@ -2,10 +2,10 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, expect, it } from "vitest";
-import { ask } from "./support/ask.js";
-import { runNode } from "./support/ended.js";
-import { NORNICCTL, startNornicd } from "./support/nornicd.js";
-import { RaftCluster, until } from "./support/raft-cluster.js";
+import { ask } from "../harness/ask.js";
+import { runNode } from "../harness/ended.js";
+import { NORNICCTL, startNornicd } from "../harness/nornicd.js";
+import { RaftCluster, until } from "../harness/raft-cluster.js";
 
 const FOUNDERS = ["n1", "n2", "n3"];
 const folder = mkdtempSync(path.join(tmpdir(), "raft-recover-"));

@@ -3,10 +3,10 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import Database from "better-sqlite3";
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
-import { ask } from "./support/ask.js";
-import { runNode } from "./support/ended.js";
-import { NORNICCTL } from "./support/nornicd.js";
-import { RaftCluster, until } from "./support/raft-cluster.js";
+import { ask } from "../harness/ask.js";
+import { runNode } from "../harness/ended.js";
+import { NORNICCTL } from "../harness/nornicd.js";
+import { RaftCluster, until } from "../harness/raft-cluster.js";
 
 const IDS = ["n1", "n2", "n3"];
 const ROWS = 200;

@@ -5,11 +5,11 @@ import { afterAll, expect, it, onTestFinished } from "vitest";
 import { run } from "../../cmd/nornicctl/testing.js";
 import { openGraph, type ReplicationError } from "../../pkg/api/index.js";
 import { inspectStore, openRegionStorage } from "../../pkg/storage/index.js";
-import { directoryHashes } from "./support/directory-hashes.js";
-import { runNode, runNornicd } from "./support/ended.js";
-import { NORNICCTL, ROOT, startNornicd } from "./support/nornicd.js";
-import { until } from "./support/raft-cluster.js";
-import { unpackReleased } from "./support/released-files.js";
+import { directoryHashes } from "../harness/directory-hashes.js";
+import { runNode, runNornicd } from "../harness/ended.js";
+import { NORNICCTL, ROOT, startNornicd } from "../harness/nornicd.js";
+import { until } from "../harness/raft-cluster.js";
+import { unpackReleased } from "../harness/released-files.js";
 
 /*
  * Fixtures written by 12f5ee3. `converted` is a standalone directory with a uniqueness constraint and
@@ -145,7 +145,7 @@ it("a region whose bootstrap is only in the log counts as one", async () => {
 });
 
 it("survives a kill before any rename or removal", async () => {
-  const preload = path.join(ROOT, "test/process/support/kill-at-step.mjs");
+  const preload = path.join(ROOT, "test/harness/kill-at-step.mjs");
   for (let step = 1; ; step += 1) {
     const dataDir = unpack("converted-then-region");
     const args = [

@@ -3,10 +3,10 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { loadConfig } from "../../pkg/config/index.js";
-import { runNode } from "./support/ended.js";
-import { NORNICCTL } from "./support/nornicd.js";
-import { RegionsCluster } from "./support/regions-cluster.js";
-import { installPrograms, Runbook } from "./support/runbook.js";
+import { runNode } from "../harness/ended.js";
+import { NORNICCTL } from "../harness/nornicd.js";
+import { RegionsCluster } from "../harness/regions-cluster.js";
+import { installPrograms, Runbook } from "../harness/runbook.js";
 
 const PAGE = "docs/operations/regions.md";
 

@@ -2,18 +2,18 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, afterEach, describe, expect, it } from "vitest";
-import { ask } from "./support/ask.js";
-import { runNode } from "./support/ended.js";
-import { NORNICCTL, type Nornicd, startNornicd } from "./support/nornicd.js";
-import { until } from "./support/raft-cluster.js";
-import { BOLT_AND_SQL, listenersOf, runRecordedQueries } from "./support/recorded-queries.js";
+import { ask } from "../harness/ask.js";
+import { runNode } from "../harness/ended.js";
+import { NORNICCTL, type Nornicd, startNornicd } from "../harness/nornicd.js";
+import { until } from "../harness/raft-cluster.js";
+import { BOLT_AND_SQL, listenersOf, runRecordedQueries } from "../harness/recorded-queries.js";
 import {
   RELEASES,
   type Release,
   releasedFile,
   releasedJson,
   unpackReleased,
-} from "./support/released-files.js";
+} from "../harness/released-files.js";
 
 const PAGE = 1_000;
 const CATCH_UP = { timeout: 120_000, interval: 200 };

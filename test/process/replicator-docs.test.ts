@@ -4,11 +4,11 @@ import { pathToFileURL } from "node:url";
 import { expect, it, onTestFinished, vi } from "vitest";
 import { freePorts } from "../../cmd/testing/free-ports.js";
 import type { RaftReplicator } from "../../pkg/api/index.js";
-import { clusterEnvironments } from "./support/embedded-cluster.js";
-import { runNode } from "./support/ended.js";
-import { openReplicator, storage } from "./support/library.js";
-import { codeBlocks } from "./support/markdown.js";
-import { ROOT } from "./support/nornicd.js";
+import { clusterEnvironments } from "../harness/embedded-cluster.js";
+import { runNode } from "../harness/ended.js";
+import { openReplicator, storage } from "../harness/library.js";
+import { codeBlocks } from "../harness/markdown.js";
+import { ROOT } from "../harness/nornicd.js";
 
 const read = (file: string) => readFileSync(path.join(ROOT, file), "utf8");
 const example = (call: string) =>

@@ -14,7 +14,7 @@ import {
   send,
   startServingNode,
   testDirectory,
-} from "./support/access.js";
+} from "../harness/access.js";
 
 const TX = "/db/neo4j/query/v2/tx";
 const tokenOf = (name: string) => `token-of-${name}-0123456789`;

@@ -4,10 +4,10 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import Database from "better-sqlite3";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { ask } from "./support/ask.js";
-import { NORNICCTL, startNornicd } from "./support/nornicd.js";
-import { until } from "./support/raft-cluster.js";
-import { makeStore, tryAlone } from "./support/rotten.js";
+import { ask } from "../harness/ask.js";
+import { NORNICCTL, startNornicd } from "../harness/nornicd.js";
+import { until } from "../harness/raft-cluster.js";
+import { makeStore, tryAlone } from "../harness/rotten.js";
 
 let folder: string;
 beforeAll(async () => {

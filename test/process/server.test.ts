@@ -2,9 +2,9 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { ask, readChanges } from "./support/ask.js";
-import { documentedMetrics, shownMetrics } from "./support/metrics.js";
-import { type Nornicd, startNornicd } from "./support/nornicd.js";
+import { ask, readChanges } from "../harness/ask.js";
+import { documentedMetrics, shownMetrics } from "../harness/metrics.js";
+import { type Nornicd, startNornicd } from "../harness/nornicd.js";
 
 interface Change {
   readonly index: number;

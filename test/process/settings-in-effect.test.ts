@@ -3,10 +3,10 @@ import { type AddressInfo, connect, createServer } from "node:net";
 import { describe, expect, it, onTestFinished } from "vitest";
 import type { Mode, ReplicationError, Replicator } from "../../pkg/api/index.js";
 import { NO_POSITION } from "../../pkg/base/index.js";
-import { ask } from "./support/ask.js";
-import { clusterEnvironments, type Environment } from "./support/embedded-cluster.js";
-import { startNornicd } from "./support/nornicd.js";
-import { put, replicators, type TestNode, WAIT } from "./support/replicators.js";
+import { ask } from "../harness/ask.js";
+import { clusterEnvironments, type Environment } from "../harness/embedded-cluster.js";
+import { startNornicd } from "../harness/nornicd.js";
+import { put, replicators, type TestNode, WAIT } from "../harness/replicators.js";
 
 const ALL = { NORNICDB_CLUSTER_WRITE_CONSISTENCY: "ALL" };
 const JOINING = { NORNICDB_CLUSTER_RAFT_BOOTSTRAP: "false" };

@@ -2,11 +2,11 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { ask } from "./support/ask.js";
-import { clusterEnvironments, type Environment } from "./support/embedded-cluster.js";
-import { startNornicd } from "./support/nornicd.js";
-import { buildReleased } from "./support/released.js";
-import { WAIT } from "./support/replicators.js";
+import { ask } from "../harness/ask.js";
+import { clusterEnvironments, type Environment } from "../harness/embedded-cluster.js";
+import { startNornicd } from "../harness/nornicd.js";
+import { buildReleased } from "../harness/released.js";
+import { WAIT } from "../harness/replicators.js";
 
 async function start(environment: Environment, program?: string) {
   const dataDir = environment.NORNICDB_DATA_DIR as string;

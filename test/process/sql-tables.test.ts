@@ -5,8 +5,8 @@ import path from "node:path";
 import { promisify } from "node:util";
 import pg from "pg";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { NORNICCTL, type Nornicd, startNornicd } from "./support/nornicd.js";
-import { RaftCluster, until } from "./support/raft-cluster.js";
+import { NORNICCTL, type Nornicd, startNornicd } from "../harness/nornicd.js";
+import { RaftCluster, until } from "../harness/raft-cluster.js";
 
 const run = promisify(execFile);
 const folder = mkdtempSync(path.join(tmpdir(), "sql-tables-"));

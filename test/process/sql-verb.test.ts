@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { run } from "../../cmd/nornicctl/testing.js";
-import { type Nornicd, startNornicd } from "./support/nornicd.js";
+import { type Nornicd, startNornicd } from "../harness/nornicd.js";
 
 const TOKENS = "write ada 0123456789abcdef\nread eve 0123456789fedcba\n";
 

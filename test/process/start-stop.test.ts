@@ -5,9 +5,9 @@ import { connect, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, describe, expect, it } from "vitest";
-import { ask } from "./support/ask.js";
-import { runNornicd } from "./support/ended.js";
-import { NORNICD, type Nornicd, startNornicd } from "./support/nornicd.js";
+import { ask } from "../harness/ask.js";
+import { runNornicd } from "../harness/ended.js";
+import { NORNICD, type Nornicd, startNornicd } from "../harness/nornicd.js";
 
 const folder = mkdtempSync(path.join(tmpdir(), "nornicd-start-"));
 const running = new Set<Nornicd>();

@@ -1,10 +1,10 @@
 import { readFileSync } from "node:fs";
 import path from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { codeBlocks } from "./support/markdown.js";
-import { ROOT } from "./support/nornicd.js";
-import { until } from "./support/raft-cluster.js";
-import { missingForSystemd, SystemdMachine } from "./support/systemd-machine.js";
+import { codeBlocks } from "../harness/markdown.js";
+import { ROOT } from "../harness/nornicd.js";
+import { until } from "../harness/raft-cluster.js";
+import { missingForSystemd, SystemdMachine } from "../harness/systemd-machine.js";
 
 const PAGE = "examples/deploy/README.md";
 const missing = missingForSystemd();

@@ -4,10 +4,10 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { type CodeBlock, codeBlocks } from "./support/markdown.js";
-import { type Nornicd, ROOT, startNornicd } from "./support/nornicd.js";
-import { until } from "./support/raft-cluster.js";
-import { Runbook } from "./support/runbook.js";
+import { type CodeBlock, codeBlocks } from "../harness/markdown.js";
+import { type Nornicd, ROOT, startNornicd } from "../harness/nornicd.js";
+import { until } from "../harness/raft-cluster.js";
+import { Runbook } from "../harness/runbook.js";
 
 const run = promisify(execFile);
 const folder = mkdtempSync(path.join(tmpdir(), "readme-tour-"));

@@ -1,7 +1,7 @@
 import { describe, expect, expectTypeOf, it } from "vitest";
 import type * as api from "../../pkg/api/index.js";
 import { NO_POSITION } from "../../pkg/base/index.js";
-import { put, replicators, type TestNode, WAIT } from "./support/replicators.js";
+import { put, replicators, type TestNode, WAIT } from "../harness/replicators.js";
 
 const library: typeof api = await import(new URL("../../dist/lib/index.js", import.meta.url).href);
 

@@ -3,14 +3,14 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, describe, expect, it } from "vitest";
-import { ROOT } from "./support/nornicd.js";
+import { ROOT } from "../harness/nornicd.js";
 
 const folder = mkdtempSync(path.join(tmpdir(), "windows-"));
 const at = (name: string) => path.join(folder, name);
 afterAll(() => rmSync(folder, { recursive: true }));
 
 function runImitated(args: readonly string[], env: Record<string, string> = {}) {
-  const preload = ["--require", path.join(ROOT, "test/process/support/as-windows.cjs")];
+  const preload = ["--require", path.join(ROOT, "test/harness/as-windows.cjs")];
   const options = { cwd: ROOT, encoding: "utf8", env: { ...process.env, ...env } } as const;
   return spawnSync(process.execPath, [...preload, ...args], options);
 }

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, describe, expect, it } from "vitest";
 import { systemTimers } from "../../pkg/runtime/node/index.js";
-import { createReplicator, loadConfig, storage as room } from "./support/library.js";
+import { createReplicator, loadConfig, storage as room } from "../harness/library.js";
 
 const { createMemoryStorage, encodeOperations, openSqliteStorage } = room;
 

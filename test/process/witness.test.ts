@@ -5,11 +5,11 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { type NodeId, parseNodeId, toTerm } from "../../pkg/base/index.js";
 import type { Arbiter } from "../../pkg/replication/ports/index.js";
 import { type ArbiterUnderTest, arbiterContract } from "../contract/arbiter-contract.js";
-import { ask } from "./support/ask.js";
-import { certify, makeAuthority } from "./support/certificates.js";
-import { runNornicd } from "./support/ended.js";
-import { realTime } from "./support/real-time.js";
-import { WitnessProcess } from "./support/witness-process.js";
+import { ask } from "../harness/ask.js";
+import { certify, makeAuthority } from "../harness/certificates.js";
+import { runNornicd } from "../harness/ended.js";
+import { realTime } from "../harness/real-time.js";
+import { WitnessProcess } from "../harness/witness-process.js";
 
 const KILLS = 8;
 const A = parseNodeId("a") as NodeId;

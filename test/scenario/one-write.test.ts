@@ -2,8 +2,8 @@ import { readFileSync } from "node:fs";
 import { type Profiler, Session } from "node:inspector/promises";
 import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { ask } from "../process/support/ask.js";
-import { until } from "../process/support/raft-cluster.js";
+import { ask } from "../harness/ask.js";
+import { until } from "../harness/raft-cluster.js";
 import { World } from "./world.js";
 
 /** One after the other: none shares its way with the next one. */

@@ -3,7 +3,7 @@ import { keyValue } from "../../examples/key-value/key-value.js";
 import { loadConfig } from "../../pkg/config/index.js";
 import { defineStateMachine, type StateMachineDefinition } from "../../pkg/state-machine/index.js";
 import { openStateMachineOn } from "../../pkg/wiring/open-state-machine.js";
-import { type LogLine, recordingLogger } from "../process/support/embedded-cluster.js";
+import { type LogLine, recordingLogger } from "../harness/embedded-cluster.js";
 import { type NodeTime, SimDisk, SimNetwork, seededRandom, VirtualTime } from "../support/index.js";
 
 const put = (key: string, value = "v") => ({ op: "put", key, value }) as const;

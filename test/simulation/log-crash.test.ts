@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { toLogIndex, toTerm } from "../../pkg/base/index.js";
 import { type Entry, type HardState, LogError } from "../../pkg/replication/ports/index.js";
-import type { SegmentedLog } from "../../pkg/storage/log/index.js";
+import type { SegmentedLog } from "../../pkg/wal/index.js";
 import { type SeededRandom, seededRandom, settle } from "../support/index.js";
 import { runsOf } from "../support/quick-share.js";
 import {

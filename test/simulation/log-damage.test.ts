@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { toLogIndex } from "../../pkg/base/index.js";
 import { type Entry, LogError } from "../../pkg/replication/ports/index.js";
-import type { SegmentedLog } from "../../pkg/storage/log/index.js";
+import type { SegmentedLog } from "../../pkg/wal/index.js";
 import { settle } from "../support/index.js";
 import {
   crashingFileSystem,

@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { toLogIndex, toTerm } from "../../pkg/base/index.js";
 import { type Entry, LogError } from "../../pkg/replication/ports/index.js";
 import type { FileSystem } from "../../pkg/runtime/index.js";
-import type { SegmentedLog } from "../../pkg/storage/log/index.js";
+import type { SegmentedLog } from "../../pkg/wal/index.js";
 import { SECTOR_BYTES, seededRandom, settle } from "../support/index.js";
 import { runsOf } from "../support/quick-share.js";
 import {

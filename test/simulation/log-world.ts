@@ -7,7 +7,7 @@ import {
   noMetrics,
   silentLogger,
 } from "../../pkg/runtime/index.js";
-import { openSegmentedLog, type SegmentedLog } from "../../pkg/storage/log/index.js";
+import { openSegmentedLog, type SegmentedLog } from "../../pkg/wal/index.js";
 import { SimDisk, seededRandom, VirtualTime } from "../support/index.js";
 
 export const DIRECTORY = "/data/log";

@@ -1,6 +1,6 @@
 import { CypherError, syntaxError } from "../errors.js";
+import type { CallExpression, Expression, ProjectionItem } from "../parser/ast.js";
 import { type AggregateCall, aggregateRows, projectRows } from "../run/row-operators.js";
-import type { CallExpression, Expression, ProjectionItem } from "../syntax/ast.js";
 import { checkCount, findFunction } from "./calls.js";
 import type { Compiled, Compiler, Operator } from "./compiler.js";
 import { expectKinds } from "./failures.js";

@@ -1,7 +1,7 @@
 import { kindOf, type Value } from "../../values/index.js";
 import { runtimeError, syntaxError } from "../errors.js";
 import { suggest } from "../nearest.js";
-import type { CallExpression } from "../syntax/ast.js";
+import type { CallExpression } from "../parser/ast.js";
 import type { Compiled, Compiler, Evaluate, FunctionDefinition } from "./compiler.js";
 import { expectKinds, located } from "./failures.js";
 import type { Scope } from "./scope.js";

@@ -1,7 +1,7 @@
 import type { Value } from "../../values/index.js";
+import type { Expression, PathPattern, Query } from "../parser/ast.js";
 import type { Procedure } from "../run/context.js";
 import type { Row, Rows, Running } from "../run/running.js";
-import type { Expression, PathPattern, Query } from "../syntax/ast.js";
 import type { Scope } from "./scope.js";
 import type { StaticType } from "./types.js";
 

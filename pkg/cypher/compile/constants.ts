@@ -1,5 +1,5 @@
 import { syntaxError } from "../errors.js";
-import type { Expression } from "../syntax/ast.js";
+import type { Expression } from "../parser/ast.js";
 
 /** A row limit or another value that no row can change. */
 export function requireConstant(expression: Expression, what: string): void {

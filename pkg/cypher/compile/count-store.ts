@@ -1,5 +1,5 @@
+import type { Clause, LabelExpression, PathPattern } from "../parser/ast.js";
 import type { Row, Running } from "../run/running.js";
-import type { Clause, LabelExpression, PathPattern } from "../syntax/ast.js";
 import type { Operator } from "./compiler.js";
 import { patternVariables } from "./names.js";
 import type { Column } from "./projection.js";

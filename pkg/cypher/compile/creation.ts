@@ -2,8 +2,6 @@ import { NodeValue, type Value, type ValueMap } from "../../values/index.js";
 import { runtimeError, syntaxError } from "../errors.js";
 import { pathOf } from "../match/run-steps.js";
 import type { PathSpec } from "../match/spec.js";
-import type { Row, Running } from "../run/running.js";
-import { checkedProperties, createEdge, createNode, describeMerged } from "../run/writes.js";
 import type {
   EdgePattern,
   Expression,
@@ -11,7 +9,9 @@ import type {
   LabelExpression,
   NodePattern,
   PathPattern,
-} from "../syntax/ast.js";
+} from "../parser/ast.js";
+import type { Row, Running } from "../run/running.js";
+import { checkedProperties, createEdge, createNode, describeMerged } from "../run/writes.js";
 import type { Compiler } from "./compiler.js";
 import { givenLabels } from "./labels.js";
 import { alreadyBound, typeConflict } from "./patterns.js";

@@ -1,5 +1,5 @@
 import { isList, isMap, storedText, type Value } from "../../values/index.js";
-import type { Expression, LabelExpression } from "../syntax/ast.js";
+import type { Expression, LabelExpression } from "../parser/ast.js";
 
 /** An expression in short, for plans: what is long is left out. */
 export function describeExpression(expression: Expression): string {

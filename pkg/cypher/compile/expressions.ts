@@ -1,8 +1,8 @@
 import { EdgeValue, isList, NodeValue, type PathValue, type Value } from "../../values/index.js";
 import { CypherError, syntaxError } from "../errors.js";
+import type { Expression } from "../parser/ast.js";
 import type { Row, Running } from "../run/running.js";
 import { livingNode } from "../run/things.js";
-import type { Expression } from "../syntax/ast.js";
 import { elementOf, propertyOf, sliceOf } from "./access.js";
 import { compileCall } from "./calls.js";
 import type { Compiled, Compiler, Evaluate, Nested } from "./compiler.js";

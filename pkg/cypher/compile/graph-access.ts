@@ -1,5 +1,5 @@
 import { EdgeValue, isList, isMap, NodeValue, PathValue, type Value } from "../../values/index.js";
-import type { Clause, Expression } from "../syntax/ast.js";
+import type { Clause, Expression } from "../parser/ast.js";
 import { namesIn, rewrite } from "./names.js";
 
 /** Clauses that compute rows from rows, unless they contain a pattern. */

@@ -1,8 +1,8 @@
 import type { Value } from "../../values/index.js";
 import { CypherError, runtimeError, syntaxError } from "../errors.js";
+import type { Clause, TransactionsOption } from "../parser/ast.js";
 import type { CommitFailure, Row, Rows, Running } from "../run/running.js";
 import { refuseDangling } from "../run/writes.js";
-import type { Clause, TransactionsOption } from "../syntax/ast.js";
 import type { Compiler, Evaluate, Operator } from "./compiler.js";
 import { requireConstant } from "./constants.js";
 import { accessesGraph, containsEntity, inspectedNames } from "./graph-access.js";

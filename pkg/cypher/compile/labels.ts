@@ -1,7 +1,7 @@
 import { isList, type Value } from "../../values/index.js";
 import { runtimeError } from "../errors.js";
+import type { DynamicLabels, GivenLabels, LabelExpression } from "../parser/ast.js";
 import type { Row, Running } from "../run/running.js";
-import type { DynamicLabels, GivenLabels, LabelExpression } from "../syntax/ast.js";
 import type { Compiler } from "./compiler.js";
 import { wrongType } from "./failures.js";
 import type { Scope } from "./scope.js";

@@ -11,7 +11,7 @@ import {
   subtract,
   type Value,
 } from "../../values/index.js";
-import type { BinaryOperator, ComparisonOperator, Expression } from "../syntax/ast.js";
+import type { BinaryOperator, ComparisonOperator, Expression } from "../parser/ast.js";
 import type { Compiled, Compiler, Evaluate } from "./compiler.js";
 
 import { expectKinds, located, truth, typeMismatch, wrongType } from "./failures.js";

@@ -1,8 +1,8 @@
 import { CypherError, syntaxError } from "../errors.js";
 import type { Order } from "../match/spec.js";
+import type { Expression, Projection, ProjectionItem } from "../parser/ast.js";
 import { limitRows, sortRows } from "../run/row-operators.js";
 import type { Running } from "../run/running.js";
-import type { Expression, Projection, ProjectionItem } from "../syntax/ast.js";
 import { ambiguous, hasAggregate, isSimple } from "./aggregation.js";
 import type { Compiled, Compiler, Operator } from "./compiler.js";
 import { requireConstant } from "./constants.js";

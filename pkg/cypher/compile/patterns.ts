@@ -2,7 +2,6 @@ import { type EdgeValue, equals, isMap, NodeValue, type Value } from "../../valu
 import { syntaxError } from "../errors.js";
 import { findMatches } from "../match/find.js";
 import type { Condition, EdgeSpec, MatchSpec, NodeSpec, PathSpec, Seek } from "../match/spec.js";
-import type { Row, Running } from "../run/running.js";
 import type {
   CallExpression,
   ComparisonOperator,
@@ -12,7 +11,8 @@ import type {
   LabelExpression,
   NodePattern,
   PathPattern,
-} from "../syntax/ast.js";
+} from "../parser/ast.js";
+import type { Row, Running } from "../run/running.js";
 import { propertyOf } from "./access.js";
 import type { Compiler, Evaluate } from "./compiler.js";
 import { describeExpression, describeLabels } from "./describe.js";

@@ -1,10 +1,10 @@
 import { float, kindOf, type Value } from "../../values/index.js";
 import { CypherError, runtimeError, syntaxError } from "../errors.js";
 import { suggest } from "../nearest.js";
+import type { ProcedureClause } from "../parser/ast.js";
 import type { Procedure, ProcedureField } from "../run/context.js";
 import { filterRows, operator } from "../run/row-operators.js";
 import type { Row, Rows, Running } from "../run/running.js";
-import type { ProcedureClause } from "../syntax/ast.js";
 import { hasAggregate } from "./aggregation.js";
 import type { Compiled, Compiler, Operator } from "./compiler.js";
 import { describeExpression } from "./describe.js";

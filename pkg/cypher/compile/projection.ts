@@ -1,6 +1,6 @@
 import { syntaxError } from "../errors.js";
+import type { Expression, Projection, ProjectionItem } from "../parser/ast.js";
 import { distinctRows, filterRows, projectRows } from "../run/row-operators.js";
-import type { Expression, Projection, ProjectionItem } from "../syntax/ast.js";
 import { Aggregation, hasAggregate } from "./aggregation.js";
 import type { Compiled, Compiler, Operator } from "./compiler.js";
 import { describeExpression } from "./describe.js";

@@ -1,9 +1,9 @@
 import { groupingKey, isList, type Value } from "../../values/index.js";
 import { runtimeError, syntaxError } from "../errors.js";
 import { single } from "../match/run-steps.js";
+import type { Clause, ClauseOf, Query, SingleQuery } from "../parser/ast.js";
 import { operator } from "../run/row-operators.js";
 import type { Row, Rows, Running } from "../run/running.js";
-import type { Clause, ClauseOf, Query, SingleQuery } from "../syntax/ast.js";
 import type { Compiler, Nested, Operator } from "./compiler.js";
 import { countFromStore } from "./count-store.js";
 import { describeExpression } from "./describe.js";

@@ -1,8 +1,8 @@
 import type { Value } from "../../values/index.js";
+import type { ShowCommand, ShowTarget } from "../parser/ast.js";
 import type { CatalogRow } from "../run/context.js";
 import { filterRows, operator } from "../run/row-operators.js";
 import type { Running } from "../run/running.js";
-import type { ShowCommand, ShowTarget } from "../syntax/ast.js";
 import type { Compiler, FunctionDefinition } from "./compiler.js";
 import { describeExpression } from "./describe.js";
 import { compileProjection, type Projected } from "./projection.js";

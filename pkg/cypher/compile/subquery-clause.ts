@@ -1,8 +1,8 @@
 import type { Value } from "../../values/index.js";
 import { single } from "../match/run-steps.js";
+import type { ClauseOf, Query, SingleQuery } from "../parser/ast.js";
 import { operator } from "../run/row-operators.js";
 import type { Row, Rows, Running } from "../run/running.js";
-import type { ClauseOf, Query, SingleQuery } from "../syntax/ast.js";
 import type { Compiler, Operator } from "./compiler.js";
 import { inTransactions, type Neighbours } from "./in-transactions.js";
 import { alreadyBound } from "./patterns.js";

@@ -1,6 +1,6 @@
 import { isList, kindOf, type Value, type ValueKind } from "../../values/index.js";
 import { syntaxError } from "../errors.js";
-import type { TypeName } from "../syntax/ast.js";
+import type { TypeName } from "../parser/ast.js";
 
 const KINDS: Readonly<Record<string, readonly ValueKind[]>> = {
   BOOLEAN: ["boolean"],

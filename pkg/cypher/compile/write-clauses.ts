@@ -1,6 +1,7 @@
 import { type EdgeValue, isList, type NodeValue, type Value } from "../../values/index.js";
 import { runtimeError, syntaxError } from "../errors.js";
 import { findMatches } from "../match/find.js";
+import type { ClauseOf, Expression, PathPattern, RemoveItem, SetItem } from "../parser/ast.js";
 import { operator } from "../run/row-operators.js";
 import type { Row, Rows, Running } from "../run/running.js";
 import {
@@ -13,7 +14,6 @@ import {
   patchThing,
   replaceProperties,
 } from "../run/writes.js";
-import type { ClauseOf, Expression, PathPattern, RemoveItem, SetItem } from "../syntax/ast.js";
 import type { Compiler, Operator } from "./compiler.js";
 import { Creation } from "./creation.js";
 import { describeExpression } from "./describe.js";

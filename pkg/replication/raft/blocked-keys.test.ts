@@ -8,7 +8,7 @@ import {
   type Operation,
   validateOperations,
 } from "../../storage/index.js";
-import { openSegmentedLog } from "../../storage/log/index.js";
+import { openSegmentedLog } from "../../wal/index.js";
 import { PayloadPacker, unpackPayloads } from "../payload.js";
 import type { Entry } from "../ports/index.js";
 import { BlockedKeys } from "./blocked-keys.js";

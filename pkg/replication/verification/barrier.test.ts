@@ -4,7 +4,7 @@ import { SimDisk, seededRandom, settle, VirtualTime } from "../../../test/suppor
 import { deferred, type LogIndex, NO_POSITION, type Term } from "../../base/index.js";
 import { noMetrics, silentLogger } from "../../runtime/index.js";
 import { createMemoryStorage } from "../../storage/index.js";
-import { openSegmentedLog } from "../../storage/log/index.js";
+import { openSegmentedLog } from "../../wal/index.js";
 import { Driver, type TicketAnswer } from "../driver/driver.js";
 import type { Core, CoreView } from "../driver/effects.js";
 import { DEFAULT_LIMITS } from "../limits.js";

@@ -2,7 +2,7 @@ import { DEFAULT_PATH, type Relation, type Relations } from "../compile/relation
 import { oneNamed } from "../compile/scope.js";
 import { quoteText } from "../compile/typed.js";
 import { SqlError } from "../errors.js";
-import type { Name } from "../syntax/tree.js";
+import type { Name } from "../parser/tree.js";
 import { type TableDefinition, titleOf } from "../tables/definition.js";
 import { factsOf, type SqlType, typeNamed, typeOfOid } from "../types/types.js";
 import { CATALOG_OIDS } from "./oids.js";

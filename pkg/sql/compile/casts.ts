@@ -1,5 +1,5 @@
 import { SqlError, unsupported } from "../errors.js";
-import type { TypeRef } from "../syntax/tree.js";
+import type { TypeRef } from "../parser/tree.js";
 import type { Cell } from "../types/items.js";
 import { fromText, type TextContext } from "../types/text.js";
 import {

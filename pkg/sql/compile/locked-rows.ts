@@ -1,5 +1,5 @@
 import { unsupported } from "../errors.js";
-import type { Core, Lock, Name, Select, Source, Target } from "../syntax/tree.js";
+import type { Core, Lock, Name, Select, Source, Target } from "../parser/tree.js";
 import { titleOf } from "../tables/definition.js";
 import { ROW_KEY, targetRelation } from "../tables/relation.js";
 import type { Relations } from "./relations.js";

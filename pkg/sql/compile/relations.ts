@@ -1,4 +1,4 @@
-import type { Name, Select } from "../syntax/tree.js";
+import type { Name, Select } from "../parser/tree.js";
 import type { Named, TableDefinition } from "../tables/definition.js";
 import type { Column } from "./typed.js";
 

@@ -13,7 +13,7 @@ import type {
   Target,
   Values,
   Window,
-} from "../syntax/tree.js";
+} from "../parser/tree.js";
 import { type CastContext, cast } from "./casts.js";
 import { direction, ExpressionCompiler, type Query } from "./expressions.js";
 import { lockedRows, withKeyed } from "./locked-rows.js";

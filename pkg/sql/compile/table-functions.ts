@@ -1,5 +1,5 @@
 import { SqlError, unsupported } from "../errors.js";
-import { RESERVED } from "../syntax/token-cursor.js";
+import { RESERVED } from "../parser/token-cursor.js";
 import { elementOf, isArray, type SqlType } from "../types/types.js";
 import { type CastContext, cast, decide } from "./casts.js";
 import { commonType } from "./operators.js";

@@ -1,8 +1,8 @@
 import { assign } from "../compile/casts.js";
 import { isSpelled } from "../compile/scope.js";
 import { SqlError } from "../errors.js";
-import { parseExpression } from "../syntax/commands.js";
-import type { AlterStep, Name } from "../syntax/tree.js";
+import { parseExpression } from "../parser/commands.js";
+import type { AlterStep, Name } from "../parser/tree.js";
 import { factsOf } from "../types/types.js";
 import {
   checkComparable,

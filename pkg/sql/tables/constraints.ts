@@ -1,6 +1,6 @@
 import { typeOf } from "../compile/casts.js";
 import { SqlError, unsupported } from "../errors.js";
-import type { ColumnSpec, ConstraintSpec, Name, TypeRef } from "../syntax/tree.js";
+import type { ColumnSpec, ConstraintSpec, Name, TypeRef } from "../parser/tree.js";
 import type { SqlType } from "../types/types.js";
 import {
   type ForeignKey,

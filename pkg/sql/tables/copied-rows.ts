@@ -1,6 +1,6 @@
 import type { Relation, Relations } from "../compile/relations.js";
 import { SqlError } from "../errors.js";
-import type { CopyIn, CopyOptions, Expression, WriteCommand } from "../syntax/tree.js";
+import type { CopyIn, CopyOptions, Expression, WriteCommand } from "../parser/tree.js";
 import { decodeByteEscapes, type Encoding } from "../types/encodings.js";
 import { elementOf, isArray } from "../types/types.js";
 import { writable } from "./prepare-write.js";

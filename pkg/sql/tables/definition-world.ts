@@ -1,7 +1,7 @@
 import type { Catalog } from "../catalog/catalog.js";
 import type { CastContext } from "../compile/casts.js";
 import { SqlError } from "../errors.js";
-import type { Name } from "../syntax/tree.js";
+import type { Name } from "../parser/tree.js";
 import type { ShapeWorld } from "./constraints.js";
 import {
   indexesOf,

@@ -5,7 +5,7 @@ import { oneNamed } from "../compile/scope.js";
 import { SelectCompiler } from "../compile/selects.js";
 import type { Column } from "../compile/typed.js";
 import { SqlError, unsupported } from "../errors.js";
-import { parseExpression } from "../syntax/commands.js";
+import { parseExpression } from "../parser/commands.js";
 import type {
   Alias,
   Assignment,
@@ -18,7 +18,7 @@ import type {
   Target,
   WriteCommand,
   Written,
-} from "../syntax/tree.js";
+} from "../parser/tree.js";
 import {
   pathOf,
   type TableColumn,

@@ -1,6 +1,6 @@
 import type { Catalog } from "../catalog/catalog.js";
 import { quoteName } from "../catalog/search-path.js";
-import { readTokens } from "../syntax/tokens.js";
+import { readTokens } from "../parser/tokens.js";
 import type { TableDefinition } from "./definition.js";
 
 /** An unqualified relation name in the text of a view, and the schema in which it was found. */

@@ -1,6 +1,6 @@
-import { parseExpression } from "../syntax/commands.js";
-import { readTokens } from "../syntax/tokens.js";
-import type { Expression, Name } from "../syntax/tree.js";
+import { parseExpression } from "../parser/commands.js";
+import { readTokens } from "../parser/tokens.js";
+import type { Expression, Name } from "../parser/tree.js";
 
 type ColumnPath = Extract<Expression, { readonly kind: "column" }>;
 

@@ -1,5 +1,5 @@
 import { SqlError } from "../errors.js";
-import type { Expression } from "../syntax/tree.js";
+import type { Expression } from "../parser/tree.js";
 import { type KnownTable, SEQUENCES, type TableDefinition } from "./definition.js";
 import type { DefinitionWorld } from "./definition-world.js";
 import { checkExpressions } from "./fit-rows.js";

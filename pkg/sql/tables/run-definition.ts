@@ -5,7 +5,7 @@ import type {
   DefinitionCommand,
   DropCommand,
   Name,
-} from "../syntax/tree.js";
+} from "../parser/tree.js";
 import { alterTable } from "./alter-table.js";
 import { constrained, freeName, newColumn, newLookUp, placesOf } from "./constraints.js";
 import {

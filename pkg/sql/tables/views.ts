@@ -2,8 +2,8 @@ import type { CastContext } from "../compile/casts.js";
 import type { Relation, Relations } from "../compile/relations.js";
 import { SelectCompiler } from "../compile/selects.js";
 import { SqlError } from "../errors.js";
-import { parseStatements } from "../syntax/commands.js";
-import type { CreateView, Select } from "../syntax/tree.js";
+import { parseStatements } from "../parser/commands.js";
+import type { CreateView, Select } from "../parser/tree.js";
 import type { TableDefinition } from "./definition.js";
 import { type Binding, withQualifiedRelations } from "./qualified-names.js";
 

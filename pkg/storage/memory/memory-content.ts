@@ -3,9 +3,9 @@ import {
   type ContentSums,
   StateMachineError,
 } from "../../replication/ports/index.js";
-import { type ContentSource, ContentTotals } from "../content/inspect-content.js";
-import { fromValue, graphShape, hashOf, keyOf, parseKey, type Thing } from "../content/thing.js";
 import type { GraphCounts } from "../graph/graph.js";
+import { type ContentSource, ContentTotals } from "../integrity/inspect-content.js";
+import { fromValue, graphShape, hashOf, keyOf, parseKey, type Thing } from "../integrity/thing.js";
 import type { AppliedRow } from "../state-engine.js";
 import { replaceRow } from "../tables/replace-row.js";
 import type { MemoryStore } from "./memory-store.js";

@@ -8,7 +8,6 @@ import {
   type SnapshotReader,
   StateMachineError,
 } from "../../replication/ports/index.js";
-import { inspectContent } from "../content/inspect-content.js";
 import { sumContent } from "../digest-sums.js";
 import type { DecodedCommand } from "../graph/commands.js";
 import { isDefinition } from "../graph/definitions.js";
@@ -25,6 +24,7 @@ import {
 } from "../graph/queries.js";
 import { toGraphEdge, toGraphNode } from "../graph/records.js";
 import { idsLeft, needsAll, selectNodes } from "../graph/select-nodes.js";
+import { inspectContent } from "../integrity/inspect-content.js";
 import { STORAGE_LIMITS } from "../limits.js";
 import { OfflineWrites, ownedByLog, toOperationResult } from "../offline-writes.js";
 import { StateEngine } from "../state-engine.js";

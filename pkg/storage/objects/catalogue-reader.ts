@@ -1,8 +1,8 @@
 import { type LogIndex, toLogIndex } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
-import { ContentTotals } from "../content/inspect-content.js";
 import type { Page } from "../graph/graph.js";
 import { afterOf, checkLimit, toPage } from "../graph/queries.js";
+import { ContentTotals } from "../integrity/inspect-content.js";
 import { type Connection, limitedBy, type Statement } from "../sqlite/connection.js";
 import { readState } from "../sqlite/schema.js";
 import type {

@@ -1,11 +1,11 @@
 import type { ContentRecord } from "../../replication/ports/index.js";
-import { checkThings } from "../content/check-things.js";
+import { checkThings } from "../integrity/check-things.js";
 import {
   type ContentShape,
   type ContentSource,
   ContentTotals,
   inspectContent,
-} from "../content/inspect-content.js";
+} from "../integrity/inspect-content.js";
 import type { Connection, Statement } from "../sqlite/connection.js";
 import type { Repaired, SqliteModel } from "../sqlite/model.js";
 import { SqliteRows } from "../sqlite/sqlite-rows.js";

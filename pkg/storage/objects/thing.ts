@@ -1,5 +1,5 @@
 import type { JsonValue } from "../../base/index.js";
-import type { ContentShape } from "../content/inspect-content.js";
+import type { ContentShape } from "../integrity/inspect-content.js";
 import {
   type ObjectRecord,
   objectHash,

@@ -1,8 +1,8 @@
 import { NO_POSITION } from "../../base/index.js";
 import type { ContentCheck } from "../../replication/ports/index.js";
-import { type Findings, noFindings, noteDamage } from "../content/check-things.js";
-import type { Pause } from "../content/inspect-content.js";
 import { changesFloor } from "../graph/queries.js";
+import { type Findings, noFindings, noteDamage } from "../integrity/check-things.js";
+import type { Pause } from "../integrity/inspect-content.js";
 import type { EngineState, StateRules } from "../state-engine.js";
 import type { Connection } from "./connection.js";
 import type { SqliteModel } from "./model.js";

@@ -11,7 +11,7 @@ import type {
   ContentQuery,
   ContentSums,
 } from "../../replication/ports/index.js";
-import { prefixHash } from "../content/inspect-content.js";
+import { prefixHash } from "../integrity/inspect-content.js";
 import { STORAGE_LIMITS } from "../limits.js";
 import { createMemoryStorage } from "../memory/memory-storage.js";
 import { openSqliteStorage } from "../open-sqlite-storage.js";

@@ -1,6 +1,6 @@
-import { checkThings } from "../content/check-things.js";
-import { inspectContent } from "../content/inspect-content.js";
 import { GraphRules } from "../graph/graph-rules.js";
+import { checkThings } from "../integrity/check-things.js";
+import { inspectContent } from "../integrity/inspect-content.js";
 import { workOf } from "./index-entries.js";
 import type { SqliteModel } from "./model.js";
 import { repairStore } from "./repair.js";

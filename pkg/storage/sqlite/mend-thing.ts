@@ -1,9 +1,9 @@
 import { hash } from "node:crypto";
 import type { JsonValue } from "../../base/index.js";
 import { canonicalText } from "../canonical.js";
-import { findOneBit, isOneBitOff } from "../content/one-bit.js";
 import type { GraphEdge, GraphNode } from "../graph/graph.js";
 import { edgeRecord, nodeRecord } from "../graph/records.js";
+import { findOneBit, isOneBitOff } from "../integrity/one-bit.js";
 import type { Connection } from "./connection.js";
 import { isSoundRow, nextRow } from "./sqlite-rows.js";
 import { spacesOf, tableOfSpace } from "./table-rows.js";

@@ -1,7 +1,7 @@
 import { NO_POSITION } from "../../base/index.js";
 import { type ContentCheck, nameOfKey } from "../../replication/ports/index.js";
-import { findOneBit } from "../content/one-bit.js";
 import { isDamage } from "../damage.js";
+import { findOneBit } from "../integrity/one-bit.js";
 import { type Connection, openConnection } from "./connection.js";
 import { mendThing } from "./mend-thing.js";
 import { mendState } from "./schema.js";

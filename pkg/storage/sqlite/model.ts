@@ -5,8 +5,8 @@ import type {
   ContentSums,
   RegionLog,
 } from "../../replication/ports/index.js";
-import type { Findings } from "../content/check-things.js";
-import type { Pause } from "../content/inspect-content.js";
+import type { Findings } from "../integrity/check-things.js";
+import type { Pause } from "../integrity/inspect-content.js";
 import type { Counts, StateRules } from "../state-engine.js";
 import type { Connection } from "./connection.js";
 

@@ -1,6 +1,6 @@
 import { type ContentRecord, StateMachineError } from "../../replication/ports/index.js";
-import { ContentTotals } from "../content/inspect-content.js";
-import { fromValue, hashOf, keyOf, parseKey, type Thing } from "../content/thing.js";
+import { ContentTotals } from "../integrity/inspect-content.js";
+import { fromValue, hashOf, keyOf, parseKey, type Thing } from "../integrity/thing.js";
 import type { Connection } from "./connection.js";
 import type { Repaired } from "./model.js";
 import { SqliteContent } from "./sqlite-content.js";

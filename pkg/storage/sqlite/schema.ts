@@ -1,8 +1,8 @@
 import { crc32 } from "node:zlib";
 import { StateMachineError } from "../../replication/ports/index.js";
-import { findOneBit } from "../content/one-bit.js";
 import { damaged } from "../damage.js";
 import { LEVEL_FIRST, LEVEL_NEWEST } from "../format-level.js";
+import { findOneBit } from "../integrity/one-bit.js";
 import { type EngineState, type StateRules, toPosition } from "../state-engine.js";
 import type { Connection, Statement } from "./connection.js";
 import type { SqliteModel } from "./model.js";

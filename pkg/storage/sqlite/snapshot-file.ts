@@ -9,8 +9,8 @@ import {
   StateMachineError,
 } from "../../replication/ports/index.js";
 import { syncDirectoryNow, syncFileNow } from "../../runtime/node/index.js";
-import type { Pause } from "../content/inspect-content.js";
 import { assertSound } from "../damage.js";
+import type { Pause } from "../integrity/inspect-content.js";
 import type { StateRules } from "../state-engine.js";
 import { checkStore } from "./check-store.js";
 import { type Connection, openConnection } from "./connection.js";

@@ -1,8 +1,8 @@
 import { compareUtf8 } from "../../base/index.js";
-import type { ContentSource } from "../content/inspect-content.js";
-import { graphShape, parseKey, type Thing, type ThingKind } from "../content/thing.js";
 import { damaged, isDamagedFile } from "../damage.js";
 import type { EdgeRecord, IndexRecord, NodeRecord } from "../graph/records.js";
+import type { ContentSource } from "../integrity/inspect-content.js";
+import { graphShape, parseKey, type Thing, type ThingKind } from "../integrity/thing.js";
 import type { AppliedRow } from "../state-engine.js";
 import { type RowRecord, rowId } from "../tables/row.js";
 import type { Connection, Statement } from "./connection.js";

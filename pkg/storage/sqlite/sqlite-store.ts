@@ -1,7 +1,6 @@
 import { invariant } from "../../base/index.js";
 import { nameOfKey } from "../../replication/ports/index.js";
 import { valueKey } from "../canonical.js";
-import type { ParsedKey, Thing } from "../content/thing.js";
 import {
   definitionOf,
   hasSameEntries,
@@ -21,6 +20,7 @@ import {
   soundIndex,
   soundNode,
 } from "../graph/records.js";
+import type { ParsedKey, Thing } from "../integrity/thing.js";
 import { replaceRow } from "../tables/replace-row.js";
 import { BatchedInsert } from "./batched-insert.js";
 import { type Connection, limitedBy, type Statement } from "./connection.js";

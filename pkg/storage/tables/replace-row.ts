@@ -1,4 +1,4 @@
-import type { Thing } from "../content/thing.js";
+import type { Thing } from "../integrity/thing.js";
 import type { RowStore } from "./row-store.js";
 
 /** Puts a row in its place whatever is there. @param id - see `rowId` */

@@ -1,7 +1,7 @@
 import { invariant } from "../../base/index.js";
-import { regionModel } from "../regions/region-model.js";
-import { RegionFileReader } from "../regions/region-reader.js";
-import { REGION_RULES } from "../regions/rules.js";
+import { regionModel } from "../crdt/region-model.js";
+import { RegionFileReader } from "../crdt/region-reader.js";
+import { REGION_RULES } from "../crdt/rules.js";
 import type { Connection } from "../sqlite/connection.js";
 import { graphModel } from "../sqlite/graph-model.js";
 import type { SqliteModel } from "../sqlite/model.js";

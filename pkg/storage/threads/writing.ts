@@ -10,11 +10,11 @@ import type {
 } from "../../replication/ports/index.js";
 import type { Logger } from "../../runtime/index.js";
 import { systemTimers } from "../../runtime/node/index.js";
+import { RegionalRules } from "../crdt/regional-rules.js";
 import { unlessDamaged } from "../damage.js";
 import type { DecodedCommand } from "../graph/commands.js";
 import type { OperationResult } from "../graph/graph.js";
 import { toOperationResult } from "../offline-writes.js";
-import { RegionalRules } from "../regions/regional-rules.js";
 import { latestRegionLog } from "../sqlite/region-log.js";
 import type { GraphCommandRules } from "../sqlite/single-storage.js";
 import {

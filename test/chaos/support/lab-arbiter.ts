@@ -4,9 +4,9 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { Pool } from "undici";
-import { etcdProgram } from "../../process/support/etcd-program.js";
-import { type Nornicd, startNornicd } from "../../process/support/nornicd.js";
-import { realTime } from "../../process/support/real-time.js";
+import { etcdProgram } from "../../harness/etcd-program.js";
+import { type Nornicd, startNornicd } from "../../harness/nornicd.js";
+import { realTime } from "../../harness/real-time.js";
 import type { ArbiterProcess } from "./ha-pair.js";
 import type { NetworkLab, Place } from "./network-lab.js";
 

@@ -5,8 +5,8 @@ import { availableParallelism, loadavg } from "node:os";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { freePorts } from "../../../cmd/testing/free-ports.js";
-import { ask } from "../../process/support/ask.js";
-import { ROOT } from "../../process/support/nornicd.js";
+import { ask } from "../../harness/ask.js";
+import { ROOT } from "../../harness/nornicd.js";
 
 const RULES = path.join(ROOT, "examples/monitoring/nornicdb.rules.yml");
 const LOOK_MS = 500;

@@ -5,7 +5,7 @@ import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Pool } from "undici";
 import { freePorts } from "../../../cmd/testing/free-ports.js";
-import { type Exit, type Nornicd, startNornicd } from "../../process/support/nornicd.js";
+import { type Exit, type Nornicd, startNornicd } from "../../harness/nornicd.js";
 import type { NetworkLab } from "./network-lab.js";
 
 /** The `replication` part of `/health`, as far as it is looked at here. */

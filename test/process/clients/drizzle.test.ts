@@ -16,7 +16,7 @@ import {
 } from "drizzle-orm/pg-core";
 import pg from "pg";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { arrived, type Database, startDatabase } from "../support/sql-database.js";
+import { arrived, type Database, startDatabase } from "../../harness/sql-database.js";
 
 const writers = pgTable("writers", {
   id: integer("id").primaryKey().generatedAlwaysAsIdentity(),

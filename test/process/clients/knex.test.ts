@@ -1,6 +1,6 @@
 import knex, { type Knex } from "knex";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { arrived, type Database, startDatabase } from "../support/sql-database.js";
+import { arrived, type Database, startDatabase } from "../../harness/sql-database.js";
 
 interface Shop {
   readonly id?: number;

@@ -2,7 +2,7 @@ import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import postgres from "postgres";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { arrived, type Database, startDatabase } from "../support/sql-database.js";
+import { arrived, type Database, startDatabase } from "../../harness/sql-database.js";
 
 /** Numbers of 64 bits as they are. */
 const types = { bigint: postgres.BigInt };

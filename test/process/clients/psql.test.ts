@@ -4,8 +4,8 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { isInstalled } from "../support/installed.js";
-import { arrived, type Database, startDatabase } from "../support/sql-database.js";
+import { isInstalled } from "../../harness/installed.js";
+import { arrived, type Database, startDatabase } from "../../harness/sql-database.js";
 
 const run = promisify(execFile);
 const folder = mkdtempSync(path.join(tmpdir(), "psql-"));

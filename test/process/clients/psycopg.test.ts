@@ -1,8 +1,8 @@
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { isInstalled } from "../support/installed.js";
-import { type Database, startDatabase } from "../support/sql-database.js";
+import { isInstalled } from "../../harness/installed.js";
+import { type Database, startDatabase } from "../../harness/sql-database.js";
 
 const run = promisify(execFile);
 /** Debian's packages belong to this one. */

@@ -1,6 +1,6 @@
 import { DataTypes, Op, QueryTypes, Sequelize } from "sequelize";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { arrived, type Database, startDatabase } from "../support/sql-database.js";
+import { arrived, type Database, startDatabase } from "../../harness/sql-database.js";
 
 let database: Database;
 let db: Sequelize;

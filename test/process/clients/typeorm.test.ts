@@ -11,7 +11,7 @@ import {
   TableForeignKey,
 } from "typeorm";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { arrived, type Database, startDatabase } from "../support/sql-database.js";
+import { arrived, type Database, startDatabase } from "../../harness/sql-database.js";
 
 interface Author {
   id: number;

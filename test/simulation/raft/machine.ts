@@ -16,8 +16,8 @@ import {
 import { type LogFields, type Logger, noMetrics } from "../../../pkg/runtime/index.js";
 import { ProcessNetwork } from "../../../pkg/simulation/process-network.js";
 import { keysOfCommand } from "../../../pkg/storage/index.js";
-import { openSegmentedLog } from "../../../pkg/storage/log/index.js";
 import { type ClusterTransport, createTransport } from "../../../pkg/transport/index.js";
+import { openSegmentedLog } from "../../../pkg/wal/index.js";
 import { openDirectChannel } from "../../../pkg/wiring/direct-channel.js";
 import {
   type NodeTime,

@@ -3,7 +3,7 @@ import {
   type StreamRules,
 } from "../../../pkg/replication/multi-region/core/index.js";
 import { RULES, type Rules } from "../../../pkg/replication/raft/index.js";
-import { REGION_RULES, type RegionRules } from "../../../pkg/storage/regions/rules.js";
+import { REGION_RULES, type RegionRules } from "../../../pkg/storage/crdt/rules.js";
 
 /** What lies between the region's core, its raft and its clients, as decisions that can be wrong. */
 export interface BindingRules {

@@ -1,6 +1,6 @@
 import type { JsonValue, RegionId } from "../../../pkg/base/index.js";
+import { encodeRegionOperation } from "../../../pkg/storage/crdt/region-commands.js";
 import { encodeOperations, type Operation } from "../../../pkg/storage/index.js";
-import { encodeRegionOperation } from "../../../pkg/storage/regions/region-commands.js";
 import type { SeededRandom } from "../../support/index.js";
 import { Violation } from "../cores/violation.js";
 import type { BindingRules } from "./binding.js";

@@ -1,10 +1,10 @@
 import type { JsonValue, RegionId } from "../../../pkg/base/index.js";
 import { canonicalText } from "../../../pkg/storage/canonical.js";
-import type { Change, ThingChange } from "../../../pkg/storage/regions/change.js";
-import { parseChange } from "../../../pkg/storage/regions/change-text.js";
-import { closedName } from "../../../pkg/storage/regions/closed-conflicts.js";
-import type { Image } from "../../../pkg/storage/regions/conflict-resolver.js";
-import { compareStamps } from "../../../pkg/storage/regions/stamp.js";
+import type { Change, ThingChange } from "../../../pkg/storage/crdt/change.js";
+import { parseChange } from "../../../pkg/storage/crdt/change-text.js";
+import { closedName } from "../../../pkg/storage/crdt/closed-conflicts.js";
+import type { Image } from "../../../pkg/storage/crdt/conflict-resolver.js";
+import { compareStamps } from "../../../pkg/storage/crdt/stamp.js";
 import { LARGEST } from "../regions/command-world.js";
 import { pureOutcome } from "../regions/pure-outcome.js";
 import { COUNTER } from "./clients.js";

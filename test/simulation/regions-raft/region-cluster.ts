@@ -1,8 +1,8 @@
 import type { NodeId, RegionId } from "../../../pkg/base/index.js";
 import type { ApplyResult, Entry } from "../../../pkg/replication/ports/index.js";
 import type { RaftEffect } from "../../../pkg/replication/raft/index.js";
-import type { RegionSettings } from "../../../pkg/storage/regions/region-settings.js";
-import type { VersionVector } from "../../../pkg/storage/regions/version-vector.js";
+import type { RegionSettings } from "../../../pkg/storage/crdt/region-settings.js";
+import type { VersionVector } from "../../../pkg/storage/crdt/version-vector.js";
 import { type SeededRandom, seededRandom } from "../../support/index.js";
 import { Violation } from "../cores/violation.js";
 import type { Application } from "../raft-core/application.js";

@@ -10,11 +10,11 @@ import {
   type RegionState,
 } from "../../../pkg/replication/multi-region/core/index.js";
 import { toProposed } from "../../../pkg/replication/multi-region/to-proposed.js";
+import type { Conflict } from "../../../pkg/storage/crdt/conflict.js";
+import { encodeRegionOperation } from "../../../pkg/storage/crdt/region-commands.js";
+import type { Region } from "../../../pkg/storage/crdt/region-record.js";
+import type { VersionVector } from "../../../pkg/storage/crdt/version-vector.js";
 import { encodeOperations, type Operation } from "../../../pkg/storage/index.js";
-import type { Conflict } from "../../../pkg/storage/regions/conflict.js";
-import { encodeRegionOperation } from "../../../pkg/storage/regions/region-commands.js";
-import type { Region } from "../../../pkg/storage/regions/region-record.js";
-import type { VersionVector } from "../../../pkg/storage/regions/version-vector.js";
 import type { SimNode } from "../raft-core/sim-node.js";
 import type { MemoryRegion } from "../regions/memory-region.js";
 import type { SimRules } from "./binding.js";

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import type { RegionRules } from "../../../pkg/storage/regions/rules.js";
+import type { RegionRules } from "../../../pkg/storage/crdt/rules.js";
 import { type CommandOptions, CommandWorld, LARGEST } from "./command-world.js";
 
 /** Histories of each strategy; 10000 is the full size. */

@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
 import type { JsonValue } from "../../../pkg/base/index.js";
 import { canonicalText } from "../../../pkg/storage/canonical.js";
-import type { Strategy } from "../../../pkg/storage/regions/conflict-resolver.js";
-import type { RegionRules } from "../../../pkg/storage/regions/rules.js";
+import type { Strategy } from "../../../pkg/storage/crdt/conflict-resolver.js";
+import type { RegionRules } from "../../../pkg/storage/crdt/rules.js";
 import { findProblems, unlisted } from "./judge.js";
 import { RegionsWorld, type WorldOptions } from "./regions-world.js";
 

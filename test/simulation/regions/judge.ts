@@ -1,7 +1,7 @@
 import type { JsonValue } from "../../../pkg/base/index.js";
 import { canonicalText } from "../../../pkg/storage/canonical.js";
-import type { RegionState } from "../../../pkg/storage/regions/region-state.js";
-import { compareStamps } from "../../../pkg/storage/regions/stamp.js";
+import type { RegionState } from "../../../pkg/storage/crdt/region-state.js";
+import { compareStamps } from "../../../pkg/storage/crdt/stamp.js";
 import { type Expected, Oracle } from "./oracle.js";
 import { DRIFT_MS_MAX, KEYS, outcomeOf, type RegionsWorld } from "./regions-world.js";
 

@@ -1,22 +1,22 @@
 import { compareUtf8, type RegionId } from "../../../pkg/base/index.js";
 import { ReplicationError } from "../../../pkg/replication/errors.js";
 import type { ApplyResult, Digest, Entry } from "../../../pkg/replication/ports/index.js";
-import { definitionOf, isDefinition } from "../../../pkg/storage/graph/definitions.js";
-import type { IndexRecord } from "../../../pkg/storage/graph/records.js";
-import { MemoryStore } from "../../../pkg/storage/memory/memory-store.js";
-import type { Conflict } from "../../../pkg/storage/regions/conflict.js";
-import type { Image, Resolver } from "../../../pkg/storage/regions/conflict-resolver.js";
-import { CONFLICT_MARKS, openConflictsOf } from "../../../pkg/storage/regions/open-conflicts.js";
-import { openSession, type RegionalOptions } from "../../../pkg/storage/regions/open-session.js";
-import type { Region } from "../../../pkg/storage/regions/region-record.js";
+import type { Conflict } from "../../../pkg/storage/crdt/conflict.js";
+import type { Image, Resolver } from "../../../pkg/storage/crdt/conflict-resolver.js";
+import { CONFLICT_MARKS, openConflictsOf } from "../../../pkg/storage/crdt/open-conflicts.js";
+import { openSession, type RegionalOptions } from "../../../pkg/storage/crdt/open-session.js";
+import type { Region } from "../../../pkg/storage/crdt/region-record.js";
 import type {
   ChangeRun,
   RegionStore,
   TextRecord,
   ThingPlace,
-} from "../../../pkg/storage/regions/region-store.js";
-import { RegionalRules } from "../../../pkg/storage/regions/regional-rules.js";
-import type { RegionRules } from "../../../pkg/storage/regions/rules.js";
+} from "../../../pkg/storage/crdt/region-store.js";
+import { RegionalRules } from "../../../pkg/storage/crdt/regional-rules.js";
+import type { RegionRules } from "../../../pkg/storage/crdt/rules.js";
+import { definitionOf, isDefinition } from "../../../pkg/storage/graph/definitions.js";
+import type { IndexRecord } from "../../../pkg/storage/graph/records.js";
+import { MemoryStore } from "../../../pkg/storage/memory/memory-store.js";
 import { StateEngine } from "../../../pkg/storage/state-engine.js";
 import { definitionLine } from "./schema-model.js";
 

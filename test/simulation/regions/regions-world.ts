@@ -1,14 +1,14 @@
 import { type JsonValue, parseRegionId, type RegionId } from "../../../pkg/base/index.js";
 import { canonicalText } from "../../../pkg/storage/canonical.js";
-import type { Change } from "../../../pkg/storage/regions/change.js";
-import { changeText, parseChange } from "../../../pkg/storage/regions/change-text.js";
-import { closedName } from "../../../pkg/storage/regions/closed-conflicts.js";
-import type { Image, Strategy } from "../../../pkg/storage/regions/conflict-resolver.js";
-import { MemoryThings } from "../../../pkg/storage/regions/memory-things.js";
-import { RegionState } from "../../../pkg/storage/regions/region-state.js";
-import { type Choice, resolveConflict } from "../../../pkg/storage/regions/resolve-conflict.js";
-import { REGION_RULES, type RegionRules } from "../../../pkg/storage/regions/rules.js";
-import { type ThingWrite, writeBetween } from "../../../pkg/storage/regions/write-change.js";
+import type { Change } from "../../../pkg/storage/crdt/change.js";
+import { changeText, parseChange } from "../../../pkg/storage/crdt/change-text.js";
+import { closedName } from "../../../pkg/storage/crdt/closed-conflicts.js";
+import type { Image, Strategy } from "../../../pkg/storage/crdt/conflict-resolver.js";
+import { MemoryThings } from "../../../pkg/storage/crdt/memory-things.js";
+import { RegionState } from "../../../pkg/storage/crdt/region-state.js";
+import { type Choice, resolveConflict } from "../../../pkg/storage/crdt/resolve-conflict.js";
+import { REGION_RULES, type RegionRules } from "../../../pkg/storage/crdt/rules.js";
+import { type ThingWrite, writeBetween } from "../../../pkg/storage/crdt/write-change.js";
 import { type SeededRandom, seededRandom } from "../../support/index.js";
 
 export interface WorldOptions {

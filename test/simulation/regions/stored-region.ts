@@ -3,14 +3,14 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type JsonValue, NO_POSITION, type RegionId } from "../../../pkg/base/index.js";
 import type { ApplyResult, Entry } from "../../../pkg/replication/ports/index.js";
+import { encodeRegionOperation } from "../../../pkg/storage/crdt/region-commands.js";
+import type { Region } from "../../../pkg/storage/crdt/region-record.js";
+import type { RegionSettings } from "../../../pkg/storage/crdt/region-settings.js";
 import { encodeOperations, type Operation } from "../../../pkg/storage/index.js";
 import {
   openRegionStorage,
   type SingleThreadRegion,
 } from "../../../pkg/storage/open-region-storage.js";
-import { encodeRegionOperation } from "../../../pkg/storage/regions/region-commands.js";
-import type { Region } from "../../../pkg/storage/regions/region-record.js";
-import type { RegionSettings } from "../../../pkg/storage/regions/region-settings.js";
 import { Entries } from "../../contract/index.js";
 import type { SeededRandom } from "../../support/index.js";
 import { definitionLine } from "./schema-model.js";

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { type JsonValue, parseRegionId, type RegionId } from "../../../pkg/base/index.js";
-import { closedName } from "../../../pkg/storage/regions/closed-conflicts.js";
+import { closedName } from "../../../pkg/storage/crdt/closed-conflicts.js";
 import { type SeededRandom, seededRandom } from "../../support/index.js";
 import { pureOutcome, type RegionOutcome } from "./pure-outcome.js";
 import { NODE_IDS, randomOperations } from "./random-operations.js";

@@ -10,8 +10,8 @@ import {
   type StreamRules,
 } from "../../../pkg/replication/multi-region/core/index.js";
 import type { ApplyResult, Entry } from "../../../pkg/replication/ports/index.js";
-import type { Region } from "../../../pkg/storage/regions/region-record.js";
-import type { RegionRules } from "../../../pkg/storage/regions/rules.js";
+import type { Region } from "../../../pkg/storage/crdt/region-record.js";
+import type { RegionRules } from "../../../pkg/storage/crdt/rules.js";
 import { MemoryRegion } from "./memory-region.js";
 
 export type Carried = Exclude<RegionEffect, { readonly kind: "load" | "note" }>;

@@ -13,10 +13,10 @@ import {
   toChangesFrame,
 } from "../../../pkg/replication/multi-region/wire/index.js";
 import type { ApplyResult } from "../../../pkg/replication/ports/index.js";
+import { closedName } from "../../../pkg/storage/crdt/closed-conflicts.js";
+import { encodeRegionOperation } from "../../../pkg/storage/crdt/region-commands.js";
+import { REGION_RULES, type RegionRules } from "../../../pkg/storage/crdt/rules.js";
 import { encodeOperations } from "../../../pkg/storage/index.js";
-import { closedName } from "../../../pkg/storage/regions/closed-conflicts.js";
-import { encodeRegionOperation } from "../../../pkg/storage/regions/region-commands.js";
-import { REGION_RULES, type RegionRules } from "../../../pkg/storage/regions/rules.js";
 import { type SeededRandom, seededRandom } from "../../support/index.js";
 import { pureOutcome, type RegionOutcome } from "./pure-outcome.js";
 import { randomOperations } from "./random-operations.js";

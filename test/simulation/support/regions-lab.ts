@@ -38,8 +38,8 @@ import {
   type Operation,
   openRegionStorage,
 } from "../../../pkg/storage/index.js";
-import { openSegmentedLog } from "../../../pkg/storage/log/index.js";
 import { createTransport } from "../../../pkg/transport/index.js";
+import { openSegmentedLog } from "../../../pkg/wal/index.js";
 import { openDirectChannel } from "../../../pkg/wiring/direct-channel.js";
 import {
   type NodeTime,

@@ -12,7 +12,7 @@ import {
   encodeOperations,
   type Operation,
 } from "../../../pkg/storage/index.js";
-import { openSegmentedLog } from "../../../pkg/storage/log/index.js";
+import { openSegmentedLog } from "../../../pkg/wal/index.js";
 import { openDirectChannel } from "../../../pkg/wiring/direct-channel.js";
 import { onlyDeletes } from "../../../pkg/wiring/open-host.js";
 import type { NodeTime, SimDisk, VirtualTime } from "../../support/index.js";

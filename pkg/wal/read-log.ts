@@ -1,0 +1,51 @@
+import type { Entry, LogStore } from "../replication/ports/index.js";
+import { EntryReader, type Gathering } from "./entry-reader.js";
+import type { LogPlace } from "./inspect.js";
+import { LOG_LIMITS } from "./limits.js";
+import { assertNoDamage, listSegments, type Segment, walkLog } from "./walk-log.js";
+
+/** A log as recovery would leave it. */
+export interface LogView
+  extends Pick<LogStore, "base" | "last" | "hardState" | "outline" | "read"> {
+  /** The entries after `index` that the log still holds, in batches of bounded size. */
+  batchesAfter(index: number): Iterable<readonly Entry[]>;
+}
+
+/**
+ * Reads a log without locking, recovering or otherwise writing it. A missing log reads as empty.
+ * @param clusterId - missing: the log of any cluster is accepted
+ * @throws LogError `LOG_DAMAGED` | `LOG_FOREIGN`, as opening it would
+ */
+export function readLog({ directory, fileSystem }: LogPlace, clusterId?: string): LogView {
+  const segments = fileSystem.exists(directory) ? listSegments(fileSystem, directory) : [];
+  const identity = clusterId === undefined ? undefined : { clusterId, group: 0 };
+  const walk = walkLog(fileSystem, segments, identity);
+  assertNoDamage(walk);
+  const { map, hardState } = walk;
+  const nameOf = (sequence: number) =>
+    (segments.find((segment) => segment.sequence === sequence) as Segment).name;
+  function* batches(from: number, to: number, bytesMax: number): Iterable<Entry[]> {
+    const reader = new EntryReader(fileSystem, directory, nameOf);
+    try {
+      for (let next = Math.max(from, map.base.index + 1); next <= to; ) {
+        const batch: Gathering = { entries: [], bytesLeft: bytesMax };
+        reader.gather(map, next, to, batch);
+        next += batch.entries.length;
+        yield batch.entries;
+      }
+    } finally {
+      reader.forget();
+    }
+  }
+  return {
+    base: map.base,
+    last: map.last,
+    hardState,
+    outline: () => map.outline(),
+    read: (from, to, bytesMax) => {
+      const [first = []] = batches(from, Math.min(to, map.lastIndex), bytesMax);
+      return first;
+    },
+    batchesAfter: (index) => batches(index + 1, map.lastIndex, LOG_LIMITS.scanBytes),
+  };
+}

@@ -1,0 +1,58 @@
+import { generate } from "selfsigned";
+import type { TlsOptions } from "../../pkg/runtime/index.js";
+
+export interface Authority {
+  readonly cert: string;
+  readonly key: string;
+}
+
+export async function makeAuthority(name: string): Promise<Authority> {
+  const { cert, private: key } = await generate([{ name: "commonName", value: name }], {
+    keyType: "ec",
+    algorithm: "sha256",
+    extensions: [
+      { name: "basicConstraints", cA: true, critical: true },
+      { name: "keyUsage", keyCertSign: true, cRLSign: true, critical: true },
+    ],
+  });
+  return { cert, key };
+}
+
+/** A certificate for 127.0.0.1 with these names, the first of which is its subject's, signed by the authority. */
+export async function certify(
+  authority: Authority,
+  name: string | readonly string[],
+  uri?: string,
+  subject: "CommonName" | "none" = "CommonName",
+): Promise<TlsOptions> {
+  const names = [name].flat() as readonly string[];
+  const attributes =
+    subject === "none"
+      ? [{ name: "organizationName", value: "nodes" }]
+      : [{ name: "commonName", value: names[0] as string }];
+  const { cert, private: key } = await generate(attributes, {
+    keyType: "ec",
+    algorithm: "sha256",
+    ca: authority,
+    extensions: [
+      { name: "basicConstraints", cA: false, critical: true },
+      { name: "keyUsage", digitalSignature: true, critical: true },
+      { name: "extKeyUsage", serverAuth: true, clientAuth: true },
+      {
+        name: "subjectAltName",
+        altNames: [
+          ...names.map((value) => ({ type: 2 as const, value })),
+          { type: 7, ip: "127.0.0.1" },
+          ...(uri === undefined ? [] : [{ type: 6 as const, value: uri }]),
+        ],
+      },
+    ],
+  });
+  return {
+    certificate: cert,
+    key,
+    authority: authority.cert,
+    verifyPeer: true,
+    minVersion: "TLSv1.3",
+  };
+}

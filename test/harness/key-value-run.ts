@@ -1,0 +1,59 @@
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import path from "node:path";
+import { createInterface } from "node:readline";
+import { expect, onTestFinished } from "vitest";
+import type { Health } from "../../pkg/api/index.js";
+import { clusterEnvironments, type Environment } from "./embedded-cluster.js";
+import { ROOT } from "./nornicd.js";
+
+const PROGRAM = path.join(ROOT, "dist/lib/own-key-value-load.js");
+
+function startNode(env: Environment) {
+  const child = spawn(process.execPath, [PROGRAM], { env, stdio: ["pipe", "pipe", "inherit"] });
+  const exited = once(child, "exit");
+  const kill = async () => {
+    child.kill("SIGKILL");
+    await exited;
+  };
+  onTestFinished(kill);
+  const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
+  const request = async <T>(body: object): Promise<T> => {
+    child.stdin.write(`${JSON.stringify(body)}\n`);
+    return JSON.parse((await lines.next()).value);
+  };
+  return { kill, request };
+}
+
+/**
+ * Writes distinct keys through the nodes of a raft cluster in turn, kills all three, restarts them
+ * and expects every write exactly once on each.
+ * @returns the largest log that any node had between two rounds, and the timings
+ */
+export async function writeKillAndCount(writes: number, rounds: number, settings: Environment) {
+  const environments = await clusterEnvironments("raft", settings);
+  const nodes = environments.map(startNode);
+  const largest = { logEntries: 0, logBytes: 0 };
+  const startMs = performance.now();
+  for (let round = 0; round < rounds; round += 1) {
+    const [from, to] = [round, round + 1].map((at) => Math.floor((at * writes) / rounds));
+    await nodes[round % nodes.length]?.request({ op: "write", from, to });
+    for (const node of nodes) {
+      const { lastIndex, firstIndex, logBytes } = await node.request<Health>({ op: "health" });
+      largest.logEntries = Math.max(largest.logEntries, lastIndex - firstIndex + 1);
+      largest.logBytes = Math.max(largest.logBytes, logBytes);
+    }
+  }
+  const writeMs = performance.now() - startMs;
+  for (const node of nodes) {
+    const firstIndex = async () => (await node.request<Health>({ op: "health" })).firstIndex;
+    await expect.poll(firstIndex, { timeout: 60_000 }).toBeGreaterThan(1);
+  }
+  await Promise.all(nodes.map((node) => node.kill()));
+  const killedMs = performance.now();
+  const counts = environments.map((env) => startNode(env).request({ op: "count", to: writes }));
+  expect(await Promise.all(counts)).toEqual(
+    nodes.map(() => ({ present: writes, revision: writes })),
+  );
+  return { ...largest, writeMs, restartMs: performance.now() - killedMs };
+}

@@ -1,0 +1,12 @@
+/** The package as it is built: from sources there is no file that a thread could run. */
+const built = (name: string) =>
+  import(new URL(`../../../dist/lib/${name}.js`, import.meta.url).href);
+
+export const {
+  createReplicator,
+  loadConfig,
+  openGraph,
+  openReplicator,
+  openStateMachine,
+}: typeof import("../../pkg/api/index.js") = await built("index");
+export const storage: typeof import("../../pkg/api/storage.js") = await built("storage");

@@ -1,0 +1,371 @@
+import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import path from "node:path";
+import { Agent, request } from "undici";
+import { expect } from "vitest";
+import { freePorts } from "../../cmd/testing/free-ports.js";
+import { ask } from "./ask.js";
+import { type Authority, certify, makeAuthority } from "./certificates.js";
+import { runNode } from "./ended.js";
+import { HaPair } from "./ha-pair.js";
+import { Machines } from "./machines.js";
+import type { CodeBlock } from "./markdown.js";
+import { NORNICCTL, type Nornicd, startNornicd } from "./nornicd.js";
+import { RaftCluster, until } from "./raft-cluster.js";
+import { RegionsCluster } from "./regions-cluster.js";
+import { type Place, Runbook } from "./runbook.js";
+import { Writer } from "./writer.js";
+
+const PAGE = "docs/operations/live-changes.md";
+const NOBODY: Authority = { cert: "", key: "" };
+const OLD_SECRET = "the secret of last year";
+
+type Environment = Readonly<Record<string, string>>;
+
+/** Nodes that run together in one of the modes. */
+interface Fleet {
+  start(id: string): Promise<Nornicd>;
+  /** Resolves once writes are taken, and all that belongs together is in touch. */
+  ready(): Promise<unknown>;
+  /** Kills the node that takes writes, and does what this mode asks an operator to do then. */
+  failOver(token: string): Promise<unknown>;
+  close(): Promise<unknown>;
+}
+
+export interface Kind {
+  readonly name: string;
+  readonly ids: readonly string[];
+  /** The nodes that clients write to, by those that hold the same data. */
+  readonly clients: readonly (readonly string[])[];
+  /** Commands with these words are not for such nodes. */
+  readonly without: RegExp;
+  make(folder: string, settings: (id: string) => Environment): Promise<Fleet>;
+}
+
+/** It has no others, so certificates are those that its clients see. */
+const ALONE: Kind = {
+  name: "a node alone",
+  ids: ["n1"],
+  clients: [["n1"]],
+  without: /secret|ca\.pem|journalctl|failover/,
+  make: async (folder, more) => {
+    const dataDir = path.join(folder, "store");
+    let node: Nornicd | undefined;
+    const start = async () => {
+      node = await startNornicd({ dataDir, environment: more("n1") });
+      return node;
+    };
+    return {
+      start,
+      ready: async () => {},
+      failOver: async () => node?.kill("SIGKILL").then(start),
+      close: async () => node?.kill("SIGKILL"),
+    };
+  },
+};
+
+/** What an operator has who sets nothing: shorter times make failovers of a busy machine's pauses. */
+const DEFAULT_PAIR = {
+  NORNICDB_CLUSTER_HA_HEARTBEAT_MS: "1000",
+  NORNICDB_CLUSTER_HA_FAILOVER_TIMEOUT: "5s",
+  NORNICDB_CLUSTER_HA_LEASE_TTL: "3s",
+  NORNICDB_CLUSTER_HA_RECONNECT_INTERVAL: "200ms",
+  NORNICDB_CLUSTER_HA_MAX_RECONNECT_BACKOFF: "5s",
+};
+const DEFAULT_REGIONS = {
+  NORNICDB_CLUSTER_RAFT_ELECTION_TIMEOUT: "1s",
+  NORNICDB_CLUSTER_RAFT_HEARTBEAT_TIMEOUT: "100ms",
+  NORNICDB_CLUSTER_RAFT_LEADER_LEASE_TIMEOUT: "500ms",
+  NORNICDB_CLUSTER_CROSS_REGION_BATCH_TIMEOUT: "100ms",
+};
+
+function pairOf(witness: boolean): Kind {
+  return {
+    name: witness ? "a pair with a witness" : "a pair without an arbiter",
+    ids: witness ? ["w", "a", "b"] : ["a", "b"],
+    clients: [["a", "b"]],
+    without: /^$/,
+    make: async (folder, more) => {
+      const environment = DEFAULT_PAIR;
+      const pair = await HaPair.make(folder, { named: true, witness, environment, more });
+      const boot: Readonly<Record<string, () => Promise<Nornicd>>> = {
+        w: async () => pair.node("w"),
+        a: () => pair.start("a", "primary"),
+        b: () => pair.start("b", "standby"),
+      };
+      return {
+        start: (id) => (boot[id] as () => Promise<Nornicd>)(),
+        ready: () =>
+          until("b may be promoted", async () => {
+            return (await ask(`${pair.node("b").url}/sync`)).status === 200;
+          }),
+        failOver: async (token) => {
+          await pair.kill("a");
+          if (witness) return;
+          const promote = ["--endpoint", pair.node("b").url, "promote", "--others-stopped"];
+          await until("b is promoted", async () => {
+            const { code } = await runNode([NORNICCTL, ...promote], { NORNICDB_TOKEN: token });
+            return code === 0;
+          });
+        },
+        close: () => pair.close(),
+      };
+    },
+  };
+}
+
+const FOUNDERS = ["n1", "n2", "n3"];
+const CLUSTER: Kind = {
+  name: "a cluster of three",
+  ids: FOUNDERS,
+  clients: [FOUNDERS],
+  without: /failover/,
+  make: async (folder, more) => {
+    const cluster = await RaftCluster.make(folder, FOUNDERS);
+    return {
+      start: (id) => cluster.start(id, FOUNDERS, more(id)),
+      ready: () => cluster.leader(),
+      failOver: async () => cluster.kill(await cluster.leader(), "SIGKILL"),
+      close: () => cluster.close(),
+    };
+  },
+};
+
+const EUROPE = ["eu1", "eu2", "eu3"];
+const REGIONS: Kind = {
+  name: "two regions",
+  ids: [...EUROPE, "us1"],
+  clients: [EUROPE, ["us1"]],
+  without: /failover/,
+  make: async (folder, more) => {
+    // So that each write waits for the link between them.
+    const environment = { ...DEFAULT_REGIONS, NORNICDB_CLUSTER_CROSS_REGION_MODE: "semi_sync" };
+    const regions = await RegionsCluster.make(folder, { nodes: { eu: 3, us: 1 }, environment });
+    return {
+      start: (id) => regions.start(id, undefined, more(id)),
+      ready: () => Promise.all(["eu", "us"].map((region) => regions.leader(region))),
+      failOver: async () => regions.kill(await regions.leader("eu")),
+      close: () => regions.close(),
+    };
+  },
+};
+
+export const KINDS = [ALONE, CLUSTER, pairOf(true), pairOf(false), REGIONS];
+
+/** Settings of a node that has no others. */
+const FOR_CLIENTS =
+  "tls: {enabled: true, cert_file: /etc/nornic/node.pem, key_file: /etc/nornic/node.key}";
+
+/** Nodes on which the changes of the page are made, as often as wanted, while clients write. */
+export class LiveChanges {
+  readonly steps: readonly (readonly [number, CodeBlock])[];
+  writers: readonly Writer[] = [];
+  readonly #kind: Kind;
+  readonly #folder = mkdtempSync(path.join(tmpdir(), "live-changes-"));
+  readonly #page: Runbook;
+  #machines: Machines | undefined;
+  #fleet: Fleet | undefined;
+  #first: Authority = NOBODY;
+  #authority: Authority = NOBODY;
+  /** What alice signs in with is changed so often. */
+  #tokens = 0;
+  #connections = new Agent();
+
+  constructor(kind: Kind) {
+    this.#kind = kind;
+    this.#page = new Runbook(PAGE, {
+      cwd: this.#folder,
+      looksMax: 100,
+      places: (step) => this.#places(step),
+    });
+    this.steps = this.#page.steps(({ text }) => !kind.without.test(text));
+  }
+
+  get #running(): Machines {
+    return this.#machines as Machines;
+  }
+
+  #file(id: string, name: string): string {
+    return path.join(this.#running.settingsOf(id), name);
+  }
+
+  #token(which: number): string {
+    return `token-${which}-of-alice`;
+  }
+
+  #places(step: CodeBlock): readonly Place[] {
+    const { url } = this.#running.node(this.#kind.clients[0]?.[0] as string);
+    const tokens = [
+      ["first-token-of-alice", this.#token(this.#tokens)],
+      ["second-token-of-alice", this.#token(this.#tokens + 1)],
+    ] as const;
+    return this.#running.places(step).map(({ environment, swaps = [] }) => ({
+      environment: {
+        ...environment,
+        NORNICDB_ENDPOINT: url,
+        NORNICDB_TOKEN: this.#token(this.#tokens),
+      },
+      swaps: [...swaps, ...tokens],
+    }));
+  }
+
+  /** @param writers - how many clients write to each group of nodes that hold the same data */
+  async open(writers: number): Promise<void> {
+    const { ids, clients, make } = this.#kind;
+    const start = (id: string) => (this.#fleet as Fleet).start(id);
+    this.#machines = await Machines.open(this.#folder, ids, start);
+    this.#first = await makeAuthority("first");
+    this.#authority = this.#first;
+    await this.#issue(this.#first, "");
+    for (const id of ids) this.#configure(id);
+    const ports = await freePorts(ids.length);
+    this.#fleet = await make(this.#folder, (id) => ({
+      NORNICDB_CONFIG: this.#file(id, "nornicd.yaml"),
+      // A node that is started again serves where its clients know it.
+      NORNICDB_HTTP_ADDR: `127.0.0.1:${ports[ids.indexOf(id)]}`,
+    }));
+    await Promise.all(ids.map((id) => this.#running.start(id)));
+    await this.#fleet.ready();
+    this.#connections = new Agent({ connect: { ca: this.#first.cert } });
+    this.writers = clients.flatMap((group) => {
+      const urls = group.map((id) => this.#running.node(id).url);
+      return Array.from({ length: writers }, (_, at) => {
+        const options = { name: `w${at}-`, connections: this.#connections };
+        return new Writer(urls, this.#token(this.#tokens), options);
+      });
+    });
+    await this.#written();
+  }
+
+  #configure(id: string): void {
+    const [shown] = this.#page.of("yaml") as [CodeBlock];
+    const text =
+      this.#kind === ALONE ? shown.text.replace(/^cluster:[\s\S]*/m, FOR_CLIENTS) : shown.text;
+    const here = text.replaceAll("/etc/nornic", this.#running.settingsOf(id));
+    writeFileSync(this.#file(id, "nornicd.yaml"), here);
+    writeFileSync(this.#file(id, "secret"), OLD_SECRET);
+    writeFileSync(this.#file(id, "tokens"), `admin alice ${this.#token(this.#tokens)}\n`);
+  }
+
+  /** Certificates of that authority lie on each machine as `node.pem` or `node.pem.new`. */
+  async #issue(by: Authority, more: "" | ".new"): Promise<void> {
+    for (const id of this.#kind.ids) {
+      const issued = await certify(by, [id === "w" ? "witness" : id, `${id.slice(0, 2)}.${id}`]);
+      writeFileSync(this.#file(id, `node.pem${more}`), issued.certificate);
+      writeFileSync(this.#file(id, `node.key${more}`), issued.key);
+      writeFileSync(this.#file(id, `ca.pem${more}`), `${by.cert}\n`);
+    }
+  }
+
+  /** Types the commands, with what the page says beside them; resolves when all clients wrote since. */
+  async follow(step: CodeBlock): Promise<void> {
+    for (const [text, work] of this.#before) if (step.text.includes(text)) await work();
+    const reloads = this.#reloads();
+    await this.#page.follow(step);
+    if (step.text.includes("systemctl reload")) {
+      await until("all have read their files again", async () =>
+        this.#reloads().every((count, at) => count > (reloads[at] as number)),
+      );
+    }
+    for (const [text, work] of this.#after) if (step.text.includes(text)) work();
+    await this.#written();
+  }
+
+  /** How often each node has said that it took its files. */
+  #reloads(): readonly number[] {
+    return this.#running.running().map((node) => node.log().split('"event":"reloaded"').length);
+  }
+
+  /** What the page tells the reader to do before a command. */
+  readonly #before: readonly (readonly [string, () => Promise<unknown>])[] = [
+    ["cat /etc/nornic/node.pem.new >", () => this.#issue(this.#authority, ".new")],
+    [
+      "cat /etc/nornic/ca.pem.new >>",
+      async () => {
+        this.#authority = await makeAuthority("another");
+        await this.#issue(this.#authority, ".new");
+      },
+    ],
+    ["cat /etc/nornic/ca.pem.new > ", () => this.#page.follow(this.#renewal())],
+  ];
+
+  /** And after one. */
+  readonly #after: readonly (readonly [string, () => unknown])[] = [
+    [
+      "openssl rand",
+      () => {
+        const made = path.join(this.#folder, "secret.new");
+        for (const id of this.#kind.ids) copyFileSync(made, this.#file(id, "secret.new"));
+      },
+    ],
+    [
+      "echo 'admin alice",
+      () => {
+        for (const writer of this.writers) writer.signIn(this.#token(this.#tokens + 1));
+      },
+    ],
+    ["/ first-token-of-alice$/d", () => (this.#tokens += 1)],
+  ];
+
+  #renewal(): CodeBlock {
+    return this.#page.of("sh").find(({ text }) => text.includes("node.pem.new >")) as CodeBlock;
+  }
+
+  /** Resolves when each client has written some more. */
+  async #written(): Promise<void> {
+    await Promise.all(this.writers.map((writer) => writer.more()));
+  }
+
+  /** @returns how long the client that waited longest waited since the last call */
+  longestMs(): number {
+    const longest = Math.max(...this.writers.map((writer) => writer.longestMs));
+    for (const writer of this.writers) writer.longestMs = 0;
+    return longest;
+  }
+
+  /** Kills the node that takes writes; resolves when all clients wrote since. */
+  async failOver(): Promise<void> {
+    await this.#fleet?.ready();
+    await this.#fleet?.failOver(this.#token(this.#tokens));
+    await this.#written();
+  }
+
+  /** What was valid at the beginning opens nothing any more; the nodes are well afterwards. */
+  async expectOldRefused(): Promise<void> {
+    const id = this.#kind.ids.at(-1) as string;
+    const { statusCode, body } = await request(`${this.#running.node(id).url}/metrics`, {
+      headers: { authorization: `Bearer ${this.#token(0)}` },
+      dispatcher: this.#connections,
+    });
+    await body.dump();
+    expect(statusCode).toBe(401);
+    if (this.#kind === ALONE) return;
+    const certificate = await certify(this.#first, [id, `${id.slice(0, 2)}.${id}`]);
+    await this.#expectRefused(id, { secret: OLD_SECRET }, /the cluster secrets differ/);
+    const old = { "node.pem": certificate.certificate, "node.key": certificate.key };
+    await this.#expectRefused(id, old, /unable to verify the first certificate/);
+  }
+
+  /** @param sign - what a log says then, and did not say before */
+  async #expectRefused(id: string, old: Readonly<Record<string, string>>, sign: RegExp) {
+    const isSaid = () => this.#running.running().some((node) => sign.test(node.log()));
+    expect(isSaid()).toBe(false);
+    const now = Object.keys(old).map((name) => [name, readFileSync(this.#file(id, name))] as const);
+    await this.#running.stop(id);
+    for (const [name, content] of Object.entries(old)) writeFileSync(this.#file(id, name), content);
+    await this.#running.start(id);
+    await until(`${id} is refused: ${sign}`, async () => isSaid());
+    for (const [name, content] of now) writeFileSync(this.#file(id, name), content);
+    const node = this.#running.node(id);
+    node.process.kill("SIGHUP");
+    await until(`${id} is let in`, async () => (await ask(`${node.url}/readyz`)).status === 200);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all(this.writers.map((writer) => writer.stop()));
+    await this.#connections.close();
+    await this.#machines?.close();
+    await this.#fleet?.close();
+    rmSync(this.#folder, { recursive: true });
+  }
+}

@@ -1,0 +1,158 @@
+import { mkdirSync, writeFileSync } from "node:fs";
+import { createServer, type IncomingMessage, type Server } from "node:http";
+import type { AddressInfo } from "node:net";
+import path from "node:path";
+import { freePorts } from "../../cmd/testing/free-ports.js";
+import type { CodeBlock } from "./markdown.js";
+import { type Nornicd, startNornicd } from "./nornicd.js";
+import { installPrograms, type Place } from "./runbook.js";
+
+/** The first line of commands that are typed on machines of nodes; `each node` is all of them. */
+const WHERE = /^# on (.+)$/m;
+
+type Boot = (id: string) => Promise<Nornicd>;
+
+/**
+ * Machines with a node each, as runbooks speak of them: with folders of their own for settings and
+ * data, where `systemctl` starts, stops and reloads the node and `journalctl` shows its log.
+ */
+export class Machines {
+  readonly #folder: string;
+  readonly #ids: readonly string[];
+  readonly #boot: Boot;
+  readonly #nodes = new Map<string, Nornicd>();
+  /** Machine `a` has `a.db.example:7688` and `:7474`, and may move to `a-new.db.example:7688`. */
+  readonly #addresses = new Map<string, string>();
+  readonly #manager: Server;
+
+  private constructor(folder: string, ids: readonly string[], boot?: Boot) {
+    this.#folder = folder;
+    this.#ids = ids;
+    this.#boot = boot ?? ((id) => this.#bootHere(id));
+    this.#manager = createServer((request, response) => {
+      this.#order(request).then(
+        (text) => response.end(text),
+        (error: unknown) => response.writeHead(500).end(String(error)),
+      );
+    });
+  }
+
+  /** @param boot - starts the node of a machine; without it `configure` says how it runs */
+  static async open(folder: string, ids: readonly string[], boot?: Boot): Promise<Machines> {
+    const machines = new Machines(folder, ids, boot);
+    const shown = [
+      // First: the end of such a name may be that of another machine.
+      ...ids.map((id) => `${id}-new.db.example:7688`),
+      ...ids.flatMap((id) => [`${id}.db.example:7688`, `${id}.db.example:7474`]),
+    ];
+    const ports = await freePorts(shown.length);
+    for (const [at, address] of shown.entries()) {
+      machines.#addresses.set(address, `127.0.0.1:${ports[at]}`);
+    }
+    for (const id of ids) {
+      mkdirSync(machines.settingsOf(id), { recursive: true });
+      mkdirSync(machines.dataOf(id), { recursive: true });
+    }
+    mkdirSync(machines.#backups);
+    installPrograms(path.join(folder, "bin"), {
+      systemctl: 'exec curl --silent --show-error --fail-with-body "$MACHINE/$1" >&2',
+      journalctl: 'exec curl --silent --show-error --fail "$MACHINE/log"',
+    });
+    await new Promise<void>((done) => machines.#manager.listen(0, "127.0.0.1", done));
+    return machines;
+  }
+
+  settingsOf(id: string): string {
+    return path.join(this.#folder, id, "etc");
+  }
+
+  dataOf(id: string): string {
+    return path.join(this.#folder, id, "data");
+  }
+
+  /** Gives the machine settings as a page shows them, and a secret. */
+  configure(id: string, yaml: string): void {
+    const here = this.#swapsOf(id).reduce(
+      (text, [shown, real]) => text.replaceAll(shown, real),
+      yaml,
+    );
+    writeFileSync(path.join(this.settingsOf(id), "nornicd.yaml"), here);
+    writeFileSync(path.join(this.settingsOf(id), "secret"), "the secret of all nodes");
+  }
+
+  #bootHere(id: string): Promise<Nornicd> {
+    return startNornicd({
+      dataDir: this.dataOf(id),
+      environment: {
+        NORNICDB_CONFIG: path.join(this.settingsOf(id), "nornicd.yaml"),
+        NORNICDB_HTTP_ADDR: this.#addresses.get(`${id}.db.example:7474`) as string,
+      },
+    });
+  }
+
+  #swapsOf(id: string): (readonly [string, string])[] {
+    return [
+      ["/etc/nornic", this.settingsOf(id)],
+      ["/var/lib/nornic", this.dataOf(id)],
+      ["/var/backups", this.#backups],
+      ...this.#addresses,
+    ];
+  }
+
+  get #backups(): string {
+    return path.join(this.#folder, "backups");
+  }
+
+  node(id: string): Nornicd {
+    const node = this.#nodes.get(id);
+    if (node === undefined) throw new Error(`nothing runs on ${id}`);
+    return node;
+  }
+
+  running(): readonly Nornicd[] {
+    return [...this.#nodes.values()];
+  }
+
+  async start(id: string): Promise<void> {
+    if (!this.#nodes.has(id)) this.#nodes.set(id, await this.#boot(id));
+  }
+
+  async stop(id: string, signal: NodeJS.Signals = "SIGTERM"): Promise<void> {
+    await this.#nodes.get(id)?.kill(signal);
+    this.#nodes.delete(id);
+  }
+
+  /** The machines on which these commands are typed; commands that name none may be typed anywhere. */
+  places(step: CodeBlock): readonly Place[] {
+    const where = WHERE.exec(step.text)?.[1];
+    // For commands that look at this machine, too.
+    const environment = { NORNICDB_HTTP_ADDR: "127.0.0.1:0", NORNICDB_BOLT_ENABLED: "false" };
+    if (where === undefined) {
+      return [{ environment, swaps: [["/var/backups", this.#backups], ...this.#addresses] }];
+    }
+    const named = where.includes("each node") ? this.#ids : where.match(/\w+/g);
+    const { port } = this.#manager.address() as AddressInfo;
+    return this.#ids
+      .filter((id) => named?.includes(id))
+      .map((id) => ({
+        environment: { ...environment, MACHINE: `http://127.0.0.1:${port}/${id}` },
+        swaps: this.#swapsOf(id),
+      }));
+  }
+
+  async close(): Promise<void> {
+    this.#manager.close();
+    await Promise.all(this.#ids.map((id) => this.stop(id, "SIGKILL")));
+  }
+
+  async #order({ url = "" }: IncomingMessage): Promise<string> {
+    const [, id = "", verb] = url.split("/");
+    if (verb === "log") return this.node(id).log();
+    if (verb === "reload") this.node(id).process.kill("SIGHUP");
+    else if (verb === "stop") await this.stop(id);
+    else if (verb === "start") await this.start(id);
+    else if (verb === "restart") await this.stop(id).then(() => this.start(id));
+    else throw new Error(`systemctl has no ${verb} here`);
+    return "";
+  }
+}

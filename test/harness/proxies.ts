@@ -1,0 +1,67 @@
+import { type ChildProcess, spawn, spawnSync } from "node:child_process";
+import { once } from "node:events";
+import { chmodSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import path from "node:path";
+import { freePorts } from "../../cmd/testing/free-ports.js";
+import { ROOT } from "./nornicd.js";
+import { until } from "./raft-cluster.js";
+
+/** Each program with the file of `examples/proxies` that it reads, and how it is started with one. */
+const PROXIES = {
+  nginx: { file: "nginx.conf", args: (file: string) => ["-p", path.dirname(file), "-c", file] },
+  haproxy: { file: "haproxy.cfg", args: (file: string) => ["-db", "-f", file] },
+} as const;
+export type ProxyName = keyof typeof PROXIES;
+
+/** @returns those that are installed, after a line about each that is not */
+export function installedProxies(): readonly ProxyName[] {
+  return (Object.keys(PROXIES) as ProxyName[]).filter((name) => {
+    if (spawnSync(name, ["-v"]).status === 0) return true;
+    process.stderr.write(`${name} is not installed: the tests that use it are skipped\n`);
+    return false;
+  });
+}
+
+export interface RunningProxy {
+  readonly url: string;
+  close(): Promise<void>;
+}
+
+/** Starts it with the project's example, in which only the addresses are others. */
+export async function startProxy(
+  name: ProxyName,
+  folder: string,
+  nodes: readonly string[],
+): Promise<RunningProxy> {
+  const { file, args } = PROXIES[name];
+  const [port] = await freePorts(1);
+  const text = readFileSync(path.join(ROOT, "examples/proxies", file), "utf8")
+    .replace(/127\.0\.0\.1:808\d/, `127.0.0.1:${port}`)
+    .replace(/127\.0\.0\.1:747(\d)/g, (_, at: string) => new URL(nodes[Number(at) - 4] ?? "").host);
+  const own = path.join(folder, name);
+  mkdirSync(own);
+  // Started by root, nginx works as another user, who has to reach its folder.
+  for (const open of [folder, own]) chmodSync(open, 0o755);
+  const config = path.join(own, file);
+  writeFileSync(config, text);
+  const child: ChildProcess = spawn(name, args(config), { stdio: ["ignore", "ignore", "pipe"] });
+  let said = "";
+  child.stderr?.setEncoding("utf8").on("data", (text: string) => {
+    said += text;
+  });
+  const ended = once(child, "close");
+  const url = `http://127.0.0.1:${port}`;
+  await Promise.race([
+    until(`${name} answers`, async () => (await fetch(`${url}/readyz`)).ok),
+    ended.then(() => {
+      throw new Error(`${name} ended before it served:\n${said}`);
+    }),
+  ]);
+  return {
+    url,
+    close: async () => {
+      child.kill("SIGTERM");
+      await ended;
+    },
+  };
+}

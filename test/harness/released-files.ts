@@ -1,0 +1,31 @@
+import { spawnSync } from "node:child_process";
+import { existsSync, mkdirSync, readFileSync } from "node:fs";
+import path from "node:path";
+import { gunzipSync } from "node:zlib";
+import { ROOT } from "./nornicd.js";
+
+/** Commits whose stores and interfaces every later version supports. */
+export const RELEASES = ["cd62eb7", "12f5ee3"] as const;
+export type Release = (typeof RELEASES)[number];
+
+const pathOf = (release: Release, name: string) =>
+  path.join(ROOT, "test/compat/released", release, name);
+
+/** Reads a fixture, which may be stored as `<name>.gz`. */
+export function releasedFile(release: Release, name: string): Buffer {
+  const file = pathOf(release, name);
+  return existsSync(file) ? readFileSync(file) : gunzipSync(readFileSync(`${file}.gz`));
+}
+
+export function releasedJson<T>(release: Release, name: string): T {
+  return JSON.parse(releasedFile(release, `${name}.json`).toString()) as T;
+}
+
+/** Extracts a data directory that the release wrote. @returns `dataDir` */
+export function unpackReleased(release: Release, name: string, dataDir: string): string {
+  mkdirSync(dataDir, { recursive: true });
+  const archive = pathOf(release, `${name}.tar.gz`);
+  const { status, stderr } = spawnSync("tar", ["-xzf", archive, "-C", dataDir]);
+  if (status !== 0) throw new Error(`tar: ${stderr}`);
+  return dataDir;
+}

@@ -1,0 +1,128 @@
+import { execFileSync } from "node:child_process";
+import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import path from "node:path";
+import { ROTS, type Rot, rot } from "../simulation/rot.js";
+import { seededRandom } from "../support/index.js";
+import { ask } from "./ask.js";
+import { NORNICCTL, type Nornicd, startNornicd } from "./nornicd.js";
+import type { RaftCluster } from "./raft-cluster.js";
+import { until } from "./raft-cluster.js";
+
+export const THINGS = 150;
+const SCRUB = { NORNICDB_SCRUB_INTERVAL: "1s" };
+
+export const commands = Array.from({ length: THINGS }, (_, i) => ({
+  op: "put_node",
+  id: `k${i}`,
+  labels: [i % 2 === 0 ? "Even" : "Odd"],
+  properties: { i, text: `text ${i} `.repeat(i % 9) },
+}));
+
+/** @returns what the node answers otherwise than it was written; refusals are no other answers */
+async function wrongAnswers(url: string): Promise<readonly string[]> {
+  const wrong: string[] = [];
+  for (const { id, properties } of commands) {
+    const { status, body } = await ask(`${url}/nodes/${id}`);
+    if (status === 503) continue;
+    const isRight = JSON.stringify(body.properties) === JSON.stringify(properties);
+    if (!isRight) wrong.push(`${id}: ${status} ${JSON.stringify(body).slice(0, 200)}`);
+  }
+  return wrong;
+}
+
+async function checksOf(url: string): Promise<number> {
+  const { text } = await ask(`${url}/metrics`);
+  const lines = text.split("\n").filter((line) => line.startsWith("nornicdb_storage_checks_total"));
+  return lines.reduce((sum, line) => sum + Number(line.split(" ").at(-1)), 0);
+}
+
+function damage(file: string, seed: number): string {
+  const random = seededRandom(seed);
+  const kind: Rot = seed % 2 === 0 ? "bit" : random.pick(ROTS.filter((one) => one !== "old"));
+  const bytes = readFileSync(file);
+  const done = rot(bytes, kind, random);
+  writeFileSync(file, bytes);
+  return done;
+}
+
+/** The data of a node alone, stopped in order; with `isCut` its log no longer holds everything. */
+export async function makeStore(folder: string, isCut: boolean): Promise<void> {
+  const node = await startNornicd({ dataDir: folder });
+  for (const command of commands) {
+    await ask(`${node.url}/commands`, "POST", { commands: [command] });
+  }
+  await node.kill("SIGTERM");
+  if (!isCut) return;
+  // A restored node's log begins where its data ends.
+  const copy = `${folder}.snapshot`;
+  const run = (...args: readonly string[]) =>
+    execFileSync(process.execPath, [NORNICCTL, "snapshot", ...args, "--data-dir", folder]);
+  run("save", "--offline", copy);
+  run("restore", "--force", copy);
+  rmSync(copy);
+}
+
+export type Outcome = "refused" | "healthy" | "known";
+
+/**
+ * Damages a copy of a single node's data and starts it.
+ * @throws Error when it answers with something else after its first check and looks healthy, or ends without a word
+ */
+export async function tryAlone(store: string, seed: number): Promise<Outcome> {
+  const folder = mkdtempSync(path.join(tmpdir(), "rotten-"));
+  try {
+    cpSync(store, folder, { recursive: true });
+    const done = damage(path.join(folder, "graph.db"), seed);
+    let node: Nornicd;
+    try {
+      node = await startNornicd({ dataDir: folder, environment: SCRUB });
+    } catch (error) {
+      if (String(error).includes("nornicctl damage")) return "refused";
+      throw new Error(`seed ${seed}, ${done}: it says no way out`, { cause: error });
+    }
+    try {
+      await until("a check", async () => (await checksOf(node.url)) > 0);
+      const wrong = await wrongAnswers(node.url);
+      const { replication: body } = (await ask(`${node.url}/health`)).body;
+      if (body.healthy === true && wrong.length > 0) {
+        throw new Error(`seed ${seed}, ${done}: healthy, and ${wrong.join("; ")}`);
+      }
+      if (body.healthy === true) return "healthy";
+      if (typeof body.reason !== "string")
+        throw new Error(
+          `seed ${seed}, ${done}: no reason in ${JSON.stringify(body)}\n${node.log()}`,
+        );
+      return "known";
+    } finally {
+      await node.kill("SIGTERM");
+    }
+  } finally {
+    rmSync(folder, { recursive: true, force: true });
+  }
+}
+
+/** Damages a stopped follower's data; the cluster must make it healthy, and it may lead then. */
+export async function tryFollower(
+  cluster: RaftCluster,
+  ids: readonly string[],
+  seed: number,
+): Promise<void> {
+  const victim = await cluster.follower();
+  await cluster.kill(victim, "SIGTERM");
+  const done = damage(path.join(cluster.folder(victim), "graph.db"), seed);
+  const { url } = await cluster.start(victim, ids);
+  const leader = cluster.node(await cluster.leader()).url;
+  const patch = await ask(`${leader}/nodes/k${seed % THINGS}`, "PATCH", {
+    properties: { seed: null },
+  });
+  if (patch.status !== 200) throw new Error(`seed ${seed}: ${patch.status} ${patch.text}`);
+  const health = async () => (await ask(`${url}/health`)).body.replication;
+  const isHealthy = async () => (await checksOf(url)) > 0 && (await health()).healthy === true;
+  await until(`${victim} is healthy after ${done}`, isHealthy).catch(async (cause) => {
+    const log = cluster.node(victim).log().slice(-3_000);
+    throw new Error(`seed ${seed}: ${JSON.stringify(await health())}\n${log}`, { cause });
+  });
+  const wrong = await wrongAnswers(url);
+  if (wrong.length > 0) throw new Error(`seed ${seed}, ${done}: ${wrong.join("; ")}`);
+}
