@@ -22,9 +22,9 @@ const processes = (include: string[], exclude: string[] = []) =>
 
 /** One server, its threads and its command line: what needs no cluster. */
 const ONE_NODE = ["docs", "monitoring", "nornicctl", "server", "storage-worker", "wiring"].map(
-  (name) => `test/process/${name}.test.ts`,
+  (name) => `test/integration/${name}.test.ts`,
 );
-const PROCESSES = ["test/process/**/*.test.ts"];
+const PROCESSES = ["test/integration/**/*.test.ts"];
 
 /**
  * `npm test` is the quick lane; `npm run test:slow` has what that leaves out, and all runs of the
