@@ -40,7 +40,7 @@ module.exports = {
     room("values", "^pkg/values/", [base]),
     room("cypher", "^pkg/cypher/", [base, values, graphSource]),
     room("sql", "^pkg/sql/", [base, values]),
-    room("query", "^pkg/query/", [base, "^pkg/runtime/", values, "^pkg/cypher/", sql, replication, storage, service]),
+    room("query", "^pkg/session/", [base, "^pkg/runtime/", values, "^pkg/cypher/", sql, replication, storage, service]),
     room("storage", "^pkg/storage/", [base, runtime, ports, values], {
       except: ["^pkg/storage/(sqlite|threads)/"],
     }),
@@ -63,7 +63,7 @@ module.exports = {
     room("transport", "^pkg/transport/", [base, runtime, ports]),
     room("service", "^pkg/service/", [base, runtime, replication, storage]),
     room("config", "^pkg/config/", [base, "^pkg/replication/replicator"]),
-    room("frontend", "^pkg/frontend/", [base, runtime, service, values, "^pkg/query/index"]),
+    room("frontend", "^pkg/frontend/", [base, runtime, service, values, "^pkg/session/index"]),
     {
       name: "frontends-are-strangers",
       severity: "error",

@@ -25,7 +25,6 @@ export {
   type QueryOptions,
   type Transaction,
 } from "../library/index.js";
-export { QueryError } from "../query/index.js";
 export {
   type AnyReplicator,
   type CompactionResult,
@@ -99,6 +98,7 @@ export type {
   StreamHandlers,
   TlsOptions,
 } from "../runtime/index.js";
+export { QueryError } from "../session/index.js";
 export {
   type ApplyContext,
   type CommandOptions,

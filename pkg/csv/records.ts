@@ -1,4 +1,4 @@
-import { QUERY_LIMITS } from "../query/limits.js";
+import { QUERY_LIMITS } from "../session/limits.js";
 
 /** One record of a CSV file; an empty field is null unless it has quotes. */
 export interface CsvRecord {

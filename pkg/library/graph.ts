@@ -1,6 +1,4 @@
 import type { LogIndex, Position } from "../base/index.js";
-import type { Queries, QueryTransaction, Summary, TransactionOptions } from "../query/index.js";
-import { QueryError } from "../query/index.js";
 import { type Health, ReplicationError, type Replicator } from "../replication/index.js";
 import {
   isReadOnlyRequest,
@@ -11,6 +9,8 @@ import {
   type WriteAnswer,
   type WriteOptions,
 } from "../service/index.js";
+import type { Queries, QueryTransaction, Summary, TransactionOptions } from "../session/index.js";
+import { QueryError } from "../session/index.js";
 import type {
   Change,
   EdgeQuery,

@@ -1,5 +1,5 @@
 import type { JsonObject, JsonValue } from "../base/index.js";
-import type { Batch } from "../query/index.js";
+import type { Batch } from "../session/index.js";
 import { fromStored, type Plain, toPlain } from "../values/index.js";
 
 /** A record by column. */

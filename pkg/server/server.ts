@@ -1,12 +1,12 @@
 import { closeInOrder, type NodeId } from "../base/index.js";
 import { type Config, type EndpointConfig, formatHostPort, isWildcard } from "../config/index.js";
 import type { HttpServer, HttpTls } from "../frontend/http/index.js";
-import { openQueries, type Queries } from "../query/index.js";
 import { type Health, ReplicationError, type ReplicatorClient } from "../replication/index.js";
 import { encodeSnapshot } from "../replication/snapshot/index.js";
 import { type Logger, type Network, noMetrics } from "../runtime/index.js";
 import { nodeFileSystem, systemClock, systemRandom, systemTimers } from "../runtime/node/index.js";
 import { createService, type ReplicasReport, type Service } from "../service/index.js";
+import { openQueries, type Queries } from "../session/index.js";
 import type { SqliteStorage } from "../storage/index.js";
 import {
   authenticationOf,

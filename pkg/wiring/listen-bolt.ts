@@ -1,11 +1,11 @@
 import { type Config, formatHostPort } from "../config/index.js";
 import type { BoltServer, Routes } from "../frontend/bolt/index.js";
 import type { ServerTls } from "../frontend/socket/index.js";
-import type { Queries } from "../query/index.js";
 import { ReplicationError } from "../replication/index.js";
 import type { Logger } from "../runtime/index.js";
 import { systemClock, systemTimers } from "../runtime/node/index.js";
 import type { Service } from "../service/index.js";
+import type { Queries } from "../session/index.js";
 import { originPolicyOf } from "./origin-policy.js";
 
 /** Leaders change: drivers ask again after so long. */

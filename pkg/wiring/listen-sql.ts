@@ -1,10 +1,10 @@
 import { type Config, formatHostPort } from "../config/index.js";
 import type { PostgresServer } from "../frontend/postgres/index.js";
 import type { ServerTls } from "../frontend/socket/index.js";
-import type { OpenSqlParts } from "../query/index.js";
 import { ReplicationError } from "../replication/index.js";
 import { systemRandom } from "../runtime/node/index.js";
 import type { Service } from "../service/index.js";
+import type { OpenSqlParts } from "../session/index.js";
 
 export interface SqlParts extends OpenSqlParts {
   readonly service: Service;
@@ -21,7 +21,7 @@ export async function listenSql(config: Config, parts: SqlParts): Promise<Listen
   // Most nodes do without it.
   const [{ PostgresServer }, { openSql }, { POSTGRES_VERSION }] = await Promise.all([
     import("../frontend/postgres/index.js"),
-    import("../query/index.js"),
+    import("../session/index.js"),
     import("../sql/index.js"),
   ]);
   const { service, tls, clock, timers, logger } = parts;

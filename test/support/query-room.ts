@@ -2,11 +2,11 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Procedure } from "../../pkg/cypher/index.js";
-import { Queries, type RowFormat, type TransactionOptions } from "../../pkg/query/index.js";
-import { LocalHost } from "../../pkg/query/local-host.js";
 import { ReplicationError } from "../../pkg/replication/index.js";
 import type { Timers } from "../../pkg/runtime/index.js";
 import { systemClock, systemRandom, systemTimers } from "../../pkg/runtime/node/index.js";
+import { Queries, type RowFormat, type TransactionOptions } from "../../pkg/session/index.js";
+import { LocalHost } from "../../pkg/session/local-host.js";
 import { isInForce, LEVEL_NEWEST } from "../../pkg/storage/format-level.js";
 import {
   encodeOfQuery,

@@ -1,10 +1,10 @@
-import { NEO4J_VERSION } from "../../query/index.js";
 import {
   type Authenticator,
   type Credentials,
   type Principal,
   ReplicationError,
 } from "../../service/index.js";
+import { NEO4J_VERSION } from "../../session/index.js";
 import { MessageWriter, type Value, type ValueMap } from "../../values/index.js";
 import { BoltError, type Failure, failureFields, invalidRequest } from "./failures.js";
 import type { BoltLimits } from "./limits.js";

@@ -1,17 +1,17 @@
 import type { Awaitable } from "../../base/index.js";
 import {
-  type Queries,
-  QueryError,
-  type QueryTransaction,
-  type QueryResult as RunningResult,
-  type Summary,
-} from "../../query/index.js";
-import {
   parseBookmark,
   ReplicationError,
   SERVICE_LIMITS,
   toBookmark,
 } from "../../service/index.js";
+import {
+  type Queries,
+  QueryError,
+  type QueryTransaction,
+  type QueryResult as RunningResult,
+  type Summary,
+} from "../../session/index.js";
 import { toStoredMap, type Value, type ValueMap } from "../../values/index.js";
 import { BoltError } from "./failures.js";
 import type {

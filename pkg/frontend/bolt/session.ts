@@ -1,6 +1,6 @@
 import type { Awaitable } from "../../base/index.js";
-import type { Notice } from "../../query/index.js";
 import type { Principal } from "../../service/index.js";
+import type { Notice } from "../../session/index.js";
 import type { PackStreamFormat, Value, ValueMap } from "../../values/index.js";
 
 /**

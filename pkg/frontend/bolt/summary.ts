@@ -1,4 +1,4 @@
-import { toNotification } from "../../query/index.js";
+import { toNotification } from "../../session/index.js";
 import type { Value, ValueMap } from "../../values/index.js";
 import { diagnosticRecord } from "./failures.js";
 import {

@@ -1,8 +1,8 @@
 import type { OutgoingHttpHeaders } from "node:http";
 import type { FastifyInstance, FastifyReply } from "fastify";
 import { withCanonicalIntegers } from "../../base/index.js";
-import type { CommittedResult, Queries } from "../../query/index.js";
 import { toBookmark } from "../../service/index.js";
+import type { CommittedResult, Queries } from "../../session/index.js";
 import { sendText } from "./answer.js";
 import type { HttpContext } from "./context.js";
 import { orRevocation } from "./principal.js";

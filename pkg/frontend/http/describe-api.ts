@@ -1,6 +1,6 @@
 import swagger from "@fastify/swagger";
 import fastify from "fastify";
-import type { Queries } from "../../query/index.js";
+import type { Queries } from "../../session/index.js";
 import type { HttpContext } from "./context.js";
 import { PathTable } from "./path-table.js";
 import { addRoutes, NO_SCHEMAS } from "./routes.js";

@@ -1,5 +1,6 @@
 import type { FastifyInstance } from "fastify";
 import type { JsonValue } from "../../base/index.js";
+import { ReplicationError, toBookmark } from "../../service/index.js";
 import {
   type Notice,
   type Queries,
@@ -7,8 +8,7 @@ import {
   type QueryResult,
   type QueryTransaction,
   toNotification,
-} from "../../query/index.js";
-import { ReplicationError, toBookmark } from "../../service/index.js";
+} from "../../session/index.js";
 import { sendText } from "./answer.js";
 import type { HttpContext } from "./context.js";
 import { neo4jRow } from "./neo4j-json.js";

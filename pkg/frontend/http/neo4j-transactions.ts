@@ -1,10 +1,10 @@
+import type { Principal } from "../../service/index.js";
 import {
   QUERY_LIMITS,
   type Queries,
   QueryError,
   type QueryTransaction,
-} from "../../query/index.js";
-import type { Principal } from "../../service/index.js";
+} from "../../session/index.js";
 import type { HttpContext } from "./context.js";
 import { principalOf } from "./principal.js";
 import { single } from "./request-options.js";

@@ -1,5 +1,5 @@
 import type { FastifyInstance, FastifyServerOptions } from "fastify";
-import type { Queries } from "../../query/index.js";
+import type { Queries } from "../../session/index.js";
 import { addAdminRoutes } from "./admin-routes.js";
 import { addChangeRoutes } from "./change-routes.js";
 import type { HttpContext } from "./context.js";

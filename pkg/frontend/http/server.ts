@@ -3,9 +3,9 @@ import { createServer as createTlsServer, type Server as TlsServer } from "node:
 import type { Duplex } from "node:stream";
 import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from "fastify";
 import { type Awaitable, deferred } from "../../base/index.js";
-import { NEO4J_VERSION, type Queries } from "../../query/index.js";
 import type { Address, Logger, Random, Timers } from "../../runtime/index.js";
 import { ReplicationError, type Service } from "../../service/index.js";
+import { NEO4J_VERSION, type Queries } from "../../session/index.js";
 import { OriginGuard, type OriginPolicy } from "../socket/index.js";
 import { sendJson, sendProblem } from "./answer.js";
 import { clientAddresses } from "./client-address.js";

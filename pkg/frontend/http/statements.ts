@@ -1,7 +1,7 @@
 import type { FastifyRequest } from "fastify";
 import type { JsonObject, JsonValue } from "../../base/index.js";
-import { QueryError, type QueryResult, type TransactionOptions } from "../../query/index.js";
 import { isReadOnlyRequest, parseBookmark, ReplicationError } from "../../service/index.js";
+import { QueryError, type QueryResult, type TransactionOptions } from "../../session/index.js";
 import { fromJson, type JsonFace, toStoredMap, type ValueMap } from "../../values/index.js";
 import type { HttpContext } from "./context.js";
 import { fromTypedMap } from "./neo4j-typed.js";

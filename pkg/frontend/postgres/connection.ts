@@ -1,5 +1,7 @@
 import type { Duplex } from "node:stream";
 import { type Deferred, deferred, InvariantViolation } from "../../base/index.js";
+import type { Cancel, Clock, Logger, Random, Timers } from "../../runtime/index.js";
+import type { Authenticator, Principal } from "../../service/index.js";
 import {
   type NoticeListener,
   SQL_LIMITS,
@@ -8,9 +10,7 @@ import {
   type SqlNotice,
   type SqlResult,
   type SqlSession,
-} from "../../query/index.js";
-import type { Cancel, Clock, Logger, Random, Timers } from "../../runtime/index.js";
-import type { Authenticator, Principal } from "../../service/index.js";
+} from "../../session/index.js";
 import { converse } from "./conversation.js";
 import { type Frame, Frames } from "./frames.js";
 import type { PostgresLimits } from "./limits.js";

@@ -5,7 +5,7 @@ import type {
   SqlColumn,
   SqlNotice,
   SqlStatement,
-} from "../../query/index.js";
+} from "../../session/index.js";
 import { type Failure, PostgresError, protocolViolation, toFailure } from "./failures.js";
 import type { Frame } from "./frames.js";
 import type { PostgresLimits } from "./limits.js";

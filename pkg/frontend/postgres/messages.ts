@@ -1,5 +1,5 @@
 import { Writer } from "pg-protocol/dist/buffer-writer.js";
-import { type Encoding, type SqlColumn, type SqlNotice, UTF8 } from "../../query/index.js";
+import { type Encoding, type SqlColumn, type SqlNotice, UTF8 } from "../../session/index.js";
 import type { Failure } from "./failures.js";
 
 /** Each message is built and flushed in one synchronous call, so all connections share the writer. */

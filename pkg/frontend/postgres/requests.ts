@@ -1,5 +1,5 @@
 import { BufferReader } from "pg-protocol/dist/buffer-reader.js";
-import { type Encoding, type SqlArguments, UTF8 } from "../../query/index.js";
+import { type Encoding, type SqlArguments, UTF8 } from "../../session/index.js";
 import { protocolViolation } from "./failures.js";
 
 /** What clients send once they have signed in. */

@@ -1,7 +1,7 @@
 import type { Socket } from "node:net";
-import type { Sql } from "../../query/index.js";
 import type { Address, Cancel, Clock, Logger, Random, Timers } from "../../runtime/index.js";
 import type { Authenticator } from "../../service/index.js";
+import type { Sql } from "../../session/index.js";
 import { type ServerTls, SocketServer } from "../socket/index.js";
 import { PostgresConnection } from "./connection.js";
 import { type Greeting, readGreeting } from "./greeting.js";

@@ -5,7 +5,7 @@ import {
   ISOLATION_LEVELS,
   parseSearchPath,
   UTF8,
-} from "../../query/index.js";
+} from "../../session/index.js";
 import { type Failure, PostgresError } from "./failures.js";
 
 interface Setting {

@@ -1,3 +1,4 @@
+import type { Credentials, Principal, ScramChallenge } from "../../service/index.js";
 import type {
   SettingChange,
   SqlArguments,
@@ -5,8 +6,7 @@ import type {
   SqlColumn,
   SqlNotice,
   SqlStatement,
-} from "../../query/index.js";
-import type { Credentials, Principal, ScramChallenge } from "../../service/index.js";
+} from "../../session/index.js";
 import type { Frame } from "./frames.js";
 
 /**

@@ -8,7 +8,7 @@ const SEED = 1;
 
 /** Virtual time does not wait for the modules that a node loads when it starts. */
 beforeAll(async () => {
-  await import("../../../pkg/query/local-host.js");
+  await import("../../../pkg/session/local-host.js");
   await import("../../../pkg/wiring/open-host.js");
   await import("../../../pkg/wiring/open-ha-mode.js");
   await import("../../../pkg/wiring/open-raft-mode.js");

@@ -2,10 +2,10 @@ import { copyFileSync, existsSync, mkdirSync, statSync, truncateSync } from "nod
 import { join } from "node:path";
 import { type Deferred, deferred } from "../../../pkg/base/index.js";
 import { type Config, loadConfig } from "../../../pkg/config/index.js";
-import { openQueries, type Queries } from "../../../pkg/query/index.js";
 import { DEFAULT_LIMITS, type ReplicatorClient } from "../../../pkg/replication/index.js";
 import { type Logger, noMetrics } from "../../../pkg/runtime/index.js";
 import { createService, type Service } from "../../../pkg/service/index.js";
+import { openQueries, type Queries } from "../../../pkg/session/index.js";
 import { ProcessNetwork } from "../../../pkg/simulation/process-network.js";
 import {
   openRegionStorage,

@@ -10,7 +10,7 @@ const COUNT = runsOf(3);
 
 /** What a node loads when it starts would come at another moment in the first run than in the next. */
 beforeAll(async () => {
-  await import("../../../pkg/query/local-host.js");
+  await import("../../../pkg/session/local-host.js");
   await import("../../../pkg/wiring/open-host.js");
   await import("../../../pkg/wiring/open-ha-mode.js");
   await import("../../../pkg/wiring/open-raft-mode.js");

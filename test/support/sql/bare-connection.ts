@@ -2,10 +2,10 @@ import { Duplex } from "node:stream";
 import type { DatabaseError, ReadyForQueryMessage } from "pg-protocol/dist/messages.js";
 import { PostgresConnection } from "../../../pkg/frontend/postgres/connection.js";
 import { POSTGRES_LIMITS, type PostgresLimits } from "../../../pkg/frontend/postgres/limits.js";
-import type { SqlHost } from "../../../pkg/query/sql/sql-host.js";
-import { SqlSession } from "../../../pkg/query/sql/sql-session.js";
 import { systemRandom, systemTimers } from "../../../pkg/runtime/node/index.js";
 import { type AuthenticationPolicy, Authenticator } from "../../../pkg/service/index.js";
+import type { SqlHost } from "../../../pkg/session/sql/sql-host.js";
+import { SqlSession } from "../../../pkg/session/sql/sql-session.js";
 import { type Answer, ResponseDecoder } from "./response-decoder.js";
 import type { SqlRoom } from "./sql-room.js";
 

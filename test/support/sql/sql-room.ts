@@ -3,8 +3,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { DataRowMessage } from "pg-protocol/dist/messages.js";
 import { Parser } from "pg-protocol/dist/parser.js";
-import { KeyLocks } from "../../../pkg/query/key-locks.js";
-import { NoticeFeed } from "../../../pkg/query/sql/notice-feed.js";
+import { type Receipt, ReplicationError } from "../../../pkg/replication/index.js";
+import type { ApplyResult } from "../../../pkg/replication/ports/index.js";
+import { systemClock, systemRandom, systemTimers } from "../../../pkg/runtime/node/index.js";
+import { ChangeFeed } from "../../../pkg/service/change-feed.js";
+import { SERVICE_LIMITS } from "../../../pkg/service/limits.js";
+import { KeyLocks } from "../../../pkg/session/key-locks.js";
+import { NoticeFeed } from "../../../pkg/session/sql/notice-feed.js";
 import type {
   SharedNumbers,
   SqlAnswer,
@@ -12,14 +17,9 @@ import type {
   SqlEnvironment,
   SqlStatement,
   SqlWriting,
-} from "../../../pkg/query/sql/protocol.js";
-import { type OpenRequest, SqlHost, type WriteRequest } from "../../../pkg/query/sql/sql-host.js";
-import { WrittenRows } from "../../../pkg/query/sql/written-rows.js";
-import { type Receipt, ReplicationError } from "../../../pkg/replication/index.js";
-import type { ApplyResult } from "../../../pkg/replication/ports/index.js";
-import { systemClock, systemRandom, systemTimers } from "../../../pkg/runtime/node/index.js";
-import { ChangeFeed } from "../../../pkg/service/change-feed.js";
-import { SERVICE_LIMITS } from "../../../pkg/service/limits.js";
+} from "../../../pkg/session/sql/protocol.js";
+import { type OpenRequest, SqlHost, type WriteRequest } from "../../../pkg/session/sql/sql-host.js";
+import { WrittenRows } from "../../../pkg/session/sql/written-rows.js";
 import { factsOf, SqlError, typeOfOid } from "../../../pkg/sql/index.js";
 import { LEVEL_NEWEST } from "../../../pkg/storage/format-level.js";
 import {
