@@ -24,7 +24,7 @@ const processes = (include: string[], exclude: string[] = []) =>
 const ONE_NODE = ["docs", "monitoring", "nornicctl", "server", "storage-worker", "wiring"].map(
   (name) => `test/integration/${name}.test.ts`,
 );
-const PROCESSES = ["test/integration/**/*.test.ts"];
+const PROCESSES = ["test/{integration,compat}/**/*.test.ts"];
 
 /**
  * `npm test` is the quick lane; `npm run test:slow` has what that leaves out, and all runs of the

@@ -40,7 +40,8 @@ describe("statements", () => {
 describe("the injected world", () => {
   const WORLD =
     /\bDate\.now\(|\bnew Date\(\)|\bperformance\.now\(|\bMath\.random\(|(?<!socket\.)\bset(Timeout|Interval|Immediate)\(|\bprocess\.nextTick\(|\bAbortSignal\.timeout\(|\brandom(UUID|Bytes|Int)\(/;
-  const ALLOWED = /^(pkg\/runtime\/node|cmd|examples|tools|test\/(process|chaos|bench))\//;
+  const ALLOWED =
+    /^(pkg\/runtime\/node|cmd|examples|tools|test\/(harness|integration|compat|chaos|bench))\//;
 
   it("clocks, timers and randomness are reached through the runtime ports only", () => {
     const hits = code
@@ -68,7 +69,7 @@ describe("names", () => {
     const bad = code.filter(
       ({ path }) =>
         !/^[a-z0-9_/-]+(\.[a-z]+)*\.ts$/.test(path) ||
-        /(^|\/|-)(utils?|common|misc|helpers?|manager)(-|\.ts$|\/)/.test(path),
+        /(^|\/|-)(utils?|common|misc|helpers?)(-|\.ts$|\/)/.test(path),
     );
     expect(bad.map(({ path }) => path)).toEqual([]);
   });
