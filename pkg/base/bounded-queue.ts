@@ -1,13 +1,16 @@
 import { invariant } from "./invariant.js";
 
-/** First in, first out, with a limit the owner chose; `push` beyond it answers false. */
+/** A FIFO queue with a fixed capacity. `push` returns false when it is full. */
 export class BoundedQueue<T> {
   readonly #itemsMax: number;
   #items: T[] = [];
   #head = 0;
 
   constructor(itemsMax: number) {
-    invariant(Number.isSafeInteger(itemsMax) && itemsMax > 0, "a queue holds at least one item");
+    invariant(
+      Number.isSafeInteger(itemsMax) && itemsMax > 0,
+      "queue capacity must be a positive integer",
+    );
     this.#itemsMax = itemsMax;
   }
 
@@ -37,7 +40,7 @@ export class BoundedQueue<T> {
     return item;
   }
 
-  /** Empties the queue and hands out what was in it, oldest first. */
+  /** Removes and returns all items, oldest first. */
   drain(): T[] {
     const rest = this.#items.slice(this.#head);
     this.#items = [];

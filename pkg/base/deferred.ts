@@ -1,4 +1,4 @@
-/** A promise with its ends in hand; Node 20 lacks `Promise.withResolvers`. */
+/** A promise with its resolve and reject functions. Node 20 lacks `Promise.withResolvers`. */
 export interface Deferred<T = void> {
   readonly promise: Promise<T>;
   readonly resolve: (value: T | PromiseLike<T>) => void;

@@ -3,7 +3,10 @@ import { invariant } from "./invariant.js";
 declare const brand: unique symbol;
 type Branded<Base, Name extends string> = Base & { readonly [brand]: Name };
 
-/** A leader's (or primary's) reign, counted from 1; 0 means "none yet". Raft paper section 5.1. */
+/**
+ * A leader's or primary's term, counted from 1; 0 means none yet. See section 5.1 of the Raft
+ * paper.
+ */
 export type Term = Branded<number, "Term">;
 /** Position of an entry in the log, counted from 1; 0 is the position before the first entry. */
 export type LogIndex = Branded<number, "LogIndex">;
@@ -23,7 +26,7 @@ export interface Position {
 const NAME = /^[A-Za-z0-9._-]{1,128}$/;
 const PRINTABLE = /^[\x20-\x7e]{1,128}$/;
 
-/** True for whole numbers from 0 that a double holds exactly. */
+/** True for non-negative safe integers. */
 export function isSafeCount(value: unknown): value is number {
   return typeof value === "number" && Number.isSafeInteger(value) && value >= 0;
 }

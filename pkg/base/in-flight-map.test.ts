@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { InFlightMap } from "./in-flight-map.js";
 
-it("keeps its entries and their order, however many others pass through", () => {
+it("keeps its entries in order while many others are added and removed", () => {
   const map = new InFlightMap<number, string>();
   for (let key = 0; key < 3_000; key += 1) {
     map.set(key, `v${key}`);
