@@ -1,7 +1,7 @@
 import { createServer, type IncomingMessage, type RequestListener, type Server } from "node:http";
 import { createServer as createTlsServer } from "node:https";
 import type { AddressInfo } from "node:net";
-import { closeInOrder } from "../../pkg/base/index.js";
+import { closeAllInOrder } from "../../pkg/base/index.js";
 import { type Config, formatHostPort } from "../../pkg/config/index.js";
 import { PROBLEMS, toCredentials } from "../../pkg/frontend/http/index.js";
 import { OriginGuard } from "../../pkg/frontend/socket/index.js";
@@ -37,7 +37,7 @@ export async function startWitness(config: Config, logger: Logger): Promise<Runn
     const pages = { witness, metricsText, authenticator };
     const server = config.http.enabled ? await listen(config, pages) : undefined;
     let closing: Promise<void> | undefined;
-    const close = () => closeInOrder([() => server && closed(server), () => witness.close()]);
+    const close = () => closeAllInOrder([() => server && closed(server), () => witness.close()]);
     return {
       nodeId: witness.nodeId,
       httpUrl:

@@ -2,16 +2,16 @@ import { invariant } from "./invariant.js";
 
 /** A FIFO queue with a fixed capacity. `push` returns false when it is full. */
 export class BoundedQueue<T> {
-  readonly #itemsMax: number;
+  readonly #capacity: number;
   #items: T[] = [];
   #head = 0;
 
-  constructor(itemsMax: number) {
+  constructor(capacity: number) {
     invariant(
-      Number.isSafeInteger(itemsMax) && itemsMax > 0,
+      Number.isSafeInteger(capacity) && capacity > 0,
       "queue capacity must be a positive integer",
     );
-    this.#itemsMax = itemsMax;
+    this.#capacity = capacity;
   }
 
   get length(): number {
@@ -20,7 +20,7 @@ export class BoundedQueue<T> {
 
   /** @returns false, with nothing changed, when the queue is full */
   push(item: T): boolean {
-    if (this.length >= this.#itemsMax) return false;
+    if (this.length >= this.#capacity) return false;
     this.#items.push(item);
     return true;
   }

@@ -2,7 +2,7 @@
  * Runs every step in order, also after one has failed.
  * @throws the only failure, or an `AggregateError` of all of them, after the last step
  */
-export async function closeInOrder(
+export async function closeAllInOrder(
   steps: readonly (() => void | PromiseLike<void>)[],
 ): Promise<void> {
   const failures: unknown[] = [];

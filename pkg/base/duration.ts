@@ -10,7 +10,7 @@ const UNIT_MS: Readonly<Record<string, number>> = {
 const PART = "([0-9]+(?:\\.[0-9]*)?|\\.[0-9]+)(ns|us|µs|ms|s|m|h)";
 /** A duration as a regular expression, for schemas. */
 export const DURATION_PATTERN = `^(${PART})+$`;
-const WHOLE = new RegExp(DURATION_PATTERN);
+const DURATION = new RegExp(DURATION_PATTERN);
 const PARTS = new RegExp(PART, "g");
 
 /**
@@ -18,8 +18,8 @@ const PARTS = new RegExp(PART, "g");
  * @returns milliseconds; undefined for any other text
  */
 export function parseDurationMs(text: string): number | undefined {
-  if (!WHOLE.test(text)) return undefined;
-  let sum = 0;
-  for (const [, amount, unit] of text.matchAll(PARTS)) sum += Number(amount) * UNIT_MS[unit!]!;
-  return sum;
+  if (!DURATION.test(text)) return undefined;
+  let totalMs = 0;
+  for (const [, amount, unit] of text.matchAll(PARTS)) totalMs += Number(amount) * UNIT_MS[unit!]!;
+  return totalMs;
 }

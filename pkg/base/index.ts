@@ -1,7 +1,7 @@
 export { andThen, isPromiseLike } from "./awaitable.js";
 export { BoundedQueue } from "./bounded-queue.js";
 export { type Deferred, deferred } from "./deferred.js";
-export { closeInOrder } from "./disposal.js";
+export { closeAllInOrder } from "./disposal.js";
 export { DURATION_PATTERN, parseDurationMs } from "./duration.js";
 export { type ForkedTerm, isLost, recordedTermAt, recordTerm } from "./history-fork.js";
 export {

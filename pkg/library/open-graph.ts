@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { closeInOrder } from "../base/index.js";
+import { closeAllInOrder } from "../base/index.js";
 import type { Config, LoadedConfig } from "../config/index.js";
 import { type Logger, type Network, silentLogger } from "../runtime/index.js";
 import { startServer } from "../server/index.js";
@@ -58,7 +58,7 @@ async function open(
     isEmbedded: true,
     routesDrivers: bolt === undefined,
   });
-  const close = () => closeInOrder([() => server.close(), ...afterClose]);
+  const close = () => closeAllInOrder([() => server.close(), ...afterClose]);
   return new Graph({ ...server, close });
 }
 

@@ -1,4 +1,4 @@
-import { closeInOrder, type NodeId } from "../base/index.js";
+import { closeAllInOrder, type NodeId } from "../base/index.js";
 import { type Config, type EndpointConfig, formatHostPort, isWildcard } from "../config/index.js";
 import type { HttpServer, HttpTls } from "../frontend/http/index.js";
 import { type Health, ReplicationError, type ReplicatorClient } from "../replication/index.js";
@@ -69,7 +69,7 @@ export async function startServer(
   const opened: Closer[] = [() => node.close()];
   let closing: Promise<void> | undefined;
   const close = () => {
-    closing ??= closeInOrder([...opened].reverse());
+    closing ??= closeAllInOrder([...opened].reverse());
     return closing;
   };
   try {

@@ -1,4 +1,4 @@
-import { closeInOrder, once, parseNodeId } from "../base/index.js";
+import { closeAllInOrder, once, parseNodeId } from "../base/index.js";
 import type { Config } from "../config/index.js";
 import { settingOf } from "../config/settings.js";
 import type { ReplicatorDeps } from "../replication/client/base-replicator.js";
@@ -171,7 +171,7 @@ function openAfterIdentity(
       .catch(async (error: unknown) => {
         deliver({ kind: "start_failed", error: describeFailure(error) });
         // No node has taken it over, so nobody else would let go of its files.
-        await closeInOrder([() => storage.close()]).catch(() => {});
+        await closeAllInOrder([() => storage.close()]).catch(() => {});
         deliver({ kind: "stopped" });
       });
     return {

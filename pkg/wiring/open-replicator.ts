@@ -1,4 +1,4 @@
-import { closeInOrder } from "../base/index.js";
+import { closeAllInOrder } from "../base/index.js";
 import type { Config } from "../config/index.js";
 import { ReplicationError } from "../replication/index.js";
 import { type Logger, silentLogger } from "../runtime/index.js";
@@ -75,7 +75,7 @@ export async function prepareNode(
   let closeStorage = (): void | PromiseLike<void> => {};
   let closing: Promise<void> | undefined;
   const close = () => {
-    closing ??= closeInOrder([() => closeStorage(), () => lock.release()]);
+    closing ??= closeAllInOrder([() => closeStorage(), () => lock.release()]);
     return closing;
   };
   try {

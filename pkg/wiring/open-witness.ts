@@ -1,4 +1,4 @@
-import { closeInOrder, type NodeId, parseNodeId } from "../base/index.js";
+import { closeAllInOrder, type NodeId, parseNodeId } from "../base/index.js";
 import type { Config } from "../config/index.js";
 import { ARBITER_LIMITS, LeaseRegister, witnessHandler } from "../replication/arbiter/index.js";
 import { ReplicationError } from "../replication/index.js";
@@ -71,11 +71,11 @@ export async function openWitness(
     });
     opened.push(() => transport.close());
     const address = await transport.listen(witnessHandler(register)).catch(explainListening);
-    const close = onceOnly(() => closeInOrder([...opened].reverse()));
+    const close = onceOnly(() => closeAllInOrder([...opened].reverse()));
     const renew = (next: Config) => transport.updateProof(toPeerProof(next));
     return { nodeId, address, clusters: () => register.clusters, renew, failed, close };
   } catch (error) {
-    await closeInOrder([...opened].reverse()).catch(() => {});
+    await closeAllInOrder([...opened].reverse()).catch(() => {});
     throw error;
   }
 }

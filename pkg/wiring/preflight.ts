@@ -1,5 +1,5 @@
 import { createSecureContext } from "node:tls";
-import { closeInOrder, type NodeId } from "../base/index.js";
+import { closeAllInOrder, type NodeId } from "../base/index.js";
 import type { Config, HostPort } from "../config/index.js";
 import { describeFailure, fromErrorData, ReplicationError } from "../replication/index.js";
 import { StateMachineError } from "../replication/ports/index.js";
@@ -85,7 +85,7 @@ async function checkPorts(
       throw asStartFailure(error);
     });
   } finally {
-    await closeInOrder(held.map((listener) => () => listener.close()));
+    await closeAllInOrder(held.map((listener) => () => listener.close()));
   }
 }
 

@@ -1,4 +1,4 @@
-import { closeInOrder, type JsonValue, type Position, unreachable } from "../../base/index.js";
+import { closeAllInOrder, type JsonValue, type Position, unreachable } from "../../base/index.js";
 import {
   type ClientAnswer,
   type ClientWrite,
@@ -51,7 +51,7 @@ export class NodeHost<State, I extends Kind, E extends Kind> {
     } catch (error) {
       deliver({ kind: "start_failed", error: describeFailure(error) });
       const { stateMachine, log } = this.#parts;
-      await closeInOrder([() => stateMachine.close(), () => log.close()]).catch(() => {});
+      await closeAllInOrder([() => stateMachine.close(), () => log.close()]).catch(() => {});
       deliver({ kind: "stopped" });
     }
   }

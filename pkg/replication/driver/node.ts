@@ -1,5 +1,5 @@
 import {
-  closeInOrder,
+  closeAllInOrder,
   type Deferred,
   deferred,
   type JsonValue,
@@ -594,7 +594,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       await this.#drained.promise;
       cancel();
     }
-    await closeInOrder([
+    await closeAllInOrder([
       () => mode.leaving(),
       () => mode.close(),
       async () => this.#driver.end(),

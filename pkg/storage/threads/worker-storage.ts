@@ -1,7 +1,7 @@
 import { MessageChannel, type MessagePort, type Worker } from "node:worker_threads";
 import {
   type Awaitable,
-  closeInOrder,
+  closeAllInOrder,
   type Deferred,
   deferred,
   type LogIndex,
@@ -362,7 +362,7 @@ export class WorkerStorage extends OfflineWrites implements SqliteStorage, Write
   }
 
   async #close(): Promise<void> {
-    await closeInOrder([
+    await closeAllInOrder([
       () => void this.#readConnection?.close(),
       async () => {
         if (this.#failure !== undefined) return;

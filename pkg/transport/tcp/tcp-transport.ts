@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import { closeInOrder } from "../../base/index.js";
+import { closeAllInOrder } from "../../base/index.js";
 import {
   type CallOptions,
   type PeerAddress,
@@ -148,7 +148,7 @@ class TcpTransport implements ClusterTransport {
   }
 
   close(): Promise<void> {
-    this.#closing ??= closeInOrder([
+    this.#closing ??= closeAllInOrder([
       ...[...this.#peers.values()].map((peer) => () => peer.close()),
       () => this.#acceptor?.close(),
     ]);
