@@ -1,4 +1,4 @@
-// An HTTP front end on a Replicator. The environment chooses the mode; see docs/replicator.md.
+// An HTTP front end on a Replicator. The environment chooses the mode; see docs/guides/replicator.md.
 import { createServer } from "node:http";
 import { text } from "node:stream/consumers";
 import { openReplicator } from "nornic-replication";

@@ -1,4 +1,4 @@
-// A transport over Linux's abstract Unix sockets, for members on one machine; see docs/replicator.md.
+// A transport over Linux's abstract Unix sockets, for members on one machine; see docs/guides/replicator.md.
 import { once } from "node:events";
 import { connect, createServer } from "node:net";
 

@@ -4,7 +4,7 @@ import { readLevelDefaults, renderReference, renderSchema } from "./render.js";
 
 const OPEN = "<!-- settings: generated, do not edit -->";
 const CLOSE = "<!-- end of settings -->";
-const PAGE = new URL("../../docs/operations/configuration.md", import.meta.url);
+const PAGE = new URL("../../docs/reference/configuration.md", import.meta.url);
 const SCHEMA = new URL("../../schema/nornicd.schema.json", import.meta.url);
 
 function between(page: string): { before: string; inside: string; after: string } {

@@ -3,9 +3,9 @@ import { describe, expect, it } from "vitest";
 import { Session } from "../../test/support/cypher/session.js";
 import { CypherEngine, CypherError, renderPlan } from "./index.js";
 
-const page = readFileSync("docs/cypher.md", "utf8");
+const page = readFileSync("docs/reference/cypher.md", "utf8");
 
-describe("docs/cypher.md", () => {
+describe("docs/reference/cypher.md", () => {
   const session = new Session(new CypherEngine());
   session.graph.addIndex("Person", "name");
   session.run(

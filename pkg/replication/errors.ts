@@ -2,7 +2,7 @@ import type { NodeId } from "../base/index.js";
 
 /**
  * Every code this system answers with, on all front ends. What each means, and what to do about
- * it, is in `docs/errors.md`; a test keeps the two equal.
+ * it, is in `docs/reference/errors.md`; a test keeps the two equal.
  */
 export const ERROR_CODES = [
   "INVALID",

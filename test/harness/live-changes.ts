@@ -16,7 +16,7 @@ import { RegionsCluster } from "./regions-cluster.js";
 import { type Place, Runbook } from "./runbook.js";
 import { Writer } from "./writer.js";
 
-const PAGE = "docs/operations/live-changes.md";
+const PAGE = "docs/operations/security.md";
 const NOBODY: Authority = { cert: "", key: "" };
 const OLD_SECRET = "the secret of last year";
 

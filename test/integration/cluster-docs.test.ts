@@ -10,7 +10,7 @@ import { until } from "../harness/raft-cluster.js";
 import { Runbook } from "../harness/runbook.js";
 import { Writer } from "../harness/writer.js";
 
-const PAGE = "docs/operations/cluster.md";
+const PAGE = "docs/operations/raft.md";
 const FOUNDERS = ["n1", "n2", "n3"];
 const IDS = [...FOUNDERS, "n4", "n5"];
 

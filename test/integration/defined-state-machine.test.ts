@@ -125,9 +125,9 @@ it("examples/key-value serves HTTP, also after a restart", async () => {
   });
 });
 
-it("docs/state-machines.md is one program, which prints what the page shows", async () => {
+it("docs/guides/state-machines.md is one program, which prints what the page shows", async () => {
   const [env] = await clusterEnvironments("standalone");
-  const blocks = codeBlocks(readFileSync(path.join(ROOT, "docs/state-machines.md"), "utf8"));
+  const blocks = codeBlocks(readFileSync(path.join(ROOT, "docs/guides/state-machines.md"), "utf8"));
   const texts = (language: string) =>
     blocks.filter((block) => block.language === language).map(({ text }) => `${text}\n`);
   // Inside the package, so that the program can import it by name.

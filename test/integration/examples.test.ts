@@ -77,8 +77,8 @@ it("examples/people answers over its own HTTP, also after a restart", async () =
   expect(await stop(second.child)).toBe(0);
 });
 
-it("docs/library.md is one program, which prints what stands there", async () => {
-  const blocks = codeBlocks(readFileSync(path.join(ROOT, "docs/library.md"), "utf8"));
+it("docs/guides/library.md is one program, which prints what stands there", async () => {
+  const blocks = codeBlocks(readFileSync(path.join(ROOT, "docs/guides/library.md"), "utf8"));
   const texts = (language: string) =>
     blocks.filter((block) => block.language === language).map(({ text }) => text.trimEnd());
   // Beside the package, so that it finds it by its name.

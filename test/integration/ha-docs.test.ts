@@ -10,7 +10,7 @@ import { NORNICCTL } from "../harness/nornicd.js";
 import { until } from "../harness/raft-cluster.js";
 import { Runbook } from "../harness/runbook.js";
 
-const PAGE = "docs/operations/ha-standby.md";
+const PAGE = "docs/operations/standby.md";
 /** As `docs/operations/arbiter.md` has it, on a machine of its own. */
 const WITNESS = `witness: true
 data_dir: /var/lib/nornic

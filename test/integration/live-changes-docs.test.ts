@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, it } from "vitest";
 import { KINDS, LiveChanges } from "../harness/live-changes.js";
 
-describe.each(KINDS)("docs/operations/live-changes.md: in $name, under writes,", (kind) => {
+describe.each(KINDS)("docs/operations/security.md: in $name, under writes,", (kind) => {
   const changes = new LiveChanges(kind);
   beforeAll(() => changes.open(1));
   afterAll(() => changes[Symbol.asyncDispose]());

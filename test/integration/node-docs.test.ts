@@ -11,7 +11,7 @@ import type { CodeBlock } from "../harness/markdown.js";
 import { until } from "../harness/raft-cluster.js";
 import { Runbook } from "../harness/runbook.js";
 
-const PAGE = "docs/operations/README.md";
+const PAGE = "docs/operations/troubleshooting.md";
 const SLOW_SYNC = ["-e", "trace=fdatasync", "-e", "inject=fdatasync:delay_enter=300000"];
 
 const hasStrace = spawnSync("strace", ["--version"]).status === 0;

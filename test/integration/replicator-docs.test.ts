@@ -12,7 +12,8 @@ import { ROOT } from "../harness/nornicd.js";
 
 const read = (file: string) => readFileSync(path.join(ROOT, file), "utf8");
 const example = (call: string) =>
-  codeBlocks(read("docs/replicator.md")).find(({ text }) => text.includes(call))?.text ?? "missing";
+  codeBlocks(read("docs/guides/replicator.md")).find(({ text }) => text.includes(call))?.text ??
+  "missing";
 
 it("the page shows the front end that CI runs", () => {
   const program = read("examples/front-end/server.mjs").replace(/^\/\/.*\n/, "");

@@ -6,7 +6,7 @@ import { ROOT } from "../harness/nornicd.js";
 import { until } from "../harness/raft-cluster.js";
 import { missingForSystemd, SystemdMachine } from "../harness/systemd-machine.js";
 
-const PAGE = "examples/deploy/README.md";
+const PAGE = "docs/operations/deploy.md";
 const missing = missingForSystemd();
 const NODE = "https://127.0.0.1:7474";
 /** In tenths of what `systemd-analyze security` says: 0 is closed, 100 wide open. */

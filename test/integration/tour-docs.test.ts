@@ -12,7 +12,7 @@ import { Runbook } from "../harness/runbook.js";
 const run = promisify(execFile);
 const folder = mkdtempSync(path.join(tmpdir(), "readme-tour-"));
 let server: Nornicd;
-const tour = new Runbook("docs/tour.md", {
+const tour = new Runbook("docs/getting-started.md", {
   cwd: ROOT,
   places: () => [{ swaps: [["http://127.0.0.1:7474", server.url]] }],
 });

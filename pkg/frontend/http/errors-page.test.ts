@@ -3,8 +3,8 @@ import { expect, it } from "vitest";
 import { ERROR_CODES, ReplicationError } from "../../service/index.js";
 import { PROBLEMS, toProblem } from "./problem.js";
 
-it("HT-16 docs/errors.md lists exactly the codes there are, with status and outcome", () => {
-  const page = readFileSync(new URL("../../../docs/errors.md", import.meta.url), "utf8");
+it("HT-16 docs/reference/errors.md lists exactly the codes there are, with status and outcome", () => {
+  const page = readFileSync(new URL("../../../docs/reference/errors.md", import.meta.url), "utf8");
   const rows = page
     .split("\n")
     .filter((line) => line.startsWith("| `"))

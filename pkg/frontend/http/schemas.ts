@@ -110,7 +110,7 @@ export const SHARED_SCHEMAS: readonly Schema[] = [
         title: string,
         status: whole,
         detail: string,
-        code: { ...string, description: "Match on this; docs/errors.md lists all." },
+        code: { ...string, description: "Match on this; docs/reference/errors.md lists all." },
         outcome: { enum: ["not_applied", "unknown", "applied", "partial"] },
         field: string,
         hint: string,

@@ -375,7 +375,7 @@ function noFunction(name: string, given: readonly Typed[], position: number): Sq
   if (KNOWN.has(name) || given.length > 0 || name !== "")
     return new SqlError("42883", `function ${name}(${titles(given)}) does not exist`, {
       position,
-      hint: "docs/operations/postgres.md lists the functions that are there",
+      hint: "docs/guides/sql.md lists the functions that are there",
     });
   return unsupported(name, position);
 }
