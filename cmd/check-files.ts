@@ -12,15 +12,15 @@ import { parseTokens } from "../pkg/service/index.js";
 import { endOf, readText, toCertificates } from "../pkg/wiring/index.js";
 
 const DAY_MS = 86_400_000;
-/** A certificate that ends sooner than this is named in a warning. */
+/** Warn about certificates that expire within this many days. */
 const ENDS_SOON_DAYS = 30;
 
 type Report = (setting: SettingName, sentence: string, warning?: true) => void;
 
 /**
- * Reads the files that settings name, as the start will: what it would refuse is refused here.
- * @returns the settings, with what is doubtful in these files among the warnings
- * @throws ConfigError with everything that is wrong in them
+ * Validates the files that the settings refer to, with the same checks as startup.
+ * @returns the settings, with any warnings about these files added
+ * @throws ConfigError listing every problem
  */
 export function withFilesChecked(loaded: LoadedConfig): LoadedConfig {
   const { config, origins } = loaded;
@@ -69,7 +69,7 @@ function checkSecret(path: string, name: SettingName, report: Report): void {
   if (text === undefined) return;
   const bytes = Buffer.byteLength(text.trim());
   if (bytes >= SECRET_BYTES_MIN) return;
-  report(name, `${path} holds ${bytes} bytes; at least ${SECRET_BYTES_MIN} are needed`);
+  report(name, `${path} contains ${bytes} bytes; at least ${SECRET_BYTES_MIN} are needed`);
 }
 
 function checkCertificates(tls: LoadedConfig["config"]["tls"], report: Report): void {
@@ -82,8 +82,9 @@ function checkCertificates(tls: LoadedConfig["config"]["tls"], report: Report): 
 }
 
 /**
- * The certificate that this node shows, and its key.
- * @param waived wrong dates are warnings: who connects decides whether they matter
+ * Validates this node's certificate and private key.
+ * @param waived report validity dates as warnings, because the connecting side decides whether they
+ * matter
  */
 function checkOwn(
   section: "cluster.tls" | "tls",
@@ -125,9 +126,9 @@ function certificatesIn(
   try {
     const found = toCertificates(text);
     if (found.length > 0) return found;
-    report(name, `${path} holds no certificate in PEM`);
+    report(name, `${path} contains no PEM certificate`);
   } catch (error) {
-    report(name, `${path} holds a damaged certificate: ${reasonOf(error)}`);
+    report(name, `${path} contains an invalid certificate: ${reasonOf(error)}`);
   }
   return undefined;
 }
@@ -147,9 +148,9 @@ function checkDates(
     report(name, `the certificate in ${path} expired at ${day(ends)}; renew it`, waived);
   } else if (begins > now) {
     const clock = "renew it, or set this machine's clock";
-    report(name, `the certificate in ${path} is valid from ${day(begins)} only; ${clock}`, waived);
+    report(name, `the certificate in ${path} is not valid before ${day(begins)}; ${clock}`, waived);
   } else if (ends - now < ENDS_SOON_DAYS * DAY_MS) {
-    report(name, `the certificate in ${path} expires at ${day(ends)}; renew it before`, true);
+    report(name, `the certificate in ${path} expires at ${day(ends)}; renew it before then`, true);
   }
 }
 

@@ -1,4 +1,4 @@
-/** How both programs end; the numbers above 63 are those of BSD's sysexits. */
+/** Exit codes of nornicd and nornicctl. Those above 63 follow BSD's sysexits. */
 export const EXIT = {
   ok: 0,
   failed: 1,

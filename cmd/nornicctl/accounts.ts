@@ -1,7 +1,7 @@
 import type { Client, Json } from "./client.js";
 import { list, object, unexpected } from "./shown.js";
 
-/** A change of role, or another event of a node's life, as that node kept it. */
+/** A role change or other lifecycle event from a node's persistent history. */
 export interface Kept {
   readonly node: string;
   readonly at: number;
@@ -12,7 +12,7 @@ export interface Kept {
   readonly salvage?: string;
 }
 
-/** One minute of a node: how long the writes that came to it took, and the syncs of its disk. */
+/** One minute of a node's latency history: client writes and fsyncs. */
 export interface Minute {
   readonly node: string;
   readonly at: number;
@@ -24,28 +24,28 @@ export interface Minute {
   readonly syncMsMax: number;
 }
 
-/** What one member tells of itself. */
+/** The diagnostics that one member reports. */
 export interface Member {
   readonly id: string;
-  /** Why it told nothing. */
+  /** Why the member did not respond. */
   readonly silent?: string;
-  /** It answers, but runs a version that has no account of itself: `health` is empty. */
+  /** The member responds, but its version has no diagnostics: `health` is empty. */
   readonly isOlder: boolean;
   readonly health: Json;
   readonly http?: string;
 }
 
-/** What the members of a cluster tell, put together. */
+/** The merged diagnostics of all members. */
 export interface Cluster {
   readonly nowMs: number;
   readonly mode: string;
   readonly members: readonly Member[];
-  /** Of all members, oldest first. */
+  /** Events of all members, oldest first. */
   readonly events: readonly Kept[];
   readonly minutes: readonly Minute[];
 }
 
-/** Asks one node, which asks the others. */
+/** Queries one node, which collects the diagnostics of the others. */
 export async function askAccounts(client: Client, nowMs: number): Promise<Cluster> {
   const told = await client.json("/admin/accounts");
   const members = Object.entries(told).map(([id, account]): Member => {
@@ -64,12 +64,15 @@ export async function askAccounts(client: Client, nowMs: number): Promise<Cluste
     Object.entries(told).flatMap(([node, account]) =>
       list(object(account)[name]).map((part) => ({ ...part, node }) as Part),
     );
-  // An epoch tells the order also where clocks differ.
+  // Order by epoch first, because the members' clocks may differ.
   const events = of<Kept>("failovers").sort((a, b) => a.epoch - b.epoch || a.at - b.at);
   return { nowMs, mode: own.health.mode, members, events, minutes: of<Minute>("pace") };
 }
 
-/** Who takes writes now, by its own word; an older version's, by that of the others. */
+/**
+ * The member that reports being leader in the highest term. A leader too old to report that is
+ * identified by its followers.
+ */
 export function leaderOf({ members }: Cluster): Member | undefined {
   const newest = members
     .filter(({ health }) => health.isLeader === true)
@@ -80,7 +83,7 @@ export function leaderOf({ members }: Cluster): Member | undefined {
   return newest ?? named;
 }
 
-/** A command that is asked of that node. */
+/** Formats a command line that targets this member. */
 export function commandAt({ http }: Member, command: string): string {
   return http === undefined ? `nornicctl ${command}` : `nornicctl --endpoint ${http} ${command}`;
 }

@@ -1,16 +1,16 @@
 import type { ExitCode } from "../exit-codes.js";
 
-/** What a verb found: the same facts for people and, under `--json`, for programs. */
+/** The result of a subcommand, as text and as JSON for `--json`. */
 export interface Answer {
   readonly exit: ExitCode;
   readonly json: object;
   /** Ends in a newline. */
   readonly text: string;
-  /** Standard output carries something else: this goes to standard error. */
+  /** Print to standard error, because standard output carries a snapshot. */
   readonly isAside?: boolean;
 }
 
-/** Rows of cells under each other, the columns two blanks apart. */
+/** Aligns rows in columns separated by two spaces. */
 export function table(rows: readonly (readonly string[])[]): string {
   const widths: number[] = [];
   for (const row of rows) {
@@ -24,7 +24,7 @@ export function table(rows: readonly (readonly string[])[]): string {
     .join("");
 }
 
-/** A stretch of the log in words. */
+/** Formats a range of log indexes. */
 export function rangeText(first: unknown, last: unknown): string {
   if (typeof first !== "number" || typeof last !== "number") return "-";
   return last < first ? `none after ${last}` : `${first}..${last}`;

@@ -6,17 +6,17 @@ import { causeText, Failure } from "./failure.js";
 import { printable } from "./printable.js";
 import { request } from "./request.js";
 
-/** A short question is answered within this, or the node counts as unreachable. */
+/** Default request timeout; after it the node counts as unreachable. */
 const ANSWER_MS_MAX = 10_000;
-/** A node that reads every row, or writes a copy of everything, may take its time. */
+/** Timeout for requests that scan or copy the whole store. */
 export const SLOW_ANSWER_MS_MAX = 290_000;
 const ENDPOINTS_MAX = 64;
-/** Of an answer that is read as a whole; a copy of everything is not. */
+/** Limit for buffered responses. Snapshots are streamed and exempt. */
 const ANSWER_BYTES_MAX = 64 * 1024 * 1024;
 
 const CA_FILE = "NORNICDB_CA_FILE";
 
-/** The write or question did not go through now; the same command may go through later. */
+/** Transient errors: a retry of the same command may succeed. */
 const RETRY_CODES: readonly unknown[] = [
   "OVERLOADED",
   "SHUTTING_DOWN",
@@ -33,7 +33,7 @@ export type Json = { readonly [name: string]: unknown };
 export interface ClientOptions {
   readonly endpoint?: string | undefined;
   readonly token?: string | undefined;
-  /** File with the certificates that an https endpoint is checked against. */
+  /** PEM file with the CA certificates that verify an https endpoint. */
   readonly caFile?: string | undefined;
 }
 
@@ -41,20 +41,20 @@ export interface Ask {
   readonly method?: "GET" | "POST";
   /** Sent as JSON. */
   readonly body?: Json;
-  /** Statuses besides 2xx that carry an answer rather than a problem. */
+  /** Statuses besides 2xx whose body is a result, not an error. */
   readonly alsoOk?: readonly number[];
   readonly answerMsMax?: number;
 }
 
-/** Asks the HTTP API of the first endpoint that can answer. */
+/** HTTP API client that tries the endpoints in order until one responds. */
 export class Client {
   readonly #endpoints: readonly URL[];
   readonly #headers: Readonly<Record<string, string>>;
   readonly #trust: string | undefined;
-  /** The one that answered; later questions go to the same node. */
+  /** The endpoint that responded; later requests stick to it. */
   #chosen: URL | undefined;
 
-  /** @throws Failure `USAGE` for a text that is no list of URLs; ConfigError for an unreadable file */
+  /** @throws Failure `USAGE` for an invalid URL list; ConfigError for an unreadable CA file */
   constructor(options: ClientOptions, env: Readonly<Record<string, string | undefined>>) {
     const list = options.endpoint ?? env.NORNICDB_ENDPOINT ?? "http://127.0.0.1:7474";
     this.#endpoints = parseEndpoints(list);
@@ -76,7 +76,7 @@ export class Client {
     });
   }
 
-  /** The body as it comes; the caller reads it to its end. */
+  /** Streams the response body; the caller must consume it. */
   async bytes(path: string): Promise<AsyncIterable<Uint8Array>> {
     const ask = { answerMsMax: SLOW_ANSWER_MS_MAX };
     return this.#firstAnswer(path, ask, async ({ body }, endpoint) => {
@@ -103,7 +103,7 @@ export class Client {
     throw new Failure(last.exit, last.code, message, last.next, { cause: last });
   }
 
-  /** The limit holds until `read` is through. */
+  /** The timeout also covers `read`. */
   async #askOne<T>(endpoint: URL, path: string, ask: Ask, read: Read<T>): Promise<T> {
     const abort = new AbortController();
     const limitMs = ask.answerMsMax ?? ANSWER_MS_MAX;
@@ -124,7 +124,7 @@ export class Client {
       throw problemFailure(at, path, response.status, await bodyOf(response, at));
     } catch (error) {
       if (abort.signal.aborted)
-        throw unreachable(at, `no answer within ${limitMs / 1_000} s`, error);
+        throw unreachable(at, `no response within ${limitMs / 1_000} s`, error);
       throw error instanceof Failure ? error : unreachable(at, networkReason(error), error);
     } finally {
       clearTimeout(timer);
@@ -142,9 +142,9 @@ function parseEndpoints(list: string): URL[] {
     if (text === "" || !URL.canParse(spelt)) throw badEndpoint(text, "not a URL");
     const url = new URL(spelt);
     if (!/^https?:$/.test(url.protocol))
-      throw badEndpoint(text, "it must begin with http:// or https://");
+      throw badEndpoint(text, "the scheme must be http:// or https://");
     if (url.username || url.password) {
-      throw badEndpoint(url.host, "give user and password with --token instead");
+      throw badEndpoint(url.host, "pass user and password with --token instead");
     }
     if (!url.pathname.endsWith("/")) url.pathname += "/";
     return url;
@@ -156,11 +156,11 @@ function badEndpoint(text: string, reason: string): Failure {
     EXIT.usage,
     "USAGE",
     `endpoint ${JSON.stringify(text)}: ${reason}`,
-    "give --endpoint or NORNICDB_ENDPOINT as http://host:port, several separated by commas",
+    "set --endpoint or NORNICDB_ENDPOINT to http://host:port; separate several with commas",
   );
 }
 
-/** A colon cannot stand in a bearer token, so that it tells user and password. */
+/** A bearer token cannot contain a colon, so a colon means user:password. */
 function authorization(token: string): string {
   return token.includes(":")
     ? `Basic ${Buffer.from(token, "utf8").toString("base64")}`
@@ -176,21 +176,26 @@ async function bodyOf(response: Response, endpoint: string): Promise<Json | unde
     if (error instanceof Failure) throw error;
     throw unreachable(
       endpoint,
-      `the connection was lost during the answer: ${networkReason(error)}`,
+      `the connection was lost during the response: ${networkReason(error)}`,
       error,
     );
   }
 }
 
-/** The whole answer; one that does not end is refused. */
+/** Buffers the response body, up to a size limit. */
 export async function textOf({ body }: Response, endpoint: string): Promise<string> {
   const chunks: Uint8Array[] = [];
   let bytes = 0;
   for await (const chunk of (body ?? []) as AsyncIterable<Uint8Array>) {
     bytes += chunk.length;
     if (bytes > ANSWER_BYTES_MAX) {
-      const message = `${endpoint} answers with more than ${ANSWER_BYTES_MAX} bytes`;
-      throw new Failure(EXIT.failed, "NOT_OURS", message, "check that --endpoint names a node");
+      const message = `the response of ${endpoint} exceeds ${ANSWER_BYTES_MAX} bytes`;
+      throw new Failure(
+        EXIT.failed,
+        "NOT_OURS",
+        message,
+        "check that --endpoint points to a nornicd node",
+      );
     }
     chunks.push(chunk);
   }
@@ -206,7 +211,7 @@ async function* bytesOf(
   } catch (error) {
     throw unreachable(
       endpoint,
-      `the connection was lost during the answer: ${networkReason(error)}`,
+      `the connection was lost during the response: ${networkReason(error)}`,
       error,
     );
   }
@@ -224,24 +229,24 @@ function unreachable(endpoint: string, reason: string, cause: unknown): Failure 
 }
 
 const NEXT_OF_SILENCE =
-  "check that the node runs and that --endpoint names its HTTP address; nornicctl doctor";
-const GIVE_AUTHORITY = `give the file with the authority's certificate by --ca-file or ${CA_FILE}`;
+  "check that the node is running and that --endpoint is its HTTP address; nornicctl doctor";
+const GIVE_AUTHORITY = `pass the CA certificate with --ca-file or ${CA_FILE}`;
 
 const NEXT_OF_TLS: Readonly<Record<string, string>> = {
   DEPTH_ZERO_SELF_SIGNED_CERT: GIVE_AUTHORITY,
   SELF_SIGNED_CERT_IN_CHAIN: GIVE_AUTHORITY,
   UNABLE_TO_GET_ISSUER_CERT_LOCALLY: GIVE_AUTHORITY,
   UNABLE_TO_VERIFY_LEAF_SIGNATURE: GIVE_AUTHORITY,
-  ERR_TLS_CERT_ALTNAME_INVALID: "name the node by --endpoint as its certificate does",
-  EPROTO: "the node may speak HTTP without TLS: begin --endpoint with http://",
+  ERR_TLS_CERT_ALTNAME_INVALID: "use a host name from the node's certificate in --endpoint",
+  EPROTO: "the node may not use TLS: try --endpoint with http://",
 };
 
 function notOurs(endpoint: string, path: string): Failure {
   return new Failure(
     EXIT.failed,
     "NOT_OURS",
-    `${endpoint} answers ${path} unlike a nornicd node`,
-    "give the HTTP address of a node with --endpoint",
+    `${endpoint} is not a nornicd node: unexpected response to ${path}`,
+    "set --endpoint to the HTTP address of a node",
   );
 }
 
@@ -253,15 +258,15 @@ function problemFailure(at: string, path: string, status: number, body: Json | u
       : new Failure(
           EXIT.failed,
           "NOT_OURS",
-          `${at} answered ${status}, unlike a nornicd node`,
-          "give the HTTP address of a node with --endpoint",
+          `${at} is not a nornicd node: unexpected status ${status}`,
+          "set --endpoint to the HTTP address of a node",
         );
   }
   const again = RETRY_CODES.includes(code) || retryAfterMs !== undefined;
   const { http } = Object(leader) as { readonly http?: unknown };
   const next =
     typeof http === "string"
-      ? `ask the leader: --endpoint ${printable(http)}`
+      ? `retry on the leader: --endpoint ${printable(http)}`
       : typeof hint === "string"
         ? printable(hint)
         : nextOf(code, again);
@@ -273,25 +278,25 @@ function problemFailure(at: string, path: string, status: number, body: Json | u
   );
 }
 
-/** Where the node itself names no way on. */
+/** Default hints, for errors to which the node attaches none. */
 const NEXT: Readonly<Record<string, string>> = {
-  INVALID: "correct this, then run the command again; nornicctl --help lists the options",
-  TOO_LARGE: "ask for less at once",
-  NOT_FOUND: "look at what there is: nornicctl status",
-  CONFLICT: "look at the node's mode and role: nornicctl status",
-  READ_ONLY: "see why it takes no writes: nornicctl explain writes",
+  INVALID: "correct the input and run the command again; nornicctl --help lists the options",
+  TOO_LARGE: "send a smaller request",
+  NOT_FOUND: "check the name or id: nornicctl status",
+  CONFLICT: "check the node's mode and role: nornicctl status",
+  READ_ONLY: "find out why writes are refused: nornicctl explain writes",
   STORAGE_FAILED: "on the node's machine: nornicctl doctor",
-  COMMIT_UNKNOWN: "look first whether it took effect: nornicctl status",
+  COMMIT_UNKNOWN: "check whether it took effect before you retry: nornicctl status",
 };
 
 function nextOf(code: string, again: boolean): string {
   if (code === "UNAUTHENTICATED" || code === "FORBIDDEN") {
-    return "give credentials with --token or NORNICDB_TOKEN: a token, or user:password";
+    return "pass credentials with --token or NORNICDB_TOKEN: a token, or user:password";
   }
   if (code === "NO_LEADER" || code === "NO_QUORUM") {
-    return "see who is missing: nornicctl explain leader";
+    return "find the unreachable members: nornicctl explain leader";
   }
   if (code === "LAGGING" || code === "NO_STANDBY")
-    return "see what lags, and why: nornicctl explain lag";
+    return "find the cause of the lag: nornicctl explain lag";
   return again ? "run the command again in a moment" : (NEXT[code] ?? "nornicctl status");
 }

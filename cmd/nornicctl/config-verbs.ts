@@ -5,7 +5,7 @@ import type { Answer } from "./answer.js";
 import type { Io } from "./io.js";
 import { type SettingsOptions, settingsFrom } from "./settings.js";
 
-/** The settings in force, as nornicd would have them; no secrets. */
+/** Prints the effective settings as nornicd would load them, with secrets redacted. */
 export function configShow(options: SettingsOptions & { origin?: boolean }, io: Io): Answer {
   const loaded = settingsFrom(options, io);
   const origins = Object.fromEntries(loaded.origins);
@@ -16,7 +16,7 @@ export function configShow(options: SettingsOptions & { origin?: boolean }, io: 
   };
 }
 
-/** @throws ConfigError with everything that is wrong */
+/** @throws ConfigError listing every problem */
 export function configCheck(options: SettingsOptions, io: Io): Answer {
   const { warnings } = withFilesChecked(settingsFrom(options, io));
   const notes = warnings.length === 0 ? "" : `${renderProblems(warnings)}\n`;

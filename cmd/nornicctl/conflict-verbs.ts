@@ -13,7 +13,7 @@ export interface ListOptions {
   readonly limit?: number | undefined;
 }
 
-/** What regions wrote without knowing of each other, as the node that answers has it. */
+/** Lists conflicts between concurrent writes of different regions, as seen by this node. */
 export async function conflictList(client: Client, options: ListOptions): Promise<Answer> {
   const { ended, after, limit } = options;
   const query = new URLSearchParams({
@@ -24,8 +24,8 @@ export async function conflictList(client: Client, options: ListOptions): Promis
   const body = await client.json(`/admin/conflicts?${query}`);
   if (!Array.isArray(body.conflicts)) throw unexpected(client, "/admin/conflicts");
   const conflicts = list(body.conflicts);
-  const more = body.after === undefined ? "" : `there are more: --after ${quoted(body.after)}\n`;
-  const nothing = ended ? "none has ended lately\n" : "no conflicts\n";
+  const more = body.after === undefined ? "" : `next page: --after ${quoted(body.after)}\n`;
+  const nothing = ended ? "no recently resolved conflicts\n" : "no conflicts\n";
   return {
     exit: EXIT.ok,
     json: { endpoint: client.endpoint, ...body },
@@ -39,7 +39,7 @@ function row(conflict: Json): readonly string[] {
   return [show(id), show(key), show(field), show(kind), side(object(winner)), others.join(", ")];
 }
 
-/** Which region wrote what; a change of a whole thing is too long for a row. */
+/** Formats a region and its value. Long values do not fit in a table row. */
 function side({ origin, value }: Json): string {
   if (value === undefined) return `${show(origin)} (gone)`;
   const text = stringifyJson(value);
@@ -73,7 +73,7 @@ function version(one: Json): readonly string[] {
   return [dot(one), show(one.clock), value];
 }
 
-/** As `--loser` takes it. */
+/** Formats a write's id in the syntax of `--loser`. */
 function dot({ origin, seq }: Json): string {
   return `${show(origin)}:${show(seq)}`;
 }
@@ -84,7 +84,7 @@ export interface ResolveOptions {
   readonly value?: string | undefined;
 }
 
-/** Writes in knowledge of all sides; what is chosen counts in every region. */
+/** The resolution causally follows all conflicting writes, so it wins in every region. */
 export async function conflictResolve(
   client: Client,
   id: string,
@@ -104,17 +104,17 @@ export async function conflictResolve(
 function choiceOf({ keep, loser, value }: ResolveOptions): Json {
   const given = [keep, loser, value].filter((one) => one !== undefined).length;
   if (given !== 1)
-    throw misused("give one of --keep winner, --loser REGION:NUMBER or --value JSON");
+    throw misused("specify exactly one of --keep winner, --loser REGION:NUMBER or --value JSON");
   if (loser !== undefined) {
     const [, origin, seq] = /^(.+):(\d{1,15})$/.exec(loser) ?? [];
     if (origin === undefined)
-      throw misused(`--loser ${loser}: write it as REGION:NUMBER, such as eu:2`);
+      throw misused(`--loser ${loser}: expected REGION:NUMBER, such as eu:2`);
     return { keep: "loser", origin, seq: Number(seq) };
   }
   if (keep !== undefined) {
     if (keep !== "winner")
       throw misused(
-        `--keep ${keep}: only "winner" is possible; for another side give --loser REGION:NUMBER`,
+        `--keep ${keep}: only "winner" is allowed; to choose another version use --loser REGION:NUMBER`,
       );
     return { keep };
   }
@@ -129,7 +129,7 @@ function choiceOf({ keep, loser, value }: ResolveOptions): Json {
 }
 
 function misused(message: string, cause?: unknown): Failure {
-  const next = "nornicctl conflicts show ID lists the sides";
+  const next = "nornicctl conflicts show ID lists the conflicting versions";
   return new Failure(EXIT.usage, "USAGE", message, next, { cause });
 }
 

@@ -20,10 +20,9 @@ import { openStored } from "./snapshot-save.js";
 
 const REPAIR = "next: nornicctl damage repair";
 const RESTORE = "next: nornicctl snapshot restore --force FILE";
-const ACCEPT = `${RESTORE}
-  or go on without them: nornicctl damage repair --accept-loss`;
+const ACCEPT = `${RESTORE}\nor drop the corrupt records: nornicctl damage repair --accept-loss`;
 
-/** Reads everything that a stopped node has stored, and names what is damaged. */
+/** Scans the whole store of a stopped node and lists the corrupt records. */
 export function damageList(loaded: LoadedConfig): Promise<Answer> {
   return withData(loaded, async (storage) => {
     const found = await check(storage);
@@ -32,7 +31,7 @@ export function damageList(loaded: LoadedConfig): Promise<Answer> {
   });
 }
 
-/** Puts right what can be; `acceptLoss` takes the rest out, so that the node can go on. */
+/** Repairs what is recoverable. `acceptLoss` drops the rest so that the node can start. */
 export async function damageRepair(loaded: LoadedConfig, acceptLoss: boolean): Promise<Answer> {
   const folders = foldersOf(loaded);
   const outcome = await withData(loaded, async (storage) => {
@@ -45,7 +44,7 @@ export async function damageRepair(loaded: LoadedConfig, acceptLoss: boolean): P
   });
   if (outcome.exit === EXIT.ok || !isInLog(folders)) return outcome;
   const kept = setAside(databaseFile(folders), systemClock.wallMs());
-  const text = `the log holds everything: the next start rebuilds the data from it\nthe damaged data is kept in ${kept}\n`;
+  const text = `the log is complete: the next start rebuilds the data from it\nthe corrupt data is kept in ${kept}\n`;
   return { exit: EXIT.ok, json: { sound: false, from_log: true, kept }, text };
 }
 
@@ -56,12 +55,13 @@ function isInLog(folders: DataFolders): boolean {
 async function check(storage: SqliteStorage): Promise<ContentCheck> {
   const found = await storage.content?.check?.();
   if (found !== undefined) return found;
-  throw new StateMachineError("STORAGE_FAILED", "this data cannot be checked");
+  throw new StateMachineError("STORAGE_FAILED", "this store does not support integrity checks");
 }
 
 /**
- * Takes out what is damaged, and edges that hung on it; sums and counts are made from what is left.
- * @returns what is lost
+ * Deletes corrupt records and the edges attached to corrupt nodes, then recomputes checksums and
+ * counts.
+ * @returns descriptions of what was lost
  */
 async function dropDamaged(
   storage: SqliteStorage,
@@ -78,7 +78,7 @@ async function dropDamaged(
     await storage.content?.repair([...keys].map((key) => ({ key, value: null })));
     const { other } = found;
     found = await check(storage);
-    if (other.length > found.other.length) lost.add("the memory of earlier requests and changes");
+    if (other.length > found.other.length) lost.add("the idempotency cache and the change history");
   } while (found.damaged.length > 0);
   return [...lost];
 }
@@ -94,7 +94,7 @@ async function edgesAt(storage: SqliteStorage, nodeId: string): Promise<readonly
       cursor = page.cursor;
     } while (cursor !== undefined);
   } catch {
-    // One of them is damaged itself, and goes in the same turn.
+    // A corrupt edge ends the scan; it is dropped in the same pass.
   }
   return ids;
 }
@@ -107,7 +107,7 @@ async function withData(
   const path = databaseFile(folders);
   const fileSystem = nodeFileSystem();
   if (!fileSystem.exists(path)) {
-    const next = "name the node's data directory with --data-dir";
+    const next = "pass the node's data directory with --data-dir";
     throw new Failure(EXIT.failed, "NO_DATA", `${path} does not exist`, next);
   }
   const lock = await new RestorePlace(folders, fileSystem).lock();
@@ -131,7 +131,7 @@ async function withData(
 function answerOf(found: ContentCheck, lost: readonly string[], next: string): Answer {
   const { position, things, damaged, damagedCount, shards, lookUps, other } = found;
   const sound = isSound(found);
-  const gone = lost.length === 0 ? "" : `given up: ${lost.join(", ")}\n`;
+  const gone = lost.length === 0 ? "" : `dropped: ${lost.join(", ")}\n`;
   const state = sound
     ? `no damage in ${things} nodes, edges and indexes\n`
     : `${damageText(found)}\n${next}\n`;

@@ -4,24 +4,24 @@ import type { Client, Json } from "./client.js";
 import type { Finding } from "./finding.js";
 import { object, show } from "./shown.js";
 
-/** Clocks that are kept differ by much less. */
+/** Tolerated clock skew. Synchronized clocks differ by far less. */
 const SLACK_MS = 1_000;
 
-/** Where the node on this machine serves HTTP. */
+/** The HTTP endpoint of the local node. */
 export function ownEndpoint({ http, clientTls }: Config): string {
   const { host, port } = http.address;
   const reached = isWildcard(host) ? "127.0.0.1" : host;
   return `http${clientTls.enabled ? "s" : ""}://${formatHostPort({ host: reached, port })}`;
 }
 
-/** NC-51: the clocks of the members that answer, against this machine's. */
+/** NC-51: compares the clocks of the responding members with this machine's. */
 export async function checkClocks(client: Client): Promise<readonly Finding[]> {
   const askedMs = systemClock.wallMs();
   const members = await client.json("/admin/accounts");
   return clockFindings(members, { askedMs, answeredMs: systemClock.wallMs() });
 }
 
-/** Each member told its time at some moment between the question and the answer. */
+/** Each member read its clock between the request and the response, which bounds its skew. */
 export function clockFindings(
   members: Json,
   { askedMs, answeredMs }: { readonly askedMs: number; readonly answeredMs: number },
@@ -31,7 +31,7 @@ export function clockFindings(
     const { at } = object(account);
     return typeof at === "number" ? [{ id, at }] : [];
   });
-  const next = "have every machine keep its time, with chrony for instance";
+  const next = "synchronize the clock of every machine, for example with chrony";
   const off = told.flatMap(({ id, at }): Finding[] => {
     const aheadMs = Math.max(0, at - answeredMs) - Math.max(0, askedMs - at);
     if (Math.abs(aheadMs) <= SLACK_MS) return [];
@@ -42,5 +42,5 @@ export function clockFindings(
   });
   if (off.length > 0) return off;
   const ids = told.map(({ id }) => show(id)).join(", ");
-  return ids === "" ? [] : [{ name, status: "ok", detail: `equal on ${ids}` }];
+  return ids === "" ? [] : [{ name, status: "ok", detail: `in sync on ${ids}` }];
 }

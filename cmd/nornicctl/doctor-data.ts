@@ -13,9 +13,9 @@ import type { Finding } from "./finding.js";
 const SPACE_WARN_BYTES = 1024 * 1024 * 1024;
 const SYNC_COUNT = 50;
 const SYNC_BYTES = 4096;
-/** Slower than this and each write of a lone client is felt. */
+/** Above this fsync latency a single client notices every write. */
 const SYNC_WARN_MS = 100;
-/** No disk is this fast: what was written is in memory only. */
+/** No disk is this fast: the file system is probably in memory. */
 const SYNC_SUSPECT_MS = 0.01;
 
 export function checkConfiguration(load: () => LoadedConfig): {
@@ -35,19 +35,19 @@ export function checkConfiguration(load: () => LoadedConfig): {
   } catch (error) {
     if (!(error instanceof ConfigError)) throw error;
     const detail = renderProblems(error.problems).replaceAll("\n", "; ");
-    const next = "correct these; the rest is checked once they are";
+    const next = "fix these settings; the remaining checks depend on them";
     return { finding: { name, status: "fail", detail, next } };
   }
 }
 
-/** The folder itself, or the nearest one above it that exists. */
+/** The directory itself, or its nearest existing ancestor. */
 function existingFolder(folder: string): string {
   let path = resolve(folder);
   while (!existsSync(path) && path !== dirname(path)) path = dirname(path);
   return path;
 }
 
-/** @param reserveBytes - under this the node refuses writes */
+/** @param reserveBytes - free space below which the node refuses writes */
 export function checkFolders(folders: DataFolders, reserveBytes: number): Finding[] {
   const { dataDir, replicationDir } = folders;
   const paths = new Set([dataDir, replicationDir].map(existingFolder));
@@ -59,12 +59,12 @@ function checkFolder(folder: string, reserveBytes: number): Finding {
   try {
     accessSync(folder, constants.R_OK | constants.W_OK | constants.X_OK);
   } catch (error) {
-    const next = "give the user that runs the node the right to read and write there";
+    const next = "grant the node's user read and write permission on the directory";
     return { name, status: "fail", detail: causeText(error), next };
   }
   const free = nodeFileSystem().freeBytes(folder);
-  const detail = `${folder} can be written to, ${bytesText(free)} free`;
-  const next = "free space there, or move the data directory";
+  const detail = `${folder} is writable, ${bytesText(free)} free`;
+  const next = "free disk space, or move the data directory";
   if (free <= reserveBytes) {
     return { name, status: "fail", detail: `${detail}: writes are refused`, next };
   }
@@ -72,7 +72,7 @@ function checkFolder(folder: string, reserveBytes: number): Finding {
   return { name, status: "ok", detail };
 }
 
-/** How long a small write takes until it survives a power cut, where the log is. */
+/** Measures the fsync latency of small writes on the WAL's file system. */
 export async function checkSync({ replicationDir }: DataFolders): Promise<Finding> {
   const folder = existingFolder(replicationDir);
   const name = "sync";
@@ -80,25 +80,25 @@ export async function checkSync({ replicationDir }: DataFolders): Promise<Findin
   try {
     times = await measureSyncs(nodeFileSystem(), folder);
   } catch (error) {
-    const next = "give the user that runs the node the right to write there";
+    const next = "grant the node's user write permission on the directory";
     return { name, status: "fail", detail: `${folder}: ${causeText(error)}`, next };
   }
   const at = (share: number) =>
     times[Math.min(times.length - 1, Math.floor(times.length * share))]!;
   const [p50, p99] = [at(0.5), at(0.99)];
-  const detail = `p50 ${p50.toFixed(2)} ms, p99 ${p99.toFixed(2)} ms of ${times.length} at ${folder}`;
+  const detail = `p50 ${p50.toFixed(2)} ms, p99 ${p99.toFixed(2)} ms over ${times.length} fsyncs in ${folder}`;
   if (p50 < SYNC_SUSPECT_MS) {
-    const next = "use a disk that keeps what it syncs; this one seems to be memory";
+    const next = "use durable storage; this file system appears to be in memory";
     return { name, status: "warn", detail, next };
   }
   if (p99 > SYNC_WARN_MS) {
-    const next = "use a faster disk, or one that others do not keep busy";
+    const next = "use a faster or dedicated disk";
     return { name, status: "warn", detail, next };
   }
   return { name, status: "ok", detail };
 }
 
-/** @returns milliseconds, the shortest first */
+/** @returns latencies in milliseconds, ascending */
 async function measureSyncs(fileSystem: FileSystem, folder: string): Promise<number[]> {
   const path = join(folder, `.doctor-${process.pid}.tmp`);
   const file = fileSystem.open(path, "create");
@@ -133,7 +133,7 @@ export function checkLog(folders: DataFolders): Finding {
       return { name, status: "fail", detail: `${detail}: ${reason}`, next: "nornicctl wal verify" };
     }
     if (state !== "torn") return { name, status: "ok", detail };
-    return { name, status: "warn", detail, next: "start the node, which cuts the torn end off" };
+    return { name, status: "warn", detail, next: "start the node; it truncates the torn tail" };
   } catch (error) {
     if (error instanceof LogError && error.code === "LOG_LOCKED") {
       return { name, status: "ok", detail: "in use by a running node" };

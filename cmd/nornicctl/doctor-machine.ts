@@ -12,9 +12,9 @@ const MIB = 1024 * 1024;
 const MEMORY_FAIL_BYTES = 128 * MIB;
 const MEMORY_WARN_BYTES = 512 * MIB;
 const OPEN_FILES_WARN = 4096;
-/** Before this no version of the program existed. */
+/** Predates every release, so an earlier wall clock is wrong. */
 const WALL_MS_MIN = Date.UTC(2026, 0, 1);
-/** Clocks of one machine and its disks differ by less. */
+/** Tolerated difference between the wall clock and file modification times. */
 const CLOCK_SLACK_MS = 2_000;
 
 export function checkNodeVersion(version: string = process.versions.node): Finding {
@@ -29,18 +29,18 @@ export function checkSqlite(): Finding {
   try {
     return { name: "sqlite", status: "ok", detail: sqliteVersion() };
   } catch (error) {
-    const next = "run npm ci, with the Node version that will run the node";
+    const next = "run npm ci with the Node version that will run nornicd";
     return { name: "sqlite", status: "fail", detail: causeText(error), next };
   }
 }
 
-/** What this process may still use, also inside a container. */
+/** Checks the memory available to this process, honouring container limits. */
 export function checkMemory(): Finding {
   const limit = process.constrainedMemory() ?? 0;
   const total = limit > 0 && limit < totalmem() ? limit : totalmem();
   const available = Math.min(total, availableBytes());
   const detail = `${bytesText(available)} of ${bytesText(total)} available`;
-  const next = "give the node more memory, or stop what else uses it";
+  const next = "give the node more memory, or stop other processes";
   if (available < MEMORY_FAIL_BYTES) return { name: "memory", status: "fail", detail, next };
   if (available < MEMORY_WARN_BYTES) return { name: "memory", status: "warn", detail, next };
   return { name: "memory", status: "ok", detail };
@@ -54,12 +54,12 @@ function availableBytes(): number {
 export function checkOpenFiles(limits: string | undefined = processLimits()): Finding {
   const soft = /^Max open files\s+(\S+)/m.exec(limits ?? "")?.[1];
   if (soft === undefined) {
-    return { name: "open files", status: "ok", detail: "this system does not tell the limit" };
+    return { name: "open files", status: "ok", detail: "the limit is unknown on this system" };
   }
   if (soft === "unlimited" || Number(soft) >= OPEN_FILES_WARN) {
     return { name: "open files", status: "ok", detail: `up to ${soft}` };
   }
-  const next = `each connection takes one: ulimit -n 65536, or LimitNOFILE= in the unit file`;
+  const next = `each connection needs a file descriptor: ulimit -n 65536, or LimitNOFILE= in the unit file`;
   return { name: "open files", status: "warn", detail: `only up to ${soft}`, next };
 }
 
@@ -71,9 +71,9 @@ function processLimits(): string | undefined {
   }
 }
 
-/** The wall clock must not be behind what this node has already written. */
+/** The wall clock must not be earlier than the node's last write. */
 export function checkClock(folders: DataFolders, nowMs: number = systemClock.wallMs()): Finding {
-  const next = "set the machine's clock and let it be kept, with chrony for instance";
+  const next = "set the machine's clock and keep it synchronized, for example with chrony";
   const detail = timeText(nowMs);
   if (nowMs < WALL_MS_MIN) {
     return { name: "clock", status: "fail", detail: `${detail} is in the past`, next };

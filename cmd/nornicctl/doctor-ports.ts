@@ -6,7 +6,7 @@ import { request } from "./request.js";
 
 const ANSWER_MS_MAX = 2_000;
 
-/** Whether a node could listen where its settings say, or already does. */
+/** Checks that each configured port is free, or is held by a running node. */
 export async function checkPorts(config: Config): Promise<Finding[]> {
   const { http, bolt, sql, cluster, mode, clientTls } = config;
   const wanted: readonly (readonly [string, HostPort])[] = [
@@ -27,23 +27,22 @@ async function checkPort(
   running: string | undefined,
 ): Promise<Finding> {
   const at = formatHostPort(address);
-  if (address.port === 0) return { name, status: "ok", detail: `${at}: any free one` };
+  if (address.port === 0) return { name, status: "ok", detail: `${at}: any free port` };
   const code = await listenError(address);
   if (code === undefined) return { name, status: "ok", detail: `${at} is free` };
   if (code !== "EADDRINUSE") {
-    const next =
-      code === "EACCES" ? "use a port above 1023" : "use an address that this machine has";
-    return { name, status: "fail", detail: `${at} cannot be listened on: ${code}`, next };
+    const next = code === "EACCES" ? "use a port above 1023" : "use an address of this machine";
+    return { name, status: "fail", detail: `cannot listen on ${at}: ${code}`, next };
   }
   if (running !== undefined) {
     const detail =
       name === "http port"
-        ? `${at}: node ${running} serves there`
-        : `${at} is in use, node ${running} runs`;
+        ? `${at}: node ${running} is listening`
+        : `${at} is in use, and node ${running} is running`;
     return { name, status: "ok", detail };
   }
-  const next = "stop the program that listens there, or choose another port";
-  return { name, status: "fail", detail: `${at} is held by another program`, next };
+  const next = "stop the program that uses the port, or choose another port";
+  return { name, status: "fail", detail: `${at} is in use by another program`, next };
 }
 
 async function listenError({ host, port }: HostPort): Promise<string | undefined> {
@@ -59,7 +58,7 @@ async function listenError({ host, port }: HostPort): Promise<string | undefined
   }
 }
 
-/** @returns the id of the node of ours that answers there */
+/** @returns the id of the nornicd node at this address, if one responds */
 export async function nodeAt({ host, port }: HostPort, tls: boolean): Promise<string | undefined> {
   if (port === 0) return undefined;
   const reached = isWildcard(host) ? "127.0.0.1" : host;

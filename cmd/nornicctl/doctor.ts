@@ -20,7 +20,7 @@ import { foldersOf, type SettingsOptions, settingsFrom } from "./settings.js";
 
 type Check = () => Finding | readonly Finding[] | Promise<Finding | readonly Finding[]>;
 
-/** Whether a node with these settings can run well on this machine; exit 2 when it cannot. */
+/** Checks that this machine can run a node with these settings; exit 2 if a check fails. */
 export async function doctor(options: SettingsOptions, io: Io): Promise<Answer> {
   const { finding, loaded } = checkConfiguration(() => withFilesChecked(settingsFrom(options, io)));
   const findings: Finding[] = [finding];
@@ -59,14 +59,14 @@ function checksOf(loaded: LoadedConfig, io: Io): Readonly<Record<string, Check>>
   };
 }
 
-/** Only a node that runs can ask the others. */
+/** Needs a running local node, which queries the other members. */
 async function clocksOf({ config }: LoadedConfig, io: Io): Promise<readonly Finding[]> {
   if (config.mode === "standalone" || config.witness || !config.http.enabled) return [];
   if ((await nodeAt(config.http.address, config.clientTls.enabled)) === undefined) return [];
   return checkClocks(new Client({ endpoint: ownEndpoint(config) }, io.env));
 }
 
-/** A check that breaks is a finding too. */
+/** A check that throws is reported as a failed finding. */
 async function run(name: string, check: Check): Promise<readonly Finding[]> {
   try {
     return [await check()].flat();
@@ -77,7 +77,7 @@ async function run(name: string, check: Check): Promise<readonly Finding[]> {
         name,
         status: "fail",
         detail,
-        next: "run it as the user that runs the node, with its --config FILE or --data-dir FOLDER",
+        next: "run it as the node's user, with the node's --config FILE or --data-dir FOLDER",
       },
     ];
   }

@@ -6,14 +6,14 @@ import { type Explanation, spanText } from "./explanation.js";
 const BEGINS: readonly string[] = ["became_leader", "became_primary"];
 const SERVES: readonly string[] = ["leader_ready", "primary_ready"];
 
-/** One node's time as the leader, with what its members kept about its beginning. */
+/** One node's tenure as leader, reconstructed from the members' histories. */
 interface Reign {
   readonly began: Kept;
   readonly before: Before | undefined;
   readonly kind: "first" | "planned" | "restart" | "failover";
 }
 
-/** Who led before, and since when. */
+/** The previous leader and the start of its tenure. */
 type Before = Pick<Kept, "node" | "at" | "epoch">;
 
 function reignsOf({ events }: Cluster): readonly Reign[] {
@@ -26,7 +26,7 @@ function reignsOf({ events }: Cluster): readonly Reign[] {
     });
 }
 
-/** A leader that is gone tells nothing itself; the others kept whom they followed. */
+/** A dead leader reports nothing, but its followers recorded whom they followed. */
 function leaderIn(kept: Kept): readonly Before[] {
   if (BEGINS.includes(kept.event)) return [kept];
   const followed = /^following (.+)$/.exec(kept.cause)?.[1];
@@ -39,16 +39,20 @@ function kindOf({ cause, node }: Kept, before: Before | undefined): Reign["kind"
   return before?.node === node ? "restart" : "failover";
 }
 
-/** Who leads, and since when. */
+/** Explains which node is the leader, and since when. */
 export function explainLeader(cluster: Cluster): Explanation {
-  const question = "Who leads, and since when?";
+  const question = "Which node is the leader, and since when?";
   if (cluster.mode === "standalone") {
-    return { topic: "leader", question, lines: ["This node runs alone and takes all writes."] };
+    return {
+      topic: "leader",
+      question,
+      lines: ["This node is standalone and accepts all writes."],
+    };
   }
   const leader = leaderOf(cluster);
   if (leader === undefined) return { topic: "leader", question, ...nobody(cluster) };
   if (leader.isOlder) {
-    const line = `${leader.id} leads. Its version is too old to say since when.`;
+    const line = `${leader.id} is the leader. Its version is too old to report since when.`;
     return { topic: "leader", question, lines: [line] };
   }
   const reign = reignsOf(cluster).findLast(({ began }) => began.node === leader.id);
@@ -57,25 +61,32 @@ export function explainLeader(cluster: Cluster): Explanation {
       ? "since before its history begins"
       : `since ${timeText(reign.began.at)}, for ${spanText(cluster.nowMs - reign.began.at)}`;
   const cause = reign === undefined ? "" : `: ${reign.began.cause}`;
-  return { topic: "leader", question, lines: [`${leader.id} leads ${since}${cause}.`] };
+  return {
+    topic: "leader",
+    question,
+    lines: [`${leader.id} has been the leader ${since}${cause}.`],
+  };
 }
 
-/** Writes wait: for whom, and what brings them back. */
+/** Explains a cluster without a leader: the unreachable members, and how to restore writes. */
 function nobody({ mode, members }: Cluster): Pick<Explanation, "lines" | "next"> {
   const silent = members.filter((member) => member.silent !== undefined);
   const names = inWords(silent.map(({ id }) => id));
   const disks = silent.length > 1 ? "their disks are" : "its disk is";
-  const lines = ["No node leads: writes wait."];
+  const lines = ["There is no leader: writes are blocked."];
   if (silent.length > 0) lines.push(`${names} ${silent.length > 1 ? "do" : "does"} not answer.`);
   const [here] = members.filter(({ health }) => health.mode !== undefined);
-  if (silent.length === 0) return { lines, next: "nornicctl explain, again in a moment" };
+  if (silent.length === 0) return { lines, next: "run nornicctl explain again in a moment" };
   if (mode === "ha_standby" && here !== undefined) {
-    return { lines, next: `start ${names}; or, if it stays away: ${commandAt(here, "promote")}` };
+    return {
+      lines,
+      next: `start ${names}; or, if that is not possible: ${commandAt(here, "promote")}`,
+    };
   }
-  return { lines, next: `start ${names}; if ${disks} lost for good: nornicctl recover --help` };
+  return { lines, next: `start ${names}; if ${disks} permanently lost: nornicctl recover --help` };
 }
 
-/** Why the leader changed last: who, why, for how long writes paused, and what was lost. */
+/** Explains the last failover: new leader, cause, write pause and data loss. */
 export function explainFailover(cluster: Cluster): Explanation {
   const topic = "failover";
   const question = "Why did the last failover happen?";
@@ -83,7 +94,7 @@ export function explainFailover(cluster: Cluster): Explanation {
   const last = reigns.findLast(({ kind }) => kind === "failover" || kind === "restart");
   const planned = reigns.findLast(({ kind }) => kind === "planned");
   if (last === undefined) {
-    const lines = ["The members remember no failover."];
+    const lines = ["No member has recorded a failover."];
     if (planned !== undefined) lines.push(handover(planned));
     return { topic, question, lines };
   }
@@ -104,15 +115,15 @@ const roleOf = ({ event }: Kept) => (event === "became_primary" ? "primary" : "l
 const handover = ({ began }: Reign) =>
   `${timeText(began.at)}: ${began.cause} to ${began.node}; this was planned, and nothing was lost.`;
 
-/** What the leader before says of its end: only it knows whether it died or was cut off. */
+/** The previous leader's own record: only it can tell a crash from a partition. */
 function oldLeader({ events, members }: Cluster, { began, before }: Reign): readonly string[] {
   if (before === undefined) return [];
   const { node } = before;
   const own = events.filter((one) => one.node === node && one.at > before.at);
   const ended = own.find(({ event }) => ENDS.includes(event));
-  if (ended !== undefined) return [`${node} says: ${ended.cause} (${timeText(ended.at)}).`];
+  if (ended !== undefined) return [`${node} reports: ${ended.cause} (${timeText(ended.at)}).`];
   const isAway = members.find(({ id }) => id === node)?.silent !== undefined;
-  if (isAway) return [`${node} does not answer; its own log may say more.`];
+  if (isAway) return [`${node} does not answer; check its log.`];
   return node === began.node ? [] : [`${node} has no record of it.`];
 }
 

@@ -11,10 +11,10 @@ import { type Explanation, spanText } from "./explanation.js";
 import { list, show } from "./shown.js";
 
 const RECENT_MS = 5 * 60_000;
-/** A write or a sync that takes longer is slow on any disk and network in use. */
+/** Thresholds above which a write or an fsync is slow on any current hardware. */
 const SLOW_WRITE_MS = 250;
 const SLOW_SYNC_MS = 50;
-/** What delays a write may have begun in the minute before it ended. */
+/** The cause of a slow write may lie in the preceding minute. */
 const MINUTE_MS = 60_000;
 
 const sum = (minutes: readonly Minute[], of: (minute: Minute) => number) =>
@@ -26,16 +26,16 @@ function msText(ms: number): string {
   return ms >= 1000 ? `${Number((ms / 1000).toFixed(1))} s` : `${Number(ms.toPrecision(2))} ms`;
 }
 
-/** Which member lacks something, and what keeps it. */
+/** Explains which members lag, and why. */
 export function explainLag(cluster: Cluster): Explanation {
   const topic = "lag";
-  const question = "Why does a node lag?";
+  const question = "Why is a node lagging?";
   const leader = leaderOf(cluster);
   if (cluster.mode === "standalone") {
-    return { topic, question, lines: ["This node runs alone: no other node can lag."] };
+    return { topic, question, lines: ["This node is standalone: it has no replicas."] };
   }
   if (leader === undefined) {
-    const lines = ["No node leads, so the lag of the nodes is not known."];
+    const lines = ["There is no leader, so the lag is unknown."];
     return { topic, question, lines, next: "nornicctl explain leader" };
   }
   const found = cluster.members
@@ -44,7 +44,7 @@ export function explainLag(cluster: Cluster): Explanation {
   found.push(...regionLags(leader));
   const lines = found.map(({ line }) => line);
   const next = found.find((one) => one.next !== undefined)?.next;
-  if (lines.length === 0) return { topic, question, lines: ["No node lags."] };
+  if (lines.length === 0) return { topic, question, lines: ["No node is lagging."] };
   return { topic, question, lines, ...(next === undefined ? {} : { next }) };
 }
 
@@ -54,11 +54,11 @@ interface Lag {
 }
 
 const REGION_STATES: Readonly<Record<string, string>> = {
-  streaming: "they are on their way",
-  waiting: "it first needs changes of a third region, which are sent to it after 5 s",
+  streaming: "they are in flight",
+  waiting: "it is waiting for changes from a third region, which are relayed to it after 5 s",
   asking: "it does not answer",
-  refused: "it refuses them",
-  needs_copy: "it needs a full copy, because they are no longer kept here",
+  refused: "it rejects them",
+  needs_copy: "it needs a snapshot, because the changes are no longer retained here",
   given_up: "it was given up",
 };
 
@@ -67,10 +67,10 @@ function regionLags(leader: Member): readonly Lag[] {
     .filter(({ lagEntries }) => Number(lagEntries) > 0)
     .map(({ region, state, lagEntries, lagMs, reason }) => {
       const why = REGION_STATES[String(state)] ?? show(state);
-      const since = `the oldest of them ${spanText(Number(lagMs))} old`;
+      const since = `the oldest is ${spanText(Number(lagMs))} old`;
       const more = reason ? ` (${show(reason)})` : "";
       return {
-        line: `region ${show(region)} lacks ${show(lagEntries)} changes, ${since}: ${why}${more}.`,
+        line: `region ${show(region)} is ${show(lagEntries)} changes behind, ${since}: ${why}${more}.`,
         next: commandAt(leader, "region status"),
       };
     });
@@ -83,20 +83,20 @@ function lagOf(cluster: Cluster, leader: Member, member: Member): Lag | undefine
   if (silent !== undefined) {
     const last = Number(seen?.lastContactMs);
     const silence = last > 0 ? `has not answered for ${spanText(last)}` : "does not answer";
-    const line = `${id} ${silence}: it is stopped, or cannot be reached.`;
-    return { line, next: `start ${id}, or look at its log` };
+    const line = `${id} ${silence}: it is stopped or unreachable.`;
+    return { line, next: `start ${id}, or check its log` };
   }
   if (entries === 0) return undefined;
   if (member.isOlder) {
-    return { line: `${id} lacks ${entries} entries. Its version is too old to say why.` };
+    return { line: `${id} is ${entries} entries behind. Its version is too old to report why.` };
   }
-  const lacks = `${id} lacks ${entries} entries`;
+  const lacks = `${id} is ${entries} entries behind`;
   if (health.state !== "ready") {
     const line = `${lacks}: it is ${health.state}${health.reason ? `, ${health.reason}` : ""}.`;
     return { line, next: commandAt(member, "status") };
   }
   const isCopying = seen?.state === "snapshot" || health.stage === "full_sync";
-  if (isCopying) return { line: `${lacks}: it is copying everything.`, next: "nornicctl lag" };
+  if (isCopying) return { line: `${lacks}: it is receiving a snapshot.`, next: "nornicctl lag" };
   const recent = recentOf(cluster, id);
   const syncMs =
     sum(recent, (one) => one.syncMs) /
@@ -105,19 +105,21 @@ function lagOf(cluster: Cluster, leader: Member, member: Member): Lag | undefine
       sum(recent, (one) => one.syncs),
     );
   if (syncMs >= SLOW_SYNC_MS) {
-    const line = `${lacks}: its disk is slow, a sync takes ${msText(syncMs)}.`;
+    const line = `${lacks}: its disk is slow, an fsync takes ${msText(syncMs)}.`;
     return { line, next: "nornicctl doctor, on its machine" };
   }
   const unapplied = Number(health.lastIndex) - Number(health.appliedIndex);
   const where =
-    unapplied * 2 > entries ? "it has them, and is still applying them" : "they are on their way";
+    unapplied * 2 > entries
+      ? "it has received them and is still applying them"
+      : "they are in flight";
   return { line: `${lacks}: ${where}.`, next: "nornicctl lag" };
 }
 
 const recentOf = ({ minutes, nowMs }: Cluster, node?: string) =>
   minutes.filter((one) => one.at > nowMs - RECENT_MS && (node === undefined || one.node === node));
 
-/** How long writes took lately, and what the slowest of the last hour waited for. */
+/** Explains recent write latency, and the cause of the slowest write of the last hour. */
 export function explainWrites(cluster: Cluster): Explanation {
   const topic = "writes";
   const question = "Why are writes slow?";
@@ -126,13 +128,13 @@ export function explainWrites(cluster: Cluster): Explanation {
     return {
       topic,
       question,
-      lines: ["No node leads: writes wait."],
+      lines: ["There is no leader: writes are blocked."],
       next: "nornicctl explain leader",
     };
   }
   const writer = leader ?? cluster.members[0];
   if (writer !== undefined && !writer.isOlder && writer.health.state !== "ready") {
-    const lines = [`${writer.id} takes no writes: ${writer.health.reason ?? writer.health.state}.`];
+    const lines = [`${writer.id} refuses writes: ${writer.health.reason ?? writer.health.state}.`];
     return { topic, question, lines, next: commandAt(writer, "status") };
   }
   const recent = recentOf(cluster);
@@ -171,10 +173,10 @@ function causeOf(
     .filter((one) => isNear(one) && one.syncMsMax >= slowest.writeMsMax / 4)
     .toSorted((a, b) => b.syncMsMax - a.syncMsMax)[0];
   if (disk !== undefined) {
-    const cause = `the disk of ${disk.node} took ${msText(disk.syncMsMax)} for one sync`;
+    const cause = `the disk of ${disk.node} took ${msText(disk.syncMsMax)} for one fsync`;
     return { cause, next: `nornicctl doctor, on the machine of ${disk.node}` };
   }
-  const cause = "no disk was slow and no leader changed, so a processor or the network was busy";
+  const cause = "no disk was slow and the leader did not change, so a CPU or the network was busy";
   return { cause, next: "compare nornicdb_event_loop_delay_seconds of the nodes in GET /metrics" };
 }
 

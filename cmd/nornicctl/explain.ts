@@ -13,7 +13,7 @@ const EXPLAIN = {
   writes: explainWrites,
 } satisfies Readonly<Record<Topic, (cluster: Cluster) => Explanation>>;
 
-/** @param topic - without one, all questions are answered */
+/** @param topic - undefined explains all topics */
 export async function explain(
   client: Client,
   topic: Topic | undefined,

@@ -1,7 +1,7 @@
 export const TOPICS = ["leader", "failover", "lag", "writes"] as const;
 export type Topic = (typeof TOPICS)[number];
 
-/** The answer to one question, and what to type next if something is to be done. */
+/** The explanation of one topic, and the next command if action is needed. */
 export interface Explanation {
   readonly topic: Topic;
   readonly question: string;
@@ -9,7 +9,7 @@ export interface Explanation {
   readonly next?: string;
 }
 
-/** A stretch of time as people say it. */
+/** Formats a duration in a suitable unit. */
 export function spanText(ms: number): string {
   const seconds = Math.max(0, Math.round(ms / 1000));
   if (seconds < 120) return `${seconds} s`;

@@ -3,7 +3,7 @@ import { ReplicationError } from "../../pkg/replication/index.js";
 import { LogError, StateMachineError } from "../../pkg/replication/ports/index.js";
 import { EXIT, type ExitCode } from "../exit-codes.js";
 
-/** Why a verb did not do what it was asked: a code to match on, the cause, and what to do next. */
+/** A failed subcommand: exit code, stable error code, cause and next step. */
 export class Failure extends Error {
   override readonly name = "Failure";
   constructor(
@@ -21,7 +21,7 @@ export function causeText(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }
 
-/** Node's own text repeats the code and names the call that failed. */
+/** Strips the error code and the system call name from a Node.js error message. */
 function systemText(error: unknown): string {
   const { path } = Object(error) as { readonly path?: unknown };
   const said = /^E[A-Z]+: ([^,]+), \w+/.exec(causeText(error))?.[1];
@@ -31,9 +31,9 @@ function systemText(error: unknown): string {
 const LOG_NEXT: Readonly<Record<LogError["code"], string>> = {
   LOG_FULL: "free space on that disk and run the command again",
   LOG_DAMAGED: "nornicctl wal verify",
-  LOG_LOCKED: "stop the node first, or ask it while it runs: nornicctl status",
-  LOG_FOREIGN: "use the program version and the data directory that belong together",
-  LOG_FAILED: "look for disk errors in the system's log, then nornicctl doctor",
+  LOG_LOCKED: "stop the node first, or query the running node: nornicctl status",
+  LOG_FOREIGN: "use the nornicctl version that matches this data directory",
+  LOG_FAILED: "check the system log for disk errors, then run nornicctl doctor",
   LOG_CLOSED: "run the command again",
   COMPACTED: "run the command again",
 };
@@ -45,25 +45,25 @@ const STORAGE_NEXT: Readonly<Record<StateMachineError["code"], string>> = {
   SNAPSHOT_INVALID: "use another copy of the snapshot, or save a new one",
 };
 
-/** Codes of the system that a person can do something about. */
+/** Hints for the system errors that an operator can fix. */
 const SYSTEM_NEXT: Readonly<Record<string, string>> = {
   ENOENT: "correct the path",
   EACCES: "run the command as the user that runs the node",
   EPERM: "run the command as the user that runs the node",
   ENOSPC: "free space on that disk and run the command again",
   EDQUOT: "free space on that disk and run the command again",
-  EROFS: "use a disk that can be written to",
-  EISDIR: "name a file, not a folder",
+  EROFS: "use a writable file system",
+  EISDIR: "specify a file, not a directory",
   ENOTDIR: "correct the path",
-  EEXIST: "give another path, or remove what is there",
+  EEXIST: "choose another path, or remove the existing file",
   ELOCKED: "stop the node that uses the directory first",
-  EXDEV: "keep the whole data directory on one disk",
-  EBUSY: "stop what uses the directory first",
-  EIO: "look for disk errors in the system's log",
-  EMFILE: "raise the limit of open files: ulimit -n 65536",
+  EXDEV: "keep the whole data directory on one file system",
+  EBUSY: "stop the process that uses the directory first",
+  EIO: "check the system log for disk errors",
+  EMFILE: "raise the open file limit: ulimit -n 65536",
 };
 
-/** What any error is to who typed the command. */
+/** Converts any error to a code, a cause and a next step. */
 export function toFailure(error: unknown): Failure {
   if (error instanceof Failure) return error;
   const options = { cause: error };

@@ -1,4 +1,4 @@
-/** The verbs that work on files, in one part of the program that is loaded when one is called. */
+/** The subcommands that access local files, bundled as one chunk that is loaded on demand. */
 export { configCheck, configShow } from "./config-verbs.js";
 export { damageList, damageRepair } from "./damage-verbs.js";
 export { doctor } from "./doctor.js";

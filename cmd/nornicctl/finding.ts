@@ -1,8 +1,8 @@
-/** One thing that was looked at. `warn`: it works, though not as it should. */
+/** The result of one check. `warn` means that the node can run, but degraded. */
 export interface Finding {
   readonly name: string;
   readonly status: "ok" | "warn" | "fail";
   readonly detail: string;
-  /** What to do about it. */
+  /** The suggested fix. */
   readonly next?: string | undefined;
 }

@@ -2,36 +2,35 @@ import { once } from "node:events";
 import type { ReadStream, WriteStream } from "node:tty";
 import { EXIT } from "../exit-codes.js";
 
-/** Somebody sits there, reads and types. */
+/** An interactive terminal. */
 export interface Terminal {
   readonly input: ReadStream;
   readonly output: WriteStream;
 }
 
-/** The world of a verb: what it is told by its surroundings, and where its words go. */
+/** The environment and standard streams of a subcommand; tests substitute their own. */
 export interface Io {
   readonly env: Readonly<Record<string, string | undefined>>;
-  /** The result, on standard output. */
+  /** Writes to standard output. */
   out(text: string): void;
-  /** Bytes in place of a text; resolves when more can be taken. Missing where somebody watches. */
+  /** Writes binary output with backpressure. Undefined if standard output is a terminal. */
   readonly outBytes?: ((bytes: Uint8Array) => Promise<void>) | undefined;
-  /** What went wrong, on standard error. */
+  /** Writes to standard error. */
   err(text: string): void;
-  /** How far it is; each text replaces the one before. Nothing where nobody watches. */
+  /** Replaces the progress line. Does nothing unless standard error is a terminal. */
   progress(text: string): void;
-  /** Standard input; most verbs do not read it. */
+  /** Standard input. */
   readonly input?: NodeJS.ReadableStream | undefined;
   readonly terminal?: Terminal | undefined;
-  /** Has work done when the program ends, however the verb ended. */
+  /** Registers a callback for process exit, whatever the outcome. */
   readonly atEnd?: ((work: () => void) => void) | undefined;
-  /** How wide the terminal is that shows the result; nothing where none does. */
+  /** Terminal width; undefined if standard output is not a terminal. */
   columns?(): number | undefined;
 }
 
-/** The streams and variables of this process. */
 export function processIo(): Io {
   const { stderr, stdin, stdout } = process;
-  // Whoever reads the result may stop early, as `head` does.
+  // A reader such as `head` may close the pipe early.
   process.stdout.on("error", (error: NodeJS.ErrnoException) => {
     if (error.code === "EPIPE") process.exit();
     throw error;
@@ -54,7 +53,8 @@ export function processIo(): Io {
     outBytes: stdout.isTTY
       ? undefined
       : async (bytes) => {
-          // Whoever stops reading has no whole copy, and the command has failed.
+          // If the reader closes the pipe, the snapshot is incomplete and the exit code must show
+          // it.
           process.exitCode = EXIT.failed;
           if (!stdout.write(bytes)) await once(stdout, "drain");
         },

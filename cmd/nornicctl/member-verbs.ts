@@ -7,7 +7,7 @@ import { list, object, show, unexpected } from "./shown.js";
 
 const MEMBERS_HEAD = ["member", "address", "role", "healthy", "has", "lag"];
 
-/** The members as a table; nothing for fewer than `min`. */
+/** Formats the members as a table; empty if there are fewer than `min`. */
 export function membersText(members: readonly Json[], min = 1): string {
   if (members.length < min) return "";
   const rows = members
@@ -16,12 +16,12 @@ export function membersText(members: readonly Json[], min = 1): string {
   return table([MEMBERS_HEAD, ...rows]);
 }
 
-/** Who is in the cluster, as the leader sees them. */
+/** Lists the members as the leader sees them. */
 export async function memberList(client: Client): Promise<Answer> {
   const cluster = await client.json("/cluster/status");
   if (!Array.isArray(cluster.members)) throw unexpected(client, "/cluster/status");
   const members = list(cluster.members);
-  const outage = cluster.leader === null ? "no leader: writes wait\n" : "";
+  const outage = cluster.leader === null ? "no leader: writes are blocked\n" : "";
   return {
     exit: EXIT.ok,
     json: { endpoint: client.endpoint, ...cluster },
@@ -29,7 +29,7 @@ export async function memberList(client: Client): Promise<Answer> {
   };
 }
 
-/** @param learner - it never votes; else it votes once it has caught up */
+/** @param learner - stay a non-voting member instead of becoming a voter after catch-up */
 export function memberAdd(
   client: Client,
   id: string,
@@ -51,18 +51,18 @@ export function memberPromote(client: Client, id: string): Promise<Answer> {
   return order(client, "/admin/cluster/promote", { node_id: id }, text);
 }
 
-/** Replaces all data of a running node by a copy of another; its log and its vote go on. */
+/** Replaces a running node's data with another node's snapshot. Its log and vote are kept. */
 export async function reseed(client: Client, id: string): Promise<Answer> {
   const ask = { method: "POST", body: { node_id: id }, answerMsMax: SLOW_ANSWER_MS_MAX } as const;
   const result = await client.json("/admin/reseed", ask);
   return {
     exit: EXIT.ok,
     json: { endpoint: client.endpoint, ...result },
-    text: `${id} has a new copy of all data, as of index ${show(result.index)}\n`,
+    text: `${id} was reseeded from a snapshot at index ${show(result.index)}\n`,
   };
 }
 
-/** @param target - without one the leader chooses who is furthest */
+/** @param target - defaults to the most up-to-date member */
 export async function transferLeader(client: Client, target: string | undefined): Promise<Answer> {
   const body = target === undefined ? {} : { target };
   const ordered = post(client, "/admin/cluster/transfer-leadership", body);
@@ -88,7 +88,7 @@ async function order(client: Client, path: string, body: Json, done: string): Pr
   };
 }
 
-/** A successor is elected within a second or so; who asks wants to know which. */
+/** Polling for the new leader, which is normally elected within about 1 s. */
 const LOOKS_MAX = 25;
 const LOOK_MS = 200;
 
@@ -96,7 +96,7 @@ async function withLeader(client: Client, result: Json): Promise<Answer> {
   const leader = await leaderOf(client, result.successor);
   const text =
     leader === undefined
-      ? "the leader stepped down, and no other is known yet: nornicctl status"
+      ? "the leader stepped down, and no successor is known yet: nornicctl status"
       : `${show(leader.id)} is leader now`;
   return {
     exit: EXIT.ok,
@@ -106,8 +106,8 @@ async function withLeader(client: Client, result: Json): Promise<Answer> {
 }
 
 /**
- * Who leads, once that is known here: a node that only follows may still name the one before.
- * @param successor - who was asked to take over; another may have been faster
+ * Polls until this node knows the new leader; a follower may still report the previous one.
+ * @param successor - the intended leader; another member may win the election
  */
 export async function leaderOf(client: Client, successor: unknown): Promise<Json | undefined> {
   for (let looks = 1; ; looks += 1) {
@@ -119,7 +119,7 @@ export async function leaderOf(client: Client, successor: unknown): Promise<Json
   }
 }
 
-/** Any node takes an order and has its leader carry it out; here is waited longer than there. */
+/** Longer than the node's own timeout for forwarding an admin command to the leader. */
 const ORDER_ANSWER_MS_MAX = 15_000;
 
 async function post(client: Client, path: string, body: Json): Promise<Json> {
@@ -127,7 +127,7 @@ async function post(client: Client, path: string, body: Json): Promise<Json> {
     return await client.json(path, { method: "POST", body, answerMsMax: ORDER_ANSWER_MS_MAX });
   } catch (error) {
     if (!(error instanceof Failure) || error.code !== "COMMIT_UNKNOWN") throw error;
-    const next = "look first whether it took effect: nornicctl member list";
+    const next = "check whether it took effect before you retry: nornicctl member list";
     throw new Failure(error.exit, error.code, error.message, next, { cause: error });
   }
 }

@@ -3,8 +3,8 @@ import { join } from "node:path";
 import type { DataFolders } from "../../pkg/wiring/index.js";
 
 /**
- * What root has made in a node's folders goes to whoever owns the folders: the node runs as that
- * user, and could not open it.
+ * Changes root-owned files in the node's directories to the directories' owner. The node runs as
+ * that user and could not open files created by a command run as root.
  */
 export function giveToOwner({ dataDir, replicationDir }: DataFolders): void {
   if (process.getuid?.() !== 0) return;

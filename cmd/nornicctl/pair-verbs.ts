@@ -4,17 +4,17 @@ import type { Client, Json } from "./client.js";
 import { leaderOf } from "./member-verbs.js";
 import { list, show } from "./shown.js";
 
-/** The node waits for a lease to run out and for what is under way; here is waited longer. */
+/** Longer than the node's own wait for lease expiry and in-flight writes. */
 const PAIR_ANSWER_MS_MAX = 15_000;
 
 export interface PromoteOptions {
-  /** Also when acknowledged writes may be lost. */
+  /** Promote even if acknowledged writes may be lost. */
   readonly force?: boolean;
-  /** The operator vouches that no other node of the pair runs. */
+  /** The operator asserts that all other nodes of the pair are stopped. */
   readonly othersStopped?: boolean;
 }
 
-/** Makes the node that answers the primary. */
+/** Promotes the contacted node to primary. */
 export async function promote(client: Client, options: PromoteOptions): Promise<Answer> {
   const body = {
     ...(options.force === true ? { force: true } : {}),
@@ -25,7 +25,7 @@ export async function promote(client: Client, options: PromoteOptions): Promise<
   return done(client, result, `this node is ${already}primary, in epoch ${show(result.term)}`);
 }
 
-/** @param target - without one the primary chooses who is furthest */
+/** @param target - defaults to the most up-to-date standby */
 export async function switchOver(client: Client, target: string | undefined): Promise<Answer> {
   const result = await post(client, "/admin/switchover", target === undefined ? {} : { target });
   const primary = await leaderOf(client, result.successor);
@@ -44,7 +44,7 @@ function done(client: Client, result: Json, text: string): Answer {
   return { exit: EXIT.ok, json: { endpoint: client.endpoint, ...result }, text: `${text}\n` };
 }
 
-/** Keeps standbys from taking over by themselves for a while; exit 2 when not every node took it. */
+/** Pauses automatic failover for a duration; exit 2 unless every node acknowledged it. */
 export async function failoverPause(client: Client, forMs: number): Promise<Answer> {
   const result = await post(client, "/admin/failover/pause", { for_ms: forMs });
   const until = typeof result.until === "number" ? timeText(result.until) : show(result.until);
@@ -53,14 +53,14 @@ export async function failoverPause(client: Client, forMs: number): Promise<Answ
 
 export async function failoverResume(client: Client): Promise<Answer> {
   const result = await post(client, "/admin/failover/resume", {});
-  return everywhere(client, result, "automatic failover is on again", "resume");
+  return everywhere(client, result, "automatic failover is resumed", "resume");
 }
 
 function everywhere(client: Client, result: Json, text: string, verb: string): Answer {
   const failed = list(result.failed);
   const lines = failed.map(
     ({ node, reason }) =>
-      `not on ${show(node)}: ${show(reason)}\nnext: nornicctl failover ${verb}, once it answers\n`,
+      `failed on ${show(node)}: ${show(reason)}\nnext: nornicctl failover ${verb}, once it is reachable\n`,
   );
   return {
     exit: failed.length === 0 ? EXIT.ok : EXIT.problemFound,

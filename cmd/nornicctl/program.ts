@@ -1,3 +1,11 @@
+/**
+ * The command tree of nornicctl.
+ *
+ * Each subcommand returns one result, printed as text or, with `--json`, as JSON. Every error is
+ * converted to a code, a cause and a next step on standard error. Online subcommands call a node's
+ * HTTP API; offline ones lock the data directory of a stopped node and are imported on demand.
+ */
+
 import { Argument, Command, CommanderError, InvalidArgumentError, Option } from "commander";
 import { stringifyJson } from "../../pkg/base/index.js";
 import { VERSION } from "../../pkg/base/version.js";
@@ -51,8 +59,8 @@ type Say = (answer: Answer) => void;
 
 /**
  * Runs one command line.
- * @param args - without the names of node and of the program
- * @returns the exit code; everything has been said by then
+ * @param args - argv without the executable and the script
+ * @returns the exit code, after all output has been written
  */
 export async function runProgram(args: readonly string[], io: Io): Promise<ExitCode> {
   const json = args.includes("--json");
@@ -93,7 +101,7 @@ function usage(error: CommanderError, program: Command, args: readonly string[])
   return new Failure(EXIT.usage, "USAGE", message, next, { cause: error });
 }
 
-/** The commands that were given, from the outermost in. */
+/** The subcommand path named by the arguments, outermost first. */
 function commandsOf(program: Command, args: readonly string[]): readonly Command[] {
   const path: Command[] = [];
   for (const arg of args) {
@@ -103,7 +111,7 @@ function commandsOf(program: Command, args: readonly string[]): readonly Command
   return path;
 }
 
-/** What may follow them. */
+/** Lists the subcommands that may follow the arguments. */
 function subcommandsOf(program: Command, args: readonly string[]): string {
   const last = commandsOf(program, args).at(-1) ?? program;
   const names = last.commands.map((one) => one.name());
@@ -112,14 +120,11 @@ function subcommandsOf(program: Command, args: readonly string[]): string {
 
 function buildProgram(io: Io, say: Say): Command {
   const program = new Command("nornicctl")
-    .description("Queries, checks, backs up and restores a node of the graph store.")
+    .description("Queries, administers, backs up and restores nornicd nodes.")
     .version(VERSION)
-    .option(
-      "--endpoint <url[,url]>",
-      "HTTP address of the node; of several, the first that answers",
-    )
+    .option("--endpoint <url[,url]>", "HTTP address of the node; several are tried in order")
     .option("--token <token>", "bearer token, or user:password")
-    .option("--ca-file <file>", "PEM file with the authorities to trust for https")
+    .option("--ca-file <file>", "PEM file with the CA certificates to trust for https")
     .option("--json", "print JSON instead of text")
     .configureOutput({
       writeOut: (text) => io.out(text),
@@ -142,14 +147,14 @@ function buildProgram(io: Io, say: Say): Command {
   return program;
 }
 
-/** What works on files needs storage and settings, which a question to a node does not wait for. */
+/** Loaded on demand: online subcommands should not pay for importing storage and configuration. */
 const fileVerbs = () => import("./file-verbs.js");
 
 const clientOf = (command: Command, io: Io) =>
   new Client(command.optsWithGlobals<Globals>(), io.env);
 
 function count(text: string): number {
-  if (!/^\d{1,15}$/.test(text)) throw new InvalidArgumentError("Give a whole number.");
+  if (!/^\d{1,15}$/.test(text)) throw new InvalidArgumentError("Expected a non-negative integer.");
   return Number(text);
 }
 
@@ -159,7 +164,7 @@ function spanMs(text: string): number {
   const [, amount, unit] = /^(\d{1,6})([smh])$/.exec(text) ?? [];
   const ms = Number(amount) * (SPAN_UNITS_MS[unit ?? ""] ?? Number.NaN);
   if (ms > 0) return ms;
-  throw new InvalidArgumentError("Give a duration like 30m or 2h.");
+  throw new InvalidArgumentError("Expected a duration like 30m or 2h.");
 }
 
 function addNodeVerbs(program: Command, io: Io, say: Say): void {
@@ -170,28 +175,28 @@ function addNodeVerbs(program: Command, io: Io, say: Say): void {
   program
     .command("lag")
     .description("shows the replication lag of the node and its peers")
-    .option("--max <entries>", "exit 2 if one lags by more", count)
+    .option("--max <entries>", "exit 2 if any node lags by more entries", count)
     .action(async (options: { max?: number }, command: Command) =>
       say(await lag(clientOf(command, io), options.max)),
     );
   program
     .command("history")
     .description("lists past role changes, and all events since the node started")
-    .option("--limit <events>", "show only the latest", count)
+    .option("--limit <events>", "show only the latest events", count)
     .action(async (options: { limit?: number }, command: Command) =>
       say(await history(clientOf(command, io), options.limit)),
     );
   program
     .command("explain")
-    .description("tells why the leader changed, a node lags or writes are slow")
-    .addArgument(new Argument("[topic]", "answer only this question").choices(TOPICS))
+    .description("explains why the leader changed, a node lags or writes are slow")
+    .addArgument(new Argument("[topic]", "explain only this topic").choices(TOPICS))
     .action(async (topic: Topic | undefined, _options, command: Command) => {
       const { explain } = await import("./explain.js");
       say(await explain(clientOf(command, io), topic, Date.now()));
     });
   program
     .command("verify")
-    .description("compares stored data with what was applied; exit 2 if they differ")
+    .description("verifies checksums and compares the replicas; exit 2 on a mismatch")
     .action(async (_options, command: Command) => say(await verify(clientOf(command, io), io)));
 }
 
@@ -200,18 +205,18 @@ function addCypher(program: Command, io: Io): void {
   program
     .command("cypher")
     .description("runs openCypher; without a statement, reads standard input or opens a shell")
-    .argument("[statement]", "openCypher; several are separated by semicolons")
+    .argument("[statement]", "openCypher statements, separated by semicolons")
     .option(
       "--param <name=value>",
-      "a parameter, also as 'name => expression'; repeatable",
+      "query parameter, also as 'name => expression'; repeatable",
       collect,
       [],
     )
-    .addOption(new Option("--format <format>", "how results are shown").choices(FORMATS))
+    .addOption(new Option("--format <format>", "output format").choices(FORMATS))
     .action(async (statement: string | undefined, _options, command: Command) => {
       const { json, ...given } = command.optsWithGlobals<CypherOptions & Globals>();
       const options = { ...given, format: given.format ?? (json ? "json" : "table") };
-      // Only this verb needs a driver.
+      // Loaded on demand: only this subcommand needs the Neo4j driver.
       const { cypher } = await import("./cypher/cypher-verb.js");
       await cypher(statement, options, io, (failure) => io.err(failureText(failure)));
     });
@@ -221,8 +226,8 @@ function addSql(program: Command, io: Io): void {
   program
     .command("sql")
     .description("runs SQL; without a statement, reads standard input or opens a shell")
-    .argument("[statement]", "SQL; several are separated by semicolons")
-    .addOption(new Option("--format <format>", "how results are shown").choices(FORMATS))
+    .argument("[statement]", "SQL statements, separated by semicolons")
+    .addOption(new Option("--format <format>", "output format").choices(FORMATS))
     .action(async (statement: string | undefined, _options, command: Command) => {
       const { json, ...given } = command.optsWithGlobals<SqlOptions & Globals>();
       const options = { ...given, format: given.format ?? (json ? "json" : "table") };
@@ -241,48 +246,48 @@ function addMemberVerbs(program: Command, io: Io, say: Say): void {
     .action(async (_options, command: Command) => say(await memberList(clientOf(command, io))));
   member
     .command("add")
-    .description("adds a node, which votes once it has caught up")
+    .description("adds a node, which becomes a voter once it has caught up")
     .argument("<id>")
-    .argument("<host:port>", "address where the other members reach it")
-    .option("--learner", "add it without a vote")
+    .argument("<host:port>", "the node's advertised cluster address")
+    .option("--learner", "add it as a non-voting member")
     .action(async (id: string, address: string, options: { learner?: boolean }, command: Command) =>
       say(await memberAdd(clientOf(command, io), id, address, options.learner === true)),
     );
   member
     .command("remove")
-    .description("removes a node; refused if the others that answer are no quorum")
+    .description("removes a node; refused if the remaining reachable voters are not a quorum")
     .argument("<id>")
     .action(async (id: string, _options, command: Command) =>
       say(await memberRemove(clientOf(command, io), id)),
     );
   member
     .command("promote")
-    .description("gives a learner a vote once it has caught up")
+    .description("promotes a learner to voter once it has caught up")
     .argument("<id>")
     .action(async (id: string, _options, command: Command) =>
       say(await memberPromote(clientOf(command, io), id)),
     );
   program
     .command("reseed")
-    .description("replaces all data of a running node by a fresh copy of another node's")
+    .description("replaces the data of a running node with a snapshot from another node")
     .argument("<id>")
     .action(async (id: string, _options, command: Command) =>
       say(await reseed(clientOf(command, io), id)),
     );
   program
     .command("transfer-leader")
-    .description("moves leadership to this node, or to the most up-to-date member")
+    .description("transfers leadership to the given node, or to the most up-to-date member")
     .argument("[id]")
     .action(async (id: string | undefined, _options, command: Command) =>
       say(await transferLeader(clientOf(command, io), id)),
     );
   program
     .command("step-down")
-    .description("moves leadership to the most up-to-date member")
+    .description("transfers leadership to the most up-to-date member")
     .action(async (_options, command: Command) => say(await stepDown(clientOf(command, io))));
   withSettings(program.command("recover"))
     .description("after a permanent loss of quorum: makes this stopped node the only voter")
-    .option("--yes", "do it; without this, only show what it would do")
+    .option("--yes", "apply the change; without it, this is a dry run")
     .action(async (options: SettingsOptions & { yes?: boolean }) => {
       const { recover, settingsFrom } = await fileVerbs();
       say(await recover(settingsFrom(options, io), options.yes === true));
@@ -290,21 +295,21 @@ function addMemberVerbs(program: Command, io: Io, say: Say): void {
 }
 
 function addUpgradeVerbs(program: Command, io: Io, say: Say): void {
-  const upgrade = program.command("upgrade").description("finishes an update to a new version");
+  const upgrade = program.command("upgrade").description("shows and finishes a rolling upgrade");
   upgrade
     .command("status")
     .description("shows the format level and what each member supports; exit 2 if one is too old")
     .action(async (_options, command: Command) => say(await upgradeStatus(clientOf(command, io))));
   upgrade
     .command("finish")
-    .description("raises the format level; no member can go back to an older version afterwards")
+    .description("raises the format level; members cannot be downgraded afterwards")
     .action(async (_options, command: Command) => say(await upgradeFinish(clientOf(command, io))));
 }
 
 function addPairVerbs(program: Command, io: Io, say: Say): void {
   program
     .command("promote")
-    .description("makes this standby the primary; refused if writes would be lost")
+    .description("promotes this standby to primary; refused if writes would be lost")
     .option("--force", "promote even if acknowledged writes may be lost")
     .option("--others-stopped", "confirm that all other nodes of the pair are stopped")
     .action(async (options: { force?: boolean; othersStopped?: boolean }, command: Command) =>
@@ -322,20 +327,18 @@ function addPairVerbs(program: Command, io: Io, say: Say): void {
     .description("pauses or resumes the automatic failover of a pair");
   failover
     .command("pause")
-    .description(
-      "stops standbys from taking over by themselves, for a time; restarts do not end it",
-    )
-    .option("--for <duration>", "like 30m or 2h, up to 168h", spanMs, 3_600_000)
+    .description("suspends automatic failover for a duration; the pause survives restarts")
+    .option("--for <duration>", "for example 30m or 2h; at most 168h", spanMs, 3_600_000)
     .action(async (options: { for: number }, command: Command) =>
       say(await failoverPause(clientOf(command, io), options.for)),
     );
   failover
     .command("resume")
-    .description("lets standbys take over by themselves again")
+    .description("resumes automatic failover")
     .action(async (_options, command: Command) => say(await failoverResume(clientOf(command, io))));
   const salvage = program
     .command("salvage")
-    .description("recovers writes that only a failed primary had");
+    .description("recovers writes that a failed primary had not replicated");
   salvage
     .command("list")
     .description("lists the salvage files on the node")
@@ -353,13 +356,13 @@ function addPairVerbs(program: Command, io: Io, say: Say): void {
     .description("shows the writes in a salvage file, one page at a time")
     .argument("<id>")
     .option("--after <index>", "start after this log index", count)
-    .option("--limit <writes>", "writes on the page, up to 1000 (default 1000)", count)
+    .option("--limit <writes>", "page size, up to 1000 (default 1000)", count)
     .action(async (id: string, page: PageOptions, command: Command) =>
       say(await salvageShow(clientOf(command, io), id, page)),
     );
   one(
     "replay",
-    "sends its writes to the primary, once each; they replace newer values",
+    "replays the writes on the primary, once each; they overwrite newer values",
     salvageReplay,
   );
   one("discard", "deletes a salvage file", salvageDiscard);
@@ -390,18 +393,26 @@ function addRegionVerbs(program: Command, io: Io, say: Say): void {
         say(await run(clientOf(command, io), named)),
       );
   };
-  plain("status", "shows the other regions; exit 2 if one lacks writes made here", regionStatus);
+  plain(
+    "status",
+    "shows replication to the other regions; exit 2 if a stream is broken",
+    regionStatus,
+  );
   plain(
     "promote",
-    "records the node's region as the one to use; all regions still take writes",
+    "marks the node's region as the promoted one; all regions still accept writes",
     regionPromote,
   );
-  plain("adopt", "makes a node that was copied from another region its own region", regionAdopt);
-  other("give-up", "stops keeping changes for a region that is lost", regionGiveUp);
-  other("readmit", "lets a region that was given up go on from where it stopped", regionReadmit);
+  plain(
+    "adopt",
+    "turns a node restored from another region's snapshot into its own region",
+    regionAdopt,
+  );
+  other("give-up", "stops retaining changes for a lost region", regionGiveUp);
+  other("readmit", "resumes replication to a region that was given up", regionReadmit);
   withSettings(region.command("revert"))
-    .description("converts a stopped node's data back from the format of a region")
-    .option("--force", "also if it has run in mode multi_region, as the only region")
+    .description("converts a stopped node's data from the region format back to a plain graph")
+    .option("--force", "convert even if the node has run in mode multi_region, as the only region")
     .action(async (options: SettingsOptions & { force?: boolean }) => {
       const { regionRevert, settingsFrom } = await fileVerbs();
       say(await regionRevert(settingsFrom(options, io), options.force === true, io));
@@ -411,19 +422,19 @@ function addRegionVerbs(program: Command, io: Io, say: Say): void {
 function addConflictVerbs(program: Command, io: Io, say: Say): void {
   const conflicts = program
     .command("conflicts")
-    .description("shows and resolves conflicting writes of several regions");
+    .description("shows and resolves write conflicts between regions");
   conflicts
     .command("list")
     .description("lists the open conflicts")
-    .option("--ended", "list those that ended recently instead")
-    .option("--limit <things>", "list at most this many", count)
-    .option("--after <key>", "continue after this key, which ended the previous page")
+    .option("--ended", "list recently resolved conflicts instead")
+    .option("--limit <things>", "maximum number of entities to list", count)
+    .option("--after <key>", "continue after this key, the last of the previous page")
     .action(async (options: ListOptions, command: Command) =>
       say(await conflictList(clientOf(command, io), options)),
     );
   conflicts
     .command("show")
-    .description("shows all sides of a conflict: who wrote what, and when")
+    .description("shows every version of a conflict with its region and timestamp")
     .argument("<id>")
     .action(async (id: string, _options, command: Command) =>
       say(await conflictShow(clientOf(command, io), id)),
@@ -433,14 +444,14 @@ function addConflictVerbs(program: Command, io: Io, say: Say): void {
     .description("resolves a conflict for all regions")
     .argument("<id>")
     .option("--keep <winner>", "keep the current winner")
-    .option("--loser <region:number>", "take this loser instead")
-    .option("--value <json>", "set this value instead; for a property")
+    .option("--loser <region:number>", "choose this losing version instead")
+    .option("--value <json>", "set this value instead; property conflicts only")
     .action(async (id: string, options: ResolveOptions, command: Command) =>
       say(await conflictResolve(clientOf(command, io), id, options)),
     );
 }
 
-/** Options of verbs that work on the files of a stopped node. */
+/** Adds the options of the subcommands that load the node's settings. */
 function withSettings(command: Command): Command {
   return command
     .option("--config <file>", "YAML file with the node's settings (NORNICDB_CONFIG)")
@@ -448,16 +459,21 @@ function withSettings(command: Command): Command {
 }
 
 function addWalVerbs(program: Command, io: Io, say: Say): void {
-  const wal = program.command("wal").description("shows and checks the log of a stopped node");
+  const wal = program
+    .command("wal")
+    .description("inspects and verifies the write-ahead log of a stopped node");
   withSettings(wal.command("info"))
-    .description("shows its first and last entry, hard state and segments")
+    .description("shows the entry range, hard state and segments")
     .action(async (options: SettingsOptions) => {
       const { foldersOf, settingsFrom, walInfo } = await fileVerbs();
       say(walInfo(foldersOf(settingsFrom(options, io)), io));
     });
   withSettings(wal.command("verify"))
-    .description("checks every record; exit 2 if the log is damaged")
-    .option("--cut <segment:byte>", "cut the log there first; the removed part is kept beside it")
+    .description("verifies every record; exit 2 if the log is corrupt")
+    .option(
+      "--cut <segment:byte>",
+      "first truncate the log at this offset; the removed part is kept beside it",
+    )
     .action(async (options: SettingsOptions & { cut?: string }) => {
       const { foldersOf, settingsFrom, walCut, walVerify } = await fileVerbs();
       const place = foldersOf(settingsFrom(options, io));
@@ -468,16 +484,16 @@ function addWalVerbs(program: Command, io: Io, say: Say): void {
 function addDamageVerbs(program: Command, io: Io, say: Say): void {
   const damage = program
     .command("damage")
-    .description("finds and repairs damaged data of a stopped node");
+    .description("finds and repairs corrupt data on a stopped node");
   withSettings(damage.command("list"))
-    .description("reads all stored data and lists the damage; exit 2 if there is any")
+    .description("scans all stored data and lists corrupt records; exit 2 if there are any")
     .action(async (options: SettingsOptions) => {
       const { damageList, settingsFrom } = await fileVerbs();
       say(await damageList(settingsFrom(options, io)));
     });
   withSettings(damage.command("repair"))
-    .description("repairs what can be restored exactly")
-    .option("--accept-loss", "go on without what cannot be repaired")
+    .description("repairs the records that can be recovered exactly")
+    .option("--accept-loss", "drop the records that cannot be repaired")
     .action(async (options: SettingsOptions & { acceptLoss?: boolean }) => {
       const { damageRepair, settingsFrom } = await fileVerbs();
       say(await damageRepair(settingsFrom(options, io), options.acceptLoss === true));
@@ -485,11 +501,11 @@ function addDamageVerbs(program: Command, io: Io, say: Say): void {
 }
 
 function addSnapshotVerbs(program: Command, io: Io, say: Say): void {
-  const snapshot = program.command("snapshot").description("saves, checks and restores backups");
+  const snapshot = program.command("snapshot").description("saves, verifies and restores backups");
   withSettings(snapshot.command("save"))
     .description("saves a snapshot of the running node")
-    .argument("<file>", "or - for standard output")
-    .option("--offline", "copy the stopped node whose files are on this machine")
+    .argument("<file>", "output file, or - for standard output")
+    .option("--offline", "read the local data directory of a stopped node instead")
     .action(async (file: string, options: SettingsOptions & { offline?: boolean }, command) => {
       const { settingsFrom, snapshotSave, snapshotSaveOffline } = await fileVerbs();
       say(
@@ -507,7 +523,10 @@ function addSnapshotVerbs(program: Command, io: Io, say: Say): void {
     .description("restores a snapshot into a stopped node")
     .argument("<file>")
     .option("--force", "replace existing data, which is set aside")
-    .option("--new-cluster <name>", "begins a cluster of that name, with this node alone")
+    .option(
+      "--new-cluster <name>",
+      "bootstrap a new cluster with this name and this node as its only member",
+    )
     .action(async (file: string, options: RestoreFlags) => {
       const { force = false, newCluster } = options;
       const { settingsFrom, snapshotRestore } = await fileVerbs();
@@ -532,11 +551,11 @@ function addConfigVerbs(program: Command, io: Io, say: Say): void {
       say((await fileVerbs()).configShow(options, io)),
     );
   withSettings(config.command("check"))
-    .description("checks the settings and lists every mistake")
+    .description("validates the settings and lists every problem")
     .action(async (options: SettingsOptions) => say((await fileVerbs()).configCheck(options, io)));
   withSettings(program.command("report"))
-    .description("writes what maintainers need into one file, without secrets and data")
-    .argument("[file]", "a new one; by default nornic-report-TIME.json")
+    .description("writes a diagnostics file for bug reports, without secrets or user data")
+    .argument("[file]", "must not exist; default: nornic-report-TIME.json")
     .action(async (file: string | undefined, options: SettingsOptions, command: Command) => {
       const { report } = await fileVerbs();
       say(await report(clientOf(command, io), { ...options, file }, io));

@@ -14,9 +14,10 @@ import { foldersOf } from "./settings.js";
 import { requireLog } from "./wal-verbs.js";
 
 /**
- * For a cluster that has lost its quorum for good: makes the stopped node the only voter, with all
- * that its log holds. Without `yes` it only tells what that would mean.
- * @throws Failure, LogError `LOG_DAMAGED`, or an error of code `ELOCKED` while the node runs
+ * Recovers from permanent quorum loss by making the stopped node the only voter, with its whole
+ * log. Without `yes` this is a dry run.
+ * @throws Failure, LogError `LOG_DAMAGED`, or an error with code `ELOCKED` while the node is
+ * running
  */
 export async function recover(loaded: LoadedConfig, yes: boolean): Promise<Answer> {
   const { config } = loaded;
@@ -63,7 +64,7 @@ function answer(
   const voters = members?.membership.voters.map(({ id }) => id) ?? [];
   const lost = voters.filter((id) => id !== nodeId);
   const undecided =
-    last.index > commit ? `${rangeText(commit + 1, last.index)}; they take effect` : "none";
+    last.index > commit ? `${rangeText(commit + 1, last.index)}; they will be committed` : "none";
   const mayBeLost =
     lost.length === 0
       ? "nothing known"
@@ -86,10 +87,7 @@ function answer(
 }
 
 function wouldBe(nodeId: string): string {
-  return `nothing was changed; ${nodeId} would become the only voter
-next: compare "last term", then "entries", of nornicctl wal info on every disk that can still be
-read; on the one with the most: nornicctl recover --yes
-`;
+  return `nothing was changed; ${nodeId} would become the only voter\nnext: run nornicctl wal info on every readable disk and compare "last term", then "entries";\non the most up-to-date one: nornicctl recover --yes\n`;
 }
 
 function done(nodeId: string, { index, term }: NonNullable<Written>, lost: readonly string[]) {
@@ -97,17 +95,15 @@ function done(nodeId: string, { index, term }: NonNullable<Written>, lost: reado
     (id) => `  ${id}: empty its data directory, set \
 NORNICDB_CLUSTER_RAFT_BOOTSTRAP=false, start it, nornicctl member add ${id} HOST:PORT\n`,
   );
-  return `${nodeId} is the only voter from index ${index} of term ${term} on
-next: start ${nodeId}; never start another member on its old data
-${others.join("")}`;
+  return `${nodeId} is the only voter as of index ${index}, term ${term}\nnext: start ${nodeId}; never start another member on its old data\n${others.join("")}`;
 }
 
 function notRaft(mode: string): Failure {
   return new Failure(
     EXIT.usage,
     "USAGE",
-    `recover makes a node of mode raft the only voter; the settings here say ${mode}`,
-    "give the node's own settings: --config FILE, or NORNICDB_CLUSTER_MODE=raft and the rest",
+    `recover requires mode raft; the configured mode is ${mode}`,
+    "pass the node's own settings: --config FILE, or its environment with NORNICDB_CLUSTER_MODE=raft",
   );
 }
 
@@ -116,6 +112,6 @@ function noIdentity({ replicationDir }: { readonly replicationDir: string }): Fa
     EXIT.failed,
     "NO_DATA",
     `there is no node.json in ${replicationDir}`,
-    "name the node's data directory with --data-dir, or its file of settings with --config",
+    "pass the node's data directory with --data-dir, or its configuration file with --config",
   );
 }

@@ -42,7 +42,7 @@ export async function regionRevert(loaded: LoadedConfig, force: boolean, io: Io)
   const fileSystem = nodeFileSystem();
   const place = new RestorePlace(folders, fileSystem);
   if (!existsSync(path) && !existsSync(snapshotFile(folders))) {
-    const next = "name the node's data directory with --data-dir";
+    const next = "pass the node's data directory with --data-dir";
     throw new Failure(EXIT.failed, "NO_DATA", `${path} does not exist`, next);
   }
   const lock = await place.lock();
@@ -50,7 +50,12 @@ export async function regionRevert(loaded: LoadedConfig, force: boolean, io: Io)
     if (place.isInterrupted()) {
       if (existsSync(snapshotFile(folders))) return await install(loaded, place, io);
       const next = "run the same nornicctl snapshot restore again, with --force";
-      throw new Failure(EXIT.failed, "CONFLICT", "a restore was interrupted here", next);
+      throw new Failure(
+        EXIT.failed,
+        "CONFLICT",
+        "the data directory has an interrupted restore",
+        next,
+      );
     }
     rmSync(workFolder(folders), { recursive: true, force: true });
     const store = inspectStore(path);
@@ -61,7 +66,7 @@ export async function regionRevert(loaded: LoadedConfig, force: boolean, io: Io)
     const log = readLog({ directory: logFolder(folders), fileSystem });
     if (!hasRegionHistory(store, log)) {
       await dropRegionTables(path);
-      return reverted(folders, [], "start the node in the mode that it had before");
+      return reverted(folders, [], "start the node in its previous mode");
     }
     await saveAsGraph({ loaded, place, store, log, force }, io);
     return await install(loaded, place, io);
@@ -78,7 +83,10 @@ interface Conversion {
   readonly force: boolean;
 }
 
-/** Refuses a region that has other regions or members before it asks for `--force`. */
+/**
+ * Checks for other regions and members first, so that `--force` is only requested when it would
+ * help.
+ */
 async function saveAsGraph(
   { loaded, place, store, log, force }: Conversion,
   io: Io,

@@ -3,13 +3,13 @@ import { type Answer, bytesText, table } from "./answer.js";
 import type { Client, Json } from "./client.js";
 import { list, show, unexpected } from "./shown.js";
 
-/** Another region may have to be asked before there is an answer. */
+/** Allows for a round trip to another region. */
 const REGION_ANSWER_MS_MAX = 15_000;
 
-/** States in which a region gets what is written here, or was given up on purpose. */
+/** States in which a region receives this region's writes, or was deliberately given up. */
 const WELL: ReadonlySet<unknown> = new Set(["streaming", "waiting", "given_up"]);
 
-/** How the others stand towards this region; exit 2 when one does not get what is written here. */
+/** Shows replication to each remote region; exit 2 if one does not receive this region's writes. */
 export async function regionStatus(client: Client): Promise<Answer> {
   const body = await client.json("/admin/region");
   if (!Array.isArray(body.regions)) throw unexpected(client, "/admin/region");
@@ -45,33 +45,33 @@ export async function regionStatus(client: Client): Promise<Answer> {
   };
 }
 
-/** Makes the region of the node that answers the promoted one. */
+/** Promotes the region of the contacted node. */
 export async function regionPromote(client: Client): Promise<Answer> {
   const result = await post(client, "promote", {});
   const missing = list(result.missing).map(
     ({ region, missing: count }) => `${show(region)}: ${show(count)} changes are missing here\n`,
   );
-  const text = `region ${show(result.promoted)} is promoted, as number ${show(result.epoch)}\n`;
+  const text = `region ${show(result.promoted)} is promoted, in epoch ${show(result.epoch)}\n`;
   return done(client, result, `${text}${missing.join("")}`);
 }
 
-/** Nothing waits for that region any more; what it sends itself is refused. */
+/** Stops retaining changes for the region and rejects the changes that it sends. */
 export async function regionGiveUp(client: Client, region: string): Promise<Answer> {
   const result = await post(client, "give-up", { region });
   return done(client, result, `region ${region} was given up\n`);
 }
 
-/** A region that was given up goes on from where it is, if what it lacks is still kept. */
+/** Resumes streaming to a given-up region, provided its missing changes are still retained. */
 export async function regionReadmit(client: Client, region: string): Promise<Answer> {
   const result = await post(client, "readmit", { region });
   return done(
     client,
     result,
-    `region ${region} is readmitted: it gets the changes that it lacks\n`,
+    `region ${region} is readmitted and will receive the changes it missed\n`,
   );
 }
 
-/** Makes the copy of another region that the node has into its own region. */
+/** Turns the node's copy of another region into its own region. */
 export async function regionAdopt(client: Client): Promise<Answer> {
   const result = await post(client, "adopt", {});
   const text = `this copy of region ${show(result.was)} is region ${show(result.region)} now\n`;

@@ -10,7 +10,7 @@ import { toFailure } from "./failure.js";
 import type { Io } from "./io.js";
 import type { SettingsOptions } from "./settings.js";
 
-/** What a running node tells of itself and its cluster; nothing that people have stored. */
+/** Diagnostic endpoints. None of them returns user data. */
 const PAGES = [
   "/health",
   "/cluster/status",
@@ -25,8 +25,8 @@ const PAGES = [
 ] as const;
 
 /**
- * NC-51: packs into one file what somebody needs who looks for a mistake. What cannot be had is in it
- * with the reason: a report of a node that is down is one, too.
+ * NC-51: collects the diagnostics for a bug report in one file. An unavailable part is recorded
+ * with its error, so the report also works while the node is down.
  */
 export async function report(
   client: Client,
@@ -37,7 +37,7 @@ export async function report(
   const file = options.file ?? `nornic-report-${at.slice(0, 19).replaceAll(":", "-")}.json`;
   const pages: Record<string, unknown> = {};
   for (const page of PAGES) {
-    io.progress(`asking for ${page}`);
+    io.progress(`fetching ${page}`);
     pages[page] = await orReason(() => client.json(page, { alsoOk: [503] }));
   }
   const contents = withoutNames({
@@ -53,11 +53,11 @@ export async function report(
   const text = `${JSON.stringify({ ...contents, metrics }, null, 2)}\n`;
   writeFileSync(file, text, { mode: 0o600, flag: "wx" });
   const missing = PAGES.filter((page) => "unavailable" in Object(pages[page]));
-  const more = missing.length === 0 ? "" : `; it lacks ${missing.join(", ")}`;
+  const more = missing.length === 0 ? "" : `; unavailable: ${missing.join(", ")}`;
   return {
     exit: EXIT.ok,
     json: { file, bytes: text.length, missing },
-    text: `${file}: ${bytesText(text.length)}${more}\nIt has no secrets and no data. Read it, then send it with the node's log.\n`,
+    text: `${file}: ${bytesText(text.length)}${more}\nIt contains no secrets and no user data. Review it, then send it with the node's log.\n`,
   };
 }
 
@@ -88,7 +88,7 @@ async function metricsOf(client: Client): Promise<readonly string[]> {
   return lines.filter((line) => /^[a-z_]+[{ ]/.test(line));
 }
 
-/** A sentence about damage names people's nodes, always in quotation marks. */
+/** Redacts quoted strings, because corruption messages quote the ids of user data. */
 function withoutNames(value: unknown): Json {
   return JSON.parse(JSON.stringify(value), (_key, part: unknown) =>
     typeof part === "string" ? part.replace(/"(?:[^"\\]|\\.)*"?/g, '"…"') : part,

@@ -7,16 +7,19 @@ export interface RequestOptions {
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: string | undefined;
   readonly signal: AbortSignal;
-  /** PEM certificates to trust in place of the system's; `anyone` where only the port matters. */
+  /**
+   * PEM certificates that replace the system trust store. `anyone` skips verification, for port
+   * probes.
+   */
   readonly trust?: string | "anyone" | undefined;
 }
 
-/** An answer may be without a body, and then must be. */
+/** Statuses for which the `Response` constructor requires a null body. */
 const WITHOUT_BODY: readonly unknown[] = [204, 205, 304];
 
 const REDIRECTS: readonly unknown[] = [301, 302, 303, 307, 308];
 
-/** As `fetch`, which cannot be told whom to trust. An answer that sends elsewhere is an error. */
+/** Replaces `fetch`, which has no option for a custom CA. Redirects are errors. */
 export function request(url: URL, options: RequestOptions): Promise<Response> {
   const { method = "GET", headers, body, signal, trust } = options;
   const send = url.protocol === "https:" ? https.request : http.request;
@@ -26,7 +29,7 @@ export function request(url: URL, options: RequestOptions): Promise<Response> {
       const { statusCode: status = 0 } = answer;
       if (REDIRECTS.includes(status)) {
         answer.destroy();
-        reject(new Error("it sends to another address, which is not followed"));
+        reject(new Error("the server responded with a redirect, which is not followed"));
         return;
       }
       const isEmpty = WITHOUT_BODY.includes(status);

@@ -8,17 +8,18 @@ const IDENTITY = "node.json";
 const GATE_FORMAT = "a restore is under way";
 const STAGE = "restoring.tmp";
 
-/** One folder of the node, and what of it a restore replaces. */
+/** One directory of the node and the entries in it that a restore replaces. */
 interface Half {
   readonly folder: string;
   readonly names: readonly string[];
 }
 
 /**
- * A data directory while a snapshot takes its place. The folders themselves stay, as they may be
- * mount points; their contents are exchanged. While that is under way the node's identity is a
- * text that no node starts with, so that a crash in between cannot begin an empty or mixed node;
- * the same restore, run again, then ends it.
+ * Swaps a restored snapshot into a data directory.
+ *
+ * The directories may be mount points, so their contents are swapped, not the directories. During
+ * the swap node.json holds a marker that prevents startup, so a crash cannot produce an empty or
+ * mixed node. Running the same restore again completes it.
  */
 export class RestorePlace {
   readonly #fileSystem: FileSystem;
@@ -37,7 +38,7 @@ export class RestorePlace {
     ];
   }
 
-  /** Where the new contents are built: the same layout, on the same disks. */
+  /** The staging directories: same layout and same file systems, so that the swap is a rename. */
   get stage(): DataFolders {
     const [data, replication] = this.#halves;
     return {
@@ -46,7 +47,7 @@ export class RestorePlace {
     };
   }
 
-  /** What is there already, but for folders and locks. */
+  /** The existing files that a restore would replace. */
   contents(): string[] {
     const all = this.#halves.flatMap(({ folder, names }) =>
       names.map((name) => join(folder, name)),
@@ -54,13 +55,13 @@ export class RestorePlace {
     return [...all, this.#identity].filter((path) => this.#fileSystem.exists(path));
   }
 
-  /** The node that the directory was of, also in the middle of a restore. */
+  /** The directory's node id; also available during an interrupted restore. */
   nodeId(): NodeId | undefined {
     const { node_id } = this.#readIdentity();
     return typeof node_id === "string" ? parseNodeId(node_id) : undefined;
   }
 
-  /** Whether a restore was killed while it exchanged the contents. */
+  /** Whether a restore was killed during the swap. */
   isInterrupted(): boolean {
     return this.#readIdentity().format === GATE_FORMAT;
   }
@@ -73,7 +74,7 @@ export class RestorePlace {
     }
   }
 
-  /** @throws Error code `ELOCKED` while a node runs on the directory */
+  /** @throws Error with code `ELOCKED` while a node is running on the directory */
   async lock(): Promise<FileLock> {
     const { dataDir, replicationDir } = this.#folders;
     await this.#fileSystem.makeDirectory(dataDir);
@@ -97,9 +98,9 @@ export class RestorePlace {
   }
 
   /**
-   * Exchanges the contents for those of the stage. On return everything is durable.
-   * @param stamp - names the folders that the old contents go to
-   * @returns those folders; none when there was nothing
+   * Swaps in the staged contents. Durable on return.
+   * @param stamp - suffix of the directories that receive the old contents
+   * @returns those directories; empty if there were no old contents
    */
   async exchange(nodeId: NodeId, stamp: string): Promise<string[]> {
     const fileSystem = this.#fileSystem;

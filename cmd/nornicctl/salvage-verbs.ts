@@ -6,7 +6,7 @@ import { list, object, show, unexpected } from "./shown.js";
 
 const HEAD = ["id", "entries", "writes", "size", "set aside", "new primary", "replayed"];
 
-/** Tails of the log that were cut off on the node that answers; exit 2 when one awaits a decision. */
+/** Lists the log tails truncated on the contacted node; exit 2 if one has not been replayed. */
 export async function salvageList(client: Client): Promise<Answer> {
   const body = await client.json("/admin/salvage");
   if (!Array.isArray(body.files)) throw unexpected(client, "/admin/salvage");
@@ -22,11 +22,11 @@ export async function salvageList(client: Client): Promise<Answer> {
   };
 }
 
-/** The log no longer had the first of these writes: a snapshot of the whole state has them. */
+/** If the first writes were already compacted out of the log, a full snapshot was salvaged too. */
 function stateText({ id, state }: Json): string {
   if (typeof state !== "string") return "";
   const command = `nornicctl snapshot restore ${state} --data-dir EMPTY_FOLDER`;
-  return `${show(id)} lacks the first of these writes; a copy of all that this node held has them: ${command}\n`;
+  return `${show(id)} lacks the earliest of these writes; this node's salvaged snapshot has them: ${command}\n`;
 }
 
 function row(file: Json): readonly string[] {
@@ -70,11 +70,12 @@ export async function salvageShow(client: Client, id: string, page: PageOptions)
 /** A node of an earlier release has no paging, and sends no `after`. */
 function moreText(id: string, { more, after }: Json): string {
   if (more !== true) return "";
-  if (typeof after !== "number") return "there are more; the salvage file on the node has all\n";
+  if (typeof after !== "number")
+    return "the list is truncated; the salvage file on the node has all writes\n";
   return `next page: nornicctl salvage show ${id} --after ${after}\n`;
 }
 
-/** Exit 2 when the state refused some of the writes. */
+/** Exit 2 if the state machine refused any of the writes. */
 export async function salvageReplay(client: Client, id: string): Promise<Answer> {
   const ask = { method: "POST", body: {}, answerMsMax: SLOW_ANSWER_MS_MAX } as const;
   const body = await client.json(`${place(id)}/replay`, ask);

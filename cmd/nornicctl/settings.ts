@@ -9,14 +9,13 @@ export interface SettingsOptions {
   readonly dataDir?: string | undefined;
 }
 
-/** @throws ConfigError with everything that is wrong */
+/** @throws ConfigError listing every problem */
 export function settingsFrom({ config, dataDir }: SettingsOptions, io: Io): LoadedConfig {
   const loaded = loadSettings({ env: io.env, flags: { "data-dir": dataDir }, file: config });
   io.atEnd?.(() => giveToOwner(foldersOf(loaded)));
   return loaded;
 }
 
-/** Where a node with these settings keeps its data. */
 export function foldersOf({ config }: LoadedConfig): DataFolders {
   return { dataDir: config.dataDir, replicationDir: config.cluster.dataDir };
 }

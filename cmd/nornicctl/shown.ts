@@ -8,7 +8,7 @@ export const object = (value: unknown): Json => Object(value) as Json;
 export const list = (value: unknown): readonly Json[] =>
   Array.isArray(value) ? value.map(object) : [];
 
-/** A value as a person reads it; what the node does not say is a dash. */
+/** Formats a response field for display; a missing value is a dash. */
 export function show(value: unknown): string {
   if (value === undefined || value === null) return "-";
   if (typeof value === "boolean") return value ? "yes" : "no";
@@ -20,7 +20,7 @@ export function unexpected(client: Client, path: string): Failure {
   return new Failure(
     EXIT.failed,
     "NOT_OURS",
-    `${client.endpoint} answers ${path} unlike a nornicd node`,
-    "give the HTTP address of a node of this version with --endpoint",
+    `${client.endpoint} is not a nornicd node: unexpected response to ${path}`,
+    "set --endpoint to the HTTP address of a node of this version",
   );
 }

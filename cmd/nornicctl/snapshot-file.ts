@@ -17,17 +17,17 @@ export interface SnapshotFacts {
 }
 
 /**
- * Reads a container to its end.
- * @throws StateMachineError `SNAPSHOT_INVALID` unless every byte is what was written
+ * Reads a snapshot file to its end and verifies its checksums.
+ * @throws StateMachineError `SNAPSHOT_INVALID` if it is corrupt or truncated
  */
 export async function proveSnapshot(file: string, io: Io): Promise<SnapshotFacts> {
   const fileBytes = statSync(file).size;
   const told = (bytes: number) =>
-    io.progress(`checking ${file}: ${bytesText(bytes)} of ${bytesText(fileBytes)}`);
+    io.progress(`verifying ${file}: ${bytesText(bytes)} of ${bytesText(fileBytes)}`);
   return { fileBytes, ...(await proveBytes(readSnapshotFile(file), told)) };
 }
 
-/** As `proveSnapshot`, of what comes in. */
+/** Like `proveSnapshot`, for a stream. */
 export async function proveBytes(
   source: AsyncIterable<Uint8Array>,
   onBytes: (bytes: number) => void,
@@ -41,7 +41,7 @@ export async function proveBytes(
   return { manifest, bodyBytes };
 }
 
-/** What a snapshot is of, after all of it was checked. */
+/** Verifies a snapshot and shows its origin. */
 export async function snapshotInfo(file: string, io: Io): Promise<Answer> {
   return factsAnswer(file, await proveSnapshot(file, io));
 }

@@ -36,15 +36,17 @@ import { proveSnapshot, readSnapshotFile } from "./snapshot-file.js";
 export interface RestoreOptions {
   readonly file: string;
   readonly loaded: LoadedConfig;
-  /** Put what is there aside. */
+  /** Replace existing data, which is moved aside. */
   readonly force: boolean;
-  /** The node begins a cluster of that name, alone; missing: it goes on in the snapshot's. */
+  /**
+   * Bootstrap a single-node cluster with this name. By default the snapshot's cluster id is kept.
+   */
   readonly newCluster?: string | undefined;
 }
 
 /**
- * Makes the data directory of a stopped node hold what the snapshot holds, and nothing else. Until
- * everything new is on disk and proven, the directory is as it was.
+ * Restores a snapshot into the data directory of a stopped node. The existing contents stay
+ * untouched until the new ones are durable and verified.
  */
 export async function snapshotRestore(options: RestoreOptions, io: Io): Promise<Answer> {
   const { file, loaded, newCluster } = options;
@@ -85,10 +87,10 @@ export async function restoreLocked(
   }
 }
 
-/** A cluster that begins with this node. */
+/** The bootstrap parameters of `--new-cluster`. */
 interface Founding {
   readonly name: string;
-  /** Where the others will reach its only voter; null in modes without members. */
+  /** The advertised address of the only voter; null in modes without a membership. */
   readonly address: string | null;
 }
 
@@ -98,15 +100,16 @@ function foundingOf(name: string, { config }: LoadedConfig): Founding {
 }
 
 function checkNewCluster(name: string, { config }: LoadedConfig): void {
-  // A cluster's name has the form of a node's.
+  // Cluster names have the same syntax as node ids.
   if (parseNodeId(name) === undefined) {
-    const cause = `${JSON.stringify(name)} is no name for a cluster`;
-    const next = "give --new-cluster 1 to 128 letters, digits, dots, dashes or underscores";
+    const cause = `${JSON.stringify(name)} is not a valid cluster name`;
+    const next = "--new-cluster takes 1 to 128 letters, digits, dots, dashes or underscores";
     throw new Failure(EXIT.usage, "USAGE", cause, next);
   }
   if (config.mode !== "multi_region") return;
-  const cause = "a region keeps what it and the other regions told each other, under its name";
-  const next = "restore without --new-cluster; for a new region go on with nornicctl region adopt";
+  const cause = "a region cannot be renamed: its replication state is stored under its name";
+  const next =
+    "restore without --new-cluster; to create a new region, then run nornicctl region adopt";
   throw new Failure(EXIT.usage, "USAGE", cause, next);
 }
 
@@ -121,7 +124,7 @@ interface Building {
   readonly file: string;
   readonly stage: DataFolders;
   readonly wanted: string | null;
-  /** Others go on with their history, and the copy is a head start. */
+  /** The node joins a running cluster, and the snapshot only shortens its catch-up. */
   readonly joins: boolean;
   readonly founds: Founding | undefined;
 }
@@ -131,7 +134,7 @@ function joinsOthers({ config }: LoadedConfig): boolean {
   return isRaft && !config.raft.bootstrap;
 }
 
-/** A snapshot does not say outside whether it holds a graph or a region's: the likelier is tried. */
+/** The manifest does not distinguish graph and region snapshots, so try the mode's format first. */
 async function buildEither(
   loaded: LoadedConfig,
   building: Building,
@@ -151,7 +154,7 @@ async function buildEither(
   }
 }
 
-/** @returns the id that the node has from now on */
+/** @returns the node id of the restored node */
 async function build(
   { file, stage, wanted, joins, founds }: Building,
   open: OpenStorage,
@@ -168,7 +171,7 @@ async function build(
     if (got.index !== position.index || got.term !== position.term) {
       throw new StateMachineError(
         "SNAPSHOT_INVALID",
-        `the snapshot says it is at index ${position.index}, its contents are at ${got.index}`,
+        `the snapshot's manifest has index ${position.index}, but its contents are at index ${got.index}`,
       );
     }
     await storage.flush();
@@ -230,7 +233,7 @@ function restored(done: Restored): Answer {
       : []),
     "start the node",
     ...(loaded.config.mode === "raft" && newCluster !== undefined
-      ? ["for each other one, started on an empty directory: nornicctl member add ID HOST:PORT"]
+      ? ["start each other node on an empty directory and run nornicctl member add ID HOST:PORT"]
       : []),
   ].join("; ");
   return {
@@ -244,8 +247,8 @@ function foreign(manifest: SnapshotManifest): Failure {
   return new Failure(
     EXIT.failed,
     "SNAPSHOT_INVALID",
-    `the snapshot is of the format ${JSON.stringify(manifest.storage)}, this program restores sqlite`,
-    "use the program version that saved it",
+    `the snapshot has the format ${JSON.stringify(manifest.storage)}; only sqlite can be restored`,
+    "use the nornicctl version that saved it",
   );
 }
 
@@ -253,7 +256,7 @@ function notEmpty(folders: DataFolders, present: readonly string[]): Failure {
   return new Failure(
     EXIT.failed,
     "NOT_EMPTY",
-    `${folders.dataDir} holds data: ${present.join(", ")}`,
-    "name an empty directory with --data-dir, or add --force, which puts the old data aside",
+    `${folders.dataDir} already contains data: ${present.join(", ")}`,
+    "pass an empty directory with --data-dir, or add --force, which moves the old data aside",
   );
 }

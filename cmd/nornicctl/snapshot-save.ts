@@ -21,14 +21,14 @@ import { foldersOf } from "./settings.js";
 import { factsAnswer, proveBytes, proveSnapshot } from "./snapshot-file.js";
 
 /**
- * Fetches a snapshot of the running node. `file` appears, or is replaced, only once the whole copy
- * is on disk and was read back and found right; anything else leaves it as it was.
+ * Downloads a snapshot from the running node. `file` is created or replaced atomically, after the
+ * download is durable and verified.
  */
 export function snapshotSave(client: Client, file: string, io: Io): Promise<Answer> {
   return save(() => client.bytes("/admin/snapshot"), file, io);
 }
 
-/** The same of a stopped node, from its files: what its storage holds, whatever became of its log. */
+/** Saves a snapshot from the store of a stopped node. The WAL is not read, so it may be corrupt. */
 export async function snapshotSaveOffline(
   loaded: LoadedConfig,
   file: string,
@@ -38,8 +38,8 @@ export async function snapshotSaveOffline(
   const fileSystem = nodeFileSystem();
   const path = databaseFile(folders);
   if (!fileSystem.exists(path)) {
-    const next = "name the node's data directory with --data-dir";
-    throw new Failure(EXIT.failed, "NO_DATA", `there is no ${path}`, next);
+    const next = "pass the node's data directory with --data-dir";
+    throw new Failure(EXIT.failed, "NO_DATA", `${path} does not exist`, next);
   }
   const place = new RestorePlace(folders, fileSystem);
   const lock = await place.lock();
@@ -78,7 +78,7 @@ export async function saveStorage(
   }
 }
 
-/** Opens a store as what it is: opening a graph's store as a region's would convert it. */
+/** Opens a store in its own format: opening a graph's store as a region's would convert it. */
 export async function openStored(path: string, clusterId: string): Promise<SqliteStorage> {
   const options = { path, threads: "single", clusterId } as const;
   try {
@@ -96,8 +96,13 @@ async function save(
 ): Promise<Answer> {
   if (file === "-") return sendOn(open, io);
   if (!existsSync(dirname(file))) {
-    const message = `the folder ${dirname(file)} does not exist`;
-    throw new Failure(EXIT.failed, "ENOENT", message, "make the folder, or name another file");
+    const message = `the directory ${dirname(file)} does not exist`;
+    throw new Failure(
+      EXIT.failed,
+      "ENOENT",
+      message,
+      "create the directory, or choose another path",
+    );
   }
   const draft = `${file}.partial-${process.pid}`;
   try {
@@ -112,12 +117,14 @@ async function save(
   }
 }
 
-/** To standard output. Whether all of it was right shows at its end, in the exit code. */
+/**
+ * Streams to standard output. Verification finishes last, so only the exit code reports its result.
+ */
 async function sendOn(open: () => Promise<AsyncIterable<Uint8Array>>, io: Io): Promise<Answer> {
   const { outBytes } = io;
   if (outBytes === undefined) {
-    const next = "name a file, or pipe it into a program";
-    throw new Failure(EXIT.usage, "USAGE", "a terminal cannot show a snapshot", next);
+    const next = "specify a file, or pipe the output into a program";
+    throw new Failure(EXIT.usage, "USAGE", "refusing to write a snapshot to a terminal", next);
   }
   let fileBytes = 0;
   const source = await open();

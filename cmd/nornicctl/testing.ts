@@ -4,7 +4,10 @@ import { Readable } from "node:stream";
 import { onTestFinished } from "vitest";
 import { runProgram } from "./program.js";
 
-/** Runs the program in this process; for tests. @param input - what standard input holds */
+/**
+ * Runs nornicctl in this process, for tests.
+ * @param input - the contents of standard input
+ */
 export async function run(
   args: readonly string[],
   env: Record<string, string> = {},
@@ -28,7 +31,10 @@ export async function run(
   return { exit, out, err, bytes: Buffer.concat(sent) };
 }
 
-/** A node that answers everything with the body, and keeps what it was asked; gone with the test. */
+/**
+ * A stub node that returns `body` for every request and records the requests. Closed after the
+ * test.
+ */
 export async function answeringNode(body: unknown) {
   const asked: (readonly [method: string, url: string, body: string])[] = [];
   const server = createServer(async (request, reply) => {

@@ -3,21 +3,21 @@ import { type Answer, table } from "./answer.js";
 import type { Client, Json } from "./client.js";
 import { list, show, unexpected } from "./shown.js";
 
-/** Every member is asked, and a silent one waited for; here is waited longer than there. */
+/** Longer than the node's own timeout for polling every member. */
 const UPGRADE_ANSWER_MS_MAX = 15_000;
 
-/** The format level, and which members can apply the next one; exit 2 while one cannot. */
+/** Shows the format level and what each member supports; exit 2 if one is not ready. */
 export async function upgradeStatus(client: Client): Promise<Answer> {
   const answerMsMax = UPGRADE_ANSWER_MS_MAX;
   return toAnswer(client, await client.json("/admin/upgrade", { answerMsMax }));
 }
 
-/** Raises the format to the newest level that the members can apply. */
+/** Raises the format level to the newest that all members support. */
 export async function upgradeFinish(client: Client): Promise<Answer> {
   const ask = { method: "POST", body: {}, answerMsMax: UPGRADE_ANSWER_MS_MAX } as const;
   const result = await client.json("/admin/upgrade/finish", ask);
   const answer = toAnswer(client, result);
-  const did = result.raised === true ? "raised" : "unchanged: it was raised before";
+  const did = result.raised === true ? "raised" : "unchanged: already raised";
   return { ...answer, text: `${did}\n${answer.text}` };
 }
 
@@ -36,8 +36,8 @@ function toAnswer(client: Client, result: Json): Answer {
     level === newest
       ? "finished: older versions are refused\n"
       : isReady
-        ? "next: nornicctl upgrade finish; from then on no member can go back to an older version\n"
-        : "next: start the new version on every member; until the upgrade is finished each can go back\n";
+        ? "next: nornicctl upgrade finish; members cannot be downgraded afterwards\n"
+        : "next: start the new version on every member; a downgrade is possible until the upgrade is finished\n";
   return {
     exit: isReady ? EXIT.ok : EXIT.problemFound,
     json: { endpoint: client.endpoint, ...result },

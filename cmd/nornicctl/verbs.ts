@@ -6,7 +6,7 @@ import type { Io } from "./io.js";
 import { membersText } from "./member-verbs.js";
 import { list, object, show, unexpected } from "./shown.js";
 
-/** The node that answers: its role, its log, the members it knows. Exit 2 when it is not well. */
+/** Shows the role, log and known members of the contacted node; exit 2 if it is unhealthy. */
 export async function status(client: Client): Promise<Answer> {
   const health = await client.json("/health", { alsoOk: [503] });
   if (typeof health.status !== "string") throw unexpected(client, "/health");
@@ -55,7 +55,7 @@ function sizeText(bytes: unknown): string {
   return typeof bytes === "number" ? bytesText(bytes) : show(bytes);
 }
 
-/** How far this node and its peers are behind; exit 2 when one is further than `max`. */
+/** Shows the replication lag of this node and its peers; exit 2 if one exceeds `max`. */
 export async function lag(client: Client, max: number | undefined): Promise<Answer> {
   const body = await client.json("/admin/replication/lag");
   if (typeof body.lag_entries !== "number") throw unexpected(client, "/admin/replication/lag");
@@ -84,7 +84,7 @@ export async function lag(client: Client, max: number | undefined): Promise<Answ
   };
 }
 
-/** What happened to the node since it started, and to the roles of a pair before; oldest first. */
+/** Lists the persisted role changes and the events since startup, oldest first. */
 export async function history(client: Client, limit: number | undefined): Promise<Answer> {
   const body = await client.json("/admin/history");
   if (!Array.isArray(body.events)) throw unexpected(client, "/admin/history");
@@ -100,7 +100,7 @@ export async function history(client: Client, limit: number | undefined): Promis
     eventText(event),
   ]);
   const kept = failovers.map((event) => [at(event), wordsOf(event.event), causeText(event)]);
-  const since = rows.length === 0 ? "nothing has happened yet\n" : table(rows);
+  const since = rows.length === 0 ? "no events yet\n" : table(rows);
   return {
     exit: EXIT.ok,
     json: { endpoint: client.endpoint, failovers, events },
@@ -119,12 +119,12 @@ const EVENTS: Readonly<Record<string, string>> = {
   leader_changed: "leader changed",
   primary_lost: "primary lost",
   switchover_started: "handing over",
-  switchover_failed: "not handed over",
+  switchover_failed: "handover failed",
   transfer_started: "handing over",
-  transfer_failed: "not handed over",
-  salvaged: "writes set aside",
+  transfer_failed: "handover failed",
+  salvaged: "writes salvaged",
   node_failed: "failed",
-  fenced: "takes no writes",
+  fenced: "refuses writes",
 };
 
 function wordsOf(event: unknown): string {
@@ -143,7 +143,7 @@ function eventText(event: Json): string {
   const { kind, term, role, leaderId, state, reason, voters, learners } = event;
   const names = (value: unknown) => (Array.isArray(value) ? value.map(show).join(", ") : "");
   if (kind === "leader") {
-    return `${leaderId ? `${show(leaderId)} leads` : "no leader is known"} (epoch ${show(term)})`;
+    return `${leaderId ? `${show(leaderId)} is leader` : "no leader is known"} (epoch ${show(term)})`;
   }
   if (kind === "role") return `this node is ${show(role)}`;
   if (kind === "state") return reason ? `${show(state)}: ${show(reason)}` : show(state);
@@ -151,7 +151,7 @@ function eventText(event: Json): string {
   return `voters ${names(voters)}${more}`;
 }
 
-/** Whether what is stored is what was applied, on all members alike; exit 2 when it is not. */
+/** Verifies the stored data against its checksums and across replicas; exit 2 on a mismatch. */
 export async function verify(client: Client, io: Io): Promise<Answer> {
   const body = await verified(client, io);
   if (typeof body.equal !== "boolean") throw unexpected(client, "/admin/verify");
@@ -160,10 +160,10 @@ export async function verify(client: Client, io: Io): Promise<Answer> {
   const replicas = body.replicas === undefined ? "" : replicasText(object(body.replicas));
   const text =
     differing === 0
-      ? `equal ${at}: all stored data is what was written\n`
-      : `different ${at}: ${differing} of ${show(body.shards)} parts of the stored data are not what was written\n` +
+      ? `equal ${at}: all stored data matches its checksums\n`
+      : `different ${at}: ${differing} of ${show(body.shards)} shards of the stored data do not match their checksums\n` +
         "next: in a cluster or pair, nornicctl reseed ID copies the data of another node;\n" +
-        "  on a node alone, stop it, keep a copy of its data directory, and restore a snapshot\n";
+        "\x20 on a standalone node, stop it, keep a copy of its data directory, and restore a snapshot\n";
   return {
     exit: body.equal ? EXIT.ok : EXIT.problemFound,
     json: { endpoint: client.endpoint, ...body },
@@ -171,10 +171,10 @@ export async function verify(client: Client, io: Io): Promise<Answer> {
   };
 }
 
-/** Between two looks at how far the node is. */
+/** Interval between progress polls. */
 const LOOK_MS = 5_000;
 
-/** However long it takes: a node that is still reading says how far it is. */
+/** Waits beyond the request timeout for as long as the node reports progress. */
 async function verified(client: Client, io: Io): Promise<Json> {
   const ask = { method: "POST", answerMsMax: SLOW_ANSWER_MS_MAX } as const;
   let isOpen = true;
@@ -187,7 +187,7 @@ async function verified(client: Client, io: Io): Promise<Json> {
     const early = await Promise.race([answer, pause(LOOK_MS, undefined, { ref: false })]);
     if (early !== undefined && !(early instanceof Error)) return early as Json;
     if (early !== undefined && !wasReading) throw early;
-    // Versions before this one do not say how far they are.
+    // Older versions do not report progress.
     const state = await client.json("/admin/verify").catch(() => undefined);
     if (state?.running === true) {
       wasReading = true;
@@ -200,7 +200,7 @@ async function verified(client: Client, io: Io): Promise<Json> {
   }
 }
 
-/** The first comparison tells what was found, the last what it came to. */
+/** The first round shows what was found, the last round the outcome after repairs. */
 function replicasText({ equal, result, rounds, reason: cause }: Json): string {
   if (cause !== undefined) return `replicas: not compared: ${show(cause)}\n`;
   const [first, ...more] = list(rounds);

@@ -6,11 +6,9 @@ import { type Answer, bytesText, rangeText, table } from "./answer.js";
 import { Failure } from "./failure.js";
 import type { Io } from "./io.js";
 
-const AFTER_CUT = `next: start the node; should it say that its storage is ahead of its log:
-  nornicctl snapshot save --offline FILE && nornicctl snapshot restore --force FILE
-`;
+const AFTER_CUT = `next: start the node; if it reports that its storage is ahead of its log:\nnornicctl snapshot save --offline FILE && nornicctl snapshot restore --force FILE\n`;
 
-/** Facts about the log of a stopped node, and its segments. Changes nothing. */
+/** Shows the state and segments of a stopped node's WAL. Read-only. */
 export function walInfo(folders: DataFolders, io: Io): Answer {
   const info = read(folders, io);
   const segments = info.segments.map(({ segment, base, sizeBytes }) => [
@@ -25,34 +23,34 @@ export function walInfo(folders: DataFolders, io: Io): Answer {
   };
 }
 
-/** Every record of the log of a stopped node, checked; exit 2 when one is not what was written. */
+/** Verifies every record in a stopped node's WAL; exit 2 if one is corrupt. */
 export function walVerify(folders: DataFolders, io: Io): Answer {
   const info = read(folders, io);
   const directory = logFolder(folders);
   const found = info.problems.map(({ segment, offset, reason, kind }) => {
     const next =
       kind === "torn"
-        ? "the next start cuts it off; nothing acknowledged is known to be lost"
-        : `restore this node from its peers or a snapshot; when there is neither, with a copy of the directory kept: nornicctl wal verify --cut ${segment}:${offset}`;
+        ? "the next start truncates it; no acknowledged write is known to be lost"
+        : `restore this node from its peers or a snapshot; failing that, copy the directory and run: nornicctl wal verify --cut ${segment}:${offset}`;
     return `${kind}: ${segment} at byte ${offset}: ${reason}\nnext: ${next}\n`;
   });
   const well = info.state !== "damaged";
   return {
     exit: well ? EXIT.ok : EXIT.problemFound,
     json: { directory, ok: well, ...info },
-    text: `${table(facts(folders, info))}${found.join("")}${well ? "the log is good\n" : ""}`,
+    text: `${table(facts(folders, info))}${found.join("")}${well ? "the log is valid\n" : ""}`,
   };
 }
 
-/** Cuts the log at the place named, and tells what it is then. */
+/** Truncates the WAL at SEGMENT:BYTE, then verifies it. */
 export async function walCut(folders: DataFolders, place: string, io: Io): Promise<Answer> {
   const [, segment, digits] = /^([^:/\\]+):(\d{1,15})$/.exec(place) ?? [];
   if (segment === undefined || digits === undefined) {
     throw new Failure(
       EXIT.usage,
       "USAGE",
-      `--cut ${JSON.stringify(place)}: SEGMENT:BYTE is needed`,
-      "nornicctl wal verify names the place",
+      `--cut ${JSON.stringify(place)}: expected SEGMENT:BYTE`,
+      "nornicctl wal verify shows the segment and offset",
     );
   }
   const directory = logFolder(folders);
@@ -63,7 +61,7 @@ export async function walCut(folders: DataFolders, place: string, io: Io): Promi
   return {
     exit: after.exit,
     json: { ...after.json, kept },
-    text: `what was cut is kept in ${kept.join(", ")}\n${after.text}${AFTER_CUT}`,
+    text: `the truncated part is kept in ${kept.join(", ")}\n${after.text}${AFTER_CUT}`,
   };
 }
 
@@ -75,7 +73,7 @@ function read(folders: DataFolders, io: Io): LogInfo {
   );
 }
 
-/** Reading takes the lock, which would put a file into a folder that is no log. */
+/** Checked first, because reading would create a lock file in a directory that has no WAL. */
 export function requireLog(directory: string): void {
   const fileSystem = nodeFileSystem();
   const names = fileSystem.exists(directory) ? fileSystem.list(directory) : [];
@@ -84,7 +82,7 @@ export function requireLog(directory: string): void {
     EXIT.failed,
     "NO_LOG",
     `there is no log in ${directory}`,
-    "name the node's data directory with --data-dir, or its file of settings with --config",
+    "pass the node's data directory with --data-dir, or its configuration file with --config",
   );
 }
 

@@ -1,6 +1,6 @@
 import { ReplicationError } from "../../pkg/replication/index.js";
 
-/** For a log line: the field, what is wrong with it, and what to do. */
+/** Formats an error for the log: field, message and hint. */
 export function describeError(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   const { field, hint } = error instanceof ReplicationError ? error.details : {};

@@ -7,10 +7,12 @@ import { EXIT } from "../exit-codes.js";
 import { configFromCommand } from "./read-config.js";
 import { serve } from "./serve.js";
 
-/** Options of the server; the rest of the settings come from the environment and the file. */
+/**
+ * Only these settings have flags; the others come from the environment and the configuration file.
+ */
 function buildProgram(): Command {
   const program = new Command("nornicd")
-    .description("The graph store's server.")
+    .description("The replicated graph database server.")
     .version(VERSION)
     .option("--config <file>", "YAML file with settings (NORNICDB_CONFIG)")
     .option("--mode <mode>", "standalone, ha_standby, raft or multi_region (NORNICDB_CLUSTER_MODE)")
@@ -24,7 +26,7 @@ function buildProgram(): Command {
     .action(async (_options, command: Command) => {
       process.exitCode = await serve(() => withFilesChecked(configFromCommand(command)));
     });
-  const config = program.command("config").description("Shows and checks the settings.");
+  const config = program.command("config").description("shows and checks the settings");
   config
     .command("show")
     .description("prints the effective settings as YAML")
@@ -35,7 +37,7 @@ function buildProgram(): Command {
     });
   config
     .command("check")
-    .description("checks the settings and lists every mistake")
+    .description("validates the settings and lists every problem")
     .action((_options, command: Command) => {
       const { warnings } = withFilesChecked(configFromCommand(command));
       if (warnings.length > 0) process.stderr.write(`${renderProblems(warnings)}\n`);

@@ -10,7 +10,7 @@ interface Flags {
   readonly witness?: true;
 }
 
-/** @throws ConfigError with everything that is wrong */
+/** @throws ConfigError listing every problem */
 export function configFromCommand(command: Command): LoadedConfig {
   const { config, mode, nodeId, dataDir, witness } = command.optsWithGlobals<Flags>();
   const flags = { mode, "node-id": nodeId, "data-dir": dataDir, witness: witness && "true" };

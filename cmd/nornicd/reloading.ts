@@ -13,15 +13,15 @@ import type { Logger } from "../../pkg/runtime/index.js";
 import { describeError } from "./describe-error.js";
 
 export interface ReloadingParts {
-  /** Reads settings and the files that they name. */
+  /** Loads the settings and validates the files they refer to. */
   readonly load: () => LoadedConfig;
   readonly started: LoadedConfig;
   readonly logger: Logger;
-  /** Rejects when they cannot be used, and has changed nothing then. */
+  /** Applies the settings atomically: on rejection nothing has changed. */
   readonly use: (config: Config) => Promise<void>;
 }
 
-/** Has a running server read its settings again, and says what that changed. */
+/** Reloads the settings of a running server and logs what changed. */
 export class Reloading {
   readonly #parts: ReloadingParts;
   #last: LoadedConfig;
@@ -34,7 +34,7 @@ export class Reloading {
     this.#files = digests(parts.started);
   }
 
-  /** One after the other; never rejects. */
+  /** Reloads are serialized. Never rejects. */
   again(): Promise<void> {
     this.#running = this.#running.then(() => this.#again());
     return this.#running;
@@ -56,18 +56,18 @@ export class Reloading {
       const text = changed.length === 0 ? "Nothing has changed" : `Changed: ${changed.join(", ")}`;
       logger.log("info", "reloaded", text);
       if (atStart.length === 0) return;
-      const later = `Restart the node to bring these into force: ${atStart.join(", ")}`;
+      const later = `Restart the node to apply: ${atStart.join(", ")}`;
       logger.log("warn", "restart_needed", later);
     } catch (error) {
       const reason =
         error instanceof ConfigError ? renderProblems(error.problems) : describeError(error);
-      const kept = "Nothing was reloaded, and all goes on as before";
+      const kept = "Nothing was reloaded; the previous settings stay in effect";
       logger.log("error", "reload_failed", `${kept}: ${reason}`);
     }
   }
 }
 
-/** A file may hold something else under the same name. */
+/** Hashes the reloadable files, whose contents can change while their paths do not. */
 function digests({ values }: LoadedConfig): ReadonlyMap<SettingName, string> {
   const found = new Map<SettingName, string>();
   for (const name of LIVE_FILES) {
@@ -76,7 +76,7 @@ function digests({ values }: LoadedConfig): ReadonlyMap<SettingName, string> {
     try {
       found.set(name, createHash("sha256").update(readFileSync(path)).digest("hex"));
     } catch {
-      // It is of no use in this mode, or the check of the files has said what is wrong with it.
+      // The file is unused in this mode, or validation has already reported it.
     }
   }
   return found;

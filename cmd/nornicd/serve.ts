@@ -7,12 +7,12 @@ import { EXIT, type ExitCode } from "../exit-codes.js";
 import { describeError } from "./describe-error.js";
 import { Reloading } from "./reloading.js";
 
-/** Beyond this a stop is not clean any more; a supervisor would kill the process. */
+/** Timeout for a graceful shutdown. A supervisor would kill the process soon after. */
 const STOP_MS_MAX = 10_000;
 
 /**
- * Runs the server until a signal or a failure ends it.
- * @param load the settings, as they are when it is called
+ * Runs the server until a signal or a fatal error.
+ * @param load reads the current settings; called again on SIGHUP
  * @returns the exit code
  */
 export async function serve(load: () => LoadedConfig): Promise<ExitCode> {
@@ -27,12 +27,12 @@ export async function serve(load: () => LoadedConfig): Promise<ExitCode> {
       format === "pretty" ? await linesForPeople({ colors: process.stderr.isTTY }) : undefined,
   });
   dieOnSurprise(logger);
-  // Whoever read our lines is gone; that ends the lines, not the process.
+  // A closed stdout pipe must not kill the server.
   process.stdout.on("error", () => {});
   for (const warning of warnings)
     logger.log("warn", "configuration_doubtful", renderProblems([warning]));
   const signalled = onceSignalled(logger);
-  process.on("SIGHUP", () => {}); // without a listener it would end the process
+  process.on("SIGHUP", () => {}); // the default action would terminate the process
   const server = await start(config, logger).catch((error: unknown) => {
     logger.log("error", "start_failed", describeError(error));
     return error instanceof ReplicationError && error.code === "INVALID"
@@ -54,7 +54,7 @@ export async function serve(load: () => LoadedConfig): Promise<ExitCode> {
   const bolt = server.boltUrl === null ? "" : `, Bolt at ${server.boltUrl}`;
   const sql = server.sqlUrl === null ? "" : `, SQL at ${server.sqlUrl}`;
   logger.log("info", "serving", `HTTP at ${server.httpUrl ?? "(off)"}${bolt}${sql}; Ctrl-C stops`);
-  // Whoever waits for this line finds all others written.
+  // Written last, so a launcher that waits for this line finds the startup log complete.
   process.stdout.write(
     process.stdout.isTTY ? greeting(server, config) : listeningLine(server, config),
   );
@@ -63,7 +63,7 @@ export async function serve(load: () => LoadedConfig): Promise<ExitCode> {
     logger.log(
       "error",
       "stop_forced",
-      `Not stopped within ${STOP_MS_MAX / 1_000} s: the process ends now. No acknowledged write is lost`,
+      `Shutdown timed out after ${STOP_MS_MAX / 1_000} s: exiting now. No acknowledged write is lost`,
     );
     process.exit(EXIT.internal);
   }, STOP_MS_MAX);
@@ -79,7 +79,7 @@ export async function serve(load: () => LoadedConfig): Promise<ExitCode> {
   return exitWith(failure === undefined ? EXIT.ok : EXIT.internal);
 }
 
-/** For programs that start a server: one line, once it can be asked. */
+/** The machine-readable readiness line for launchers. */
 function listeningLine(server: RunningServer, config: Config): string {
   return `${JSON.stringify({
     event: "listening",
@@ -92,7 +92,7 @@ function listeningLine(server: RunningServer, config: Config): string {
   })}\n`;
 }
 
-/** The same for people at a terminal. */
+/** The startup banner for a terminal. */
 function greeting(
   { httpUrl, boltUrl, sqlUrl, nodeId }: RunningServer,
   { dataDir }: Config,
@@ -104,21 +104,24 @@ function greeting(
     ["data", dataDir],
   ].filter(([, value]) => value !== null);
   const lines = rows.map(([name, value]) => `  ${name}  ${value}\n`);
-  return `\n${nodeId} serves; Ctrl-C stops it\n${lines.join("")}\n`;
+  return `\n${nodeId} is running; Ctrl-C stops it\n${lines.join("")}\n`;
 }
 
-/** A witness need not load a server, nor a server a witness. */
+/** Imports on demand, so that a witness does not load the server's code and vice versa. */
 async function start(config: Config, logger: Logger): Promise<RunningServer> {
   if (config.witness) return (await import("./witness.js")).startWitness(config, logger);
   return (await import("../../pkg/server/server.js")).startServer(config, logger);
 }
 
-/** Nothing of ours keeps the process up any more; what others left must not either. */
+/** Exits explicitly, so that a handle leaked by a dependency cannot keep the process alive. */
 function exitWith(code: ExitCode): never {
   process.exit(code);
 }
 
-/** A launcher passes a signal on that the terminal has sent to everybody: one wish, twice heard. */
+/**
+ * Signals within this window count as one: a launcher forwards the signal that the terminal already
+ * sent to the whole process group.
+ */
 const SAME_WISH_MS = 1_000;
 
 function onceSignalled(logger: Logger): Promise<void> {
@@ -129,10 +132,10 @@ function onceSignalled(logger: Logger): Promise<void> {
         const nowMs = performance.now();
         if (firstMs === undefined) {
           firstMs = nowMs;
-          logger.log("info", "stopping", `${signal}: finishing what is under way`);
+          logger.log("info", "stopping", `${signal}: finishing in-flight requests`);
           resolve();
         } else if (nowMs - firstMs > SAME_WISH_MS) {
-          logger.log("warn", "stop_forced", `${signal} again: stopping at once`);
+          logger.log("warn", "stop_forced", `${signal} again: stopping immediately`);
           process.exit(EXIT.failed);
         }
       });
@@ -140,7 +143,7 @@ function onceSignalled(logger: Logger): Promise<void> {
   });
 }
 
-/** FC-181: after an error that nobody expected the process does not go on in half a state. */
+/** FC-181: exit on an uncaught error instead of continuing in an inconsistent state. */
 function dieOnSurprise(logger: Logger): void {
   const die = (error: unknown) => {
     const stack = error instanceof Error ? (error.stack ?? error.message) : String(error);

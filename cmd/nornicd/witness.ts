@@ -22,7 +22,7 @@ import {
 const REQUEST_MS_MAX = 5_000;
 const CONNECTIONS_MAX = 64;
 
-/** @throws when it cannot start; what had started is closed again */
+/** @throws if startup fails, after closing whatever had started */
 export async function startWitness(config: Config, logger: Logger): Promise<RunningServer> {
   const metrics = prometheusMetrics();
   const lines = logger.child({ node: config.nodeId ?? "witness", mode: "witness" });
@@ -75,8 +75,8 @@ interface Pages {
 }
 
 /**
- * Health and metrics, for probes and Prometheus; nothing here changes anything. As on a node,
- * metrics ask for credentials where there are any.
+ * Serves the read-only health and metrics endpoints. As on a node, metrics require credentials if
+ * authentication is configured.
  */
 async function listen(config: Config, { witness, metricsText, authenticator }: Pages) {
   const guard = new OriginGuard(originPolicyOf(config), config.http.address.host, authenticator);
@@ -116,7 +116,7 @@ async function listen(config: Config, { witness, metricsText, authenticator }: P
     const page = pages.get(request.url ?? "");
     if (page === undefined || (request.method !== "GET" && request.method !== "HEAD")) {
       response.writeHead(404, { "content-type": "text/plain" });
-      response.end(`a witness has ${[...pages.keys()].join(", ")}\n`);
+      response.end(`a witness serves only ${[...pages.keys()].join(", ")}\n`);
       return;
     }
     const [type, text] = page;

@@ -1,6 +1,6 @@
 import { nameText } from "./values.js";
 
-/** What the graph has names for. */
+/** The names available for completion. */
 export interface Names {
   readonly labels: readonly string[];
   readonly types: readonly string[];
@@ -13,13 +13,13 @@ const KEYWORDS =
   "AS AND OR NOT IN IS NULL STARTS ENDS CONTAINS CASE WHEN THEN ELSE END CALL YIELD UNION EXISTS COUNT COLLECT " +
   "ASC DESC ON FOREACH LOAD CSV SHOW INDEXES CONSTRAINTS INDEX CONSTRAINT FOR REQUIRE UNIQUE DROP EXPLAIN PROFILE";
 
-/** What a text or a comment holds is no query. */
+/** String literals, whose contents must not be read as syntax. */
 const TEXTS = /'(?:\\.|[^'\\])*'|"(?:\\.|[^"\\])*"/g;
 
 /**
- * What may stand where the cursor is.
- * @param text - of the statement, up to the cursor
- * @returns whole words, and the beginning that they take the place of
+ * Computes the completions at the cursor.
+ * @param text - the statement up to the cursor
+ * @returns the candidates, and the prefix that they replace
  */
 export function complete(text: string, names: Names): readonly [string[], string] {
   const code = text.replace(TEXTS, "''");
@@ -40,7 +40,7 @@ function candidates(before: string, names: Names): readonly string[] {
   return KEYWORDS.split(" ");
 }
 
-/** The bracket that is open at the end. */
+/** The innermost unclosed bracket. */
 function innermost(code: string): string {
   const open: string[] = [];
   for (const one of code) {
@@ -50,7 +50,7 @@ function innermost(code: string): string {
   return open.at(-1) ?? "";
 }
 
-/** Case does not matter until several differ by nothing else. */
+/** Case-insensitive prefix match. */
 function matching(words: readonly string[], begun: string): string[] {
   const start = begun.replace(/^`/, "").toLowerCase();
   return words.filter((word) => word.replace(/^`/, "").toLowerCase().startsWith(start)).sort();

@@ -10,25 +10,25 @@ import type { Piece } from "./statement-reader.js";
 import { TableDrawer } from "./table.js";
 import { nameText, valueText } from "./values.js";
 
-/** So much is written at once. */
+/** Output is buffered up to this size. */
 const SHOWN_CHARS = 65_536;
 
 export interface CypherSessionParts {
   readonly link: Link;
   readonly format: Format;
   readonly out: (text: string) => void;
-  /** Of the terminal, if the result goes to one; it may change. */
+  /** The terminal's current width; undefined if the output is not a terminal. */
   readonly width: () => number | undefined;
 }
 
 interface ShellCommand {
   readonly usage: string;
   readonly help: string;
-  /** @returns what there is to say */
+  /** @returns the text to print */
   readonly run: (argument: string) => Promise<string> | string;
 }
 
-/** Carries out statements and commands, one after the other, and shows what comes of them. */
+/** Executes statements and shell commands in order and prints their results. */
 export class CypherSession {
   readonly #parts: CypherSessionParts;
   readonly #parameters = new Map<string, unknown>();
@@ -40,7 +40,7 @@ export class CypherSession {
     this.#format = parts.format;
   }
 
-  /** `:exit` was given. */
+  /** True after `:exit`. */
   get isOver(): boolean {
     return this.#isOver;
   }
@@ -49,7 +49,7 @@ export class CypherSession {
     return this.#parts.link.isInTransaction;
   }
 
-  /** @throws Failure; a statement that fails also ends an open transaction, without effect */
+  /** @throws Failure; a failed statement also rolls back the open transaction */
   async run({ kind, text }: Piece): Promise<void> {
     const wasOpen = this.isInTransaction;
     try {
@@ -63,7 +63,7 @@ export class CypherSession {
     }
   }
 
-  /** @param given - as `parseParameter` takes it */
+  /** @param given - in the syntax of `parseParameter` */
   async setParameter(given: string): Promise<void> {
     const parameter = parseParameter(given);
     if ("value" in parameter) {
@@ -75,7 +75,7 @@ export class CypherSession {
     this.#parameters.set(name, records[0]?.get("value"));
   }
 
-  /** For completion. */
+  /** Fetches the names for tab completion. */
   async names(): Promise<Names> {
     const { link } = this.#parts;
     const [labels, types, properties] = await Promise.all(
@@ -127,15 +127,16 @@ export class CypherSession {
     const [name = "", ...rest] = text.replace(/;\s*$/, "").split(/(?<=^\S+)\s+/);
     const command = Object.hasOwn(this.#commands, name) ? this.#commands[name] : undefined;
     if (command !== undefined) return command.run(rest.join(""));
-    throw misused(`there is no command ${name}`, ":help lists them");
+    throw misused(`unknown command ${name}`, ":help lists the commands");
   }
 
   readonly #commands: Readonly<Record<string, ShellCommand>> = {
     ":begin": {
       usage: "",
-      help: "opens a transaction; what follows takes effect at :commit",
+      help: "begins a transaction; its writes take effect at :commit",
       run: async () => {
-        if (this.isInTransaction) throw misused("a transaction is open", ":commit or :rollback");
+        if (this.isInTransaction)
+          throw misused("a transaction is already open", ":commit or :rollback");
         await this.#parts.link.begin();
         return "";
       },
@@ -151,7 +152,7 @@ export class CypherSession {
     },
     ":rollback": {
       usage: "",
-      help: "rolls the open transaction back",
+      help: "rolls back the open transaction",
       run: async () => {
         this.#needTransaction();
         await this.#parts.link.rollback();
@@ -160,7 +161,7 @@ export class CypherSession {
     },
     ":param": {
       usage: "[name=value | name => expression | clear]",
-      help: "sets a parameter; alone, lists them",
+      help: "sets a parameter; without an argument, lists the parameters",
       run: async (argument) => {
         if (argument === "clear") this.#parameters.clear();
         else if (argument !== "") await this.setParameter(argument);
@@ -173,11 +174,11 @@ export class CypherSession {
     },
     ":format": {
       usage: FORMATS.join("|"),
-      help: "how results are shown",
+      help: "sets the output format",
       run: (argument) => {
         const format = FORMATS.find((one) => one === argument);
         if (format === undefined)
-          throw misused(`no format ${argument}`, `one of ${FORMATS.join(", ")}`);
+          throw misused(`unknown format ${argument}`, `use one of ${FORMATS.join(", ")}`);
         this.#format = format;
         return "";
       },
@@ -190,12 +191,12 @@ export class CypherSession {
           `${name} ${usage}`.trim(),
           help,
         ]);
-        return `A statement ends with ; and may take several lines. Tab completes names, Ctrl-C ends a query.\n${table(rows)}`;
+        return `A statement ends with ; and may span several lines. Tab completes names, Ctrl-C cancels a query.\n${table(rows)}`;
       },
     },
     ":exit": {
       usage: "",
-      help: "ends the shell, as Ctrl-D does",
+      help: "exits the shell, like Ctrl-D",
       run: () => {
         this.#isOver = true;
         return "";
@@ -204,7 +205,7 @@ export class CypherSession {
   };
 
   #needTransaction(): void {
-    if (!this.isInTransaction) throw misused("no transaction is open", ":begin opens one");
+    if (!this.isInTransaction) throw misused("no transaction is open", "start one with :begin");
   }
 }
 
@@ -212,7 +213,7 @@ function misused(message: string, next: string): Failure {
   return new Failure(EXIT.usage, "USAGE", message, next);
 }
 
-/** Below a table: its plan, how many rows it has, and what the statement changed. */
+/** The footer of a result table: query plan, row count and update counters. */
 function notes(
   summary: ResultSummary,
   columns: readonly string[],
@@ -248,7 +249,7 @@ function changes({ counters }: ResultSummary): readonly string[] {
   });
 }
 
-/** The first step at the top; the driver's tree has it at the bottom. */
+/** Lists the operators in execution order; the driver's tree has the last one at its root. */
 function planText(plan: Plan | ProfiledPlan, width: number | undefined): string {
   const steps: (readonly string[])[] = [];
   const visit = (step: Plan | ProfiledPlan) => {

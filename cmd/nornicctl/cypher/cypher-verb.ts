@@ -18,9 +18,9 @@ export interface CypherOptions extends ClientOptions {
 }
 
 /**
- * Runs the statements that were given, or those of standard input; at a terminal, a shell.
- * @param say - tells of a failure after which the shell goes on
- * @throws Failure of the first statement that fails; those after it are not run
+ * Runs the given statements, or those on standard input, or an interactive shell on a terminal.
+ * @param say - reports an error after which the shell continues
+ * @throws Failure of the first failing statement; later statements are not run
  */
 export async function cypher(
   text: string | undefined,
@@ -58,22 +58,22 @@ export async function cypher(
 
 const BOLT = /^(bolt|neo4j)(\+s|\+ssc)?:\/\//;
 
-/** `--endpoint` may be a Bolt address; the others are asked for theirs over HTTP. */
+/** `--endpoint` may be a Bolt URL; otherwise the Bolt port is discovered over HTTP. */
 async function boltAddress(options: ClientOptions, io: Io): Promise<string> {
   const given = options.endpoint ?? io.env.NORNICDB_ENDPOINT;
   if (given !== undefined && BOLT.test(given)) return given;
   const client = new Client(options, io.env);
   const { bolt } = await client.json("/");
   if (typeof bolt === "string" && URL.canParse(bolt)) {
-    // The node is reached as the caller reaches it, whatever it calls itself.
+    // Keep the caller's host name: the advertised one may not be reachable from here.
     const { protocol, port } = new URL(bolt);
     return `${protocol}//${new URL(client.endpoint).hostname}:${port}`;
   }
   throw new Failure(
     EXIT.failed,
     "NO_BOLT",
-    `${client.endpoint} serves no Bolt, which this command needs`,
-    "start the node with NORNICDB_BOLT_ENABLED=true and a free NORNICDB_BOLT_ADDR, or name another one: --endpoint bolt://HOST:PORT",
+    `${client.endpoint} has no Bolt listener, which this command needs`,
+    "start the node with NORNICDB_BOLT_ENABLED=true and a free NORNICDB_BOLT_ADDR, or use another node: --endpoint bolt://HOST:PORT",
   );
 }
 
@@ -106,5 +106,5 @@ async function runOne(piece: Piece, session: CypherSession): Promise<void> {
 
 function unfinished(): Failure {
   const message = "the input ended in an open transaction: it is rolled back";
-  return new Failure(EXIT.failed, "ROLLED_BACK", message, "end it with :commit");
+  return new Failure(EXIT.failed, "ROLLED_BACK", message, "end the input with :commit");
 }

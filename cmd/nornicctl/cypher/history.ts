@@ -2,7 +2,7 @@ import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
 
 export const HISTORY_LINES_MAX = 1000;
 
-/** Statements that were typed, the newest first, kept in a file that only its owner reads. */
+/** Shell history, newest first, persisted in a file with mode 0600. */
 export class History {
   readonly #file: string;
   readonly #entries: string[];
@@ -27,7 +27,7 @@ export class History {
     this.#write(() => appendFileSync(this.#file, `${entry}\n`, { mode: 0o600 }));
   }
 
-  /** A home that cannot be written to keeps nobody from asking. */
+  /** Best effort: the shell must work with a read-only home directory. */
   #write(write: () => void): void {
     try {
       write();

@@ -16,13 +16,13 @@ const CONNECT_MS_MAX = 10_000;
 export type Parameters = Readonly<Record<string, unknown>>;
 
 export interface LinkOptions {
-  /** As `--token` takes it. */
+  /** A bearer token, or `user:password`. */
   readonly token: string | undefined;
-  /** Certificates that an address with TLS is checked against, in place of the system's. */
+  /** CA certificates that replace the system trust store. */
   readonly caFile: string | undefined;
 }
 
-/** One node, asked over Bolt. A statement is a transaction of its own unless one is open. */
+/** A Bolt connection to one node. Statements autocommit unless a transaction is open. */
 export class Link {
   readonly #driver: Driver;
   readonly #address: string;
@@ -35,7 +35,7 @@ export class Link {
     this.#address = address;
   }
 
-  /** @throws Failure when no node answers, or it does not let the caller in */
+  /** @throws Failure if the node is unreachable or authentication fails */
   static async open(address: string, { token, caFile }: LinkOptions): Promise<Link> {
     const isTrustGiven = caFile !== undefined && address.includes("+s://");
     const driver = neo4j.driver(address.replace(isTrustGiven ? "+s" : "", ""), credentials(token), {
@@ -60,13 +60,13 @@ export class Link {
     return this.#transaction !== undefined;
   }
 
-  /** Starts when its first record is asked for. */
+  /** Lazy: execution starts when the first record is requested. */
   run(statement: string, parameters: Parameters): Result {
     this.#isCancelled = false;
     return (this.#transaction ?? this.#open()).run(statement, parameters);
   }
 
-  /** The records of a question beside an open transaction. */
+  /** Runs a read query in a separate session, outside any open transaction. */
   async look(statement: string): Promise<readonly unknown[]> {
     const session = this.#driver.session({ defaultAccessMode: neo4j.session.READ });
     try {
@@ -92,7 +92,7 @@ export class Link {
     await open?.rollback();
   }
 
-  /** Ends what is under way, and with it an open transaction. */
+  /** Cancels the running statement and rolls back the open transaction. */
   async cancel(): Promise<void> {
     const session = this.#session;
     this.#isCancelled = true;
@@ -105,19 +105,19 @@ export class Link {
     await this.#driver.close();
   }
 
-  /** A failed statement has ended its transaction: nothing of it has happened. */
+  /** Converts a driver error. A failed statement has rolled back its transaction. */
   toFailure(error: unknown): Failure {
     if (error instanceof Failure) return error;
     this.#transaction = undefined;
     if (!(error instanceof Neo4jError)) throw error;
     const options = { cause: error };
     if (this.#isCancelled) {
-      const next = "if it writes, look first whether it took effect";
+      const next = "if it writes, check whether it took effect before you retry";
       return new Failure(EXIT.failed, "CANCELLED", "the statement was cancelled", next, options);
     }
     if (this.#isLost(error)) {
       const message = `${this.#address}: the connection was lost; the last write may have taken effect`;
-      const next = "read whether it took effect before you repeat it";
+      const next = "check whether it took effect before you retry";
       return new Failure(EXIT.failed, "COMMIT_UNKNOWN", message, next, options);
     }
     const isTransient = error.code.startsWith("Neo.TransientError.");
@@ -136,7 +136,7 @@ export class Link {
   }
 }
 
-/** The driver takes an authority only beside an address that does not ask for TLS itself. */
+/** The driver accepts a custom CA only with a URL scheme that does not imply TLS. */
 const trusting = (caFile: string): Config => ({
   encrypted: "ENCRYPTION_ON",
   trust: "TRUST_CUSTOM_CA_SIGNED_CERTIFICATES",
@@ -153,26 +153,27 @@ function credentials(token: string | undefined) {
 
 function unreachable(address: string, cause: unknown): Failure {
   const reason = cause instanceof Error ? printable(cause.message.split("\n", 1)[0] ?? "") : "";
-  const next = "check that the node runs, and name its Bolt address: --endpoint bolt://HOST:PORT";
+  const next =
+    "check that the node is running, and pass its Bolt address: --endpoint bolt://HOST:PORT";
   return new Failure(EXIT.unreachable, "UNREACHABLE", `${address}: ${reason}`, next, { cause });
 }
 
-/** By the longest beginning of Neo4j's status code. */
+/** Hints by prefix of the Neo4j status code, most specific first. */
 const NEXT: readonly (readonly [code: string, next: string])[] = [
   [
     "Neo.ClientError.Security",
-    "give credentials with --token or NORNICDB_TOKEN: a token, or user:password",
+    "pass credentials with --token or NORNICDB_TOKEN: a token, or user:password",
   ],
   [
     "Neo.ClientError.Statement.ParameterMissing",
-    "give it with --param name=value, or :param name=value",
+    "set it with --param name=value, or :param name=value",
   ],
   [
     "Neo.DatabaseError.Transaction.TransactionCommitFailed",
-    "read whether it took effect before you repeat it",
+    "check whether it took effect before you retry",
   ],
   ["Neo.ClientError.Transaction", "run the statement again"],
-  ["Neo.TransientError.Cluster", "nornicctl explain leader says who is missing"],
+  ["Neo.TransientError.Cluster", "find the unreachable members: nornicctl explain leader"],
   ["Neo.TransientError", "run the statement again in a moment"],
   ["Neo.ClientError", "correct the statement, then run it again"],
 ];

@@ -1,7 +1,7 @@
 import { EXIT } from "../../exit-codes.js";
 import { Failure } from "../failure.js";
 
-/** A parameter as it was given: a value, or an expression that the node works out. */
+/** A parsed parameter: a literal value, or an expression that the server evaluates. */
 export type Given =
   | { readonly name: string; readonly value: unknown }
   | { readonly name: string; readonly expression: string };
@@ -10,13 +10,13 @@ const GIVEN = /^\s*\$?(`[^`]+`|[\p{L}_][\p{L}\p{N}_]*)\s*(=>|=)\s*(.*)$/su;
 const INT64_MAX = 2n ** 63n - 1n;
 
 /**
- * `name=value`, where a value that is JSON is taken as such and any other as a text; or
- * `name => expression` in openCypher.
+ * Parses `name=value`, where the value is JSON or else a string, or `name => expression` in
+ * openCypher.
  * @throws Failure `USAGE`
  */
 export function parseParameter(text: string): Given {
   const [, quoted, sign, rest = ""] = GIVEN.exec(text) ?? [];
-  if (quoted === undefined) throw misused(text, "it has no name");
+  if (quoted === undefined) throw misused(text, "the name is missing");
   const name = quoted.replaceAll("`", "");
   if (sign === "=") return { name, value: toValue(rest.trim(), text) };
   if (rest.trim() === "") throw misused(text, "nothing follows =>");
@@ -26,7 +26,8 @@ export function parseParameter(text: string): Given {
 function toValue(text: string, given: string): unknown {
   if (/^-?(0|[1-9]\d*)$/.test(text)) {
     const whole = BigInt(text);
-    if (whole > INT64_MAX || whole < -INT64_MAX - 1n) throw misused(given, "it is beyond 64 bits");
+    if (whole > INT64_MAX || whole < -INT64_MAX - 1n)
+      throw misused(given, "the integer exceeds 64 bits");
     return whole;
   }
   if (/^-?\d+\.\d+$/.test(text)) return Number(text);
@@ -38,11 +39,11 @@ function toValue(text: string, given: string): unknown {
   }
 }
 
-/** The driver sends a number as FLOAT; what is written without a point means an INTEGER. */
+/** The driver sends a number as FLOAT, so integers are converted to bigint. */
 function withIntegers(value: unknown): unknown {
   if (typeof value === "number" && Number.isInteger(value)) {
     if (Number.isSafeInteger(value)) return BigInt(value);
-    throw new RangeError(`a number in it has more digits than JSON keeps; use name => expression`);
+    throw new RangeError(`an integer is too large for JSON; use name => expression`);
   }
   if (typeof value !== "object" || value === null) return value;
   if (Array.isArray(value)) return value.map(withIntegers);

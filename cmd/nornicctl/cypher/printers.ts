@@ -6,7 +6,7 @@ import { valueJson, valueText } from "./values.js";
 export const FORMATS = ["table", "json", "csv", "plain"] as const;
 export type Format = (typeof FORMATS)[number];
 
-/** Shows the records of one statement as they come. */
+/** Prints the records of one statement as they arrive. */
 export interface Printer {
   row(values: readonly unknown[]): void;
   end(): void;
@@ -15,13 +15,13 @@ export interface Printer {
 export interface PrinterOptions {
   readonly columns: readonly string[];
   readonly out: (text: string) => void;
-  /** Of the terminal, if the result goes to one. */
+  /** Terminal width; undefined if the output is not a terminal. */
   readonly width: number | undefined;
-  /** A value in a table; missing: as openCypher writes it. */
+  /** Formats a table cell. Defaults to openCypher literal syntax. */
   readonly cell?: (value: unknown) => string;
 }
 
-/** So many rows decide how wide the columns are. */
+/** Number of rows sampled to compute the column widths. */
 const SAMPLE_ROWS = 1000;
 
 const PRINTERS: Readonly<Record<Format, (options: PrinterOptions) => Printer>> = {
@@ -55,7 +55,7 @@ function tablePrinter({ columns, out, width, cell = valueText }: PrinterOptions)
   };
 }
 
-/** One list; a row is an object by column. */
+/** Prints one JSON array with an object per row. */
 function jsonPrinter({ columns, out }: PrinterOptions): Printer {
   let before = "[";
   return {
@@ -77,13 +77,13 @@ function csvPrinter({ columns, out }: PrinterOptions): Printer {
 const csvCell = (text: string) =>
   /[",\r\n]|^\s|\s$/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
 
-/** For scripts: nothing but the values. */
+/** Tab-separated values without a header, for scripts. */
 function plainPrinter({ out }: PrinterOptions): Printer {
   const cell = (value: unknown) => printableLines(bareText(value).replaceAll("\n", "\\n"));
   return { row: (values) => out(`${values.map(cell).join("\t")}\n`), end: () => {} };
 }
 
-/** Texts as they are, nothing for null, and JSON for what has parts. */
+/** Strings unquoted, null as the empty string, lists and maps as JSON. */
 function bareText(value: unknown): string {
   const json = valueJson(value);
   if (json === null) return "";

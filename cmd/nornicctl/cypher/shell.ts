@@ -16,7 +16,7 @@ export interface ShellParts {
   readonly say: (failure: Failure) => void;
 }
 
-/** Asks for statements until the end; what fails is said, and the shell goes on. */
+/** The read-eval-print loop. Errors are printed and do not end it. */
 export async function runShell(parts: ShellParts): Promise<void> {
   const { session, terminal, history } = parts;
   const reader = new StatementReader();
@@ -48,7 +48,7 @@ class Shell {
   readonly #reader: StatementReader;
   readonly #checkEncoding: (statement: string) => void;
   #isRunning = false;
-  /** What the arrow keys walk through. */
+  /** Readline's history array, which the arrow keys navigate. */
   #recalled: string[] = [];
 
   constructor(parts: ShellParts, reader: StatementReader) {
@@ -63,7 +63,9 @@ class Shell {
     lines.prompt();
   }
 
-  /** The history holds whole statements, and Ctrl-C ends a query or forgets what was typed. */
+  /**
+   * Installs the history and Ctrl-C handlers. Ctrl-C cancels the running query or clears the input.
+   */
   attend(lines: Interface): void {
     const { link } = this.#parts;
     lines.on("history", (recalled) => {
@@ -82,7 +84,7 @@ class Shell {
     });
   }
 
-  /** Lines become statements. */
+  /** Replaces readline's per-line history with whole statements. */
   #recall(): void {
     this.#recalled.splice(0, this.#recalled.length, ...this.#parts.history.entries);
   }
@@ -111,7 +113,7 @@ class Shell {
       const [found, begun] = complete(this.#reader.open + line, await session.names());
       return [found, begun];
     } catch {
-      return [[], line]; // The node does not answer; the next statement says so.
+      return [[], line]; // The next statement reports the connection error.
     }
   }
 }

@@ -1,16 +1,16 @@
-/** Something to carry out: a statement without its semicolon, or a command such as `:begin`. */
+/** One unit of input: a statement without its semicolon, or a command such as `:begin`. */
 export interface Piece {
   readonly kind: "statement" | "command";
   readonly text: string;
   /** The statement on one line, without comments. */
   readonly short: string;
-  /** Line of the input on which `text` begins, from 1. */
+  /** The 1-based input line on which `text` begins. */
   readonly line: number;
 }
 
 type Inside = "code" | "'" | '"' | "`" | "comment";
 
-/** What can end or change the state; a comment up to the line's end is one token. */
+/** The tokens that can change each lexer state. A line comment is one token. */
 const TOKENS: Readonly<Record<Inside, RegExp>> = {
   code: /['"`;]|\/\*|\/\/.*/g,
   "'": /\\.|'/g,
@@ -19,7 +19,7 @@ const TOKENS: Readonly<Record<Inside, RegExp>> = {
   comment: /\*\//g,
 };
 
-/** Cuts lines into statements at semicolons that are not in a text, a name or a comment. */
+/** Splits lines into statements at semicolons outside strings, quoted identifiers and comments. */
 export class StatementReader {
   #inside: Inside = "code";
   #text = "";
@@ -27,17 +27,17 @@ export class StatementReader {
   #begin = 1;
   #line = 0;
 
-  /** A statement has begun and not ended. */
+  /** True while a statement is incomplete. */
   get isOpen(): boolean {
     return this.#short.trim() !== "" || this.#inside !== "code";
   }
 
-  /** What has begun, for whoever completes it. */
+  /** The incomplete statement, for tab completion. */
   get open(): string {
     return this.#short;
   }
 
-  /** @returns what this line ends */
+  /** @returns the statements and commands that this line completes */
   push(line: string): readonly Piece[] {
     this.#line += 1;
     if (!this.isOpen) {
@@ -59,7 +59,7 @@ export class StatementReader {
     return pieces;
   }
 
-  /** The statement that needs no semicolon any more. */
+  /** Flushes the pending statement, which needs no semicolon at the end of the input. */
   end(): readonly Piece[] {
     const short = this.#short.trim();
     const piece = {
@@ -72,7 +72,7 @@ export class StatementReader {
     return short === "" ? [] : [piece];
   }
 
-  /** Forgets what has begun. */
+  /** Discards the incomplete statement. */
   clear(): void {
     this.#restart();
   }
@@ -91,7 +91,7 @@ export class StatementReader {
     return found === null ? undefined : { text: found[0], end: tokens.lastIndex };
   }
 
-  /** @param token - with which `part` ends */
+  /** @param token - the token that ends `part` */
   #take(part: string, token: string): void {
     const before = this.#inside;
     const isComment = token.startsWith("/*") || token.startsWith("//");

@@ -1,6 +1,6 @@
 import { printable } from "../printable.js";
 
-/** Narrower columns cannot be read; a table that would need them is shown as a list. */
+/** A table that would need narrower columns is printed as a list. */
 const COLUMN_WIDTH_MIN = 5;
 const BORDER_WIDTH = 3;
 
@@ -10,7 +10,7 @@ const WIDE =
 
 const widthOf = (grapheme: string) => (WIDE.test(grapheme) ? 2 : 1);
 
-/** How many places of a terminal a text takes. */
+/** The display width of a string in terminal columns. */
 export function textWidth(text: string): number {
   if (/^[\x20-\x7e]*$/.test(text)) return text.length;
   let width = 0;
@@ -34,7 +34,7 @@ function wrapped(text: string, width: number): readonly string[] {
   return lines;
 }
 
-/** Takes from the widest columns until all fit; undefined when they cannot. */
+/** Shrinks the widest columns until the table fits; undefined if it cannot. */
 function fitted(wanted: readonly number[], width: number): readonly number[] | undefined {
   const free = width - 1 - BORDER_WIDTH * wanted.length;
   const widths = [...wanted];
@@ -53,13 +53,13 @@ function fitted(wanted: readonly number[], width: number): readonly number[] | u
   return widths;
 }
 
-/** Draws rows under their columns; all parts of one table have the widths of the first. */
+/** Renders a table incrementally, with column widths fixed by the sample rows. */
 export class TableDrawer {
   readonly #columns: readonly string[];
-  /** None where the columns are too many for the terminal: each row is a list then. */
+  /** Undefined if the columns do not fit the terminal; each row is then printed as a list. */
   readonly #widths: readonly number[] | undefined;
 
-  /** @param width - of the terminal; a table for a file is as wide as its cells */
+  /** @param width - terminal width; undefined means unlimited */
   constructor(
     columns: readonly string[],
     sample: readonly (readonly string[])[],

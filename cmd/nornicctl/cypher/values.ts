@@ -3,7 +3,7 @@ import { numberLiteral } from "../../../pkg/base/index.js";
 
 type Map = Readonly<Record<string, unknown>>;
 
-/** By the fields that the driver's classes have: a query's own maps are plain objects. */
+/** Distinguishes the driver's class instances from Cypher maps, which are plain objects. */
 const isInstance = (value: object) => Object.getPrototypeOf(value) !== Object.prototype;
 const isNode = (value: object): value is Node => isInstance(value) && "labels" in value;
 const isEdge = (value: object): value is Relationship =>
@@ -12,7 +12,7 @@ const isPath = (value: object): value is Path => isInstance(value) && "segments"
 const isPoint = (value: object): value is { srid: unknown; x: number; y: number; z?: number } =>
   isInstance(value) && "srid" in value;
 
-/** As `POST /query` names them. */
+/** Coordinate reference systems by SRID, named as in `POST /query`. */
 const SYSTEMS: Readonly<Record<string, string>> = {
   4326: "wgs-84",
   4979: "wgs-84-3d",
@@ -22,12 +22,12 @@ const SYSTEMS: Readonly<Record<string, string>> = {
 
 const PLAIN_NAME = /^[\p{L}_][\p{L}\p{N}_]*$/u;
 
-/** A name as a query writes it. */
+/** Quotes an identifier if Cypher requires it. */
 export function nameText(name: string): string {
   return PLAIN_NAME.test(name) ? name : `\`${name.replaceAll("`", "``")}\``;
 }
 
-/** A value for people, much as a query would write it. */
+/** Formats a value for display, in roughly Cypher literal syntax. */
 export function valueText(value: unknown): string {
   if (value === null || value === undefined) return "null";
   if (typeof value === "string") return JSON.stringify(value);
@@ -60,7 +60,7 @@ function pathText({ start, segments }: Path): string {
   return valueText(start) + steps.join("");
 }
 
-/** A value as `POST /query` shows it: what JSON lacks is a text. */
+/** Converts a value to the JSON of `POST /query`; types that JSON lacks become strings. */
 export function valueJson(value: unknown): unknown {
   if (typeof value === "bigint") {
     const number = Number(value);

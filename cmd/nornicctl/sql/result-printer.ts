@@ -8,10 +8,10 @@ export interface ResultOptions {
   readonly width: number | undefined;
 }
 
-/** So much is written at once. */
+/** Output is buffered up to this size. */
 const SHOWN_CHARS = 65_536;
 
-/** Shows the rows of one statement. */
+/** Prints the result of one statement. */
 export class ResultPrinter implements Shown {
   readonly #options: ResultOptions;
   #printer: Printer | undefined;
@@ -43,7 +43,7 @@ export class ResultPrinter implements Shown {
     this.#out(Buffer.from(bytes).toString());
   }
 
-  /** @param tag - how the server calls what was done; people are told */
+  /** @param tag - the CommandComplete tag, shown in table format */
   end(tag: string): void {
     this.#printer?.end();
     if (this.#options.format === "table" && !tag.startsWith("COPY")) {
@@ -68,7 +68,7 @@ const BOOL = 16;
 const JSON_TYPES = [114, 3802];
 const NUMBERS = [20, 21, 23, 26, 700, 701, 1700];
 
-/** What JSON has no number for stays a text. */
+/** Numbers that JSON cannot represent exactly stay strings. */
 function toJson(text: string | null, type = 0): unknown {
   if (text === null) return null;
   if (type === BOOL) return text === "t";

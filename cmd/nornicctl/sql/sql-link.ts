@@ -18,9 +18,9 @@ export interface SqlLinkOptions {
   readonly places: readonly Place[];
   /** `user:password` */
   readonly token: string | undefined;
-  /** The certificates that the server is checked against; true: the system's; undefined: no TLS. */
+  /** CA certificates that verify the server; true: the system trust store; undefined: no TLS. */
   readonly trust: string | true | undefined;
-  /** What the server says beside its answers. */
+  /** Receives notices and notifications. */
   readonly aside: (text: string) => void;
 }
 
@@ -29,17 +29,17 @@ export interface Column {
   readonly dataTypeID: number;
 }
 
-/** Takes what a statement gives, as it comes. */
+/** Receives the result of a statement as it arrives. */
 export interface Shown {
-  /** Before the first row. */
+  /** Called before the first row. */
   columns(columns: readonly Column[]): void;
-  /** Values as PostgreSQL writes them. */
+  /** Values in PostgreSQL text format. */
   row(values: readonly (string | null)[]): void;
-  /** Of COPY … TO STDOUT. */
+  /** Data of COPY … TO STDOUT. */
   bytes(bytes: Uint8Array): void;
 }
 
-/** `pg` has it, and its types do not. */
+/** Connection events that `pg` emits but does not declare in its types. */
 interface Messages {
   on(event: "commandComplete", hear: (message: { readonly text: string }) => void): void;
   on(
@@ -49,13 +49,13 @@ interface Messages {
   on(event: "copyData", hear: (message: { readonly chunk: Uint8Array }) => void): void;
 }
 
-/** What the server tells a client of itself, for whoever wants to end its statement. */
+/** BackendKeyData, needed for a CancelRequest. */
 interface Key {
   readonly processID: number;
   readonly secretKey: number;
 }
 
-/** One node, asked over PostgreSQL's protocol. */
+/** A PostgreSQL protocol connection to one node. */
 export class SqlLink {
   readonly #client: pg.Client;
   readonly #address: string;
@@ -73,7 +73,7 @@ export class SqlLink {
     messages.on("copyData", ({ chunk }) => this.#shown?.bytes(chunk));
   }
 
-  /** @throws Failure when no node answers, or it does not let the caller in */
+  /** @throws Failure if no node is reachable or authentication fails */
   static async open(options: SqlLinkOptions): Promise<SqlLink> {
     const failures: Failure[] = [];
     for (const place of options.places) {
@@ -82,7 +82,7 @@ export class SqlLink {
       client.on("notification", ({ channel, payload = "", processId }) =>
         options.aside(`${printable(channel)}: ${printable(payload)} (from process ${processId})\n`),
       );
-      // The statement under way says so, or the next one.
+      // The running or the next statement reports connection errors.
       client.on("error", () => {});
       try {
         await client.connect();
@@ -102,7 +102,10 @@ export class SqlLink {
     return ["T", "E"].includes(this.#client.getTransactionStatus() ?? "");
   }
 
-  /** @returns what the server calls its end, such as `INSERT 0 2`. @throws Failure */
+  /**
+   * @returns the command tag, such as `INSERT 0 2`
+   * @throws Failure
+   */
   async run(text: string, shown: Shown): Promise<string> {
     const asked = { text, rowMode: "array", types: TEXTS };
     const query = new pg.Query(asked);
@@ -123,11 +126,11 @@ export class SqlLink {
     }
   }
 
-  /** Ends the statement under way. */
+  /** Cancels the running statement. */
   cancel(): void {
     const { processID, secretKey } = this.#client as unknown as Key;
     const { host, port } = this.#client;
-    // If it fails, the statement goes on, which everybody sees.
+    // Best effort: if the cancel request fails, the user sees the statement continue.
     connect({ host, port })
       .on("error", () => {})
       .end(serialize.cancel(processID, secretKey));
@@ -140,12 +143,12 @@ export class SqlLink {
   #failed(error: unknown, text: string): Failure {
     if (error instanceof DatabaseError && error.severity !== "FATAL") return ofState(error, text);
     const message = `${this.#address}: the connection was lost; the last write may have taken effect`;
-    const next = "read whether it took effect before you repeat it";
+    const next = "check whether it took effect before you retry";
     return new Failure(EXIT.failed, "COMMIT_UNKNOWN", message, next, { cause: error });
   }
 }
 
-/** Values are shown as the server writes them. */
+/** Disables type parsing, so that values are printed in the server's text format. */
 const TEXTS = { getTypeParser: () => (text: string) => text } as unknown as pg.CustomTypesConfig;
 
 function configOf({ host, port }: Place, { token, trust }: SqlLinkOptions): pg.ClientConfig {
@@ -159,7 +162,7 @@ function configOf({ host, port }: Place, { token, trust }: SqlLinkOptions): pg.C
     password: password ?? "",
     database: "nornic",
     application_name: "nornicctl",
-    // Any node sends writes on to the leader.
+    // Any node forwards writes to the leader.
     options: "-c default_transaction_read_only=off",
     connectionTimeoutMillis: CONNECT_MS_MAX,
     ssl: trust === undefined ? false : trust === true ? true : { ca: trust },
@@ -173,12 +176,12 @@ function refused(address: string, error: unknown): Failure {
   }
   const reason = error instanceof Error ? connectionReason(error) || error.message : String(error);
   const next =
-    "check that the node runs with NORNICDB_SQL_ENABLED=true, and name its address: --endpoint postgresql://HOST:PORT";
+    "check that the node is running with NORNICDB_SQL_ENABLED=true, and pass its address: --endpoint postgresql://HOST:PORT";
   const message = `${address}: ${printable(reason)}`;
   return new Failure(EXIT.unreachable, "UNREACHABLE", message, next, { cause: error });
 }
 
-/** @param text - of the statement, for the place of the error in it */
+/** @param text - the statement, used to convert the error position to a line and column */
 function ofState(error: DatabaseError, text: string): Failure {
   const { code = "XX000", detail, hint, position } = error;
   const before = text.slice(0, Number(position ?? 0) - 1).split("\n");
@@ -194,15 +197,15 @@ function ofState(error: DatabaseError, text: string): Failure {
 
 const OTHERWISE = ["", EXIT.failed, "correct the statement, then run it again"] as const;
 
-/** By the beginning of the SQLSTATE. */
+/** Exit codes and hints by SQLSTATE prefix. */
 const NEXT: readonly (readonly [start: string, exit: ExitCode, next: string])[] = [
-  ["28", EXIT.failed, "give --token or NORNICDB_TOKEN as user:password, or as NAME:TOKEN"],
-  ["42501", EXIT.failed, "give --token of a user who may do this"],
+  ["28", EXIT.failed, "set --token or NORNICDB_TOKEN to user:password, or to NAME:TOKEN"],
+  ["42501", EXIT.failed, "pass the --token of a user with the required role"],
   ["40", EXIT.tryAgain, "run the transaction again"],
   ["53", EXIT.tryAgain, "run the statement again in a moment"],
   ["55P03", EXIT.tryAgain, "run the statement again in a moment"],
-  ["57014", EXIT.failed, "run it again, if it is still wanted"],
-  ["57P03", EXIT.tryAgain, "nornicctl explain leader says who is missing"],
-  ["08", EXIT.failed, "read whether it took effect before you repeat it"],
+  ["57014", EXIT.failed, "run the statement again if you still need it"],
+  ["57P03", EXIT.tryAgain, "find the unreachable members: nornicctl explain leader"],
+  ["08", EXIT.failed, "check whether it took effect before you retry"],
   ["XX", EXIT.failed, "on the node's machine: nornicctl doctor"],
 ];

@@ -18,9 +18,9 @@ export interface SqlOptions extends ClientOptions {
 }
 
 /**
- * Runs the statements that were given, or those of standard input; at a terminal, a shell.
- * @param say - tells of a failure after which the shell goes on
- * @throws Failure of the first statement that fails; those after it are not run
+ * Runs the given statements, or those on standard input, or an interactive shell on a terminal.
+ * @param say - reports an error after which the shell continues
+ * @throws Failure of the first failing statement; later statements are not run
  */
 export async function sql(
   text: string | undefined,
@@ -67,7 +67,7 @@ type Run = (piece: SqlPiece) => Promise<void>;
 
 const POSTGRES = /^postgres(ql)?:\/\//;
 
-/** `--endpoint` may be an address of SQL; other nodes are asked for theirs over HTTP. */
+/** `--endpoint` may be a PostgreSQL URL; otherwise the SQL port is discovered over HTTP. */
 async function addressOf(
   options: ClientOptions,
   io: Io,
@@ -77,7 +77,7 @@ async function addressOf(
   const client = new Client(options, io.env);
   const { sql: url } = await client.json("/");
   if (typeof url === "string" && URL.canParse(url)) {
-    // The node is reached as the caller reaches it, whatever it calls itself.
+    // Keep the caller's host name: the advertised one may not be reachable from here.
     const { hostname, protocol } = new URL(client.endpoint);
     const port = Number(new URL(url).port);
     return { places: [{ host: bare(hostname), port }], isSecure: protocol === "https:" };
@@ -85,14 +85,14 @@ async function addressOf(
   throw new Failure(
     EXIT.failed,
     "NO_SQL",
-    `${client.endpoint} serves no SQL, which this command needs`,
-    "start the node with NORNICDB_SQL_ENABLED=true, or name another one: --endpoint postgresql://HOST:PORT",
+    `${client.endpoint} has no SQL listener, which this command needs`,
+    "start the node with NORNICDB_SQL_ENABLED=true, or use another node: --endpoint postgresql://HOST:PORT",
   );
 }
 
 const bare = (hostname: string) => hostname.replace(/^\[|\]$/g, "");
 
-/** `postgresql://a:5432,b:5432?sslmode=require`, as libpq takes it. */
+/** Parses a libpq-style URL such as `postgresql://a:5432,b:5432?sslmode=require`. */
 function placesOf(given: string) {
   const [, list = "", rest = ""] = /^\w+:\/\/([^/?]*)(.*)$/.exec(given) ?? [];
   const places = list.split(",").map((text) => {
@@ -102,7 +102,7 @@ function placesOf(given: string) {
         EXIT.usage,
         "USAGE",
         `endpoint ${JSON.stringify(text)}: not an address`,
-        "give --endpoint as postgresql://HOST:PORT, several as HOST:PORT,HOST:PORT, and the user with --token",
+        "set --endpoint to postgresql://HOST:PORT[,HOST:PORT], and pass the user with --token",
       );
     const { hostname, port } = new URL(url);
     return { host: bare(hostname), port: Number(port || DEFAULT_PORT) };
@@ -141,7 +141,7 @@ interface ShellParts {
   readonly terminal: Terminal;
 }
 
-/** Asks for statements until the end; what fails is said, and the shell goes on. */
+/** The read-eval-print loop. Errors are printed and do not end it. */
 async function runShell({ link, run, history, say, terminal }: ShellParts): Promise<void> {
   const cutter = new StatementCutter();
   const checkEncoding = watchEncoding(terminal.input);
@@ -181,5 +181,5 @@ async function runShell({ link, run, history, say, terminal }: ShellParts): Prom
 
 function unfinished(): Failure {
   const message = "the input ended in an open transaction: it is rolled back";
-  return new Failure(EXIT.failed, "ROLLED_BACK", message, "end it with COMMIT");
+  return new Failure(EXIT.failed, "ROLLED_BACK", message, "end the input with COMMIT");
 }

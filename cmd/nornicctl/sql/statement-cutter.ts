@@ -1,7 +1,7 @@
-/** What ends a text, a name or a comment, by what begins it. */
+/** The opening and closing delimiters of strings, quoted identifiers and comments. */
 const ENDS: readonly (readonly [begin: RegExp, end: RegExp])[] = [
   [/^'/, /'/g],
-  // Here a backslash hides the quote behind it.
+  // In an escape string a backslash escapes the quote.
   [/^[eE]'/, /\\.|'/g],
   [/^"/, /"/g],
   [/^\/\*/, /\*\//g],
@@ -9,20 +9,22 @@ const ENDS: readonly (readonly [begin: RegExp, end: RegExp])[] = [
 
 const BEGINS = /(?<![\w$])[eE]'|['"`;]|\/\*|--.*|(?<![\w$])\$(?:[\p{L}_][\p{L}\p{N}_]*)?\$/gu;
 
-/** Cuts lines into SQL statements at semicolons that are not in a text, a name or a comment. */
+/**
+ * Splits lines into SQL statements at semicolons outside strings, quoted identifiers and comments.
+ */
 export class StatementCutter {
   #text = "";
   #begin = 1;
   #line = 0;
-  /** What the text ends with that the cutter is in. */
+  /** The closing delimiter of the open string, identifier or comment. */
   #end: RegExp | undefined;
 
-  /** A statement has begun and not ended. */
+  /** True while a statement is incomplete. */
   get isOpen(): boolean {
     return this.#text.trim() !== "";
   }
 
-  /** @returns what this line ends, without semicolons */
+  /** @returns the statements that this line completes, without semicolons */
   push(line: string): readonly SqlPiece[] {
     this.#line += 1;
     if (!this.isOpen) this.clear();
@@ -47,14 +49,14 @@ export class StatementCutter {
     return pieces;
   }
 
-  /** The statement that needs no semicolon any more. */
+  /** Flushes the pending statement, which needs no semicolon at the end of the input. */
   end(): readonly SqlPiece[] {
     const piece = { text: this.#text.trimEnd(), line: this.#begin };
     this.clear();
     return piece.text.trim() === "" ? [] : [piece];
   }
 
-  /** Forgets what has begun. */
+  /** Discards the incomplete statement. */
   clear(): void {
     this.#text = "";
     this.#end = undefined;
@@ -64,7 +66,7 @@ export class StatementCutter {
 
 export interface SqlPiece {
   readonly text: string;
-  /** Of the input on which it begins, from 1. */
+  /** The 1-based input line on which the statement begins. */
   readonly line: number;
 }
 
