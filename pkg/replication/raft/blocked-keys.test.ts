@@ -55,7 +55,7 @@ async function open() {
 }
 
 describe("blocked keys", () => {
-  it("RB-6 a key is blocked from the log until the commit, by the newest entry that writes it", async () => {
+  it("RB-6 blocks a key from append until commit, by the newest entry that writes it", async () => {
     const { log, keys, commitTo } = await open();
     const edge: Operation = { op: "put_edge", id: "ab", from: "a", to: "b", type: "T" };
     log.append([entry(1, 1, [put("a")]), entry(2, 1, [put("b"), edge]), entry(3, 1, [put("a")])]);
@@ -67,7 +67,7 @@ describe("blocked keys", () => {
     expect(keys.by("n:a")).toBeUndefined();
   });
 
-  it("RB-6 what another leader's entries replace blocks nothing, what they write is blocked", async () => {
+  it("RB-6 unblocks the keys of truncated entries and blocks those of their replacements", async () => {
     const { log, keys, commitTo } = await open();
     log.append([entry(1, 1, [put("a")]), entry(2, 1, [put("b")]), entry(3, 1, [put("c")])]);
     commitTo(1);
@@ -78,7 +78,7 @@ describe("blocked keys", () => {
     expect([keys.by("n:b"), keys.by("n:d"), keys.by("n:e")]).toEqual([undefined, 2, 3]);
   });
 
-  it("RB-6 nobody asks, nothing is read; each entry is looked at once", async () => {
+  it("RB-6 scans the log lazily and decodes each entry once", async () => {
     const { log, keys, commitTo, decoded } = await open();
     log.append([entry(1, 1, [put("a")]), entry(2, 1, [put("b")])]);
     commitTo(2);
@@ -91,7 +91,7 @@ describe("blocked keys", () => {
     expect(decoded()).toBe(2);
   });
 
-  it("RB-6 what it keeps is bounded while writes never stop", async () => {
+  it("RB-6 uses bounded memory under continuous writes", async () => {
     const { log, keys, commitTo } = await open();
     for (let index = 1; index <= 5_000; index += 1) {
       log.append([entry(index, 1, [put(`k${index}`)])]);
@@ -101,7 +101,7 @@ describe("blocked keys", () => {
     expect(keys.size).toBeLessThan(2_500);
   });
 
-  it("RB-7 a repeated write is not blocked by itself", async () => {
+  it("RB-7 does not block the retry of a pending write", async () => {
     const { log, keys } = await open();
     log.append([entry(1, 1, [put("a")])]);
     expect(keys.blocking(payloadOf([put("a")], "r1-1"))).toBeUndefined();

@@ -1,15 +1,15 @@
 import { type LogIndex, NO_POSITION, type Position } from "../../base/index.js";
 import type { LogStore } from "../ports/index.js";
 
-/** What a command writes, as far as its payload says. */
+/** The keys that a command writes, decoded from its payload. */
 export interface WrittenKeys {
-  /** Empty: it has none. */
+  /** Empty if the command has no request id. */
   readonly requestId: string;
-  /** A thing's kind, a colon and its id; see `ComparableContent`. */
+  /** Each key is an entity kind, a colon and an id; see `ComparableContent`. */
   readonly keys: readonly string[];
 }
 
-/** Pure; a payload that cannot be understood writes nothing. */
+/** Must be pure. Returns no keys for a payload that it cannot decode. */
 export type KeysOf = (payload: Uint8Array) => WrittenKeys;
 
 export interface BlockedKeysParts {
@@ -18,19 +18,19 @@ export interface BlockedKeysParts {
   commit(): LogIndex;
 }
 
-/** Payload that is read from the log in one piece, in bytes. */
+/** Maximum payload bytes per log read. */
 const PIECE_BYTES_MAX = 1024 * 1024;
-/** Entries of committed writes that may stay behind before they are swept. */
+/** Number of map entries for committed writes that are tolerated before a sweep. */
 const STALE_MAX = 1_024;
 
 /**
- * The keys that the uncommitted tail of the log writes. Nothing is done for a write: the tail is
- * looked through when somebody asks, each entry of it once. What counts is what the log holds, so
- * a new leader blocks what the old one had blocked, and what was cut blocks nothing.
+ * Tracks the keys written by the uncommitted tail of the log. The tail is scanned lazily on lookup,
+ * each entry once, so the write path pays nothing. Because the log is the only source, a new leader
+ * blocks the same keys as the old one, and truncated entries block nothing.
  */
 export class BlockedKeys {
   readonly #parts: BlockedKeysParts;
-  /** The newest entry seen that writes the key. */
+  /** Index of the newest scanned entry that writes each key. */
   readonly #byKey = new Map<string, LogIndex>();
   readonly #byRequest = new Map<string, LogIndex>();
   #scanned: Position = NO_POSITION;
@@ -39,20 +39,20 @@ export class BlockedKeys {
     this.#parts = parts;
   }
 
-  /** Names that are kept, those of committed entries included. */
+  /** Number of tracked keys and request ids, including stale ones of committed entries. */
   get size(): number {
     return this.#byKey.size + this.#byRequest.size;
   }
 
-  /** @returns the newest uncommitted entry that writes the key; undefined: it is not blocked */
+  /** @returns the index of the newest uncommitted entry that writes the key, if any */
   by(key: string): LogIndex | undefined {
     this.#scan();
     return this.#uncommitted(this.#byKey.get(key));
   }
 
   /**
-   * @returns a key of this write that an earlier, uncommitted one writes; undefined: none, or the
-   * write itself is what waits there
+   * @returns a key of this write that an earlier uncommitted entry also writes; undefined if there
+   * is none, or if the write is a retry of a pending entry
    */
   blocking(payload: Uint8Array): string | undefined {
     const { requestId, keys } = this.#parts.keysOf(payload);
@@ -84,7 +84,7 @@ export class BlockedKeys {
     this.#scanned = log.last;
   }
 
-  /** What another leader's entries have replaced counts no more, and what is committed is dropped. */
+  /** Resets the maps after a log truncation, and sweeps committed entries from them. */
   #forget(commit: LogIndex): void {
     const { log } = this.#parts;
     const { index, term } = this.#scanned;

@@ -8,14 +8,14 @@ import type { RaftState } from "./core/state.js";
 export interface BlockedWritesParts {
   readonly log: LogStore;
   readonly keysOf: KeysOf;
-  /** A leader that has not heard a quorum for longer has a write outage, in milliseconds. */
+  /** Time without quorum contact after which the leader assumes a write outage, in milliseconds. */
   readonly outageMs: number;
   state(): RaftState;
-  /** Since a quorum was last heard, in milliseconds. */
+  /** Time since the last quorum contact, in milliseconds. */
   silentMs(): number;
 }
 
-/** RB-7: while nothing is committed, a second write of a key is refused, not queued. */
+/** RB-7: during a write outage, a second write of a key is refused instead of queued. */
 export class BlockedWrites {
   readonly #parts: BlockedWritesParts;
   readonly #keys: BlockedKeys;
@@ -28,7 +28,7 @@ export class BlockedWrites {
     this.#keys = new BlockedKeys({ log, keysOf, commit: () => state().hard.commit });
   }
 
-  /** @returns the newest uncommitted entry that writes the key; undefined: it is not blocked */
+  /** @returns the index of the newest uncommitted entry that writes the key, if any */
   by(key: string): LogIndex | undefined {
     return this.#keys.by(key);
   }
@@ -39,7 +39,7 @@ export class BlockedWrites {
     this.#isOutage = waits && this.#parts.silentMs() > this.#parts.outageMs;
   }
 
-  /** Refuses the writes of blocked keys. @returns the others */
+  /** Refuses the writes of blocked keys and returns the others. */
   admit(writes: readonly Write[]): readonly Write[] {
     if (!this.#isOutage) return writes;
     return writes.filter(({ payload, onAnswer }) => {
@@ -50,7 +50,7 @@ export class BlockedWrites {
   }
 
   #blocked(key: string): ReplicationError {
-    const text = `an earlier write of ${key} waits for a majority of the voters, who do not answer`;
+    const text = `an earlier write of ${key} is waiting for a majority of the voters, which are not responding`;
     return new ReplicationError("KEY_BLOCKED", text, { retryAfterMs: this.#parts.outageMs });
   }
 }

@@ -8,8 +8,8 @@ interface Mark {
 const MARKS_MAX = 1_024;
 
 /**
- * When this node learned how far the log is committed, at the grain of a tick, so that entries
- * behind can be told in milliseconds. Old marks thin out; their grain becomes coarser.
+ * Records when this node learned of each commit index, at tick resolution, to convert a lag in
+ * entries to milliseconds. Older samples are progressively downsampled.
  */
 export class CommitTimes {
   #marks: Mark[] = [];
@@ -20,13 +20,13 @@ export class CommitTimes {
     if (this.#marks.length > MARKS_MAX) this.#marks = this.#marks.filter((_, at) => at % 2 === 0);
   }
 
-  /** @returns for how long an entry after `index` has been known as committed; 0: none is */
+  /** @returns how long an entry after `index` has been known to be committed; 0 if there is none */
   behindMs(index: LogIndex, nowMs: number): number {
     const mark = this.#marks[this.#firstAfter(index)];
     return mark === undefined ? 0 : Math.max(0, Math.round(nowMs - mark.atMs));
   }
 
-  /** By halves: it is asked after every step. */
+  /** Binary search, because this runs after every step. */
   #firstAfter(index: LogIndex): number {
     let [low, high] = [0, this.#marks.length];
     while (low < high) {

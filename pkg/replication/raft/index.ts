@@ -1,3 +1,18 @@
+/**
+ * Raft consensus with pre-vote, leader stickiness, CheckQuorum, joint consensus, learners,
+ * leadership transfer, and ReadIndex and lease reads.
+ *
+ * `core/` is a pure function `step(state, input)` without I/O, so simulations run the production
+ * code. `RaftMode` connects it to the log, the transport and the state machine.
+ *
+ * Invariants: there is at most one leader per term; term, vote and entries are durable before a
+ * message depends on them; committed entries are never truncated; and a member counts toward a
+ * quorum only with the disk id in the configuration.
+ *
+ * A write is forwarded to the leader, appended to its log and replicated. It commits once it is
+ * durable on a quorum, and is acknowledged after it is applied.
+ */
+
 export type { LogTerms, TermRun } from "../progress/index.js";
 export type {
   MemberChange,

@@ -4,11 +4,11 @@ import type { ConfigEntry } from "./core/membership.js";
 import type { RaftState } from "./core/state.js";
 import { type MembersFile, neededFrom } from "./members-file.js";
 
-/** Keeps in the members' file what a cut of the log would take away. */
+/** Saves to the members file the configurations that log compaction would remove. */
 export class KeptMembers {
   readonly #file: MembersFile;
   readonly #log: LogStore;
-  /** What the file holds. */
+  /** The configurations last written to the file. */
   #kept: readonly ConfigEntry[] | undefined;
 
   constructor(file: MembersFile, log: LogStore) {
@@ -16,11 +16,11 @@ export class KeptMembers {
     this.#log = log;
   }
 
-  /** @returns up to where the log may be cut; nothing is while a copy is put in place */
+  /** @returns the index up to which the log may be compacted; the current base during an install */
   async beforeCut(upTo: LogIndex, state: () => RaftState): Promise<LogIndex> {
     const { base } = this.#log;
     const { configs } = state();
-    // The members' file says what is being put in place, until it is.
+    // The members file marks an install in progress and must not be overwritten until it ends.
     const isInstalling = () => state().installing !== null;
     if (configs !== this.#kept && !isInstalling()) {
       await this.#file.write({ configs: neededFrom(configs, base.index), installing: null });

@@ -7,21 +7,22 @@ import type { RaftState } from "./core/state.js";
 
 export interface LeaderWritesParts {
   readonly log: LogStore;
-  /** Missing: no key is ever blocked. */
+  /** If undefined, no key is ever blocked. */
   readonly keysOf: KeysOf | undefined;
-  /** See `BlockedWritesParts`. */
+  /** See `BlockedWritesDeps`. */
   readonly outageMs: number;
   silentMs(): number;
   state(): RaftState;
-  /** Into the core. */
+  /** Proposes the writes to the core. */
   append(writes: readonly Write[]): void;
 }
 
 /**
- * What a write meets before the core. RB-9: one that reaches a new leader before it may take any
- * (RA-13) waits for that moment, which is one commit away, or for the end of its leadership; who
- * sent it would only send it again. Those are bounded by the writes that clients and other nodes
- * may have under way.
+ * Admission control for writes in front of the core.
+ *
+ * RB-9: a write that reaches a new leader before its first commit (RA-13) is queued until that
+ * commit or the end of the leadership, because a refusal would only cause a retry. The queue is
+ * bounded by the in-flight limits of clients and forwarding nodes.
  */
 export class LeaderWrites {
   readonly #parts: LeaderWritesParts;
@@ -34,7 +35,7 @@ export class LeaderWrites {
     this.#blocked = keysOf && new BlockedWrites({ ...parts, keysOf });
   }
 
-  /** @returns the newest uncommitted entry that writes the key; undefined: it is not blocked */
+  /** @returns the index of the newest uncommitted entry that writes the key, if any */
   blockedBy(key: string): LogIndex | undefined {
     return this.#blocked?.by(key);
   }

@@ -8,15 +8,17 @@ const FILE = "members.json";
 const FORMAT = 1;
 const BYTES_MAX = 1024 * 1024;
 
-/** What the log cannot tell once its beginning is cut. */
+/** The membership state that a compacted log no longer holds. */
 export interface KeptMembers {
-  /** Ascending. */
+  /** In ascending index order. */
   readonly configs: readonly ConfigEntry[];
-  /** A copy of another node at this position was being put in place. */
+  /** Position of a snapshot whose install has started but not finished. */
   readonly installing: Position | null;
 }
 
-/** Memberships that a cut or a snapshot takes out of the log; replaced as a whole, durably. */
+/**
+ * Stores the configurations removed from the log by compaction or a snapshot. Writes are atomic.
+ */
 export class MembersFile {
   readonly #fileSystem: FileSystem;
   readonly #directory: string;
@@ -27,7 +29,7 @@ export class MembersFile {
     this.#directory = directory;
   }
 
-  /** @throws ReplicationError `STORAGE_FAILED` when the file is there and cannot be understood */
+  /** @throws ReplicationError `STORAGE_FAILED` if the file exists but cannot be parsed */
   read(): KeptMembers {
     const path = `${this.#directory}/${FILE}`;
     if (!this.#fileSystem.exists(path)) return { configs: [], installing: null };
@@ -39,7 +41,7 @@ export class MembersFile {
     } catch (cause) {
       throw new ReplicationError(
         "STORAGE_FAILED",
-        `${path} is not a list of members that this version can read`,
+        `${path} is not a members file that this version can read`,
         { hint: "remove this node from the cluster, wipe its data directory, and add it again" },
         { cause },
       );
@@ -48,7 +50,7 @@ export class MembersFile {
     }
   }
 
-  /** Durable on return. Calls may overlap; they take effect in their order. */
+  /** Durable on return. Concurrent calls are serialized in call order. */
   write(kept: KeptMembers): Promise<void> {
     const written = this.#writing.then(() => this.#write(kept));
     this.#writing = written.catch(() => {});
@@ -94,15 +96,15 @@ function toPosition({ index, term }: Fields): Position {
   return { index: toLogIndex(index), term: toTerm(term) };
 }
 
-/** @throws Error when the value is no membership with its index */
+/** @throws Error if the value is not a valid configuration entry */
 export function toConfigEntry(value: JsonValue): ConfigEntry {
   const { index, membership } = value as Fields;
   const known = membership === undefined ? undefined : toMembership(membership);
-  if (!isSafeCount(index) || known === undefined) throw new Error("this is not a membership");
+  if (!isSafeCount(index) || known === undefined) throw new Error("invalid membership entry");
   return { index: index as LogIndex, membership: known };
 }
 
-/** The newest membership at or below `index`, and all after it. */
+/** Returns the newest configuration at or below `index`, and all later ones. */
 export function neededFrom(configs: readonly ConfigEntry[], index: number): readonly ConfigEntry[] {
   const at = configs.findLastIndex((config) => config.index <= index);
   return at <= 0 ? configs : configs.slice(at);

@@ -3,9 +3,10 @@ import type { SendEntries } from "../core/sending.js";
 import type { Entry } from "../ports/index.js";
 
 /**
- * What raft nodes tell each other. Plain data; the sender's id travels beside it. Each may be lost,
- * doubled, late or out of order. `term` is the sender's current term. `disk` is the sender's disk
- * id: a new one is made with every new data directory, so a wiped node is a stranger to quorums.
+ * The messages between Raft nodes, as plain data; the sender's id is passed separately. Any message
+ * may be lost, duplicated, delayed or reordered. `term` is the sender's current term. `disk` is the
+ * sender's disk id, which is generated with each data directory, so a wiped node does not count
+ * toward quorums.
  */
 export type RaftMessage =
   | VoteRequest
@@ -19,29 +20,34 @@ export type RaftMessage =
   | TimeoutNow
   | Forget;
 
-/** Wire: 1 (a vote) or 26 (`preVote`). `forTerm` is the term the candidate would lead. */
+/** Wire type 1, or 26 for a pre-vote. `forTerm` is the term that the candidate would lead. */
 export interface VoteRequest {
   readonly kind: "vote_request";
   readonly term: Term;
   readonly forTerm: Term;
-  /** Asks whether a vote would be given; changes nothing at the voter. */
+  /** Asks whether the vote would be granted, without changing the voter's state. */
   readonly preVote: boolean;
-  /** The leader asked for this election: the voter's loyalty to it does not count. */
+  /** The election is part of a leadership transfer, so leader stickiness does not apply. */
   readonly transfer: boolean;
   readonly lastIndex: LogIndex;
   readonly lastTerm: Term;
-  /** Index of the newest membership the candidate knows. */
+  /** Index of the candidate's newest configuration. */
   readonly configIndex: LogIndex;
 }
 
 /**
- * Why a vote was not given. `behind`: the voter's log is newer. `loyal`: it heard from a leader a
- * moment ago. `removed`: a later membership has no such candidate. `founded`: the candidate is
- * about to found a cluster that exists. `voted`: for another in that term. `stale`: the term is over.
+ * Why a vote was rejected:
+ * - `behind`: the voter's log is more up to date.
+ * - `loyal`: leader stickiness; the voter had recent leader contact.
+ * - `removed`: a newer configuration does not include the candidate.
+ * - `founded`: the candidate is bootstrapping a cluster that already exists.
+ * - `voted`: the voter chose another candidate in this term.
+ * - `stale`: the term is over.
+ * - `lost`: the voter lost acknowledged entries.
  */
 export type VoteRefusal = "behind" | "loyal" | "removed" | "founded" | "voted" | "stale" | "lost";
 
-/** Wire: 2 or 27. `forTerm` and `preVote` repeat the request. */
+/** Wire type 2, or 27 for a pre-vote. `forTerm` and `preVote` echo the request. */
 export interface VoteResponse {
   readonly kind: "vote_response";
   readonly term: Term;
@@ -52,7 +58,7 @@ export interface VoteResponse {
   readonly disk: string;
 }
 
-/** Wire: 3 with entries. `entries[i].index === prevIndex + 1 + i`. */
+/** Wire type 3 with entries. `entries[i].index === prevIndex + 1 + i`. */
 export interface Append {
   readonly kind: "append";
   readonly term: Term;
@@ -68,10 +74,10 @@ export function toAppend(effect: SendEntries, entries: readonly Entry[]): Append
 }
 
 /**
- * Wire: 4. `success`: everything up to `matchIndex` equals the leader's log and is durable here.
- * Otherwise `prevIndex` repeats the request that did not fit; `conflictTerm` is the term found
- * there (null: the log is shorter) and `conflictIndex` the first entry of that term, or the index
- * after the last entry.
+ * Wire type 4. On success, the log matches the leader's and is durable up to `matchIndex`. On
+ * rejection, `prevIndex` echoes the request, `conflictTerm` is the term found there (null if the
+ * log is shorter), and `conflictIndex` is the first index of that term or the index after the last
+ * entry.
  */
 export type AppendResponse =
   | {
@@ -92,9 +98,9 @@ export type AppendResponse =
     };
 
 /**
- * Wire: 3 without entries, `disk`, `round` and `at` under `x`. `prevIndex` is what this follower has
- * acknowledged as durable under `disk` (null and 0: nothing yet), so a follower that does not have
- * it knows that its log was lost. `at` is the leader's tick, sent back for the lease.
+ * Wire type 3 without entries; `disk`, `round` and `at` are under `x`. `prevIndex` is the index
+ * that this follower acknowledged as durable from `disk` (0 and null if none), which lets it detect
+ * that it lost entries. `at` is the leader's tick, echoed back for the lease.
  */
 export interface Heartbeat {
   readonly kind: "heartbeat";
@@ -108,9 +114,9 @@ export interface Heartbeat {
 }
 
 /**
- * Wire: 4, with `round`, `at`, `verified` and `disk` under `x`. `matchIndex` repeats the last
- * acknowledgement, in case it was lost. `verified`: up to here the log equals the leader's, durable
- * or not; it tells the leader which entries were lost on the way.
+ * Wire type 4; `round`, `at`, `verified` and `disk` are under `x`. `matchIndex` repeats the last
+ * acknowledgement in case it was lost. `verified` is the matched index, durable or not, from which
+ * the leader detects dropped appends.
  */
 export interface HeartbeatResponse {
   readonly kind: "heartbeat_response";
@@ -119,21 +125,21 @@ export interface HeartbeatResponse {
   readonly at: number;
   readonly matchIndex: LogIndex;
   readonly verified: LogIndex;
-  /** False: this follower lacks what it once acknowledged. */
+  /** False if this follower lost entries that it had acknowledged. */
   readonly intact: boolean;
-  /** Its disk has no room for writes: it should not lead. */
+  /** The sender's disk is too full for writes, so it should not become leader. */
   readonly full?: true;
   readonly disk: string;
 }
 
-/** Wire: 38. A follower asks the leader for an index that its reads must reach. */
+/** Wire type 38. A follower requests a read index from the leader. */
 export interface ReadIndex {
   readonly kind: "read_index";
   readonly term: Term;
   readonly id: number;
 }
 
-/** Wire: 39. `index` null: the answerer could not confirm that it leads. */
+/** Wire type 39. `index` is null if the responder could not confirm its leadership. */
 export interface ReadIndexResponse {
   readonly kind: "read_index_response";
   readonly term: Term;
@@ -141,13 +147,13 @@ export interface ReadIndexResponse {
   readonly index: LogIndex | null;
 }
 
-/** Wire: 42. The leader asks its successor to campaign at once. */
+/** Wire type 42. Tells the target of a leadership transfer to campaign immediately. */
 export interface TimeoutNow {
   readonly kind: "timeout_now";
   readonly term: Term;
 }
 
-/** Wire: 40. The membership at `configIndex` is committed and has no such node: be quiet. */
+/** Wire type 40. Tells a node that the committed configuration at `configIndex` removed it. */
 export interface Forget {
   readonly kind: "forget";
   readonly term: Term;

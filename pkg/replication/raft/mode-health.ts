@@ -11,20 +11,20 @@ export interface ModeHealthParts {
   readonly view: RaftView;
   readonly own: { readonly id: NodeId; readonly address: string };
   readonly tickMs: number;
-  /** How long this node has heard of no leader; 0 while it does, or leads. */
+  /** Time without leader contact; 0 on the leader and while contact is recent. */
   readonly leaderSilentMs: number;
   isConnected(id: NodeId): boolean;
   addressOf(id: NodeId): string | undefined;
-  /** For how long something after that index has been committed, in milliseconds. */
+  /** Age of the first commit after `index`, in milliseconds. */
   behindMs(index: LogIndex): number;
-  /** Bytes of the log after that index. */
+  /** Size of the log after `index`, in bytes. */
   behindBytes(index: LogIndex): number;
 }
 
-/** A link silent for longer counts as unhealthy, in ticks of the core. */
+/** A peer that is silent for this many ticks is reported as unhealthy. */
 const HEALTHY_SILENT_TICKS = 100;
 
-/** What the health page says of a member of a cluster. */
+/** Builds the Raft part of the health report. */
 export function modeHealth(parts: ModeHealthParts): ModeHealth {
   const { view, own } = parts;
   const leader = view.leaderId;
@@ -37,7 +37,7 @@ export function modeHealth(parts: ModeHealthParts): ModeHealth {
   };
 }
 
-/** The other members as this node sees them: only the leader knows what each of them has. */
+/** Reports the other members. Only the leader knows their replication progress. */
 function peerHealth(parts: ModeHealthParts): readonly PeerHealth[] {
   const { view, own, tickMs } = parts;
   return memberIds(view.membership)
@@ -84,7 +84,7 @@ export function replicaPosition(state: RaftState, view: RaftView): ReplicaPositi
   };
 }
 
-/** A leader that misses a heartbeat is not silent yet. */
+/** Time without leader contact. Reported as 0 up to `outageMs`, to tolerate a missed heartbeat. */
 export function silentMs(state: RaftState, { tickMs, outageMs }: RaftTiming): number {
   if (state.lead !== null) return 0;
   const silent = state.sinceLeader * tickMs;

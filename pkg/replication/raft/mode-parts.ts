@@ -15,7 +15,7 @@ import type { WireSender } from "./wire/index.js";
 export interface RaftModeParts {
   readonly core: RaftCore;
   readonly own: WireSender;
-  /** Members as the settings name them. */
+  /** The members listed in the settings. */
   readonly configured: readonly { readonly id: NodeId; readonly address: string }[];
   readonly log: LogStore;
   readonly transport: Transport;
@@ -23,11 +23,11 @@ export interface RaftModeParts {
   readonly kept: readonly ConfigEntry[];
   readonly openSnapshots: (host: SnapshotsHost) => Promise<RaftSnapshots>;
   readonly openVerification: (host: VerificationHost) => Verification;
-  /** Of the state machine; missing: it has none. */
+  /** The state machine's format level, if it has one. */
   readonly level?: LevelInForce | undefined;
-  /** Missing: no key is ever blocked. */
+  /** If undefined, no key is ever blocked. */
   readonly keysOf?: KeysOf | undefined;
-  /** What a leader can be ordered beside raft's own; undefined for an action that is none of that. */
+  /** Resolves additional admin commands for the leader. Returns undefined for an unknown action. */
   readonly work?: ((order: Order) => (() => Promise<JsonValue>) | undefined) | undefined;
   /** Clusters that share the format level with this one. */
   readonly neighbours?: Neighbours | undefined;
@@ -42,18 +42,18 @@ export interface RaftModeParts {
 
 /** All in milliseconds. */
 export interface RaftTiming {
-  /** One tick of the core. */
+  /** Tick length. */
   readonly tickMs: number;
-  /** A loop that stood still for longer drops its lease. */
+  /** An event loop stall longer than this revokes the lease. */
   readonly stallMs: number;
-  /** Longest wait for a peer's answer. */
+  /** Timeout of a call to a peer. */
   readonly callTimeoutMs: number;
-  /** Longest that a write or read looks for a leader. */
+  /** How long a write or read waits for a leader. */
   readonly patienceMs: number;
-  /** Longest that a write whose fate is unknown is tried again. */
+  /** How long a write with an unknown outcome is retried. */
   readonly retryMs: number;
-  /** A leader that has not heard a quorum for longer takes no second write of a key. */
+  /** After this long without quorum contact, the leader refuses a second write of a key. */
   readonly outageMs: number;
-  /** Longest wait for a successor at shutdown. */
+  /** How long a stopping leader waits for its successor. */
   readonly handOverMs: number;
 }

@@ -40,17 +40,20 @@ import type { RaftSnapshots } from "./snapshots.js";
 import { Whereabouts } from "./whereabouts.js";
 
 type SharedKind = "persist" | "apply" | "answer" | "refuse" | "note";
-/** The effects that the shared driver does not know. */
+/** The Raft-specific effects, which the shared driver does not handle. */
 export type RaftOwnEffect = Exclude<RaftEffect, { readonly kind: SharedKind }>;
 
 const VERIFY = "verify";
 const RESEED = "reseed";
-/** Longest wait for a leader that compares everything and sees repairs through, in milliseconds. */
+/** Timeout of a forwarded verify or reseed command, including repairs, in milliseconds. */
 const VERIFY_ORDER_MS = 2 * VERIFY_LIMITS.answerMsMax;
-/** Longest wait for a member that is asked where it serves, in milliseconds. */
+/** Timeout of a request for a member's front-end addresses, in milliseconds. */
 const FRONT_ENDS_CALL_MS = 1_000;
 
-/** Raft bound to a node: ticks, peers, snapshots, and the ways of writes, reads and orders. */
+/**
+ * Connects the Raft core to a node's timer, peers and snapshots, and routes writes, reads and admin
+ * commands.
+ */
 export class RaftMode
   extends PeerMode<RaftState, RaftInput>
   implements Mode<RaftState, RaftInput, RaftOwnEffect>
@@ -70,7 +73,7 @@ export class RaftMode
   protected readonly upgrade: Upgrade;
   #snapshots: RaftSnapshots | undefined;
   #configs: readonly ConfigEntry[] | undefined;
-  /** Index of the membership that listeners know of. */
+  /** Index of the last configuration announced to listeners. */
   #announced: LogIndex | undefined;
   readonly #keptMembers: KeptMembers;
   #leader: NodeId | null = null;
@@ -262,17 +265,17 @@ export class RaftMode
     return this.#whereabouts.tell(action) ?? this.upgrade.tell(action);
   }
 
-  /** What all members of this cluster can apply. */
+  /** Returns the format levels that all members of this cluster support. */
   surveyFormat(): Promise<FormatFacts> {
     return this.upgrade.survey();
   }
 
-  /** Another cluster that shares the format level with this one has raised it. */
+  /** Adopts a format level that a linked cluster has raised. */
   followFormat(level: number): void {
     this.upgrade.follow(level);
   }
 
-  /** What each other member answers to an order for itself. */
+  /** Runs an admin command on every other member and collects the responses. */
   askMembers(order: Order) {
     return this.orders.atOthers(memberIds(this.#membership()), order);
   }
@@ -343,7 +346,7 @@ export class RaftMode
     return Math.min(mayCut, this.#snapshots?.neededAfter() ?? mayCut) as LogIndex;
   }
 
-  /** The core handed over when it was told to stop; its successor needs a moment to be heard. */
+  /** Waits for the leadership transfer that the core started on `stop`. */
   async leaving(): Promise<void> {
     this.#writes.close();
     const isCluster = this.#membership().voters.length > 1;
@@ -388,7 +391,7 @@ export class RaftMode
     this.#reads.retry();
   }
 
-  /** RB-11: memberships that a node passes through while it catches up are history, not events. */
+  /** RB-11: emits a membership event, except for configurations replayed during catch-up. */
   #announceMembers({ configs, log, hard }: RaftState): void {
     const before = this.#announced;
     const newest = configs.at(-1)?.index;
@@ -421,11 +424,11 @@ export class RaftMode
     if (message.type === MessageType.forward) return this.#writes.take(message);
     if (message.type === MessageType.verify) return this.verification.handle(message);
     if (message.type === MessageType.order) return this.orders.answer(message);
-    throw new ReplicationError("INVALID", `raft knows no message of type ${message.type}`);
+    throw new ReplicationError("INVALID", `unknown Raft message type ${message.type}`);
   }
 }
 
-/** Whose content is compared. */
+/** The members whose content is verified. */
 function comparedMembers(membership: Membership) {
   return {
     voters: membership.voters.map(({ id }) => id),

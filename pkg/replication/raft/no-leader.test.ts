@@ -20,21 +20,21 @@ function codeFor(voters: string, connected: string, outgoing = ""): string {
   }).code;
 }
 
-describe("a caller who waited for a leader in vain", () => {
-  it("RB-5 is told NO_QUORUM by a node that reaches no majority of the voters", () => {
+describe("the error after waiting for a leader times out", () => {
+  it("RB-5 is NO_QUORUM if the node cannot reach a majority of the voters", () => {
     expect(codeFor("abc", "")).toBe("NO_QUORUM");
     expect(codeFor("abcd", "b")).toBe("NO_QUORUM");
     expect(codeFor("bcd", "b")).toBe("NO_QUORUM");
   });
 
-  it("RB-5 is told NO_LEADER by one that does", () => {
+  it("RB-5 is NO_LEADER if the node can reach a majority", () => {
     expect(codeFor("abc", "b")).toBe("NO_LEADER");
     expect(codeFor("a", "")).toBe("NO_LEADER");
     expect(codeFor("bcd", "bd")).toBe("NO_LEADER");
     expect(codeFor("", "")).toBe("NO_LEADER");
   });
 
-  it("RB-5 while the membership is joint both lists count", () => {
+  it("RB-5 considers both voter sets during joint consensus", () => {
     expect(codeFor("ab", "b", "acd")).toBe("NO_QUORUM");
     expect(codeFor("acd", "b", "ab")).toBe("NO_QUORUM");
     expect(codeFor("ab", "bc", "acd")).toBe("NO_LEADER");

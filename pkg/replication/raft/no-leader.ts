@@ -10,8 +10,8 @@ export interface NoLeaderParts {
 }
 
 /**
- * What a caller is told who has waited for a leader in vain: too few voters can be reached from
- * here (`NO_QUORUM`), or enough of them can and still none leads (`NO_LEADER`).
+ * Builds the error for a request that timed out waiting for a leader: `NO_QUORUM` if this node
+ * cannot reach a majority of the voters, otherwise `NO_LEADER`.
  */
 export function noLeader(parts: NoLeaderParts): ReplicationError {
   const { membership, self, retryAfterMs, isConnected } = parts;
@@ -25,6 +25,7 @@ export function noLeader(parts: NoLeaderParts): ReplicationError {
   }
   const list = isQuorum(voters) ? outgoing : voters;
   const message = `no majority: this node reaches ${reached(list)} of ${list.length} voters, itself included`;
-  const hint = "start the others; if they have moved, name where they are in cluster.raft.peers";
+  const hint =
+    "start the other voters; if they have moved, list their addresses in cluster.raft.peers";
   return new ReplicationError("NO_QUORUM", message, { retryAfterMs, hint });
 }

@@ -17,16 +17,16 @@ const TEXTS: Readonly<Record<RaftNote, NoteText>> = {
   members_changed: { level: "info", text: "[raft] Membership change" },
   member_wiped: {
     level: "error",
-    text: "[raft] A member came back with an empty disk; it gets a copy, and then its vote",
+    text: "[raft] A member returned with an empty disk; it votes again after catching up",
   },
-  transfer_started: { level: "info", text: "[raft] Leadership is being handed over" },
-  transfer_failed: { level: "warn", text: "[raft] Leadership could not be handed over" },
-  snapshot_needed: { level: "info", text: "[raft] A follower needs a copy of the state" },
-  snapshot_ignored: { level: "info", text: "[raft] A copy of the state was not needed" },
+  transfer_started: { level: "info", text: "[raft] Leadership transfer started" },
+  transfer_failed: { level: "warn", text: "[raft] Leadership transfer failed" },
+  snapshot_needed: { level: "info", text: "[raft] A follower needs a snapshot" },
+  snapshot_ignored: { level: "info", text: "[raft] Ignored a stale snapshot" },
   removed: { level: "warn", text: "[raft] Removed from the cluster; this process may be stopped" },
   log_lost: {
     level: "error",
-    text: "[raft] This node lost entries it had acknowledged, and votes no more; empty its data directory",
+    text: "[raft] This node lost entries it had acknowledged and no longer votes; empty its data directory",
   },
   tail_replaced: {
     level: "info",
@@ -38,7 +38,7 @@ const TEXTS: Readonly<Record<RaftNote, NoteText>> = {
   stopping: { level: "info", text: "[replication] Stopping" },
 };
 
-/** How each note of the core reads in the log. */
+/** The log level and message for each core event. */
 export const NOTES: Readonly<Record<string, NoteText>> = TEXTS;
 
 const KEPT: readonly (RaftNote | "node_failed")[] = [
@@ -56,8 +56,8 @@ const KEPT: readonly (RaftNote | "node_failed")[] = [
   "node_failed",
 ];
 
-/** What an operator decided about regions, in mode `multi_region`. */
+/** Region events, in mode `multi_region`. */
 const OF_REGIONS = ["region_promoted", "region_given_up", "region_needs_copy", "region_refuses"];
 
-/** Notes that tell who leads and why: they are kept for good. */
+/** The events that are recorded in the failover history. */
 export const KEPT_NOTES: ReadonlySet<string> = new Set([...KEPT, ...OF_REGIONS]);

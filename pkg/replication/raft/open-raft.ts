@@ -21,34 +21,34 @@ import { RaftMode } from "./mode.js";
 import type { RaftModeParts, RaftTiming } from "./mode-parts.js";
 import { RaftSnapshots } from "./snapshots.js";
 
-/** What an operator sets; times in milliseconds. */
+/** Operator settings. Times are in milliseconds. */
 export interface RaftSettings {
   readonly bootstrap: boolean;
-  /** The voters at the founding, this node among them; later, where members may be that have moved. */
+  /** The voters at bootstrap, including this node. Later used as fallback addresses of members. */
   readonly founders: readonly { readonly id: NodeId; readonly address: string }[];
-  /** Where other nodes reach this one. */
+  /** This node's advertised address. */
   readonly address: string;
   readonly electionTimeoutMs: number;
   readonly heartbeatMs: number;
   readonly leaderLeaseMs: number;
   readonly inflightMessagesMax: number;
-  /** Longest that a write of unknown fate is tried again. */
+  /** How long a write with an unknown outcome is retried. */
   readonly retryMs: number;
-  /** Between two comparisons of replicas; missing: 30 s. */
+  /** Interval between replica verifications. Defaults to 30 s. */
   readonly verifyIntervalMs?: number | undefined;
   readonly verifySampleRatio?: number | undefined;
-  /** In one append request; missing: only the size in bytes limits it. */
+  /** Maximum entries per append request. By default only the byte limit applies. */
   readonly appendEntriesMax?: number | undefined;
-  /** This node gives up any vote that it is granted. */
+  /** This node asks to be demoted whenever it is a voter. */
   readonly learner?: boolean | undefined;
 }
 
 export interface OpenRaftParts {
   readonly nodeId: NodeId;
-  /** Of this data directory; a wiped one has another. */
+  /** Identifies the data directory. Wiping the directory changes it. */
   readonly diskId: string;
   readonly settings: RaftSettings;
-  /** For the members' file and copies that arrive. */
+  /** Holds the members file and incoming snapshots. */
   readonly directory: string;
   readonly log: LogStore;
   readonly stateMachine: StateMachine;
@@ -60,16 +60,18 @@ export interface OpenRaftParts {
   readonly random: Random;
   readonly logger: Logger;
   readonly metrics?: Metrics | undefined;
-  /** What a command writes. Missing: reads wait for no write under way, and no key is blocked. */
+  /**
+   * Decodes the keys that a command writes. If undefined, neither reads nor writes block on keys.
+   */
   readonly keysOf?: KeysOf | undefined;
-  /** See `RaftModeParts`. */
+  /** See `RaftModeDeps`. */
   readonly work?: RaftModeParts["work"];
   readonly neighbours?: RaftModeParts["neighbours"];
 }
 
 /**
- * Makes the mode of a node on its disk, after finishing what a crash interrupted.
- * @throws ReplicationError `STORAGE_FAILED` when the members' file cannot be understood
+ * Opens Raft mode on a node's data directory, after completing any interrupted snapshot install.
+ * @throws ReplicationError `STORAGE_FAILED` if the members file cannot be parsed
  */
 export async function openRaft(parts: OpenRaftParts): Promise<RaftMode> {
   const { nodeId, settings, log, stateMachine, fileSystem, clock, timers, random } = parts;
@@ -138,7 +140,9 @@ export async function openRaft(parts: OpenRaftParts): Promise<RaftMode> {
   });
 }
 
-/** A copy that a crash interrupted is in place whole, or not at all; the log follows it. */
+/**
+ * The state machine restores atomically, so after a crash only the log may still need its reset.
+ */
 async function finishInstalling(
   { stateMachine, log }: OpenRaftParts,
   members: MembersFile,
@@ -153,12 +157,12 @@ async function finishInstalling(
 
 const VERIFY_INTERVAL_MS = 30_000;
 const TICK_MS_MAX = 50;
-/** A tick wakes a thread, which is most of what an idle node costs: as few as timing allows. */
+/** Kept low because timer wake-ups are most of an idle node's CPU cost. */
 const TICKS_PER_HEARTBEAT = 2;
-/** A leader that misses the answers of so many rounds of heartbeats has a write outage. */
+/** Heartbeat rounds without a quorum after which the leader assumes a write outage. */
 const HEARTBEATS_MISSED = 2;
 
-/** How often a node wakes for its timing, in milliseconds. */
+/** The tick length for these settings, in milliseconds. */
 export function raftTickMs({ heartbeatMs }: RaftSettings): number {
   return Math.max(1, Math.min(TICK_MS_MAX, Math.floor(heartbeatMs / TICKS_PER_HEARTBEAT)));
 }
@@ -182,7 +186,7 @@ function toTiming(settings: RaftSettings): RaftTiming {
   };
 }
 
-/** Clocks of two nodes are taken to drift apart by less than a tenth of an election timeout. */
+/** Assumes that two clocks drift apart by less than a tenth of an election timeout. */
 const DRIFT_SHARE = 10;
 
 function toTicks(settings: RaftSettings, tickMs: number): RaftTicks {

@@ -16,17 +16,17 @@ import type { RaftEffect, RaftInput } from "./core/effects.js";
 export interface RaftOrdersParts {
   readonly self: NodeId;
   leader(): NodeId | null;
-  /** Into the core. */
+  /** Submits a request to the core. */
   ask(question: Question<RaftInput>, owner: (answer: Done | Refusal) => void): void;
-  /** A change of the members is under way: another one has to wait. */
+  /** True while a membership change is in progress. */
   isChanging(): boolean;
   readonly clock: Clock;
-  /** Longest that a change of the members waits for the one before. */
+  /** How long a membership change waits for the previous one. */
   readonly waitMs: number;
   forward(leader: NodeId, message: PeerMessage, action: string): Promise<PeerMessage>;
-  /** Work of the leader that goes through no single input; undefined for an action that is none. */
+  /** Resolves a command that runs outside the core. Returns undefined for other actions. */
   work(order: Order): (() => Promise<JsonValue>) | undefined;
-  /** The answer to a question about this node; undefined for an action that is none. */
+  /** Answers a query about this node. Returns undefined for other actions. */
   tell(action: string): JsonValue | undefined;
 }
 
@@ -81,10 +81,10 @@ const ACTIONS: Readonly<Record<string, (args: Args) => Question<RaftInput>>> = {
   "step down": () => ({ kind: "step_down" }),
 };
 
-/** Orders of operators. The leader carries them out; any node takes them and sends them on. */
+/** Executes admin commands on the leader. Any other node forwards them to it. */
 export class RaftOrders {
   readonly #parts: RaftOrdersParts;
-  /** Changes of the members that came during another one. */
+  /** Membership changes waiting for the one in progress. */
   #waiting: OpenOrder[] = [];
 
   constructor(parts: RaftOrdersParts) {
@@ -101,20 +101,20 @@ export class RaftOrders {
     }
   }
 
-  /** Has that node carry the order out; resolves with its answer, whatever it is. */
+  /** Runs the command on `node`. Resolves with the result or the error; never rejects. */
   at(node: NodeId, order: Order): Promise<Outcome> {
     const { self, forward } = this.#parts;
     if (node === self) return new Promise((settle) => this.#carryOut(order, settle));
     return orderAt(node, order, (message) => forward(node, message, order.action));
   }
 
-  /** What each of the nodes but this one answers. */
+  /** Runs the command on each of `nodes` except this one. */
   atOthers(nodes: readonly NodeId[], order: Order): Promise<readonly MemberAnswer[]> {
     const others = nodes.filter((node) => node !== this.#parts.self);
     return Promise.all(others.map(async (node) => ({ node, answer: await this.at(node, order) })));
   }
 
-  /** An order that another node sent here. */
+  /** Handles a command forwarded by another node. */
   answer(message: PeerMessage): Promise<PeerMessage> {
     return answerOrder(message, (order) => this.at(this.#parts.self, order));
   }
@@ -126,7 +126,7 @@ export class RaftOrders {
     else order.settle(error);
   }
 
-  /** Called again and again: the leader may have finished what others wait for. */
+  /** Retries the waiting membership changes. */
   tick(): void {
     const waiting = this.#waiting;
     this.#waiting = [];

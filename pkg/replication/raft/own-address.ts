@@ -6,15 +6,16 @@ import type { Membership } from "./core/membership.js";
 export interface OwnAddressParts {
   readonly self: { readonly id: NodeId; readonly address: string };
   membership(): Membership;
-  /** Has that node carry out an order. */
+  /** Runs an admin command on `node`. */
   order(node: NodeId, order: Order): Promise<JsonValue | ReplicationError>;
 }
 
 const RETRY_MS = 2_000;
 
 /**
- * A node that was started at another address than its cluster knows tells every member, itself
- * included, until the membership has the new one: nobody can reach it to tell it who leads.
+ * Announces a changed address. A node that starts at a new address sends it to every member,
+ * including itself, until the membership is updated. It cannot address only the leader, because no
+ * leader can reach it to make itself known.
  */
 export class OwnAddress {
   readonly #parts: OwnAddressParts;
@@ -25,7 +26,7 @@ export class OwnAddress {
     this.#parts = parts;
   }
 
-  /** Called again and again; does nothing while the address is right. */
+  /** Does nothing while the membership has the current address. */
   tick(nowMs: number): void {
     const { self, membership, order } = this.#parts;
     const { voters, outgoing, learners } = membership();

@@ -10,14 +10,14 @@ import { isRaftType, toPeerMessage, toRaftMessage, type WireSender } from "./wir
 export interface PeersParts {
   readonly transport: Transport;
   readonly own: WireSender;
-  /** Where the settings say that members are; see `lookElsewhere`. */
+  /** Member addresses from the settings; see `tryAlternateAddresses`. */
   readonly configured: readonly { readonly id: NodeId; readonly address: string }[];
   readonly clock: Clock;
-  /** Longest wait for the answer to one message, in milliseconds. */
+  /** Timeout of one call, in milliseconds. */
   readonly callTimeoutMs: number;
   onMessage(from: NodeId, body: RaftMessage): void;
   onUnreachable(peer: NodeId): void;
-  /** Messages that are not raft's own. */
+  /** Handles messages that are not part of the Raft protocol. */
   onRequest(from: NodeId, message: PeerMessage): Promise<PeerMessage>;
 }
 
@@ -42,9 +42,10 @@ interface Leaving {
 }
 
 /**
- * Raft's messages over the transport's calls. A question is a call; what the core says to it, when
- * its disk has it, is the answer to the oldest open question of that kind, and a call of its own
- * when none is open. Which of them it answers does not matter: every message says all it means.
+ * Maps Raft's one-way messages onto the transport's request/response calls. A Raft request is sent
+ * as a call. A Raft response completes the oldest pending request of its kind from that peer, or is
+ * sent as a new call if none is pending. Exact pairing is unnecessary because every message is
+ * self-contained.
  */
 export class RaftPeers {
   readonly #parts: PeersParts;
@@ -52,7 +53,7 @@ export class RaftPeers {
   readonly #addresses = new Map<NodeId, string>();
   readonly #open: OpenQuestions;
   readonly #unanswered = new Unanswered();
-  /** Links to former members. */
+  /** Connections to removed members, closed after a grace period. */
   #leaving: Leaving[] = [];
   #nextLookMs: number;
   #closed = false;
@@ -68,8 +69,8 @@ export class RaftPeers {
   }
 
   /**
-   * New members are dialled at once. The link to one that is gone is closed a moment later: a
-   * leader that was removed has yet to answer the order that removed it.
+   * Dials new members immediately. The connection to a removed member is closed after a grace
+   * period, because a removed leader must still respond to the command that removed it.
    */
   setMembers(members: readonly { readonly id: NodeId; readonly address: string }[]): void {
     const wanted = new Map(members.map(({ id, address }) => [id, address]));
@@ -88,8 +89,9 @@ export class RaftPeers {
   }
 
   /**
-   * For a node that knows no leader. Members that do not answer are looked for in turn where the
-   * log says they are and where the settings do: after a move of all, none could tell the others.
+   * Called while no leader is known. For each unreachable member, alternates between the address in
+   * the log and the one in the settings, so that a cluster can reconnect after all its members have
+   * moved.
    */
   lookElsewhere(): void {
     if (this.#parts.clock.monotonicMs() < this.#nextLookMs) return;
@@ -104,7 +106,9 @@ export class RaftPeers {
     }
   }
 
-  /** A member that comes back keeps its link: the transport has one for each name and address. */
+  /**
+   * Reuses the connection of a re-added member, since the transport keeps one per id and address.
+   */
   #returning(id: NodeId, address: string): PeerConnection | undefined {
     const isBack = (one: Leaving) => one.id === id && one.connection.address === address;
     const back = this.#leaving.find(isBack);
@@ -133,7 +137,7 @@ export class RaftPeers {
     return made;
   }
 
-  /** False while as many entries as are allowed are under way to that peer. */
+  /** False while the limit of in-flight entries to the peer is reached. */
   hasRoom(to: NodeId): boolean {
     return this.#unanswered.hasRoom(to);
   }
@@ -155,13 +159,13 @@ export class RaftPeers {
     void this.#ask(to, connection, message, "normal", answered);
   }
 
-  /** Open questions end; the transport is closed by its owner. */
+  /** Fails pending requests. The transport is closed by its owner. */
   close(): void {
     this.#closed = true;
     this.#open.close();
   }
 
-  /** Drops questions that nobody waits for any more, and links; called now and then. */
+  /** Expires timed-out requests and connections to removed members. Call periodically. */
   sweep(): void {
     this.#open.sweep();
     const nowMs = this.#parts.clock.monotonicMs();
@@ -221,7 +225,7 @@ export class RaftPeers {
   }
 }
 
-/** Last entry that the message brings, or says it has; 0 for any other. */
+/** The last index that the message carries or acknowledges; 0 for other messages. */
 function lastEntry(body: RaftMessage): number {
   if (body.kind === "append") return body.prevIndex + body.entries.length;
   return body.kind === "append_response" && body.success ? body.matchIndex : 0;

@@ -5,21 +5,21 @@ import type { ReadLevel } from "../replicator.js";
 import type { Membership } from "./core/membership.js";
 import type { RaftReads } from "./reads.js";
 
-/** What a voter is asked for: a confirmed read of its own, answered with where its state is. */
+/** The admin action that makes a voter run a quorum read and return its position. */
 export const READ_HERE = "read here";
 
 export interface ReadLevelsParts {
   readonly self: NodeId;
   readonly reads: RaftReads;
   membership(): Membership;
-  /** Why this node answers no strong read; undefined: it does. */
+  /** The error that refuses strong reads while this node is quarantined. */
   quarantine(): ReplicationError | undefined;
-  /** Where this node is. */
+  /** This node's applied position. */
   position(): Position;
   order(node: NodeId, order: Order): Promise<JsonValue | ReplicationError>;
 }
 
-/** Each read on the way that its level asks for. */
+/** Dispatches each read according to its consistency level. */
 export class ReadLevels {
   readonly #parts: ReadLevelsParts;
 
@@ -38,7 +38,7 @@ export class ReadLevels {
     else this.#parts.reads.begin(level === "LEADER" ? level : "QUORUM", key, settle);
   }
 
-  /** A confirmed read for another node's read at ALL. */
+  /** Runs a quorum read on behalf of another node's read at ALL. */
   async here(): Promise<JsonValue> {
     const outcome = this.#parts.quarantine() ?? (await this.#confirmed(undefined));
     if (outcome instanceof ReplicationError) throw outcome;
@@ -46,8 +46,8 @@ export class ReadLevels {
   }
 
   /**
-   * RB-8: the node confirms what must be seen, then every other voter confirms anew and waits until
-   * its own state has that, so it has the first, too.
+   * RB-8: runs a quorum read locally, then on every other voter. Their read indexes are at least
+   * the local one, so on success every voter has applied it.
    */
   async #everywhere(key: string | undefined): Promise<Position | ReplicationError> {
     const { self, membership, order } = this.#parts;
@@ -68,7 +68,7 @@ export class ReadLevels {
     const text = `not every voter has confirmed entry ${own.index}: ${names.join(", ")} did not`;
     return new ReplicationError("LAGGING", text, {
       retryAfterMs: 1_000,
-      hint: "level QUORUM sees every acknowledged write without the minority",
+      hint: "use level QUORUM, which sees every acknowledged write and needs only a majority",
     });
   }
 

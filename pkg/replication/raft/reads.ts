@@ -6,11 +6,11 @@ import { ReplicationError } from "../errors.js";
 
 export interface RaftReadsParts {
   readonly clock: Clock;
-  /** Longest that a read looks for a leader, in milliseconds. */
+  /** How long a read waits for a leader, in milliseconds. */
   readonly patienceMs: number;
   leader(): NodeId | null;
   readonly self: NodeId;
-  /** Into the core, which answers with the index that the read must see. */
+  /** Requests a read index from the core. */
   ask(
     level: "LEADER" | "QUORUM",
     owner: (answer: { readonly index: LogIndex } | Refusal) => void,
@@ -19,14 +19,14 @@ export interface RaftReadsParts {
   /** The newest uncommitted entry of this leader's log that writes the key. */
   blockedBy(key: string): LogIndex | undefined;
   applied(): LogIndex;
-  /** What a read is told that has found no leader in time. */
+  /** Builds the error for a read that timed out waiting for a leader. */
   noLeader(): ReplicationError;
 }
 
 interface Read {
   readonly settle: SettleRead;
   readonly level: "LEADER" | "QUORUM";
-  /** The one thing that it looks at, if it is one. */
+  /** The key that is read, for a single-key read. */
   readonly key: string | undefined;
   readonly sinceMs: number;
 }
@@ -38,10 +38,12 @@ interface Held {
   readonly until: LogIndex;
 }
 
-/** Reads that may wait for keys under way; one more is `OVERLOADED`. */
+/** Maximum number of reads waiting for blocked keys. Further ones fail with `OVERLOADED`. */
 const HELD_READS_MAX = 10_000;
 
-/** Reads that need the leader's word; while there is no leader they wait a moment for one. */
+/**
+ * Runs reads that need the leader's confirmation, waiting briefly for a leader if there is none.
+ */
 export class RaftReads {
   readonly #parts: RaftReadsParts;
   #parked: Read[] = [];
@@ -55,7 +57,7 @@ export class RaftReads {
     this.#ask({ settle, level, key, sinceMs: this.#parts.clock.monotonicMs() });
   }
 
-  /** Only the leader has a lease; any other node asks it, which promises no less. */
+  /** Only the leader has a lease. Other nodes use a quorum read, which is at least as strong. */
   #ask(read: Read): void {
     const leads = this.#parts.leader() === this.#parts.self;
     this.#parts.ask(leads ? read.level : "QUORUM", (answer) => {
@@ -64,7 +66,7 @@ export class RaftReads {
     });
   }
 
-  /** RB-6: a leader's own reads wait for what is under way to the key they look at. */
+  /** RB-6: on the leader, a single-key read waits for uncommitted writes of that key. */
   #ready(read: Read, index: LogIndex): void {
     const position = { index, term: this.#parts.term() };
     const leads = this.#parts.leader() === this.#parts.self;
@@ -74,7 +76,7 @@ export class RaftReads {
     else read.settle(tooMany());
   }
 
-  /** Looks after reads that wait for a key; called after every step. */
+  /** Releases reads whose key is no longer blocked. Called after every step. */
   release(): void {
     if (this.#held.length === 0) return;
     const { leader, self, applied } = this.#parts;
@@ -111,6 +113,6 @@ export class RaftReads {
 }
 
 function tooMany(): ReplicationError {
-  const text = `${HELD_READS_MAX} reads wait for writes under way already`;
+  const text = `${HELD_READS_MAX} reads are already waiting for uncommitted writes`;
   return new ReplicationError("OVERLOADED", text, { retryAfterMs: 100 });
 }

@@ -10,32 +10,32 @@ import {
 } from "./core/membership.js";
 import { MembersFile } from "./members-file.js";
 
-/** The log of a stopped node as the last of its cluster would go on with it. */
+/** The log state of a stopped node, from which a forced recovery would continue. */
 export interface Standing {
   readonly last: Position;
   readonly term: Term;
-  /** Known here to be committed; what lies above may or may not have been acknowledged. */
+  /** The locally known commit index. Later entries may or may not have been acknowledged. */
   readonly commit: LogIndex;
-  /** null: the log is not of a cluster yet, as one of mode standalone. */
+  /** Null if the log has no configuration, as in mode `standalone`. */
   readonly members: ConfigEntry | null;
 }
 
 export interface StandingParts {
   readonly log: Pick<LogStore, "base" | "last" | "hardState" | "outline" | "read">;
-  /** Of the members' file. */
+  /** The directory of the members file. */
   readonly directory: string;
   readonly fileSystem: FileSystem;
 }
 
 /**
- * What a stopped node has. Changes nothing.
- * @throws ReplicationError `CONFLICT` when a copy of the leader was being put in place
+ * Reads the log state of a stopped node without modifying it.
+ * @throws ReplicationError `CONFLICT` if a snapshot install was interrupted
  */
 export function readStanding({ log, directory, fileSystem }: StandingParts): Standing {
   const kept = new MembersFile(fileSystem, directory).read();
   if (kept.installing !== null) {
-    throw new ReplicationError("CONFLICT", "a copy of the leader was being put in place here", {
-      hint: "start the node, which finishes that, stop it, and run the command again",
+    throw new ReplicationError("CONFLICT", "a snapshot install was interrupted on this node", {
+      hint: "start the node to finish the install, stop it, and run the command again",
     });
   }
   const { last, hardState, base } = log;
@@ -45,10 +45,10 @@ export function readStanding({ log, directory, fileSystem }: StandingParts): Sta
 }
 
 /**
- * Makes the node the only voter of its cluster: a membership that nobody has agreed to goes to the
- * end of its log. The lost members may have written more, so a new history begins. At its next start the node elects itself and commits all that
- * its log holds. Durable on return.
- * @returns where that membership stands
+ * Forces a single-voter cluster by appending a configuration without consensus. The lost members
+ * may have had later entries, so the term starts a new history. On its next start the node elects
+ * itself and commits its whole log. Durable on return.
+ * @returns the position of the configuration entry
  */
 export async function makeOnlyVoter(log: LogStore, self: Member, nowMs: number): Promise<Position> {
   const { hardState, last } = log;
@@ -67,5 +67,5 @@ function newestInLog(log: StandingParts["log"]): ConfigEntry | undefined {
   const [entry] = log.read(index, index, 1);
   const membership = entry && decodeMembership(entry.payload);
   if (membership !== undefined) return { index, membership };
-  throw new ReplicationError("STORAGE_FAILED", `entry ${index} of the log is not a membership`);
+  throw new ReplicationError("STORAGE_FAILED", `log entry ${index} is not a valid membership`);
 }

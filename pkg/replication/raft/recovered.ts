@@ -5,8 +5,8 @@ import type { RaftInput } from "./core/effects.js";
 import { type ConfigEntry, decodeMembership } from "./core/membership.js";
 
 /**
- * What the disk held, for the core.
- * @throws ReplicationError `STORAGE_FAILED` when a membership in the log cannot be read
+ * Builds the core's `recovered` input from the log and the members file.
+ * @throws ReplicationError `STORAGE_FAILED` if a configuration entry cannot be decoded
  */
 export function recoveredInput(
   log: LogStore,
@@ -32,7 +32,7 @@ function configAt(log: LogStore, index: LogIndex): ConfigEntry {
   const [entry] = log.read(index, index, 1);
   const membership = entry === undefined ? undefined : decodeMembership(entry.payload);
   if (membership === undefined) {
-    throw new ReplicationError("STORAGE_FAILED", `entry ${index} of the log is not a membership`);
+    throw new ReplicationError("STORAGE_FAILED", `log entry ${index} is not a valid membership`);
   }
   return { index, membership };
 }

@@ -19,18 +19,18 @@ export interface RaftSnapshotsParts extends CopiesParts {
   readonly members: MembersFile;
 }
 
-/** What the snapshots need of the mode they serve. */
+/** The callbacks that `RaftSnapshots` needs from its mode. */
 export interface SnapshotsHost extends CopiesHost {
   input(input: RaftInput): void;
   configs(): readonly ConfigEntry[];
   restored(position: Position): void;
   exclusively(body: () => Promise<void>): Promise<void>;
   fail(error: unknown): void;
-  /** @returns true: a copy that came by force is dealt with */
+  /** @returns true if verification took over a forced (reseed) snapshot */
   takeForced(copy: ArrivedCopy): boolean;
 }
 
-/** Copies for members that need what the log no longer holds, and the one that comes in. */
+/** Sends snapshots to members that need compacted entries, and installs received snapshots. */
 export class RaftSnapshots extends Copies {
   readonly #parts: RaftSnapshotsParts;
   readonly #host: SnapshotsHost;
@@ -91,8 +91,8 @@ export class RaftSnapshots extends Copies {
   }
 
   /**
-   * RA-21: members, state, log, in this order, each durable before the next; a crash between any
-   * two is finished at the next start.
+   * RA-21: writes the members file, the state machine and the log in that order, each durably
+   * before the next. After a crash between any two, the next start completes the install.
    */
   async install(position: Position, config: ConfigEntry, keepTail: boolean): Promise<void> {
     const { stateMachine, members, log } = this.#parts;
@@ -107,7 +107,7 @@ export class RaftSnapshots extends Copies {
       await this.#host.exclusively(async () => {
         if (!keepTail) await log.reset(position);
         this.#host.restored(position);
-        // Before anything else: what the core persists next must know the commit of the new log.
+        // Must come first: the core's next persist has to carry the commit index of the new log.
         this.#host.input({ kind: "installed", position });
       });
       await members.write({ configs: neededFrom(configs, position.index), installing: null });

@@ -12,11 +12,11 @@ export interface WhereaboutsParts {
   membership(): Membership;
   health(): Health;
   call(to: NodeId, message: PeerMessage): Promise<PeerMessage>;
-  /** Has that node carry out an order. */
+  /** Runs an admin command on `node`. */
   order(node: NodeId, order: Order): Promise<JsonValue | ReplicationError>;
 }
 
-/** What the members know of each other beyond the log: who is where, and how it is. */
+/** Exchanges member information that is not in the log: addresses, front ends and health. */
 export class Whereabouts {
   readonly #parts: WhereaboutsParts;
   readonly #frontEnds: FrontEnds;
@@ -33,13 +33,13 @@ export class Whereabouts {
     this.#ownAddress = new OwnAddress({ self, membership, order });
   }
 
-  /** The answer to a question about this node; undefined for an action that is none. */
+  /** Answers a query about this node. Returns undefined for other actions. */
   tell(action: string): JsonValue | undefined {
     if (action === "front ends") return this.#frontEnds.own;
     return action === "describe" ? ({ ...this.#parts.health() } as never) : undefined;
   }
 
-  /** Asks all members where their front ends serve. */
+  /** Collects the front-end addresses of all members. */
   frontEnds(own: Order["args"]): Promise<JsonValue> {
     return this.#frontEnds.collect(own);
   }

@@ -23,9 +23,11 @@ type Refusal = { readonly code: ErrorCode; readonly reason: string; readonly hin
 type Planned = { readonly membership: Membership } | Refusal;
 
 const AGAIN = "run the command again in a moment";
-const LOOK = "look who is in the cluster: nornicctl member list";
+const LOOK = "list the members: nornicctl member list";
 
-/** RA-19: one change at a time, through the log, and none that would lose the live quorum. */
+/**
+ * RA-19: allows one change at a time, through the log, and refuses one that would lose the quorum.
+ */
 export function onChangeMembers(turn: Turn, input: Of<"change_members">): void {
   const { s } = turn;
   const { ticket, change } = input;
@@ -41,8 +43,14 @@ export function onChangeMembers(turn: Turn, input: Of<"change_members">): void {
   }
   if (isJoint(planned.membership) && !isLive(turn, planned.membership)) {
     const reason =
-      "too few of the voters that would remain answer; the change would stop all writes";
-    refuse(turn, [ticket], "NO_QUORUM", reason, "start the others first: nornicctl member list");
+      "too few of the remaining voters are responding; the change would stop all writes";
+    refuse(
+      turn,
+      [ticket],
+      "NO_QUORUM",
+      reason,
+      "start the other voters first: nornicctl member list",
+    );
     return;
   }
   setLead(turn, { changeTicket: ticket });
@@ -53,17 +61,18 @@ function notNow(turn: Turn): Refusal | undefined {
   const { s } = turn;
   if (s.lead === null) {
     if (s.leader === null) {
-      const hint = "nornicctl explain leader says who is missing";
+      const hint = "find the missing voters: nornicctl explain leader";
       return { code: "NO_LEADER", reason: "no leader is known", hint };
     }
     return { code: "NOT_LEADER", reason: `${s.leader} leads` };
   }
   if (s.phase !== "ready") return { code: "SHUTTING_DOWN", reason: "the node is stopping" };
-  if (s.lead.transfer !== null) return { code: "NO_LEADER", reason: "leadership is handed over" };
+  if (s.lead.transfer !== null)
+    return { code: "NO_LEADER", reason: "a leadership transfer is in progress" };
   if (s.lead.changeTicket === null && mayChange(turn)) return undefined;
   return s.hard.commit < s.lead.readyIndex
     ? { code: "NO_LEADER", reason: "the new leader does not accept changes yet" }
-    : { code: "CONFLICT", reason: "another change of the membership is under way" };
+    : { code: "CONFLICT", reason: "another membership change is in progress" };
 }
 
 function mayChange(turn: Turn): boolean {
@@ -80,14 +89,14 @@ function planChange(now: Membership, change: MemberChange): Planned {
   const { id } = change;
   const isVoter = now.voters.some((member) => member.id === id);
   if (change.kind === "add") {
-    if (includes(now, id)) return { code: "CONFLICT", reason: `${id} is a member already` };
+    if (includes(now, id)) return { code: "CONFLICT", reason: `${id} is already a member` };
     if (memberIds(now).length >= MEMBERS_MAX) {
       return { code: "INVALID", reason: `a cluster has at most ${MEMBERS_MAX} members` };
     }
     const { address, voter } = change;
     const other = whoIsAt(now, address);
     if (other !== undefined) {
-      const hint = `give the address of ${id}, or take ${other} out first: nornicctl member remove ${other}`;
+      const hint = `give the address of ${id}, or remove ${other} first: nornicctl member remove ${other}`;
       return { code: "CONFLICT", reason: `${address} is the address of ${other}`, hint };
     }
     const learner: Learner = { id, address, disk: null, promote: voter };
@@ -96,20 +105,20 @@ function planChange(now: Membership, change: MemberChange): Planned {
   if (!includes(now, id)) return { code: "NOT_FOUND", reason: `${id} is not a member` };
   if (change.kind === "address") return { membership: moved(now, id, change.address) };
   if (change.kind === "promote") {
-    if (isVoter) return { code: "CONFLICT", reason: `${id} has a vote already` };
+    if (isVoter) return { code: "CONFLICT", reason: `${id} is already a voter` };
     const learners = now.learners.map((one) => (one.id === id ? { ...one, promote: true } : one));
     return { membership: { ...now, learners } };
   }
   if (!isVoter) {
     const others = now.learners.filter((one) => one.id !== id);
     if (change.kind === "remove") return { membership: { ...now, learners: others } };
-    return { code: "CONFLICT", reason: `${id} is a learner already` };
+    return { code: "CONFLICT", reason: `${id} is already a learner` };
   }
   if (now.voters.length === 1) return { code: "INVALID", reason: `${id} is the last voter` };
   return { membership: withoutVote(now, id, change.kind === "demote" ? { promote: false } : null) };
 }
 
-/** The joint configuration in which `id` loses its vote, and stays as a learner or leaves. */
+/** Builds the joint configuration in which `id` is demoted to learner or removed. */
 function withoutVote(
   now: Membership,
   id: NodeId,
@@ -137,7 +146,7 @@ function describe(change: MemberChange): string {
   return `${change.kind} ${change.id}`;
 }
 
-/** Would those that answer at the moment be a quorum of that membership? */
+/** True if the currently active members form a quorum of `membership`. */
 function isLive(turn: Turn, membership: Membership): boolean {
   const { s, options, rules } = turn;
   const { peers } = leadershipOf(turn);
@@ -160,7 +169,9 @@ function proposeMembership(turn: Turn, membership: Membership, reason: string): 
   advanceCommit(turn);
 }
 
-/** RA-19, RA-22: what follows from a committed membership. */
+/**
+ * RA-19, RA-22: once a configuration is committed, leaves joint consensus or completes the change.
+ */
 export function settleMembership(turn: Turn): void {
   const { s } = turn;
   const lead = leadershipOf(turn);
@@ -181,10 +192,10 @@ export function settleMembership(turn: Turn): void {
   setLead(turn, { changeTicket: null });
 }
 
-/** RA-18, RA-26: what the leader does by itself, one step at a time. */
+/** RA-18, RA-26: proposes the leader's automatic membership changes, one at a time. */
 export function tendMembership(turn: Turn): void {
   const { s } = turn;
-  // Once more, for the entry that ends a joint membership may have been refused by a full disk.
+  // Retry: a full disk may have refused the entry that leaves joint consensus.
   settleMembership(turn);
   if (leadershipOf(turn).transfer !== null || !mayChange(turn)) return;
   const membership = membershipOf(s);
@@ -195,7 +206,7 @@ export function tendMembership(turn: Turn): void {
 
 type Tended = { readonly membership: Membership; readonly reason: string } | undefined;
 
-/** A founder that was not there at the founding has been heard: from now on its disk counts. */
+/** Records the disk id of each initial voter that was absent at bootstrap, so that it counts. */
 function sealDisks(turn: Turn, membership: Membership): Tended {
   const { peers } = leadershipOf(turn);
   const sealed = membership.voters.map((member) =>
@@ -207,7 +218,7 @@ function sealDisks(turn: Turn, membership: Membership): Tended {
     : undefined;
 }
 
-/** A voter came back with another disk: it has forgotten its promises, so it starts as a learner. */
+/** Demotes a voter that returned with a new disk id: it has lost its vote and its log. */
 function replaceWiped(turn: Turn, membership: Membership): Tended {
   const { s, options } = turn;
   const { peers } = leadershipOf(turn);

@@ -8,7 +8,9 @@ import type { Turn } from "./turn.js";
 
 type Of<Kind extends RaftInput["kind"]> = Extract<RaftInput, { kind: Kind }>;
 
-/** RA-9: counts what a quorum holds durably; an entry of an older term never commits by that. */
+/**
+ * RA-9: commits what is durable on a quorum. Only entries of the current term commit by counting.
+ */
 export function advanceCommit(turn: Turn): void {
   const { s, rules } = turn;
   if (s.lead === null) return;
@@ -27,7 +29,7 @@ export function setCommit(turn: Turn, index: LogIndex): void {
   applyMore(turn);
 }
 
-/** RA-11: what is committed and durable is applied, but never while a copy is put in place. */
+/** RA-11: applies committed, durable entries, except during a snapshot install. */
 export function applyMore(turn: Turn): void {
   if (turn.s.installing === null) applyUpTo(turn, appliable(turn));
 }
@@ -40,7 +42,7 @@ function appliable({ s, rules }: Turn): LogIndex {
   return rules.mayApply(s.hard.commit, s.durable) as LogIndex;
 }
 
-/** RA-12: a write is answered once, after it was applied here, with the term it was logged in. */
+/** RA-12: acknowledges each write once, after it is applied locally, with the term of its entry. */
 export function onApplied(turn: Turn, input: Of<"applied">): void {
   takeApplied(turn, input.upTo.index, (batch, offset) => answer(turn, batch, offset));
   answerReads(turn);
@@ -57,7 +59,7 @@ function answer(turn: Turn, { first, term, tickets }: Waiting, offset: number): 
   });
 }
 
-/** RA-16: a confirmed read waits until this node's state has reached its index. */
+/** RA-16: releases the confirmed reads whose read index has been applied. */
 export function answerReads(turn: Turn): void {
   if (turn.s.readyReads.length > 0) releaseReads(turn, turn.rules.hasReached);
 }

@@ -14,7 +14,7 @@ import { appendMembership, isFresh, type Turn } from "./turn.js";
 
 type Of<Kind extends RaftInput["kind"]> = Extract<RaftInput, { kind: Kind }>;
 
-/** RA-2, RA-18: what the disk held is made durable before the node says anything. */
+/** RA-2, RA-18: syncs the recovered state before the node sends any message. */
 export function onRecovered(turn: Turn, input: Of<"recovered">): void {
   const { s, options, rules } = turn;
   const { hard, last } = input;
@@ -25,14 +25,14 @@ export function onRecovered(turn: Turn, input: Of<"recovered">): void {
   }
   const { electionTicks } = options.ticks;
   s.sinceLeader = isFresh(s) ? electionTicks : rules.heardAtRestart(electionTicks);
-  // The vote of a pair's last epoch names its primary; in this cluster nobody has voted yet.
+  // After a conversion from HA standby, `votedFor` names the last primary and is not a Raft vote.
   const hasVoted = s.hard.votedFor !== null && s.hard.epoch < s.hard.term;
   if (!options.bootstrap || s.configs.length > 0 || hasVoted || s.lost) return;
   if (last.index === 0 && s.hard.term <= 1) found(turn);
   else if (options.founders.length === 1) foundOver(turn);
 }
 
-/** RA-18: every founder writes the same first entry, so any start order founds one cluster. */
+/** RA-18: all initial voters write the same first entry, so any start order yields one cluster. */
 function found(turn: Turn): void {
   const { s, options } = turn;
   const membership = foundingMembership(options.founders);
@@ -42,17 +42,17 @@ function found(turn: Turn): void {
   note(turn, "founded", `empty disk: looking for members ${members}`);
 }
 
-/** RA-32: what this node wrote alone becomes the beginning of a cluster of itself. */
+/** RA-32: bootstraps a single-node cluster on top of this node's existing log. */
 function foundOver(turn: Turn): void {
   const { s, options } = turn;
   const voters = options.founders.map((member) => ({ ...member, disk: options.disk }));
   s.hard = { ...s.hard, term: (s.hard.term + 1) as Term, votedFor: null };
   const had = s.log.last;
   appendMembership(turn, { voters, outgoing: [], learners: [] });
-  note(turn, "founded", `${options.id} begins it with the ${had} entries it has`);
+  note(turn, "founded", `${options.id} bootstraps the cluster from its ${had} existing entries`);
 }
 
-/** RA-2, RA-8: promises and entries up to `seq` are durable; what waited for them goes out. */
+/** RA-2, RA-8: hard state and entries up to `seq` are durable, so the held messages can be sent. */
 export function onPersisted(turn: Turn, input: Of<"persisted">): void {
   const { s } = turn;
   if (!takePersisted(turn, input.seq)) return;
@@ -68,7 +68,7 @@ export function onPersisted(turn: Turn, input: Of<"persisted">): void {
   applyMore(turn);
 }
 
-/** RA-28: no room in the log: the newest entries never were; promises of the step still are. */
+/** RA-28: the log is full. Rolls back the newest entries; the step's term and vote still stand. */
 export function onPersistRefused(turn: Turn, { from }: Of<"persist_refused">): void {
   const { s } = turn;
   refuseTail(turn, from);
@@ -76,7 +76,7 @@ export function onPersistRefused(turn: Turn, { from }: Of<"persist_refused">): v
   s.configs = s.configs.filter((config) => config.index < from);
   if (s.lead === null) return;
   if (s.lead.readyIndex >= from) {
-    becomeFollower(turn, s.hard.term, null, "the log has no room for the first entry of the term");
+    becomeFollower(turn, s.hard.term, null, "the log has no space for the first entry of the term");
     return;
   }
   if (s.lead.changeTicket !== null) {

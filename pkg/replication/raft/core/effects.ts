@@ -6,9 +6,9 @@ import type { TermRun } from "../../progress/index.js";
 import type { RaftMessage } from "../messages.js";
 import type { ConfigEntry } from "./membership.js";
 
-/** What an operator may ask of the membership. One at a time; each goes through the log. */
+/** A membership change requested by an operator. Changes go through the log one at a time. */
 export type MemberChange =
-  /** Joins as a learner; `voter`: the leader promotes it by itself once it has caught up. */
+  /** Adds a learner. With `voter`, the leader promotes it automatically once it has caught up. */
   | {
       readonly kind: "add";
       readonly id: NodeId;
@@ -22,7 +22,7 @@ export type MemberChange =
 
 type Shared<Kind extends Input["kind"]> = Extract<Input, { kind: Kind }>;
 
-/** What may happen to the raft core. */
+/** The inputs of the Raft core. */
 export type RaftInput =
   | Shared<
       | "propose"
@@ -35,8 +35,9 @@ export type RaftInput =
       | "stop"
     >
   /**
-   * What the disk held at start. `terms`: runs of equal term from `base` on; `configs`: the newest
-   * membership at or below `base` and every `config` entry above it, ascending.
+   * The state found on disk at startup. `terms` lists the runs of equal term from `base` on.
+   * `configs` holds the newest membership at or below `base` and every later `config` entry, in
+   * ascending order.
    */
   | {
       readonly kind: "recovered";
@@ -47,25 +48,25 @@ export type RaftInput =
       readonly terms: readonly TermRun[];
       readonly configs: readonly ConfigEntry[];
     }
-  /** One tick of the driver's timer went by. Ticks never come in bursts: late ones are dropped. */
+  /** One tick of the driver's timer. Late ticks are dropped, so ticks never arrive in bursts. */
   | { readonly kind: "tick" }
   /**
-   * The loop stood still for longer than a tick may last. Comes before whatever is handled after
-   * the gap, so that nothing is answered under a lease that ran out meanwhile.
+   * The event loop was blocked for too long. Delivered before any other input after the stall, so
+   * that no read is served under a lease that expired during it.
    */
   | { readonly kind: "stalled" }
   | { readonly kind: "message"; readonly from: NodeId; readonly body: RaftMessage }
   | EntriesSent
-  /** A message to that peer could not be sent or its link broke. */
+  /** A send to the peer failed, or its connection broke. */
   | { readonly kind: "unreachable"; readonly peer: NodeId }
-  /** The transfer asked for by `send_snapshot` ended; `position` null: it failed. */
+  /** The transfer started by `send_snapshot` ended. `position` is null if it failed. */
   | {
       readonly kind: "snapshot_sent";
       readonly to: NodeId;
       readonly term: Term;
       readonly position: Position | null;
     }
-  /** A whole, checked snapshot lies ready; `config` is the membership at its position. */
+  /** A complete, verified snapshot is staged. `config` is the membership at its position. */
   | {
       readonly kind: "snapshot_received";
       readonly from: NodeId;
@@ -73,15 +74,15 @@ export type RaftInput =
       readonly position: Position;
       readonly config: ConfigEntry;
     }
-  /** The `install` is done and durable: state machine, log base and membership. */
+  /** The `install` effect is complete: state machine, log base and membership are durable. */
   | { readonly kind: "installed"; readonly position: Position }
-  /** The log was cut; its base is now here. */
+  /** The log was compacted up to `base`. */
   | { readonly kind: "compacted"; readonly base: Position }
   | { readonly kind: "read"; readonly ticket: number; readonly level: "LEADER" | "QUORUM" }
   | { readonly kind: "change_members"; readonly ticket: number; readonly change: MemberChange }
-  /** Hands leadership to `target`, or to the best follower. */
+  /** Transfers leadership to `target`, or to the best follower if null. */
   | { readonly kind: "transfer"; readonly ticket: number; readonly target: NodeId | null }
-  /** Gives leadership up, with a hand-over if there is somebody to take it. */
+  /** Steps down by transferring leadership to the best follower. */
   | { readonly kind: "step_down"; readonly ticket: number };
 
 export type RaftNote =
@@ -107,14 +108,14 @@ export type RaftNote =
   | "stopping";
 
 /**
- * What the raft core asks for, in list order: persist (at most one a step), then send, then apply,
- * then answer.
+ * The effects of the Raft core. The driver executes them in list order: persist (at most one per
+ * step), send, apply, respond.
  */
 export type RaftEffect =
   | Extract<Effect, { kind: "persist" | "apply" | "answer" | "refuse" }>
   | { readonly kind: "send"; readonly to: NodeId; readonly body: RaftMessage }
   | SendEntries
-  /** Send a snapshot at or above `minIndex`; answer with `snapshot_sent`. */
+  /** Send a snapshot at or above `minIndex`, then report `snapshot_sent`. */
   | {
       readonly kind: "send_snapshot";
       readonly to: NodeId;
@@ -122,8 +123,9 @@ export type RaftEffect =
       readonly minIndex: LogIndex;
     }
   /**
-   * Replace the state machine by the received snapshot. `keepTail`: the log goes on beyond it and
-   * matches, so only its prefix is dropped; otherwise the log starts afresh. Then `installed`.
+   * Restore the state machine from the received snapshot, then report `installed`. With `keepTail`,
+   * the log matches the snapshot and extends past it, so only its prefix is dropped; otherwise the
+   * log is reset.
    */
   | {
       readonly kind: "install";
@@ -131,17 +133,17 @@ export type RaftEffect =
       readonly config: ConfigEntry;
       readonly keepTail: boolean;
     }
-  /** The received snapshot is of no use: drop it. */
+  /** Discard the received snapshot, which is not needed. */
   | { readonly kind: "discard_snapshot"; readonly position: Position }
-  /** A read may be answered from this node's state: it has reached `index`. */
+  /** The local state has reached `index`, so the read can be served. */
   | { readonly kind: "read_ready"; readonly ticket: number; readonly index: LogIndex }
-  /** A change of membership, transfer or step-down has happened. */
+  /** A membership change, leadership transfer or step-down has completed. */
   | {
       readonly kind: "done";
       readonly ticket: number;
       readonly index: LogIndex;
       readonly term: Term;
-      /** Who was asked to take over. */
+      /** The target of the leadership transfer. */
       readonly successor?: NodeId;
     }
   | { readonly kind: "note"; readonly event: RaftNote; readonly reason: string };

@@ -28,7 +28,10 @@ function verdict(lab: Lab, from: string, to: string, request: RaftMessage) {
   return letter?.body.kind === "vote_response" ? letter.body : undefined;
 }
 
-/** How often the most eager node asked for votes until one leads; letters take up to two ticks. */
+/**
+ * Returns the most pre-vote rounds any node ran before a leader emerged. Messages take 1 or 2
+ * ticks.
+ */
 function roundsUntilLed(count: number, random: SeededRandom): number {
   const ids = Array.from({ length: count }, (_, at) => `n${at + 1}`);
   const lab = new Lab(ids);
@@ -60,7 +63,7 @@ function roundsUntilLed(count: number, random: SeededRandom): number {
 }
 
 describe("raft core: elections", () => {
-  it("RA-9 a quorum of votes makes a leader, whose term begins with an entry of its own", () => {
+  it("RA-9 a quorum of votes elects a leader, which appends an entry in its new term", () => {
     const lab = trio();
     lab.elect("n1");
     const { role, hard, lead } = lab.node("n1").state;
@@ -69,7 +72,7 @@ describe("raft core: elections", () => {
     expect(hard.commit).toBe(lead?.readyIndex);
   });
 
-  it("RA-2 a vote leaves only after it is durable (FC-002)", () => {
+  it("RA-2 a vote is sent only after it is durable (FC-002)", () => {
     const lab = trio();
     const voter = lab.node("n2");
     voter.state = { ...voter.state, sinceLeader: ELECTION };
@@ -79,7 +82,7 @@ describe("raft core: elections", () => {
     expect(lab.letters.map(({ body }) => body)).toMatchObject([{ granted: true }]);
   });
 
-  it("RA-2 a candidate asks nobody, and does not count itself, before its vote is durable", () => {
+  it("RA-2 a candidate neither requests votes nor counts its own until that vote is durable", () => {
     const lab = new Lab(["n1"]);
     const node = lab.boot("n1", []);
     node.syncs = false;
@@ -94,14 +97,14 @@ describe("raft core: elections", () => {
     ["the same term, but shorter", { lastIndex: at(2), lastTerm: inTerm(3) }, "behind"],
     ["the same log", { lastIndex: at(3), lastTerm: inTerm(3) }, null],
     ["a newer term, though shorter", { lastIndex: at(2), lastTerm: inTerm(4) }, null],
-  ])("RA-3 freshness: %s (FC-005)", (_, last, refusal) => {
+  ])("RA-3 election restriction: %s (FC-005)", (_, last, refusal) => {
     const lab = trio({ n2: [3, 3] });
     const voter = lab.node("n2");
     voter.state = { ...voter.state, sinceLeader: ELECTION };
     expect(verdict(lab, "n1", "n2", ask(last))?.refusal).toBe(refusal);
   });
 
-  it("RA-4 one vote a term, also after following a leader of that term (FC-003)", () => {
+  it("RA-4 grants one vote per term, even after following that term's leader (FC-003)", () => {
     const lab = trio();
     const voter = lab.node("n2");
     voter.state = { ...voter.state, sinceLeader: ELECTION };
@@ -111,7 +114,7 @@ describe("raft core: elections", () => {
     expect(voter.state.hard.votedFor).toBe("n1");
   });
 
-  it("RA-5 a node that comes back disturbs no leader and keeps its term (FC-020)", () => {
+  it("RA-5 a rejoining node neither disrupts the leader nor raises its term (FC-020)", () => {
     const lab = trio();
     lab.elect("n1");
     lab.isolate("n3");
@@ -125,7 +128,7 @@ describe("raft core: elections", () => {
     expect(lab.node("n3").state).toMatchObject({ leader: "n1", hard: { term } });
   });
 
-  it("RA-5 a voter that heard a leader takes no new term from a candidate, unless the leader asked", () => {
+  it("RA-5 a voter with a live leader ignores a candidate's term, except in a leadership transfer", () => {
     const lab = trio();
     lab.elect("n1");
     const { term } = lab.node("n2").state.hard;
@@ -135,7 +138,7 @@ describe("raft core: elections", () => {
     expect(verdict(lab, "n3", "n2", asked)?.granted).toBe(true);
   });
 
-  it("RA-5 a restarted voter is loyal to whom it may have heard", () => {
+  it("RA-5 leader stickiness holds for one election timeout after a restart", () => {
     const lab = trio({ n2: [1] });
     expect(verdict(lab, "n1", "n2", ask({ preVote: true }))?.refusal).toBe("loyal");
     lab.input("n2", { kind: "tick" });
@@ -145,7 +148,7 @@ describe("raft core: elections", () => {
     expect(verdict(lab, "n1", "n2", ask({ preVote: true }))?.granted).toBe(true);
   });
 
-  it("RA-3 only a granted vote restarts the voter's timer (FC-022)", () => {
+  it("RA-3 only a granted vote resets the election timer (FC-022)", () => {
     const lab = trio({ n2: [3] });
     const voter = lab.node("n2");
     voter.state = {
@@ -161,7 +164,7 @@ describe("raft core: elections", () => {
   });
 
   it.each([3, 5])(
-    "RA-3 of %i nodes that all lose their leader at once, one leads within 5 rounds (FC-023)",
+    "RA-3 %i nodes that lose their leader at once elect a new one within 5 rounds (FC-023)",
     (count) => {
       const random = seededRandom(`rounds of ${count}`);
       const rounds = Array.from({ length: 200 }, () => roundsUntilLed(count, random));
@@ -170,7 +173,7 @@ describe("raft core: elections", () => {
     },
   );
 
-  it("RA-3 a node waits anew for another time after each attempt (FC-023)", () => {
+  it("RA-3 randomizes the election timeout on each attempt (FC-023)", () => {
     const waits = (id: string) => {
       const lab = new Lab(["n1", "n2", "n3"]);
       const node = lab.boot(id, []);
@@ -185,7 +188,7 @@ describe("raft core: elections", () => {
     expect(waits("n1")).not.toEqual(waits("n2"));
   });
 
-  it("RA-10 grants of an older campaign do not elect (FC-010)", () => {
+  it("RA-10 ignores votes from an earlier campaign (FC-010)", () => {
     const lab = trio();
     const node = lab.node("n1");
     lab.isolate("n1");
@@ -201,7 +204,7 @@ describe("raft core: elections", () => {
     expect(node.state.role).toBe("candidate");
   });
 
-  it("RA-18 votes from another disk do not count (FC-071)", () => {
+  it("RA-18 ignores votes from an unknown disk id (FC-071)", () => {
     const lab = trio();
     lab.cut.add("n3>n1");
     lab.node("n2").state = { ...lab.node("n2").state, sinceLeader: ELECTION };
@@ -211,7 +214,7 @@ describe("raft core: elections", () => {
     expect(lab.node("n1").state.role).toBe("precandidate");
   });
 
-  it("RA-23 a leader that hears no quorum steps down; what waited is unknown (FC-021)", () => {
+  it("RA-23 a leader without quorum contact steps down; pending writes are indeterminate (FC-021)", () => {
     const lab = trio();
     lab.elect("n1");
     lab.isolate("n1", "in");
@@ -223,7 +226,7 @@ describe("raft core: elections", () => {
     ]);
   });
 
-  it("RA-23 a leader whose disk stands still steps down (FC-024)", () => {
+  it("RA-23 a leader with a stalled disk steps down (FC-024)", () => {
     const lab = trio();
     lab.elect("n1");
     lab.node("n1").syncs = false;
@@ -232,7 +235,7 @@ describe("raft core: elections", () => {
     expect(lab.node("n1").state.role).toBe("follower");
   });
 
-  it("RA-18 founders that start in any order found one cluster (FC-033)", () => {
+  it("RA-18 initial voters bootstrap one cluster in any start order (FC-033)", () => {
     const lab = new Lab(["n1", "n2", "n3"]);
     for (const id of ["n3", "n1", "n2"]) lab.start(lab.options(id, { bootstrap: true }), []);
     lab.tick(["n1", "n2", "n3"], 4 * ELECTION);
@@ -242,7 +245,7 @@ describe("raft core: elections", () => {
     expect(disks).toEqual(["n1-disk", "n2-disk", "n3-disk"]);
   });
 
-  it("RA-18 a wiped founder does not found again over an existing cluster", () => {
+  it("RA-18 a wiped initial voter does not bootstrap over an existing cluster", () => {
     const lab = trio({ n1: [2, 2], n3: [2, 2] });
     const wiped = lab.start(lab.options("n2", { bootstrap: true, disk: "n2-other" }), []);
     lab.tick(["n2"], 4 * ELECTION);

@@ -23,13 +23,13 @@ import {
   type Turn,
 } from "./turn.js";
 
-/** RA-3, RA-18, RA-22: who may ask for votes. */
+/** RA-3, RA-18, RA-22: whether this node is eligible to campaign. */
 export function mayCampaign(turn: Turn): boolean {
   const { s, options } = turn;
   if (s.phase !== "ready" || s.quiet || s.lost || s.installing !== null) return false;
   const oldest = s.persists[0];
   if (oldest !== undefined && s.now - oldest.at >= options.ticks.electionTicks) return false;
-  // A membership that leaves this node out and is not committed may need it as a leader once more.
+  // A node removed by an uncommitted configuration may be needed as leader to commit it.
   const since = committedConfig(s)?.index ?? 0;
   const inForce = s.configs.filter((config) => config.index >= since);
   if (inForce.some((one) => isVoter(one.membership, options.id, options.disk))) return true;
@@ -37,7 +37,7 @@ export function mayCampaign(turn: Turn): boolean {
   return options.bootstrap && isFresh(s) && founder !== undefined && founder.disk === null;
 }
 
-/** Nobody leads, as far as this node knows, for longer than it waits (section 5.2). */
+/** Starts a pre-vote after an election timeout without leader contact (Raft paper, section 5.2). */
 export function onElectionTimeout(turn: Turn): void {
   const { s } = turn;
   restartElectionTimer(turn);
@@ -45,10 +45,11 @@ export function onElectionTimeout(turn: Turn): void {
     becomeFollower(turn, s.hard.term, null, "no leader was heard");
   }
   if (mayCampaign(turn)) startPreVote(turn);
-  else if (s.role === "precandidate") becomeFollower(turn, s.hard.term, null, "may not lead");
+  else if (s.role === "precandidate")
+    becomeFollower(turn, s.hard.term, null, "not eligible to campaign");
 }
 
-/** RA-5: first ask whether it could win, and disturb nobody. */
+/** RA-5: the pre-vote checks that this node could win, without changing any node's term. */
 function startPreVote(turn: Turn): void {
   const { s } = turn;
   s.role = "precandidate";
@@ -59,18 +60,20 @@ function startPreVote(turn: Turn): void {
   countOwnVote(turn);
 }
 
-/** The real campaign: a new term and the own vote, durable before anybody is asked (RA-2). */
+/**
+ * RA-2: starts the real election. The new term and own vote are durable before requests are sent.
+ */
 function startVote(turn: Turn, handedOver: boolean): void {
   const { s, options } = turn;
   s.role = "candidate";
   s.leader = null;
-  endForwarded(turn, "this node campaigns");
+  endForwarded(turn, "this node started an election");
   s.votes = new Map();
   s.handedOver = handedOver;
   setTerm(turn, (s.hard.term + 1) as Term);
   setVote(turn, options.id);
   restartElectionTimer(turn);
-  note(turn, "became_candidate", handedOver ? "the leader hands over" : "no leader was heard");
+  note(turn, "became_candidate", handedOver ? "leadership transfer" : "no leader was heard");
   askForVotes(turn, false);
 }
 
@@ -93,7 +96,7 @@ function askForVotes(turn: Turn, preVote: boolean): void {
   }
 }
 
-/** RA-2: the own vote counts like any other, once it is durable. */
+/** RA-2: counts the candidate's own vote once it is durable. */
 export function countOwnVote(turn: Turn): void {
   const { s, options } = turn;
   if (s.role === "candidate" && s.persists.some((one) => one.promise)) return;
@@ -107,7 +110,8 @@ export function onVoteRequest(turn: Turn, from: NodeId, request: VoteRequest): v
   const { s } = turn;
   const blocked = blockedBy(turn, from, request);
   if (blocked !== null) {
-    // A term asked for against loyalty is not even looked at, or it would depose the leader.
+    // Under leader stickiness the request's term is ignored, because adopting it would depose the
+    // leader.
     if (blocked !== "loyal" || request.preVote) answerVote(turn, from, request, blocked);
     return;
   }
@@ -128,7 +132,7 @@ export function onVoteRequest(turn: Turn, from: NodeId, request: VoteRequest): v
   answerVote(turn, from, request, refusal);
 }
 
-/** Reasons to refuse that do not depend on the term, so that the term is not taken over either. */
+/** Returns the rejections that apply regardless of term. In these cases the term is not adopted. */
 function blockedBy(turn: Turn, from: NodeId, request: VoteRequest): VoteRefusal | null {
   const { s, options, rules } = turn;
   const committed = committedConfig(s);
@@ -181,15 +185,15 @@ function answerVote(
 export function onVoteResponse(turn: Turn, from: NodeId, answer: VoteResponse): void {
   const { s, rules } = turn;
   if (answer.term > s.hard.term && !answer.granted) {
-    becomeFollower(turn, answer.term, null, `${from} knows a newer term`);
+    becomeFollower(turn, answer.term, null, `${from} has a newer term`);
     return;
   }
   const asked = s.role === "precandidate" ? s.hard.term + 1 : s.hard.term;
   if (!rules.answersThisTerm(answer.forTerm, asked as Term)) return;
   if (s.role !== (answer.preVote ? "precandidate" : "candidate")) return;
   if (answer.refusal === "removed" || (answer.refusal === "founded" && isFresh(s))) {
-    const why = answer.refusal === "removed" ? "no longer a member" : "the cluster exists already";
-    becomeQuiet(turn, `${from} says: ${why}`);
+    const why = answer.refusal === "removed" ? "no longer a member" : "the cluster already exists";
+    becomeQuiet(turn, `${from} reports: ${why}`);
     becomeFollower(turn, s.hard.term, null, why);
     return;
   }
@@ -211,7 +215,12 @@ function tally(turn: Turn): void {
   if (result === "lost") {
     const behind = [...s.votes.values()].some((vote) => vote.refusal === "behind");
     if (behind) s.setbacks = Math.min(s.setbacks + 1, SETBACKS_MAX);
-    becomeFollower(turn, s.hard.term, null, behind ? "others have a newer log" : "not elected");
+    becomeFollower(
+      turn,
+      s.hard.term,
+      null,
+      behind ? "another node has a newer log" : "not elected",
+    );
   }
   if (result !== "won") return;
   if (s.role === "candidate") becomeLeader(turn);
@@ -219,14 +228,17 @@ function tally(turn: Turn): void {
 }
 
 /**
- * RA-18: a founder waits once for the answer of every other, so that a member of an existing
- * cluster can object to a second founding; a founder that cannot be reached does not stop it.
+ * RA-18: the first bootstrap attempt waits for every initial voter, so that a member of an existing
+ * cluster can reject a second bootstrap. Later attempts need only a quorum, so an unreachable node
+ * cannot block startup.
  */
 function isFoundingHeard(state: RaftState, voters: readonly Member[]): boolean {
   return state.foundingTries > 1 || voters.every((member) => state.votes.has(member.id));
 }
 
-/** The leader asks this node to take over (dissertation, section 3.10). */
+/**
+ * Campaigns immediately as the target of a leadership transfer (Raft dissertation, section 3.10).
+ */
 export function onTimeoutNow(turn: Turn, from: NodeId, message: TimeoutNow): void {
   const { s } = turn;
   if (message.term !== s.hard.term || s.leader !== from || s.role !== "follower") return;

@@ -11,7 +11,9 @@ import { areSound } from "./replication.js";
 import { heardLeader } from "./roles.js";
 import { appendAll, type Turn } from "./turn.js";
 
-/** RA-6, RA-7: entries are taken where they fit, and only a real conflict cuts the log. */
+/**
+ * RA-6, RA-7: appends entries that pass the log consistency check. Only a term conflict truncates.
+ */
 export function onAppend(turn: Turn, from: NodeId, message: Append): void {
   const { s, rules } = turn;
   if (!rules.obeys(message.term, s.hard.term)) {
@@ -19,11 +21,11 @@ export function onAppend(turn: Turn, from: NodeId, message: Append): void {
     return;
   }
   if (s.role === "leader" && message.term === s.hard.term) {
-    note(turn, "message_refused", `${from} claims to lead the term that this node leads`);
+    note(turn, "message_refused", `${from} claims to be leader of the term that this node leads`);
     return;
   }
   if (!areSound(message.entries, message) || message.entries.some(isUnreadable)) {
-    note(turn, "message_refused", `entries of ${from} do not follow each other`);
+    note(turn, "message_refused", `entries from ${from} are out of sequence or malformed`);
     return;
   }
   heardLeader(turn, from, message.term, message.commit);
@@ -65,7 +67,7 @@ function takeEntries(turn: Turn, entries: readonly Entry[], prevIndex: LogIndex)
     cutLog(turn, from);
     s.verified = Math.min(s.verified, from - 1) as LogIndex;
     const configs = s.configs.filter((config) => rules.keepsConfig(config.index, from));
-    // Who watches the members looks at them again whenever the list is another.
+    // Observers compare the array by identity, so replace it only if it changed.
     if (configs.length !== s.configs.length) s.configs = configs;
     note(turn, "tail_replaced", `entries from ${from} on were never committed`);
   }
@@ -74,7 +76,7 @@ function takeEntries(turn: Turn, entries: readonly Entry[], prevIndex: LogIndex)
   return true;
 }
 
-/** RA-7, RA-8: what matches is believed at once and acknowledged when it is durable. */
+/** RA-7, RA-8: marks entries as matched immediately, and acknowledges them once durable. */
 function acknowledge(turn: Turn, upTo: LogIndex, commit: LogIndex): void {
   const { s } = turn;
   const again = upTo <= s.verified;
@@ -86,8 +88,8 @@ function acknowledge(turn: Turn, upTo: LogIndex, commit: LogIndex): void {
 }
 
 /**
- * RA-7: a follower commits what the leader says, as far as its log is the leader's and durable; so
- * the commit it saves never lies beyond its log, whatever the disk loses.
+ * RA-7: advances to the leader's commit index, capped at the matched and durable part of the log.
+ * The persisted commit index therefore never exceeds the log, even after a crash.
  */
 export function followCommit(turn: Turn, leaderCommit: LogIndex): void {
   const { s, rules } = turn;
@@ -95,7 +97,7 @@ export function followCommit(turn: Turn, leaderCommit: LogIndex): void {
   setCommit(turn, Math.min(s.durable, rules.commitBound(s.told, s.verified)) as LogIndex);
 }
 
-/** RA-8: tells the leader what is durable here, when that is news. */
+/** RA-8: sends the leader the durable match index if it has advanced. */
 export function payAcknowledgement(turn: Turn): void {
   const { s, rules, options } = turn;
   if (!s.ackOwed || s.leader === null || s.role !== "follower") return;
@@ -127,12 +129,12 @@ function reject(turn: Turn, to: NodeId, prevIndex: LogIndex): void {
   });
 }
 
-/** RA-14, RA-25: the leader is there; a follower that lost what it acknowledged learns it here. */
+/** RA-14, RA-25: records leader contact, and detects the loss of acknowledged entries. */
 export function onHeartbeat(turn: Turn, from: NodeId, message: Heartbeat): void {
   const { s, rules, options } = turn;
   if (rules.obeys(message.term, s.hard.term)) {
     if (s.role === "leader" && message.term === s.hard.term) {
-      note(turn, "message_refused", `${from} claims to lead the term that this node leads`);
+      note(turn, "message_refused", `${from} claims to be leader of the term that this node leads`);
       return;
     }
     heardLeader(turn, from, message.term, message.commit);
@@ -165,6 +167,6 @@ function checkIntact(turn: Turn, message: Heartbeat): void {
   note(
     turn,
     "log_lost",
-    `entry ${message.prevIndex} was acknowledged from this disk and is gone; empty the data directory so that the node joins anew`,
+    `entry ${message.prevIndex} was acknowledged from this disk but is missing; empty the data directory so that the node rejoins`,
   );
 }

@@ -23,7 +23,10 @@ interface Disk {
   readonly last: Position;
 }
 
-/** A founder that starts on that disk, and what it writes until it leads or time is up. */
+/**
+ * Starts a bootstrapping node on `disk` and returns what it persists within three election
+ * timeouts.
+ */
 function start(disk: Disk, over: Partial<RaftOptions> = {}) {
   const core = createRaftCore({
     id: id("n1"),
@@ -78,8 +81,8 @@ function start(disk: Disk, over: Partial<RaftOptions> = {}) {
 
 const NOTHING = at(0, 0);
 
-describe("founding over entries that are there", () => {
-  it("RA-32 a founder alone keeps its log, leads in a later term, and commits all of it (FC-161)", () => {
+describe("bootstrap over an existing log", () => {
+  it("RA-32 a sole initial voter keeps its log and commits all of it in a later term (FC-161)", () => {
     const { state, written } = start({ term: 1, base: NOTHING, last: at(7, 1), commit: 4 });
     expect(written.map(({ index, term, kind }) => [index, term, kind])).toEqual([
       [8, 2, "config"],
@@ -93,13 +96,13 @@ describe("founding over entries that are there", () => {
     expect(state).toMatchObject({ role: "leader", applied: 9, hard: { commit: 9 } });
   });
 
-  it("RA-32 a log whose beginning was cut is founded over, too", () => {
+  it("RA-32 bootstraps over a compacted log", () => {
     const { state, written } = start({ term: 1, base: at(5, 1), last: at(7, 1) });
     expect(written[0]).toMatchObject({ index: 8, term: 2, kind: "config" });
     expect(state).toMatchObject({ role: "leader", hard: { commit: 9 } });
   });
 
-  it("RA-32 what was a pair's primary founds over its log; the name in its epoch is no vote (FC-161)", () => {
+  it("RA-32 a former HA primary bootstraps over its log; its epoch owner is not a vote (FC-161)", () => {
     const pair = { term: 4, votedFor: "n1", epoch: 4, base: NOTHING, last: at(7, 4) };
     const { state, written } = start(pair);
     expect(written[0]).toMatchObject({ index: 8, term: 5, kind: "config" });
@@ -108,7 +111,7 @@ describe("founding over entries that are there", () => {
     expect([later.written, later.state.role]).toEqual([[], "follower"]);
   });
 
-  it("RA-32 several founders found nothing over entries of one of them", () => {
+  it("RA-32 does not bootstrap over existing entries with several initial voters", () => {
     const founders = ["n1", "n2", "n3"].map(founder);
     const { state, written, asked } = start(
       { term: 1, base: NOTHING, last: at(7, 1) },
@@ -117,14 +120,14 @@ describe("founding over entries that are there", () => {
     expect([written, asked, state.role]).toEqual([[], [], "follower"]);
   });
 
-  it("RA-32 a node that has voted, or whose log lost what was committed, founds nothing", () => {
+  it("RA-32 does not bootstrap after voting, or after losing committed entries", () => {
     const voted = start({ term: 4, votedFor: "n1", base: NOTHING, last: at(7, 1) });
     expect([voted.written, voted.state.role]).toEqual([[], "follower"]);
     const lost = start({ term: 1, commit: 9, base: NOTHING, last: at(7, 1) });
     expect([lost.written, lost.state.role]).toEqual([[], "follower"]);
   });
 
-  it("RA-18 a directory in which nothing was ever written founds like a new one", () => {
+  it("RA-18 bootstraps an existing but empty data directory like a new one", () => {
     const founders = ["n1", "n2", "n3"].map(founder);
     const { written, asked } = start({ term: 1, base: NOTHING, last: NOTHING }, { founders });
     expect(written).toMatchObject([{ index: 1, term: 1, kind: "config" }]);

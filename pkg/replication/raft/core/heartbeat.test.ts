@@ -17,7 +17,7 @@ const VOTERS = ["n1", "n2", "n3"].map((name) => ({
   disk: `disk-${name}`,
 }));
 
-/** A leader of term 3 whose log begins behind entry 10, and everything that it sends. */
+/** Returns the messages sent by a term 3 leader whose log is compacted up to entry 10. */
 function leaderWithShortLog(): RaftMessage[] {
   const core = createRaftCore({
     id: id("n1"),
@@ -73,7 +73,7 @@ function granted(request: Extract<RaftMessage, { kind: "vote_request" }>): RaftI
 }
 
 describe("heartbeats", () => {
-  it("RA-25 a follower behind the start of the leader's log can read them", () => {
+  it("RA-25 are decodable for a follower that is behind the leader's log base", () => {
     const heartbeats = leaderWithShortLog().filter(({ kind }) => kind === "heartbeat");
     expect(heartbeats.length).toBeGreaterThanOrEqual(2);
     for (const heartbeat of heartbeats) {

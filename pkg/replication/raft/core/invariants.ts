@@ -3,17 +3,20 @@ import { assertLogInvariants } from "../../core/invariants.js";
 import { assertProgress } from "../../progress/index.js";
 import type { RaftState } from "./state.js";
 
-/** @throws InvariantViolation when a state of the core cannot be right */
+/** @throws InvariantViolation if the state is inconsistent */
 export function assertRaftInvariants(s: RaftState): void {
   assertLogInvariants(s);
-  invariant(s.verified <= s.log.last, "what is verified is in the log");
-  invariant((s.role === "leader") === (s.lead !== null), "a leadership belongs to a leader");
+  invariant(s.verified <= s.log.last, "the matched index must be within the log");
+  invariant(
+    (s.role === "leader") === (s.lead !== null),
+    "leader state must exist exactly in the leader role",
+  );
   assertConfigs(s);
   if (s.lead === null) return;
-  invariant(s.lead.readyIndex <= s.log.last, "a leader has an entry of its term");
+  invariant(s.lead.readyIndex <= s.log.last, "a leader must have an entry of its term");
   for (const peer of s.lead.peers.values()) {
     assertProgress(peer.progress);
-    invariant(peer.progress.match <= s.log.last, "nobody holds more than the leader");
+    invariant(peer.progress.match <= s.log.last, "a match index must not exceed the leader's log");
   }
 }
 
@@ -21,8 +24,8 @@ function assertConfigs(s: RaftState): void {
   let previous = -1;
   for (const config of s.configs) {
     invariant(config.index > previous, "memberships ascend");
-    invariant(config.index <= s.log.last, "a membership in force is in the log");
-    invariant(config.membership.voters.length > 0, "somebody has a vote");
+    invariant(config.index <= s.log.last, "a configuration index must be within the log");
+    invariant(config.membership.voters.length > 0, "a configuration must have a voter");
     previous = config.index;
   }
 }

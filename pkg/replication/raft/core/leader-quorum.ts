@@ -4,7 +4,7 @@ import { isVoter } from "./membership.js";
 import type { Peer, RaftState } from "./state.js";
 import { configIndexOf, membershipOf, type Turn } from "./turn.js";
 
-/** The highest value that a quorum of the membership in force has reached (RA-17, RA-18). */
+/** RA-17, RA-18: the highest value reached by a quorum of the current configuration. */
 export function reachedByQuorum(turn: Turn, own: number, of: (peer: Peer) => number): number {
   const { s, options, rules } = turn;
   const { peers } = leadershipOf(turn);
@@ -17,19 +17,19 @@ export function reachedByQuorum(turn: Turn, own: number, of: (peer: Peer) => num
   });
 }
 
-/** Ticks since a quorum was last heard, or since the election. */
+/** Ticks since the last quorum contact or the election, whichever is later. */
 export function quorumSilence(turn: Turn): number {
   const { now } = turn.s;
   const heardAt = reachedByQuorum(turn, now, (peer) => peer.heardAt);
   return now - Math.max(heardAt, leadershipOf(turn).since);
 }
 
-/** RA-23: true while a quorum was heard within one election timeout. */
+/** RA-23 (CheckQuorum): true if a quorum responded within one election timeout. */
 export function hearsQuorum(turn: Turn): boolean {
   return quorumSilence(turn) < turn.options.ticks.electionTicks;
 }
 
-/** RA-15: no other leader can exist yet, whatever the network does. */
+/** RA-15: true while the leader lease guarantees that no other leader can exist. */
 export function holdsLease(turn: Turn): boolean {
   const { s, options, rules } = turn;
   if (s.lead === null) return false;
@@ -44,12 +44,12 @@ export function holdsLease(turn: Turn): boolean {
   });
 }
 
-/** True when that member answered within one election timeout. */
+/** True if the peer responded within one election timeout. */
 export function isActive(state: RaftState, peer: Peer, electionTicks: number): boolean {
   return !peer.lost && peer.disk !== null && state.now - peer.heardAt < electionTicks;
 }
 
-/** The leader was left out by a committed membership. */
+/** True if a committed configuration no longer lists this leader as a voter. */
 export function isLeaderGone(turn: Turn): boolean {
   const { s, options } = turn;
   const membership = membershipOf(s);

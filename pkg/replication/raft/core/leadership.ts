@@ -10,10 +10,10 @@ import { replicateTo } from "./replication.js";
 import { becomeFollower } from "./roles.js";
 import { appendMembership, isFresh, membershipOf, type Turn } from "./turn.js";
 
-/** RA-24: what brought a follower nothing new for so many heartbeats was lost. */
+/** RA-24: in-flight entries count as lost after this many heartbeats without progress. */
 const LOSS_ROUNDS = 3;
 
-/** RA-9: the first entry of the term; of a founder, the membership with the disks that voted. */
+/** RA-9: appends the term's first entry: a no-op or, at bootstrap, the voters' disk ids. */
 export function becomeLeader(turn: Turn): void {
   const { s, options } = turn;
   const founding = isFresh(s);
@@ -51,7 +51,7 @@ export function becomeLeader(turn: Turn): void {
   advanceCommit(turn);
 }
 
-/** Why this node leads now, for history and log. */
+/** Describes why this node became leader, for the failover history and the log. */
 function causeOf(turn: Turn, founding: boolean): string {
   const { handedOver, lastLeader, lastLeaderAt, now, hard } = turn.s;
   if (founding) return "first leader of the cluster";
@@ -68,7 +68,7 @@ function withDisks(membership: Membership, diskOf: (id: NodeId) => string | null
   return { ...membership, voters };
 }
 
-/** One round: every member is asked whether it still follows. */
+/** Starts a new heartbeat round. */
 export function broadcastHeartbeat(turn: Turn): void {
   turn.s.round += 1;
   const { peers } = leadershipOf(turn);
@@ -100,18 +100,18 @@ export function replicateAll(turn: Turn): void {
   for (const id of leadershipOf(turn).peers.keys()) replicateTo(turn, id);
 }
 
-/** RA-14, RA-15, RA-24: the peer followed when the round reached it. */
+/** RA-14, RA-15, RA-24: records that the peer still followed this leader in that round. */
 export function onHeartbeatResponse(turn: Turn, from: NodeId, answer: HeartbeatResponse): void {
   const { s, rules, options } = turn;
   if (answer.term > s.hard.term) {
-    becomeFollower(turn, answer.term, null, `${from} knows a newer term`);
+    becomeFollower(turn, answer.term, null, `${from} has a newer term`);
     return;
   }
   if (s.lead === null || !rules.answersThisTerm(answer.term, s.hard.term)) return;
   const peer = hear(turn, from, answer.disk);
   if (peer === undefined || answer.at > s.now) return;
   if (!answer.intact && !peer.lost) {
-    note(turn, "member_wiped", `${from} lacks entries it acknowledged; it does not count`);
+    note(turn, "member_wiped", `${from} lost entries it acknowledged and is excluded from quorums`);
   }
   const told = answer.matchIndex <= s.log.last ? answer.matchIndex : peer.progress.match;
   const { at, verified } = answer;

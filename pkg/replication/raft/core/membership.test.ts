@@ -27,7 +27,7 @@ function change(lab: Lab, what: MemberChange) {
 const membership = (lab: Lab, id = "n1") => lab.node(id).state.configs.at(-1)?.membership;
 const voters = (lab: Lab, id = "n1") => membership(lab, id)?.voters.map((one) => one.id);
 
-/** A fourth node with an empty log joins. */
+/** Returns a cluster to which a fourth node with an empty log was added. */
 function joined(voter: boolean): Lab {
   const lab = led();
   lab.start(lab.options("n4"), []);
@@ -38,7 +38,7 @@ function joined(voter: boolean): Lab {
 }
 
 describe("raft core: membership", () => {
-  it("RA-26 a new voter learns first, and is promoted once it has caught up (FC-067)", () => {
+  it("RA-26 a new voter joins as a learner and is promoted once it has caught up (FC-067)", () => {
     const lab = led();
     lab.isolate("n4");
     lab.cut.add("n1>n4");
@@ -53,7 +53,7 @@ describe("raft core: membership", () => {
     expect(lab.terms("n4")).toEqual(lab.terms("n1"));
   });
 
-  it("RA-17 a learner that was asked for none has no vote and never counts (FC-068)", () => {
+  it("RA-17 a permanent learner is not promoted and does not count toward quorum (FC-068)", () => {
     const lab = joined(false);
     lab.tick([...IDS, "n4"], 2 * ELECTION);
     expect(voters(lab)).toEqual(IDS);
@@ -65,7 +65,7 @@ describe("raft core: membership", () => {
     expect(lab.answers("n1")).toEqual([]);
   });
 
-  it("RA-17 a joint membership decides with both majorities", () => {
+  it("RA-17 joint consensus requires both majorities", () => {
     const lab = led();
     lab.isolate("n2");
     lab.isolate("n3", "in");
@@ -93,7 +93,7 @@ describe("raft core: membership", () => {
     expect(change(led(), what)).toMatchObject([{ kind: "refuse", code, tickets: [5] }]);
   });
 
-  it("RA-19 a second change is refused while one is under way (FC-063)", () => {
+  it("RA-19 refuses a second change while one is in progress (FC-063)", () => {
     const lab = led();
     lab.isolate("n1");
     lab.input("n1", {
@@ -106,7 +106,7 @@ describe("raft core: membership", () => {
     ]);
   });
 
-  it("RA-19 no change before the leader has committed in its term (FC-062)", () => {
+  it("RA-19 refuses a change until the leader has committed in its term (FC-062)", () => {
     const lab = new Lab(IDS);
     for (const id of IDS) lab.boot(id, []);
     lab.loses = "append";
@@ -116,7 +116,7 @@ describe("raft core: membership", () => {
     ]);
   });
 
-  it("RA-19 the last voter stays, and so does whoever the quorum needs (FC-067, FC-069)", () => {
+  it("RA-19 refuses to remove the last voter or one that the quorum needs (FC-067, FC-069)", () => {
     const alone = new Lab(["n1"]);
     alone.boot("n1", []);
     alone.elect("n1");
@@ -128,7 +128,7 @@ describe("raft core: membership", () => {
     expect(change(lab, { kind: "remove", id: name("n3") })).toMatchObject([{ code: "NO_QUORUM" }]);
   });
 
-  it("RA-20 a membership that is cut gives way to the one before (FC-064)", () => {
+  it("RA-20 reverts to the previous configuration when its entry is truncated (FC-064)", () => {
     const lab = led();
     lab.isolate("n1");
     lab.input("n1", {
@@ -145,7 +145,7 @@ describe("raft core: membership", () => {
     expect(voters(lab)).toEqual(IDS);
   });
 
-  it("RA-20 a node campaigns by the newest membership of its log, applied or not (FC-065)", () => {
+  it("RA-20 campaigns with the newest configuration in the log, even if unapplied (FC-065)", () => {
     const lab = new Lab([...IDS, "n4", "n5"]);
     const all = lab.founders.map((one) => ({ ...one, disk: `${one.id}-disk` }));
     const [old, now] = [all.slice(0, 3), all];
@@ -167,7 +167,7 @@ describe("raft core: membership", () => {
     expect(node.state.role).toBe("leader");
   });
 
-  it("RA-19 a change is an entry of the log, on every member and after a restart (FC-066)", () => {
+  it("RA-19 replicates a change as a log entry that survives a restart (FC-066)", () => {
     const lab = led();
     change(lab, { kind: "add", id: name("n4"), address: "n4:1", voter: false });
     const index = lab.node("n1").state.configs.at(-1)?.index as number;
@@ -182,7 +182,7 @@ describe("raft core: membership", () => {
     expect(before?.learners.map((one) => one.id)).toEqual(["n4"]);
   });
 
-  it("RA-3 a node that does not know of its vote gives it to whoever asks (FC-031)", () => {
+  it("RA-3 a node that is unaware of its promotion still grants votes (FC-031)", () => {
     const lab = joined(false);
     lab.cut.add("n1>n3");
     lab.cut.add("n1>n4");
@@ -207,7 +207,7 @@ describe("raft core: membership", () => {
     expect(membership(lab, "n2")?.outgoing).toEqual([]);
   });
 
-  it("RA-22 a leader that is removed hands over and is quiet (FC-029)", () => {
+  it("RA-22 a removed leader transfers leadership and stops campaigning (FC-029)", () => {
     const lab = led();
     expect(change(lab, { kind: "remove", id: name("n1") })).toMatchObject([{ kind: "done" }]);
     lab.tick(["n2", "n3"], 2);
@@ -218,7 +218,7 @@ describe("raft core: membership", () => {
     expect(lab.node("n1").state.role).toBe("follower");
   });
 
-  it("RA-22 a node removed while away learns of it and stops asking (FC-030, FC-070)", () => {
+  it("RA-22 a node removed while partitioned learns of it and stops campaigning (FC-030, FC-070)", () => {
     const lab = led();
     lab.isolate("n3");
     change(lab, { kind: "remove", id: name("n3") });
@@ -231,7 +231,7 @@ describe("raft core: membership", () => {
     expect(lab.node("n1").state.role).toBe("leader");
   });
 
-  it("RA-26 a voter with a new disk starts again as a learner and gets its vote back (FC-071)", () => {
+  it("RA-26 a voter with a new disk is demoted to learner and then promoted again (FC-071)", () => {
     const lab = led();
     lab.propose("n1", 1, 2);
     lab.deliver();
@@ -255,7 +255,7 @@ describe("raft core: membership", () => {
     expect(lab.terms("n3")).toEqual(lab.terms("n1"));
   });
 
-  it("RA-18 founders write the same bytes, and what was written is read again (FC-072)", () => {
+  it("RA-18 the bootstrap configuration encodes deterministically and round-trips (FC-072)", () => {
     const one = { id: name("n1"), address: "a:1" };
     const two = { id: name("n2"), address: "b:1" };
     const bytes = encodeMembership(foundingMembership([two, one]));
@@ -266,13 +266,13 @@ describe("raft core: membership", () => {
   });
 });
 
-describe("raft core: what is told of a new leader", () => {
+describe("raft core: leader change events", () => {
   const told = (lab: Lab, id: string) =>
     lab
       .node(id)
       .effects.flatMap((one) => (one.kind === "note" ? [`${one.event}: ${one.reason}`] : []));
 
-  it("RA-42 who led before, why it does no more, and how long writes paused", () => {
+  it("RA-42 a new leader reports its predecessor, the cause and the write pause", () => {
     const lab = led();
     lab.input("n1", { kind: "transfer", ticket: 6, target: name("n3") });
     lab.deliver();
@@ -288,7 +288,7 @@ describe("raft core: what is told of a new leader", () => {
     expect(peers.find(({ id }) => id === "n3")).toMatchObject({ isHeard: false });
   });
 
-  it("RA-42 a leader that is one no more says who took over, or who did not answer for how long", () => {
+  it("RA-42 a deposed leader reports its successor, or which peers were silent and for how long", () => {
     const lab = led();
     lab.input("n1", { kind: "transfer", ticket: 6, target: name("n3") });
     lab.deliver();
@@ -301,8 +301,8 @@ describe("raft core: what is told of a new leader", () => {
   });
 });
 
-describe("raft core: handing over", () => {
-  it("RA-40 a leader that no voter could follow does not step down, and says what to do", () => {
+describe("raft core: leadership transfer", () => {
+  it("RA-40 refuses to step down without a successor, and gives a hint", () => {
     const lab = led();
     for (const id of ["n2", "n3"])
       expect(change(lab, { kind: "remove", id: name(id) })).toHaveLength(1);
@@ -318,7 +318,7 @@ describe("raft core: handing over", () => {
     expect(lab.node("n1").state).toMatchObject({ role: "leader", hard: { term } });
   });
 
-  it("RA-41 a member is not added at the address of another", () => {
+  it("RA-41 refuses to add a member at another member's address", () => {
     const lab = led();
     const { address } = membership(lab)?.voters.find(({ id }) => id === "n2") ?? { address: "" };
     const before = membership(lab);
@@ -328,7 +328,7 @@ describe("raft core: handing over", () => {
     expect(membership(lab)).toBe(before);
   });
 
-  it("RA-27 leadership goes to the voter that is named, within a moment", () => {
+  it("RA-27 transfers leadership to the named voter without waiting for a timeout", () => {
     const lab = led();
     lab.input("n1", { kind: "transfer", ticket: 6, target: name("n3") });
     lab.deliver();
@@ -336,7 +336,7 @@ describe("raft core: handing over", () => {
     expect(lab.answers("n1")).toMatchObject([{ kind: "done", ticket: 6 }]);
   });
 
-  it("RA-27 writes are refused meanwhile; a target that does not take over costs no leader (FC-028)", () => {
+  it("RA-27 refuses writes during a transfer, and stays leader if it times out (FC-028)", () => {
     const lab = led();
     lab.cut.add("n1>n3");
     lab.input("n1", { kind: "transfer", ticket: 6, target: name("n3") });
@@ -349,13 +349,13 @@ describe("raft core: handing over", () => {
     expect(lab.answers("n1")).toMatchObject([{ kind: "answer", ticket: 8 }]);
   });
 
-  it("RA-27 nobody but a voter that answers is asked (FC-028)", () => {
+  it("RA-27 refuses a target that is not an active voter (FC-028)", () => {
     const lab = joined(false);
     lab.input("n1", { kind: "transfer", ticket: 6, target: name("n4") });
     expect(lab.answers("n1")).toMatchObject([{ kind: "refuse", code: "INVALID", tickets: [6] }]);
   });
 
-  it("RA-33 a full disk costs the role, not the writes: a voter with room takes over (FC-036)", () => {
+  it("RA-33 a leader with a full disk transfers leadership to a voter with free space (FC-036)", () => {
     const lab = led();
     lab.input("n2", { kind: "disk", low: true });
     lab.tick(IDS, ELECTION);
@@ -367,14 +367,14 @@ describe("raft core: handing over", () => {
     expect(lab.answers("n3")).toMatchObject([{ kind: "answer", ticket: 9 }]);
   });
 
-  it("RA-33 where no disk has room the leader stays", () => {
+  it("RA-33 the leader stays when all disks are full", () => {
     const lab = led();
     for (const id of IDS) lab.input(id, { kind: "disk", low: true });
     lab.tick(IDS, 4 * ELECTION);
     expect(lab.node("n1").state.role).toBe("leader");
   });
 
-  it("RA-27 whoever stops hands over first and takes no more writes", () => {
+  it("RA-27 a stopping leader transfers leadership and refuses further writes", () => {
     const lab = led();
     lab.input("n1", { kind: "stop" });
     lab.deliver();

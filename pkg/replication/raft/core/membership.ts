@@ -1,8 +1,9 @@
 import { type JsonValue, type LogIndex, type NodeId, parseNodeId } from "../../../base/index.js";
 
 /**
- * One member as a quorum knows it: name and disk together. `disk` null: of the founding list and
- * not heard of yet, so nobody can speak for it. The address is where it is, never who it is.
+ * A cluster member. Quorums identify it by `id` and `disk` together; the address is not part of its
+ * identity. `disk` is null for an initial voter that has not responded yet, and such a member
+ * counts only in the bootstrap election.
  */
 export interface Member {
   readonly id: NodeId;
@@ -11,13 +12,13 @@ export interface Member {
 }
 
 export interface Learner extends Member {
-  /** The leader makes it a voter once it has caught up. */
+  /** The leader promotes it to voter once it has caught up. */
   readonly promote: boolean;
 }
 
 /**
- * Who is in the cluster. While `outgoing` is not empty the configuration is joint: decisions need
- * a majority of `voters` and a majority of `outgoing` (raft paper, section 6).
+ * A cluster configuration. While `outgoing` is not empty the cluster is in joint consensus: a
+ * decision needs a majority of `voters` and a majority of `outgoing` (Raft paper, section 6).
  */
 export interface Membership {
   readonly voters: readonly Member[];
@@ -32,14 +33,14 @@ export interface ConfigEntry {
 }
 
 export const NO_MEMBERS: Membership = { voters: [], outgoing: [], learners: [] };
-/** Members of all kinds; a larger membership is refused. */
+/** Maximum number of voters and learners together. */
 export const MEMBERS_MAX = 64;
 
 export function isJoint(membership: Membership): boolean {
   return membership.outgoing.length > 0;
 }
 
-/** Every id once, in a fixed order. */
+/** Returns the distinct member ids in a deterministic order. */
 export function memberIds(membership: Membership): readonly NodeId[] {
   const ids = new Set<NodeId>();
   for (const member of membership.voters) ids.add(member.id);
@@ -55,7 +56,7 @@ export function includes(membership: Membership, id: NodeId): boolean {
   );
 }
 
-/** The member with a vote, in the incoming or the outgoing set. */
+/** Finds a voter in the incoming or the outgoing set. */
 export function findVoter(membership: Membership, id: NodeId): Member | undefined {
   return (
     membership.voters.find((member) => member.id === id) ??
@@ -63,13 +64,13 @@ export function findVoter(membership: Membership, id: NodeId): Member | undefine
   );
 }
 
-/** True when that id, on that disk, has a vote. A disk not yet known counts for nobody else. */
+/** True if this id and disk id identify a voter. An unknown (null) disk id matches only null. */
 export function isVoter(membership: Membership, id: NodeId, disk: string | null): boolean {
   const has = (member: Member) => member.id === id && member.disk === disk;
   return membership.voters.some(has) || membership.outgoing.some(has);
 }
 
-/** The founding list: sorted, disks unknown, so that every founder writes the same bytes. */
+/** The bootstrap configuration. Sorted and without disk ids, so all nodes encode the same bytes. */
 export function foundingMembership(
   founders: readonly { readonly id: NodeId; readonly address: string }[],
 ): Membership {
@@ -80,7 +81,7 @@ export function foundingMembership(
 
 const text = new TextEncoder();
 
-/** The payload of a `config` entry. */
+/** Encodes the payload of a `config` entry. */
 export function encodeMembership(membership: Membership): Uint8Array {
   const member = ({ id, address, disk }: Member) => ({ id, address, disk });
   return text.encode(
@@ -92,7 +93,7 @@ export function encodeMembership(membership: Membership): Uint8Array {
   );
 }
 
-/** @returns undefined when the bytes are not a membership */
+/** @returns undefined if the payload is not a valid membership */
 export function decodeMembership(payload: Uint8Array): Membership | undefined {
   try {
     return toMembership(JSON.parse(new TextDecoder("utf-8", { fatal: true }).decode(payload)));
@@ -101,7 +102,7 @@ export function decodeMembership(payload: Uint8Array): Membership | undefined {
   }
 }
 
-/** @returns undefined when the value is not a membership */
+/** @returns undefined if the value is not a valid membership */
 export function toMembership(value: JsonValue): Membership | undefined {
   if (!isRecord(value)) return undefined;
   const voters = toList(value.voters, toMember);

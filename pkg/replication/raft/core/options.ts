@@ -1,47 +1,48 @@
 import { invariant, type NodeId } from "../../../base/index.js";
 import type { SendingLimits } from "../../core/sending.js";
 
-/** All times of the core, in ticks of the driver's timer. */
+/** The core's timeouts, in ticks of the driver's timer. */
 export interface RaftTicks {
   readonly heartbeatTicks: number;
-  /** Shortest election timeout; the longest is one tick less than half as long again. */
+  /** Minimum election timeout. The randomized timeout is below 1.5 times this value. */
   readonly electionTicks: number;
-  /** How long a leader may answer reads on the word of a quorum. */
+  /** Duration of the leader lease granted by a quorum of heartbeat responses. */
   readonly leaseTicks: number;
-  /** By how many ticks clocks of two nodes may drift apart within one election timeout. */
+  /** Maximum clock drift between two nodes within one election timeout. */
   readonly driftTicks: number;
-  /** A leader whose disk has not finished a sync for this long gives up leadership. */
+  /** A leader steps down when a sync has been pending for this long. */
   readonly diskStallTicks: number;
-  /** A hand-over that takes longer is given up, and the leader goes on. */
+  /** A leadership transfer is aborted after this long. */
   readonly transferTicks: number;
 }
 
 export interface RaftLimits extends SendingLimits {
-  /** Reads waiting for a round or for the state machine. */
+  /** Maximum number of reads waiting for a heartbeat round or for the state machine. */
   readonly readsMax: number;
-  /** Messages waiting for the disk; further ones are lost, as on a network. */
+  /**
+   * Maximum number of messages waiting for a sync. Further ones are dropped, as a network may do.
+   */
   readonly heldMessagesMax: number;
-  /** A learner this close to the end of the log has caught up. */
+  /** A learner within this many entries of the end of the log has caught up. */
   readonly promoteLagEntries: number;
 }
 
-/** What one core is created with. */
 export interface RaftOptions {
   readonly id: NodeId;
-  /** Made with the data directory; a new directory has a new one. */
+  /** The disk id, generated when the data directory is created. */
   readonly disk: string;
-  /** For jitter; different on every node. */
+  /** Seeds the election jitter. Must differ between nodes. */
   readonly seed: number;
-  /** May found the cluster of `founders` when its log is empty. */
+  /** Allows this node to bootstrap the cluster from `initialVoters` when its log is empty. */
   readonly bootstrap: boolean;
   readonly founders: readonly { readonly id: NodeId; readonly address: string }[];
   readonly ticks: RaftTicks;
-  /** Milliseconds of a tick, for what people read; missing: those of the defaults. */
+  /** Tick length in milliseconds, used only in messages. Defaults to that of `DEFAULT_TICKS`. */
   readonly tickMs?: number;
   readonly limits: RaftLimits;
 }
 
-/** With a tick of 10 ms: heartbeat 100 ms, election 1-2 s, lease 500 ms. */
+/** With a 10 ms tick: heartbeat 100 ms, election timeout 1 to 1.5 s, lease 500 ms. */
 export const DEFAULT_TICKS: RaftTicks = {
   heartbeatTicks: 10,
   electionTicks: 100,
@@ -62,29 +63,35 @@ export const DEFAULT_RAFT_LIMITS: RaftLimits = {
   promoteLagEntries: 256,
 };
 
-/** @throws InvariantViolation naming the relation that does not hold */
+/** @throws InvariantViolation naming the violated constraint */
 export function checkRaftOptions(options: RaftOptions): void {
   const { ticks, limits } = options;
   for (const [name, value] of Object.entries({ ...ticks, ...limits })) {
-    invariant(Number.isSafeInteger(value) && value >= 0, `${name} is a whole number from 0`);
+    invariant(Number.isSafeInteger(value) && value >= 0, `${name} must be a non-negative integer`);
   }
-  invariant(ticks.heartbeatTicks > 0, "heartbeatTicks is at least 1");
+  invariant(ticks.heartbeatTicks > 0, "heartbeatTicks must be at least 1");
   invariant(
     ticks.electionTicks >= 2 * ticks.heartbeatTicks + 1,
-    "electionTicks is more than two heartbeats",
+    "electionTicks must exceed two heartbeats",
   );
   invariant(
     ticks.leaseTicks + ticks.driftTicks + 2 <= ticks.electionTicks,
-    "leaseTicks + driftTicks + 2 is at most electionTicks",
+    "leaseTicks + driftTicks + 2 must not exceed electionTicks",
   );
-  invariant(ticks.transferTicks > 0, "transferTicks is at least 1");
+  invariant(ticks.transferTicks > 0, "transferTicks must be at least 1");
   invariant(ticks.diskStallTicks >= ticks.electionTicks, "diskStallTicks >= electionTicks");
-  invariant(limits.inflightMessagesMax > 0, "inflightMessagesMax is at least 1");
-  invariant(limits.inflightBytesMax >= limits.appendBytesMax, "one append fits the window");
-  invariant(limits.appendBytesMax > 0 && limits.readsMax > 0, "limits leave room for one");
-  invariant(options.disk.length > 0, "disk is not empty");
+  invariant(limits.inflightMessagesMax > 0, "inflightMessagesMax must be at least 1");
+  invariant(
+    limits.inflightBytesMax >= limits.appendBytesMax,
+    "inflightBytesMax must be at least appendBytesMax",
+  );
+  invariant(
+    limits.appendBytesMax > 0 && limits.readsMax > 0,
+    "appendBytesMax and readsMax must be positive",
+  );
+  invariant(options.disk.length > 0, "the disk id must not be empty");
   if (!options.bootstrap) return;
   const ids = options.founders.map((founder) => founder.id);
-  invariant(ids.includes(options.id), "a founder is on the list of founders");
-  invariant(new Set(ids).size === ids.length, "every founder is listed once");
+  invariant(ids.includes(options.id), "a bootstrapping node must be an initial voter");
+  invariant(new Set(ids).size === ids.length, "initial voters must be distinct");
 }

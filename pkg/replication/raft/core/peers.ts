@@ -5,7 +5,7 @@ import { memberIds } from "./membership.js";
 import type { Peer } from "./state.js";
 import { membershipOf, type Turn } from "./turn.js";
 
-/** One peer for each other member of the newest membership; those who left are dropped. */
+/** Updates the leader's peer map to match the newest configuration. */
 export function syncPeers(turn: Turn): void {
   const { s, options } = turn;
   const lead = leadershipOf(turn);
@@ -27,7 +27,7 @@ export function syncPeers(turn: Turn): void {
   setLead(turn, { peers });
 }
 
-/** Any answer of this term: the peer is there, on that disk. */
+/** Records a response of the current term. A changed disk id resets the peer's progress. */
 export function hear(turn: Turn, from: NodeId, disk: string): Peer | undefined {
   const { s } = turn;
   const peer = leadershipOf(turn).peers.get(from);
@@ -35,7 +35,7 @@ export function hear(turn: Turn, from: NodeId, disk: string): Peer | undefined {
   if (peer.disk === disk && peer.heardAt === s.now && !peer.cutOff) return peer;
   if (peer.disk === disk) setPeer(turn, from, { heardAt: s.now, cutOff: false });
   else {
-    if (peer.disk !== null) note(turn, "member_wiped", `${from} came back with another disk`);
+    if (peer.disk !== null) note(turn, "member_wiped", `${from} returned with a different disk`);
     const progress = createProgress((s.log.last + 1) as LogIndex);
     setPeer(turn, from, { heardAt: s.now, disk, progress, lost: false, cutOff: false });
   }

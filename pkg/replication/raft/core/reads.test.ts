@@ -15,11 +15,11 @@ const read = (lab: Lab, id: string, level: "LEADER" | "QUORUM") => {
 };
 
 describe("raft core: reads", () => {
-  it("RA-15 a leader answers under its lease without asking anyone", () => {
+  it("RA-15 a leader serves a lease read without sending messages", () => {
     expect(read(led(), "n1", "LEADER")).toMatchObject([{ kind: "read_ready", ticket: 9 }]);
   });
 
-  it("RA-15 the lease ends by itself, counted from when the question left (FC-074)", () => {
+  it("RA-15 the lease expires, measured from when the heartbeat was sent (FC-074)", () => {
     const lab = led();
     lab.isolate("n1");
     lab.tick(["n1"], 6);
@@ -27,7 +27,7 @@ describe("raft core: reads", () => {
     expect(read(lab, "n1", "LEADER")).toEqual([]);
   });
 
-  it("RA-15 a stall ends the lease, and late answers to older questions give none (FC-079, FC-179)", () => {
+  it("RA-15 a stall revokes the lease, and responses to earlier heartbeats do not renew it (FC-079, FC-179)", () => {
     const lab = led();
     lab.letters = [];
     lab.tick(["n1"]);
@@ -42,13 +42,13 @@ describe("raft core: reads", () => {
     expect(lab.answers("n1")).toMatchObject([{ kind: "read_ready" }]);
   });
 
-  it("RA-15 whoever asked a successor to campaign has no lease in that term", () => {
+  it("RA-15 a leadership transfer revokes the lease for the rest of the term", () => {
     const lab = led();
     lab.input("n1", { kind: "transfer", ticket: 1, target: null });
     expect(read(lab, "n1", "LEADER")).toEqual([]);
   });
 
-  it("RA-14 a quorum read waits for a round that began after it, and shares the next (FC-078)", () => {
+  it("RA-14 a quorum read waits for a later heartbeat round; concurrent reads share one (FC-078)", () => {
     const lab = led();
     expect(read(lab, "n1", "QUORUM")).toEqual([]);
     lab.input("n1", { kind: "read", ticket: 10, level: "QUORUM" });
@@ -57,14 +57,14 @@ describe("raft core: reads", () => {
     expect(lab.answers("n1")).toMatchObject([{ ticket: 9 }, { ticket: 10 }, { ticket: 11 }]);
   });
 
-  it("RA-14 a follower asks the leader", () => {
+  it("RA-14 a follower gets the read index from the leader", () => {
     const lab = led();
     expect(read(lab, "n2", "QUORUM")).toEqual([]);
     lab.deliver();
     expect(lab.answers("n2")).toMatchObject([{ kind: "read_ready", ticket: 9 }]);
   });
 
-  it("RA-14 a question without an answer is an error, never an old value (FC-077)", () => {
+  it("RA-14 an unanswered ReadIndex request fails instead of returning stale data (FC-077)", () => {
     const lab = led();
     lab.isolate("n2");
     lab.node("n2").state = { ...lab.node("n2").state, electionTimeout: 2 * ELECTION };
@@ -73,7 +73,7 @@ describe("raft core: reads", () => {
     expect(lab.answers("n2")).toMatchObject([{ kind: "refuse", code: "NO_QUORUM", tickets: [9] }]);
   });
 
-  it("RA-13 a new leader serves nothing before its first commit (FC-019, FC-075)", () => {
+  it("RA-13 a new leader serves no reads or writes before its first commit (FC-019, FC-075)", () => {
     const lab = new Lab(["n1", "n2", "n3"]);
     for (const id of ["n1", "n2", "n3"]) lab.boot(id, []);
     lab.loses = "append";
@@ -89,7 +89,7 @@ describe("raft core: reads", () => {
     expect(lab.answers("n1")).toMatchObject([{ kind: "read_ready", ticket: 9 }]);
   });
 
-  it("RA-16 a confirmed read waits until this node has applied its index (FC-076)", () => {
+  it("RA-16 a confirmed read waits until its read index is applied locally (FC-076)", () => {
     const lab = led();
     const node = lab.node("n2");
     const position = { index: at(0), term: inTerm(0) };
@@ -101,7 +101,7 @@ describe("raft core: reads", () => {
     expect(lab.answers("n2")).toMatchObject([{ kind: "read_ready", index: node.state.applied }]);
   });
 
-  it("RA-12 reads and changes that wait for a leadership end with it", () => {
+  it("RA-12 pending reads fail when leadership is lost", () => {
     const lab = led();
     lab.isolate("n1");
     read(lab, "n1", "QUORUM");

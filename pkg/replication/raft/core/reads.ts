@@ -10,7 +10,7 @@ import type { Turn } from "./turn.js";
 
 type Of<Kind extends RaftInput["kind"]> = Extract<RaftInput, { kind: Kind }>;
 
-/** RA-13 to RA-16: a read waits for proof that no newer write was answered elsewhere. */
+/** RA-13 to RA-16: serves a linearizable read, using the leader lease or the ReadIndex protocol. */
 export function onRead(turn: Turn, input: Of<"read">): void {
   const { s, options, rules } = turn;
   const { ticket, level } = input;
@@ -20,7 +20,7 @@ export function onRead(turn: Turn, input: Of<"read">): void {
     return;
   }
   if (readsOf(turn) >= options.limits.readsMax) {
-    refuse(turn, [ticket], "OVERLOADED", `${options.limits.readsMax} reads are waiting already`);
+    refuse(turn, [ticket], "OVERLOADED", `${options.limits.readsMax} reads are already waiting`);
     return;
   }
   if (s.lead !== null) {
@@ -63,7 +63,7 @@ function queueRead(turn: Turn, reader: Reader): void {
   startReadRound(turn);
 }
 
-/** RA-14: one round at a time; what comes meanwhile shares the next, which begins after it came. */
+/** RA-14: runs one round at a time. Reads that arrive during a round share the next one. */
 export function startReadRound(turn: Turn): void {
   const { s, rules } = turn;
   const { lead } = s;
@@ -93,7 +93,7 @@ function answerFollower(turn: Turn, to: NodeId, id: number, index: LogIndex | nu
   send(turn, to, { kind: "read_index_response", term: turn.s.hard.term, id, index });
 }
 
-/** A follower asks on behalf of its own readers; one question at a time. */
+/** Sends one ReadIndex request for all queued follower reads. At most one is in flight. */
 export function forwardReads(turn: Turn): void {
   const { s, options } = turn;
   if (s.forwarded !== null || s.queuedForwards.length === 0 || s.leader === null) return;
@@ -113,14 +113,14 @@ export function onReadIndex(turn: Turn, from: NodeId, message: ReadIndex): void 
   }
 }
 
-/** RA-14: an answer belongs to one question, leader and term, or to nothing. */
+/** RA-14: accepts a response only if its request id, leader and term all match. */
 export function onReadIndexResponse(turn: Turn, from: NodeId, answer: ReadIndexResponse): void {
   const { s } = turn;
   const { forwarded } = s;
   if (forwarded === null || forwarded.id !== answer.id || from !== s.leader) return;
   s.forwarded = null;
   if (answer.index === null || answer.term !== s.hard.term) {
-    refuse(turn, forwarded.tickets, "NO_LEADER", `${from} could not confirm that it leads`);
+    refuse(turn, forwarded.tickets, "NO_LEADER", `${from} could not confirm its leadership`);
   } else {
     followCommit(turn, answer.index);
     for (const ticket of forwarded.tickets) readyAt(turn, ticket, answer.index);
@@ -128,7 +128,7 @@ export function onReadIndexResponse(turn: Turn, from: NodeId, answer: ReadIndexR
   forwardReads(turn);
 }
 
-/** FC-077: a question without an answer is an error, never an old value. */
+/** FC-077: fails the reads of a timed-out ReadIndex request instead of serving stale data. */
 export function expireForwarded(turn: Turn): void {
   const { s } = turn;
   if (s.forwarded === null || s.now < s.forwarded.deadline) return;

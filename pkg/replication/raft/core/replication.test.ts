@@ -26,7 +26,7 @@ const entry = (index: number, term: number) => ({
 });
 
 describe("raft core: replication", () => {
-  it("RA-12 a write is answered once, after a quorum holds it and it was applied", () => {
+  it("RA-12 acknowledges a write once, after it is on a quorum and applied", () => {
     const lab = trio();
     lab.elect("n1");
     lab.cut.add("n1>n3");
@@ -41,7 +41,7 @@ describe("raft core: replication", () => {
     expect(lab.answers("n1")).toEqual([]);
   });
 
-  it("RA-12 a write whose index another entry took is unknown, and never done (FC-012)", () => {
+  it("RA-12 reports an overwritten entry as indeterminate, never as successful (FC-012)", () => {
     const lab = trio();
     lab.elect("n1");
     lab.isolate("n1");
@@ -61,7 +61,7 @@ describe("raft core: replication", () => {
     expect(lab.answers("n2")).toMatchObject([{ kind: "answer", ticket: 8 }]);
   });
 
-  it("RA-12 a write counts in the term it was logged in, or is refused before it is logged (FC-013)", () => {
+  it("RA-12 a write keeps the term of its entry, or is refused before it is appended (FC-013)", () => {
     const lab = trio();
     lab.elect("n1");
     const node = lab.node("n1");
@@ -85,7 +85,7 @@ describe("raft core: replication", () => {
     expect(lab.answers("n1")).toEqual([]);
   });
 
-  it("RA-8 a leader counts itself, and one node is a quorum of one, only after its sync (FC-007, FC-008)", () => {
+  it("RA-8 a leader counts itself only after its sync, even in a single-node cluster (FC-007, FC-008)", () => {
     const lab = new Lab(["n1"]);
     lab.boot("n1", []);
     lab.elect("n1");
@@ -96,7 +96,7 @@ describe("raft core: replication", () => {
     expect(lab.answers("n1")).toMatchObject([{ kind: "answer", ticket: 1 }]);
   });
 
-  it("RA-8 a follower acknowledges after its sync, as far as its sync went (FC-007, FC-009)", () => {
+  it("RA-8 a follower acknowledges only the entries it has synced (FC-007, FC-009)", () => {
     const lab = trio();
     const follower = lab.node("n2");
     lab.message("n1", "n2", append({ entries: [entry(2, 3)] }));
@@ -112,7 +112,7 @@ describe("raft core: replication", () => {
     expect(lab.letters.map(({ body }) => body)).toMatchObject([{ success: true, matchIndex: 3 }]);
   });
 
-  // Figure 7 of the paper; the membership stands at index 1, so everything is one further on.
+  // Figure 7 of the Raft paper. The configuration entry at index 1 shifts all indexes by one.
   const leader = [1, 1, 1, 4, 4, 5, 5, 6, 6, 6];
   it.each([
     ["a: misses one", [1, 1, 1, 4, 4, 5, 5, 6, 6]],
@@ -121,7 +121,7 @@ describe("raft core: replication", () => {
     ["d: a later term too many", [1, 1, 1, 4, 4, 5, 5, 6, 6, 6, 7, 7]],
     ["e: its own tail of term 4", [1, 1, 1, 4, 4, 4, 4]],
     ["f: tails of terms 2 and 3", [1, 1, 1, 2, 2, 2, 3, 3, 3, 3, 3]],
-  ])("RA-7 figure 7, follower %s, ends with the leader's log", (_, terms) => {
+  ])("RA-7 figure 7, follower %s, converges to the leader's log", (_, terms) => {
     const lab = new Lab(["n1", "n2", "n3"]);
     lab.boot("n1", leader, { term: 8 });
     lab.boot("n2", [1]);
@@ -133,7 +133,7 @@ describe("raft core: replication", () => {
     expect(lab.node("n3").state.hard.commit).toBe(lab.node("n1").state.hard.commit);
   });
 
-  it("RA-7 a conflict is backed up by whole terms, not by entries", () => {
+  it("RA-7 backtracks over a conflict by term, not by entry", () => {
     const lab = new Lab(["n1", "n2", "n3"]);
     const old = Array.from({ length: 200 }, () => 2);
     lab.boot("n1", [...Array.from({ length: 200 }, () => 3)], { term: 4 });
@@ -151,7 +151,7 @@ describe("raft core: replication", () => {
     expect(lab.terms("n3")).toEqual(lab.terms("n1"));
   });
 
-  it("RA-9 figure 8: an entry of an older term on a majority is not committed by that (FC-001)", () => {
+  it("RA-9 figure 8: an entry of an older term is not committed by counting replicas (FC-001)", () => {
     const lab = trio({ n1: [2], n2: [2], n3: [2] });
     lab.loses = "append";
     lab.elect("n1");
@@ -173,20 +173,20 @@ describe("raft core: replication", () => {
     expect(node.state.hard.commit).toBe(3);
   });
 
-  it("RA-6 a shorter or doubled message cuts nothing (FC-006)", () => {
+  it("RA-6 a stale or duplicate append does not truncate the log (FC-006)", () => {
     const lab = trio();
     lab.message("n1", "n2", append({ entries: [entry(2, 3), entry(3, 3), entry(4, 3)] }));
     lab.message("n1", "n2", append({ entries: [entry(2, 3)] }));
     expect(lab.terms("n2")).toEqual([1, 3, 3, 3]);
   });
 
-  it("RA-7 the commit is believed no further than what this leader verified (FC-011)", () => {
+  it("RA-7 caps the commit index at the entries matched with this leader (FC-011)", () => {
     const lab = trio({ n2: [2, 2, 2] });
     lab.message("n1", "n2", append({ commit: at(4) }));
     expect(lab.node("n2").state.hard.commit).toBe(1);
   });
 
-  it("RA-11 only what is committed and durable here is applied, one apply at a time (FC-014)", () => {
+  it("RA-11 applies only committed, locally durable entries, one batch at a time (FC-014)", () => {
     const lab = trio();
     const follower = lab.node("n2");
     follower.syncs = false;
@@ -201,14 +201,14 @@ describe("raft core: replication", () => {
     expect(follower.core.step(follower.state, { kind: "tick" }).effects).toEqual([]);
   });
 
-  it("RA-6 what is committed is never cut, whoever says so", () => {
+  it("RA-6 never truncates committed entries", () => {
     const lab = trio();
     lab.message("n1", "n2", append({ entries: [entry(2, 3)], commit: at(2) }));
     lab.message("n3", "n2", append({ term: inTerm(9), entries: [entry(2, 9)] }));
     expect(lab.terms("n2")).toEqual([1, 3]);
   });
 
-  it("RA-1 a leader of an older term learns of the newer one (FC-016)", () => {
+  it("RA-1 rejects an append from an older term with the current term (FC-016)", () => {
     const lab = trio({ n2: [5] });
     lab.letters = [];
     lab.message("n1", "n2", append({ entries: [entry(2, 3)] }));
@@ -216,7 +216,7 @@ describe("raft core: replication", () => {
     expect(lab.terms("n2")).toEqual([1, 5]);
   });
 
-  it("RA-10 an acknowledgement of an earlier term does not count (FC-010)", () => {
+  it("RA-10 ignores an acknowledgement from an earlier term (FC-010)", () => {
     const lab = trio();
     lab.elect("n1");
     lab.isolate("n1");
@@ -232,7 +232,7 @@ describe("raft core: replication", () => {
     expect(lab.answers("n1")).toEqual([]);
   });
 
-  it("RA-24 a lost message and a lost acknowledgement are made good by the next rounds (FC-025)", () => {
+  it("RA-24 heartbeats recover from a lost append and a lost acknowledgement (FC-025)", () => {
     const lab = trio();
     lab.elect("n1");
     lab.isolate("n3");
@@ -246,7 +246,7 @@ describe("raft core: replication", () => {
     expect(lab.terms("n3")).toEqual(lab.terms("n1"));
   });
 
-  it("RA-24 an idle follower hears of the commit within two heartbeats (FC-032)", () => {
+  it("RA-24 an idle follower learns the commit index within two heartbeats (FC-032)", () => {
     const lab = trio();
     lab.elect("n1");
     lab.propose("n1", 1);
@@ -255,7 +255,7 @@ describe("raft core: replication", () => {
     expect(lab.node("n3").state.hard.commit).toBe(lab.node("n1").state.hard.commit);
   });
 
-  it("RA-28 a log without room refuses the newest writes and keeps the rest", () => {
+  it("RA-28 a full log refuses the newest writes and keeps the rest", () => {
     const lab = trio();
     lab.elect("n1");
     const node = lab.node("n1");
@@ -269,7 +269,7 @@ describe("raft core: replication", () => {
     expect(node.core.view(node.state).state).toBe("read_only");
   });
 
-  it("RA-25 a follower that lost what it acknowledged says so and votes for nobody (FC-017, FC-042)", () => {
+  it("RA-25 a follower that lost acknowledged entries reports it and stops voting (FC-017, FC-042)", () => {
     const lab = trio();
     lab.elect("n1");
     lab.propose("n1", 1);
@@ -280,7 +280,7 @@ describe("raft core: replication", () => {
     expect(lab.node("n1").state.lead?.peers.get(lab.node("n3").id)?.lost).toBe(true);
   });
 
-  it("RA-21 what was compacted is sent as a snapshot; an old one is ignored (FC-055)", () => {
+  it("RA-21 sends a snapshot for compacted entries, and ignores a stale snapshot (FC-055)", () => {
     const lab = trio();
     lab.elect("n1");
     lab.isolate("n3");
@@ -311,7 +311,7 @@ describe("raft core: replication", () => {
     expect(lab.node("n3").effects.map((effect) => effect.kind)).toContain("discard_snapshot");
   });
 
-  it("RA-1 RA-21 a copy that outlived the crash which took its term brings the term along", () => {
+  it("RA-1 RA-21 adopts the term of a staged snapshot after a crash lost that term", () => {
     const lab = trio();
     const term = inTerm(7);
     const config = lab.node("n1").state.configs[0];

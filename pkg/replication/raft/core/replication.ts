@@ -22,7 +22,7 @@ import type { Turn } from "./turn.js";
 type Of<Kind extends RaftInput["kind"]> = Extract<RaftInput, { kind: Kind }>;
 type Rejection = Extract<AppendResponse, { success: false }>;
 
-/** RA-24: the next entries for one follower, if its window has room and there are any. */
+/** RA-24: sends a follower its next entries, if there are any and its in-flight window allows. */
 export function replicateTo(turn: Turn, to: NodeId): void {
   const { s, options } = turn;
   const peer = leadershipOf(turn).peers.get(to);
@@ -33,10 +33,13 @@ export function replicateTo(turn: Turn, to: NodeId): void {
   if (!askEntries(turn, to, peer.progress)) startSnapshot(turn, to, peer);
 }
 
-/** RA-21: the log no longer holds what the follower needs. */
+/** RA-21: sends a snapshot to a follower whose next entry was compacted. */
 function startSnapshot(turn: Turn, to: NodeId, peer: Peer): void {
   const { s } = turn;
-  invariant(peer.progress.next <= s.log.base.index, "a snapshot is for what was compacted");
+  invariant(
+    peer.progress.next <= s.log.base.index,
+    "a snapshot must only replace compacted entries",
+  );
   const minIndex = s.log.base.index;
   setPeer(turn, to, { progress: toSnapshot(peer.progress, minIndex) });
   turn.effects.push({ kind: "send_snapshot", to, term: s.hard.term, minIndex });
@@ -47,7 +50,9 @@ export function onEntriesSent(turn: Turn, input: EntriesSent): void {
   if (takeSent(turn, input)) replicateTo(turn, input.to);
 }
 
-/** RA-24: what was under way may be lost; it goes on with the next answered round. */
+/**
+ * RA-24: in-flight entries may be lost, so pauses replication until the next heartbeat response.
+ */
 export function onUnreachable(turn: Turn, id: NodeId): void {
   const peer = turn.s.lead?.peers.get(id);
   if (peer === undefined) return;
@@ -66,11 +71,11 @@ export function onSnapshotSent(turn: Turn, input: Of<"snapshot_sent">): void {
   setPeer(turn, input.to, { progress: { ...probe, next, paused: true } });
 }
 
-/** A follower's answer to entries: further, or where its log differs. */
+/** Advances the follower's match index, or backtracks after a rejection. */
 export function onAppendResponse(turn: Turn, from: NodeId, answer: AppendResponse): void {
   const { s, rules } = turn;
   if (answer.term > s.hard.term) {
-    becomeFollower(turn, answer.term, null, `${from} knows a newer term`);
+    becomeFollower(turn, answer.term, null, `${from} has a newer term`);
     return;
   }
   if (s.lead === null || !rules.answersThisTerm(answer.term, s.hard.term)) return;
@@ -88,7 +93,9 @@ export function onAppendResponse(turn: Turn, from: NodeId, answer: AppendRespons
   replicateTo(turn, from);
 }
 
-/** RA-7: back up by whole terms (section 5.3), from the follower's term of the conflict. */
+/**
+ * RA-7: uses the follower's conflict term to backtrack by whole terms (Raft paper, section 5.3).
+ */
 function retryIndex(turn: Turn, answer: Rejection): LogIndex {
   const { log } = turn.s;
   if (answer.conflictTerm === null) return answer.conflictIndex;
@@ -97,7 +104,7 @@ function retryIndex(turn: Turn, answer: Rejection): LogIndex {
   return shared ? ((ours + 1) as LogIndex) : (Math.min(answer.conflictIndex, ours + 1) as LogIndex);
 }
 
-/** The term of each entry follows the one before, none is above the leader's. */
+/** True if indexes are consecutive, and terms never decrease or exceed the leader's term. */
 export function areSound(
   entries: readonly Entry[],
   after: { readonly prevIndex: LogIndex; readonly prevTerm: number; readonly term: number },

@@ -3,18 +3,18 @@ import type { Waiting } from "../../core/state.js";
 import { note, refuse } from "../../core/turn.js";
 import { draw, isFresh, setTerm, type Turn } from "./turn.js";
 
-/** How many lost leaderships and campaigns in a row make the next attempt wait longer. */
+/** Cap on the election backoff, in additional election timeouts. */
 export const SETBACKS_MAX = 2;
 
 /**
- * The paper draws from one to two timeouts (section 9.3). Pre-vote makes a tie cheap, and half of
- * that range brings a new leader sooner.
+ * The Raft paper randomizes between one and two timeouts (section 9.3). Pre-vote makes a split vote
+ * cheap, so half that range is used to elect a leader sooner.
  */
 const ELECTION_JITTER_SHARE = 2;
 
 /**
- * RA-3: waits anew, for a time drawn afresh. Setbacks in a row make it longer, so that a node that
- * keeps losing lets others try first; the bound keeps it available when there is nobody else.
+ * RA-3: resets the election timer to a new random timeout. Consecutive failures add a backoff, so
+ * that other nodes campaign first. The backoff is capped in case no other node can win.
  */
 export function restartElectionTimer(turn: Turn): void {
   const { electionTicks } = turn.options.ticks;
@@ -23,7 +23,9 @@ export function restartElectionTimer(turn: Turn): void {
   turn.s.electionTimeout = electionTicks * (1 + turn.s.setbacks) + jitter;
 }
 
-/** RA-1: follows, in that term, `leader` or nobody yet. Ends a leadership or a campaign. */
+/**
+ * RA-1: becomes a follower in `term`, ending any leadership or campaign. `leader` may be unknown.
+ */
 export function becomeFollower(
   turn: Turn,
   term: Term,
@@ -52,7 +54,7 @@ export function becomeFollower(
   }
 }
 
-/** RA-12: everything that waits for this leadership gets its one answer. */
+/** RA-12: completes every pending request of this leadership exactly once. */
 function endLeadership(turn: Turn, reason: string): void {
   const { s, rules } = turn;
   const { lead } = s;
@@ -87,7 +89,7 @@ function endLeadership(turn: Turn, reason: string): void {
   }
 }
 
-/** Reads that were forwarded, or wait to be, have nobody to answer them any more. */
+/** Fails the follower reads that are queued or in flight to the leader. */
 export function endForwarded(turn: Turn, reason: string): void {
   const { s } = turn;
   if (s.forwarded === null && s.queuedForwards.length === 0) return;
@@ -96,17 +98,17 @@ export function endForwarded(turn: Turn, reason: string): void {
   s.queuedForwards = [];
 }
 
-/** RA-22: no campaign until a leader makes contact; reads that wait for more log get an answer. */
+/** RA-22: stops campaigning until a leader makes contact, and fails reads that wait for entries. */
 export function becomeQuiet(turn: Turn, reason: string): void {
   const { s } = turn;
   s.quiet = true;
   note(turn, "removed", `${reason}; waiting for a leader to make contact`);
   const tickets = s.readyReads.map((read) => read.ticket);
   s.readyReads = [];
-  refuse(turn, tickets, "LAGGING", "this node is cut off from the cluster");
+  refuse(turn, tickets, "LAGGING", "this node is detached from the cluster");
 }
 
-/** A valid word of the leader of this term (section 5.2). */
+/** Records a valid message from the current leader (Raft paper, section 5.2). */
 export function heardLeader(turn: Turn, from: NodeId, term: Term, commit: LogIndex): void {
   const { s } = turn;
   if (term > s.hard.term || s.role !== "follower" || s.leader !== from) {

@@ -3,41 +3,42 @@ import type { Electorate } from "../../quorum/index.js";
 import type { Member, Membership } from "./membership.js";
 
 /**
- * The decisions on which safety rests, one function each, so that each can be read by itself and
- * so that tests can plant a wrong one and see the checkers find it. Production uses `RULES`.
+ * The safety-critical decisions of Raft, one function each. This keeps them easy to review, and
+ * lets mutation tests substitute a wrong rule to prove that the checkers detect it. Production uses
+ * `RULES`.
  */
 export interface Rules {
-  /** RA-3: a candidate's log is at least as new, by last term and then by last index. */
+  /** RA-3: the election restriction. Compares logs by last term, then by last index. */
   upToDate(candidate: Position, own: Position): boolean;
-  /** RA-4: one vote a term. */
+  /** RA-4: at most one vote per term. */
   mayVote(votedFor: NodeId | null, candidate: NodeId): boolean;
-  /** RA-4: the vote is forgotten only when the term grows. */
+  /** RA-4: the vote is cleared only when the term increases. */
   voteAfter(votedFor: NodeId | null, grew: boolean): NodeId | null;
-  /** RA-5: a voter that heard from a leader a moment ago does not vote. */
+  /** RA-5: leader stickiness. A voter with recent leader contact rejects vote requests. */
   isLoyal(sinceLeader: number, electionTicks: number): boolean;
-  /** RA-5: ticks since a leader was heard, as a restarted node must assume. */
+  /** RA-5: the ticks since the last leader contact that a restarted node must assume. */
   heardAtRestart(electionTicks: number): number;
-  /** RA-2: a message that makes or repeats a promise waits until the promise is durable. */
+  /** RA-2: messages are held while a change of term or vote is not yet durable. */
   mustHold(promiseUnderWay: boolean): boolean;
-  /** RA-8: what a follower acknowledges. */
+  /** RA-8: the match index that a follower acknowledges. */
   acknowledged(verified: LogIndex, durable: LogIndex): number;
-  /** RA-8: what a leader counts of itself. */
+  /** RA-8: the leader's own match index. */
   ownMatch(durable: LogIndex, last: LogIndex): LogIndex;
-  /** RA-9: only entries of the leader's own term are committed by counting. */
+  /** RA-9: only entries of the leader's own term are committed by counting replicas. */
   commitsByCounting(entryTerm: Term | undefined, term: Term): boolean;
-  /** RA-7: how far a follower may believe the leader's commit. */
+  /** RA-7: the highest commit index that a follower may adopt. */
   commitBound(leaderCommit: LogIndex, verified: LogIndex): number;
-  /** RA-7: the entry before the new ones is the leader's. */
+  /** RA-7: the log consistency check on the entry that precedes the new ones. */
   fits(ownTerm: Term | undefined, prevTerm: Term): boolean;
-  /** RA-6: where the log is cut, if at all. */
+  /** RA-6: the index from which the log is truncated, or null. */
   cutFrom(firstConflict: LogIndex | null, afterPrev: LogIndex): LogIndex | null;
-  /** RA-1: a leader's word of an older term is not followed. */
+  /** RA-1: a leader's message from an older term is rejected. */
   obeys(messageTerm: Term, term: Term): boolean;
-  /** RA-10: an answer counts only in the term it was given in. */
+  /** RA-10: a response counts only in the term in which it was sent. */
   answersThisTerm(answerTerm: Term, term: Term): boolean;
-  /** RA-17: who decides. */
+  /** RA-17: the voter sets that form quorums. */
   electorate(membership: Membership): Electorate<Member>;
-  /** RA-18: a member's word counts from the disk that the membership names. */
+  /** RA-18: a response counts only if its disk id matches the configuration. */
   speaksFor(member: Member, disk: string | null, founding: boolean): boolean;
   /** RA-19: when the membership may change. */
   mayChange(state: {
@@ -46,28 +47,28 @@ export interface Rules {
     readonly readyIndex: LogIndex;
     readonly joint: boolean;
   }): boolean;
-  /** RA-20: the membership in force is the newest in the log. */
+  /** RA-20: whether a configuration survives a log truncation. */
   keepsConfig(configIndex: LogIndex, cutFrom: LogIndex): boolean;
   /** RA-13: reads wait for the first commit of the term. */
   mayRead(commit: LogIndex, readyIndex: LogIndex): boolean;
-  /** RA-14: a round that began after the read confirms it. */
+  /** RA-14: only a heartbeat round that started after the read confirms it. */
   confirms(answeredRound: number, readRound: number): boolean;
-  /** RA-15: the lease, counted from when the question left. */
+  /** RA-15: the lease is measured from when the heartbeat was sent. */
   leaseHolds(lease: {
     readonly now: number;
     readonly askedAt: number;
     readonly leaseTicks: number;
     readonly forfeited: boolean;
   }): boolean;
-  /** RA-15: answers to questions from before a stall give no lease. */
+  /** RA-15: responses to heartbeats sent before a stall do not grant a lease. */
   leaseFloor(now: number, before: number): number;
-  /** RA-16: a read is answered from a state that has reached its index. */
+  /** RA-16: a read is served only after its read index is applied. */
   hasReached(applied: LogIndex, index: LogIndex): boolean;
-  /** RA-11: only what is committed and durable here is applied. */
+  /** RA-11: only committed, locally durable entries are applied. */
   mayApply(commit: LogIndex, durable: LogIndex): number;
-  /** RA-12: what a lost leadership leaves waiting: writes that are committed already. */
+  /** RA-12: only committed writes stay pending when leadership is lost. */
   keepsWaiting(index: LogIndex, commit: LogIndex): boolean;
-  /** RA-21: only a snapshot beyond the commit is installed. */
+  /** RA-21: only a snapshot beyond the commit index is installed. */
   isNews(snapshot: Position, commit: LogIndex): boolean;
 }
 

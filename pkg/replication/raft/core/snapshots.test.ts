@@ -4,7 +4,7 @@ import { at, inTerm, Lab, type LabNode, name } from "./testing.js";
 
 const IDS = ["n1", "n2", "n3"];
 
-/** Node n3 holds a membership without n2 that was never committed, and one entry after it. */
+/** Gives n3 an uncommitted configuration without n2, followed by one more entry. */
 function follower(): { readonly lab: Lab; readonly node: LabNode } {
   const lab = new Lab(IDS);
   const node = lab.boot("n3", []);
@@ -25,7 +25,7 @@ function follower(): { readonly lab: Lab; readonly node: LabNode } {
   return { lab, node };
 }
 
-/** A copy of that position arrives, whose membership is the founding one unless told. */
+/** Delivers a snapshot at that position, by default with the bootstrap configuration. */
 function receive(lab: Lab, node: LabNode, index: number, term: number, known = 0): void {
   const config = node.state.configs[known];
   if (config === undefined) throw new Error("a membership is known");
@@ -53,8 +53,8 @@ const append = (lab: Lab, prevIndex: number, prevTerm: number) => {
   });
 };
 
-describe("raft core: a copy of the state and the log that was there", () => {
-  it("RA-21 a membership after the copy that was never committed is dropped with its tail (FC-058)", () => {
+describe("raft core: snapshot install over an existing log", () => {
+  it("RA-21 drops an uncommitted configuration together with the discarded tail (FC-058)", () => {
     const { lab, node } = follower();
     receive(lab, node, 9, 5);
     installed(lab, 9, 5);
@@ -63,7 +63,7 @@ describe("raft core: a copy of the state and the log that was there", () => {
     expect(config?.membership.voters.map(({ id }) => id)).toEqual(IDS);
   });
 
-  it("RA-21 a tail of another term at the place of the copy does not stay (FC-061)", () => {
+  it("RA-21 discards the tail if the term at the snapshot index differs (FC-061)", () => {
     const { lab, node } = follower();
     receive(lab, node, 2, 5);
     expect(installs(node)).toMatchObject([{ keepTail: false }]);
@@ -74,7 +74,7 @@ describe("raft core: a copy of the state and the log that was there", () => {
     expect(node.state).toMatchObject({ lost: false, hard: { commit: 3 }, applied: 3 });
   });
 
-  it("RA-21 a tail stays where the entry at the place of the copy has its term (FC-061)", () => {
+  it("RA-21 keeps the tail if the term at the snapshot index matches (FC-061)", () => {
     const { lab, node } = follower();
     receive(lab, node, 2, 3, 1);
     expect(installs(node)).toMatchObject([{ keepTail: true }]);

@@ -9,13 +9,13 @@ import type { Turn } from "./turn.js";
 
 type Of<Kind extends RaftInput["kind"]> = Extract<RaftInput, { kind: Kind }>;
 
-/** RA-21: a whole snapshot is here; it is put in place only if it is ahead of the commit. */
+/** RA-21: installs a fully received snapshot only if it is ahead of the commit index. */
 export function onSnapshotReceived(turn: Turn, input: Of<"snapshot_received">): void {
   const { s, rules } = turn;
   const { position, config } = input;
-  // A staged copy may outlive a crash that took the term in which it was sent.
+  // A staged snapshot can survive a crash that lost the term in which it was sent.
   if (input.term > s.hard.term) {
-    becomeFollower(turn, input.term, null, `${input.from} sent a copy in a newer term`);
+    becomeFollower(turn, input.term, null, `${input.from} sent a snapshot in a newer term`);
   }
   if (!rules.isNews(position, s.hard.commit) || s.installing !== null || s.role !== "follower") {
     turn.effects.push({ kind: "discard_snapshot", position });
@@ -68,18 +68,24 @@ export function onInstalled(turn: Turn, input: Of<"installed">): void {
   });
 }
 
-/** Writes whose entries the snapshot holds: they happened, but their results are not known here. */
+/** Fails pending writes covered by the snapshot, because their results are not known locally. */
 function endOvertaken(turn: Turn, index: LogIndex): void {
   const { s } = turn;
   const kept: Waiting[] = [];
   for (const batch of s.waiting) {
     if (batch.first > index) kept.push(batch);
-    else refuse(turn, batch.tickets, "COMMIT_UNKNOWN", "a snapshot overtook the write");
+    else
+      refuse(
+        turn,
+        batch.tickets,
+        "COMMIT_UNKNOWN",
+        "a snapshot was installed before the write was applied",
+      );
   }
   s.waiting = kept;
 }
 
-/** The driver cut the log; what was there is known only by its last position. */
+/** Moves the log base after the driver has compacted the log. */
 export function onCompacted(turn: Turn, input: Of<"compacted">): void {
   const { s } = turn;
   if (input.base.index > s.applied) return;

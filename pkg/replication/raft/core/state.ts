@@ -12,25 +12,25 @@ export interface Vote {
   readonly disk: string;
 }
 
-/** What a leader knows of one other member. */
+/** The leader's state for one other member. */
 export interface Peer {
   readonly progress: Progress;
-  /** The disk it last answered from. */
+  /** The disk id in its last response. */
   readonly disk: string | null;
-  /** Tick at which it was last heard. */
+  /** Tick of its last response. */
   readonly heardAt: number;
-  /** The newest round it answered, and the leader's tick at which that question left. */
+  /** The newest heartbeat round it acknowledged, and the leader's tick when that round was sent. */
   readonly round: number;
   readonly askedAt: number;
-  /** It lacks what it once acknowledged: nothing of it counts. */
+  /** It lost entries that it had acknowledged, and is excluded from quorums. */
   readonly lost: boolean;
-  /** Its disk has no room for writes. */
+  /** Its disk is too full for writes. */
   readonly full: boolean;
-  /** Its link broke, and it was not heard since: it may come back with another disk. */
+  /** Its connection broke and it has not responded since. It may return with a different disk. */
   readonly cutOff: boolean;
 }
 
-/** Who waits for a read: a caller here, or a follower that forwards for its own callers. */
+/** The origin of a read: a local caller, or a follower's ReadIndex request. */
 export type Reader = { readonly ticket: number } | { readonly from: NodeId; readonly id: number };
 
 export interface ReadRound {
@@ -46,32 +46,32 @@ export interface Transfer {
   readonly asked: boolean;
 }
 
-/** Exists exactly while the role is leader. */
+/** Leader state. Exists exactly while the role is leader. */
 export interface Leadership {
   readonly peers: ReadonlyMap<NodeId, Peer>;
-  /** Index of the first entry of this term; until it is committed the leader serves nobody. */
+  /** Index of the first entry of this term. The leader serves no requests until it is committed. */
   readonly readyIndex: LogIndex;
   /** Tick of the election. */
   readonly since: number;
-  /** Tick at which the leader before was last heard; null where that is not known. */
+  /** Tick of the last contact with the previous leader; null if unknown. */
   readonly pausedSince: number | null;
   readonly heartbeatElapsed: number;
-  /** The commit index that the last round of heartbeats carried. */
+  /** The commit index sent in the last heartbeat round. */
   readonly sentCommit: LogIndex;
-  /** No answer to a question asked before this tick gives a lease. */
+  /** Responses to heartbeats sent before this tick do not grant a lease. */
   readonly leaseFloor: number;
-  /** A successor was asked to campaign in this term; no lease any more. */
+  /** TimeoutNow was sent, which revokes the lease for the rest of the term. */
   readonly leaseForfeited: boolean;
   readonly queuedReads: readonly Reader[];
   readonly readRound: ReadRound | null;
   readonly transfer: Transfer | null;
-  /** Who waits for the change under way. */
+  /** Ticket of the membership change in progress. */
   readonly changeTicket: number | null;
-  /** Left out by the newest membership; told so once that is committed. */
+  /** Members removed by the newest configuration. They are notified once it is committed. */
   readonly leaving: readonly NodeId[];
 }
 
-/** Reads that a follower has asked the leader about. */
+/** The follower reads covered by the ReadIndex request in flight. */
 export interface ForwardedReads {
   readonly id: number;
   readonly deadline: number;
@@ -82,45 +82,51 @@ export interface Installing {
   readonly position: Position;
   readonly config: ConfigEntry;
   readonly keepTail: boolean;
-  /** The effect went out; before that, an apply under way has to end. */
+  /** The `install` effect was emitted. It is deferred until any apply in flight has finished. */
   readonly asked: boolean;
 }
 
-/** `configs` ascend and the first lies at or below `commit` once there is any. */
+/** `configs` is in ascending order. Its first element, if any, is at or below `commit`. */
 export interface RaftState extends LogState<RaftMessage> {
   readonly role: Role;
   readonly random: number;
   readonly leader: NodeId | null;
   readonly configs: readonly ConfigEntry[];
-  /** Up to here the log equals that of `leader` in this term. */
+  /** The log matches that of `leader` up to this index, as verified in this term. */
   readonly verified: LogIndex;
-  /** The highest commit that `leader` told in this term. */
+  /** The highest commit index accepted from `leader` in this term. */
   readonly told: LogIndex;
-  /** The same, also from messages whose entries did not fit or came during a snapshot install. */
+  /** The highest commit index seen from `leader`, even in rejected appends or during an install. */
   readonly leaderCommit: LogIndex;
-  /** Highest match told to `leader` in this term; -1: none. */
+  /** The highest match index sent to `leader` in this term; -1 if none. */
   readonly acked: number;
   readonly ackOwed: boolean;
   readonly electionElapsed: number;
   readonly electionTimeout: number;
   readonly sinceLeader: number;
-  /** Who was heard last as leader, and at which tick; null: nobody since the start. */
+  /**
+   * The last leader that made contact, and the tick at which it did; null if none since startup.
+   */
   readonly lastLeader: NodeId | null;
   readonly lastLeaderAt: number;
   readonly votes: ReadonlyMap<NodeId, Vote>;
-  /** The campaign was asked for by the leader. */
+  /** The campaign was started by a leadership transfer. */
   readonly handedOver: boolean;
-  /** Campaigns of a founder so far; the first waits for everybody's answer. */
+  /** Number of bootstrap campaigns so far. The first one waits for all initial voters. */
   readonly foundingTries: number;
-  /** Told that it is no member: does not campaign until a leader speaks to it. */
+  /**
+   * This node was told that it is not a member. It does not campaign until a leader makes contact.
+   */
   readonly quiet: boolean;
-  /** Leaderships and campaigns lost in a row; each makes the next attempt wait longer. */
+  /** Consecutive lost leaderships and campaigns. Each adds one election timeout of backoff. */
   readonly setbacks: number;
   readonly round: number;
   readonly lead: Leadership | null;
   readonly queuedForwards: readonly number[];
   readonly forwarded: ForwardedReads | null;
-  /** Begins at a random place at every start, so that an answer to a former life fits nothing. */
+  /**
+   * ReadIndex request id. Randomized at startup, so a response from before a restart cannot match.
+   */
   readonly forwardId: number;
   readonly installing: Installing | null;
 }
@@ -157,8 +163,8 @@ export const INITIAL_RAFT_STATE: RaftState = {
 };
 
 /**
- * Field by field, so that all states have one shape: V8 spreads a copy of a copy twenty times
- * slower, and every later look at its fields is slower as well.
+ * Copies field by field so that all states share one hidden class. V8 spreads a copy of a copy 20
+ * times slower, and later property accesses are slower too.
  */
 export function copyState(s: RaftState): RaftState {
   return {

@@ -24,21 +24,21 @@ import { configIndexOf, type Raft, type Turn } from "./turn.js";
 import { type RaftView, viewOf } from "./view.js";
 import { onDisk, onPropose, onStop } from "./writes.js";
 
-/** Raft as a pure function of state and input. Rules RA-1 to RA-28 in `SPEC.md`. */
+/** Raft as a pure function of state and input. It implements rules RA-1 to RA-28. */
 export interface RaftCore {
   readonly initial: RaftState;
   step(state: RaftState, input: RaftInput): RaftStep<RaftState>;
   view(state: RaftState): RaftView;
-  /** @throws InvariantViolation when the state breaks a rule of the mode */
+  /** @throws InvariantViolation if the state is inconsistent */
   assertInvariants(state: RaftState): void;
 }
 
-/** @throws InvariantViolation when the options contradict each other */
+/** @throws InvariantViolation if the options contradict each other */
 export function createRaftCore(options: RaftOptions, rules: Rules = RULES): RaftCore {
   checkRaftOptions(options);
   const parts = { options, rules };
   const random = (options.seed >>> 0) ^ 0x9e3779b9 || 1;
-  // Two draws in one number: questions of this life fit no answer to a former one.
+  // Derive ReadIndex ids from the seed, so that responses from before a restart cannot match.
   const initial = { ...INITIAL_RAFT_STATE, random, forwardId: (options.seed >>> 0) * 2 ** 20 };
   return {
     initial,
@@ -54,7 +54,7 @@ export function createRaftCore(options: RaftOptions, rules: Rules = RULES): Raft
   };
 }
 
-/** What a step may have made possible, whichever input it was. */
+/** Runs the follow-up work that any input may have unblocked. */
 function settle(turn: Turn, commitBefore: number): void {
   const { s } = turn;
   if (s.installing !== null) startInstall(turn);
@@ -148,7 +148,7 @@ function handle(turn: Turn, input: RaftInput): void {
 
 type Asked = Extract<RaftInput, { kind: "read" | "change_members" | "transfer" | "step_down" }>;
 
-/** What callers and operators ask for; each has a ticket that gets one answer. */
+/** Dispatches client and admin requests. Each has a ticket that gets exactly one response. */
 function onAsked(turn: Turn, input: Asked): void {
   if (input.kind === "read") onRead(turn, input);
   else if (input.kind === "change_members") onChangeMembers(turn, input);
@@ -194,8 +194,10 @@ function onMessage(turn: Turn, from: NodeId, body: RaftMessage): void {
   }
 }
 
-/** RA-22: a later membership has no such node; a leader's word ends the silence. */
+/**
+ * RA-22: a newer configuration removed this node. It stays detached until a leader makes contact.
+ */
 function onForget(turn: Turn, configIndex: number): void {
   if (configIndex <= configIndexOf(turn.s)) return;
-  becomeQuiet(turn, "the leader says that this node is no member any more");
+  becomeQuiet(turn, "the leader reports that this node is no longer a member");
 }

@@ -25,17 +25,20 @@ export interface LabNode {
   state: RaftState;
   entries: Entry[];
   effects: RaftEffect[];
-  /** Seqs that the disk has not reported; only with `syncs` off. */
+  /** Persist sequence numbers not yet reported as durable. Used only while `syncs` is off. */
   unsynced: number[];
   syncs: boolean;
 }
 
-/** A few cores on a bench: disks and state machines answer at once, letters when told to. */
+/**
+ * Test cluster of Raft cores. Disks and state machines respond at once; messages wait for
+ * `deliver`.
+ */
 export class Lab {
   readonly nodes = new Map<NodeId, LabNode>();
   readonly cut = new Set<string>();
   letters: Letter[] = [];
-  /** Letters of this kind are lost. */
+  /** Messages of this kind are dropped. */
   loses: RaftMessage["kind"] | null = null;
   readonly founders: readonly { id: NodeId; address: string }[];
 
@@ -63,7 +66,10 @@ export class Lab {
     };
   }
 
-  /** The members as if founded long ago: entry 1 is the membership, then one entry per given term. */
+  /**
+   * Starts an established member. Entry 1 is the configuration, followed by one entry per given
+   * term.
+   */
   boot(
     id: string,
     terms: readonly number[],
@@ -175,10 +181,10 @@ export class Lab {
     return this.input(to, { kind: "message", from: name(from), body });
   }
 
-  /** Carries letters until none is left; those over a cut link are lost. */
+  /** Delivers messages until none is left. Those on a cut link are dropped. */
   deliver(): void {
     for (let count = 0; this.letters.length > 0; count += 1) {
-      if (count > 10_000) throw new Error("letters without end");
+      if (count > 10_000) throw new Error("message delivery does not terminate");
       const { from, to, body } = this.letters.shift() as Letter;
       if (this.cut.has(`${from}>${to}`) || !this.nodes.has(to)) continue;
       if (body.kind === this.loses) continue;
@@ -200,7 +206,7 @@ export class Lab {
     }
   }
 
-  /** Lets every node forget whom it heard, then `id` stands for election. */
+  /** Expires leader stickiness on all nodes, then makes `id` campaign. */
   elect(id: string): void {
     for (const node of this.nodes.values()) {
       node.state = { ...node.state, sinceLeader: ELECTION, electionTimeout: 1_000 };
@@ -215,7 +221,7 @@ export class Lab {
     return this.input(id, { kind: "propose", proposals });
   }
 
-  /** What the node answered since the last call. */
+  /** Returns the node's responses since the last call. */
   answers(id: string): readonly RaftEffect[] {
     const node = this.node(id);
     const kinds = ["answer", "refuse", "done", "read_ready"];

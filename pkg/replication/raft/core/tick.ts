@@ -38,14 +38,14 @@ function leaderTick(turn: Turn): void {
     return;
   }
   const due = lead.heartbeatElapsed + 1 >= heartbeatTicks;
-  // An idle follower would otherwise learn of the last commit one heartbeat late.
+  // Otherwise an idle follower would learn the last commit index one heartbeat interval late.
   if (due || s.hard.commit > lead.sentCommit) broadcastHeartbeat(turn);
   expireTransfer(turn);
   leaveForRoom(turn);
   tendMembership(turn);
 }
 
-/** RA-42: who does not answer, so that this node may not lead. */
+/** RA-42: names the silent peers, as the reason for stepping down. */
 function silence(turn: Turn): string {
   const { s, options } = turn;
   const { electionTicks } = options.ticks;
@@ -65,7 +65,10 @@ function followerTick(turn: Turn): void {
   if (s.electionElapsed >= s.electionTimeout) onElectionTimeout(turn);
 }
 
-/** RA-15: after a gap nobody knows how long it was: no lease, and nobody campaigns at once. */
+/**
+ * RA-15: the length of a stall is unknown, so a leader drops its lease and a follower resets its
+ * timer.
+ */
 export function onStalled(turn: Turn): void {
   const { s, rules } = turn;
   s.now += 1;

@@ -9,7 +9,7 @@ import { membershipOf, type Turn } from "./turn.js";
 
 type Of<Kind extends RaftInput["kind"]> = Extract<RaftInput, { kind: Kind }>;
 
-/** RA-27: leadership goes to a voter that answers, once it has the whole log. */
+/** RA-27: transfers leadership to an active voter once its log has caught up. */
 export function onTransfer(turn: Turn, input: Of<"transfer">): void {
   const { s } = turn;
   const { ticket } = input;
@@ -19,29 +19,29 @@ export function onTransfer(turn: Turn, input: Of<"transfer">): void {
     return;
   }
   if (s.lead.transfer !== null) {
-    const reason = `leadership is handed to ${s.lead.transfer.target} already`;
+    const reason = `a leadership transfer to ${s.lead.transfer.target} is already in progress`;
     refuse(turn, [ticket], "CONFLICT", reason, "run the command again in a moment");
     return;
   }
   const self = turn.options.id;
   const target = input.target ?? bestSuccessor(turn);
   if (target === undefined) {
-    const reason = `no other voter answers; ${self} stays leader`;
+    const reason = `no other voter is responding; ${self} stays leader`;
     refuse(turn, [ticket], "NO_QUORUM", reason, "start another voter first: nornicctl member list");
   } else if (target === self) {
-    refuse(turn, [ticket], "CONFLICT", `${target} leads already`, "nothing needs to be done");
+    refuse(turn, [ticket], "CONFLICT", `${target} is already the leader`, "no action is needed");
   } else if (!mayTakeOver(turn, target)) {
-    const reason = `${target} is not a voter that answers; ${self} stays leader`;
-    refuse(turn, [ticket], "INVALID", reason, "choose another one: nornicctl member list");
+    const reason = `${target} is not an active voter; ${self} stays leader`;
+    refuse(turn, [ticket], "INVALID", reason, "choose another voter: nornicctl member list");
   } else startTransfer(turn, target, ticket);
 }
 
-/** RA-40: a leader that nobody could follow stays: it would only leave the cluster without one. */
+/** RA-40: stepping down is a transfer, so a leader without a successor stays in place. */
 export function onStepDown(turn: Turn, { ticket }: Of<"step_down">): void {
   onTransfer(turn, { kind: "transfer", ticket, target: null });
 }
 
-/** At shutdown: hand over if somebody is there to take it. */
+/** Transfers leadership at shutdown, if there is an eligible successor. */
 export function handOver(turn: Turn): void {
   if (turn.s.lead === null || turn.s.lead.transfer !== null) return;
   const target = bestSuccessor(turn);
@@ -56,7 +56,7 @@ function mayTakeOver(turn: Turn, id: NodeId): boolean {
   return member !== undefined && rules.speaksFor(member, peer.disk, false);
 }
 
-/** One whose disk has room, if there is any; of those the one that lacks least. */
+/** Prefers a voter with free disk space, then the one with the highest match index. */
 function bestSuccessor(turn: Turn): NodeId | undefined {
   let best: readonly [NodeId, Peer] | undefined;
   for (const one of leadershipOf(turn).peers) {
@@ -70,8 +70,8 @@ function isBetter(one: Peer, other: Peer): boolean {
 }
 
 /**
- * RA-33: one full disk must not stop the writes of all. Not before a leader has led for an election
- * timeout, so that members whose disks fill up together do not pass the role round.
+ * RA-33: transfers leadership away from a full disk, so that one node cannot stop all writes. Waits
+ * one election timeout first, so that leadership does not flap when several disks fill up together.
  */
 export function leaveForRoom(turn: Turn): void {
   const { s, options } = turn;
@@ -90,7 +90,7 @@ function startTransfer(turn: Turn, target: NodeId, ticket: number | null): void 
   advanceTransfer(turn);
 }
 
-/** RA-15: from the moment the successor is asked, this leader has no lease in this term. */
+/** RA-15: sends TimeoutNow once the target has caught up, which revokes the lease for this term. */
 export function advanceTransfer(turn: Turn): void {
   const { s } = turn;
   const { transfer, peers } = leadershipOf(turn);
@@ -100,7 +100,7 @@ export function advanceTransfer(turn: Turn): void {
   setLead(turn, { transfer: { ...transfer, asked: true }, leaseForfeited: true });
 }
 
-/** A transfer that takes too long is given up; the leader takes writes again. */
+/** Aborts a timed-out transfer, so that the leader accepts writes again. */
 export function expireTransfer(turn: Turn): void {
   const { transfer } = leadershipOf(turn);
   if (transfer === null || turn.s.now < transfer.deadline) return;
@@ -111,11 +111,11 @@ export function expireTransfer(turn: Turn): void {
   }
 }
 
-/** RA-22: a leader that was left out hands over at once and is quiet. */
+/** RA-22: a leader that is no longer a voter sends TimeoutNow to a successor and steps down. */
 export function retire(turn: Turn): void {
   const { s } = turn;
   const successor = bestSuccessor(turn);
   if (successor !== undefined) send(turn, successor, { kind: "timeout_now", term: s.hard.term });
-  note(turn, "removed", "this node was the leader and has no vote any more");
-  becomeFollower(turn, s.hard.term, null, "the committed membership leaves it out");
+  note(turn, "removed", "this node was the leader and is no longer a voter");
+  becomeFollower(turn, s.hard.term, null, "the committed membership no longer lists it as a voter");
 }

@@ -9,7 +9,7 @@ import type { RaftOptions } from "./options.js";
 import type { Rules } from "./rules.js";
 import type { RaftState } from "./state.js";
 
-/** What raft's core is made of. */
+/** The type parameters of the Raft core. */
 export interface Raft {
   readonly state: RaftState;
   readonly message: RaftMessage;
@@ -22,7 +22,7 @@ export interface Raft {
 export type CoreParts = core.CoreParts<Raft>;
 export type Turn = core.Turn<Raft>;
 
-/** The membership in force: the newest in the log. */
+/** The current configuration: the newest in the log, committed or not. */
 export function membershipOf(state: RaftState): Membership {
   return state.configs.at(-1)?.membership ?? NO_MEMBERS;
 }
@@ -31,17 +31,17 @@ export function configIndexOf(state: RaftState): LogIndex {
   return state.configs.at(-1)?.index ?? (0 as LogIndex);
 }
 
-/** The newest membership at or below the commit. */
+/** The newest committed configuration. */
 export function committedConfig(state: RaftState) {
   return state.configs.findLast((config) => config.index <= state.hard.commit);
 }
 
-/** A log of nothing but the founding entry, or of nothing. */
+/** True if the log is empty or holds only the bootstrap entry. */
 export function isFresh(state: RaftState): boolean {
   return state.log.last <= 1 && state.log.base.index === 0;
 }
 
-/** A whole number from 0 to `bound - 1`, from the generator in the state (xorshift, 32 bits). */
+/** Returns an integer from 0 to `bound - 1`, using the 32-bit xorshift generator in the state. */
 export function draw(turn: Turn, bound: number): number {
   let x = turn.s.random;
   x ^= x << 13;
@@ -51,7 +51,7 @@ export function draw(turn: Turn, bound: number): number {
   return turn.s.random % bound;
 }
 
-/** RA-1: the term only grows; RA-4: the vote goes with it. */
+/** RA-1, RA-4: raises the term and clears the vote. */
 export function setTerm(turn: Turn, term: Term): void {
   const { hard } = turn.s;
   const grew = term > hard.term;
@@ -67,18 +67,20 @@ export function setVote(turn: Turn, votedFor: NodeId): void {
   turn.persist.promise = true;
 }
 
-/** Adds entries to the end of the log; a membership is in force at once (section 6). */
+/**
+ * Appends entries. A configuration takes effect as soon as it is appended (Raft paper, section 6).
+ */
 export function appendAll(turn: Turn, entries: readonly Entry[]): void {
   appendEntries(turn, entries);
   for (const { kind, index, payload } of entries) {
     if (kind !== "config") continue;
     const membership = decodeMembership(payload);
-    invariant(membership !== undefined, "a membership in the log can be read");
+    invariant(membership !== undefined, "a configuration entry must be decodable");
     turn.s.configs = [...turn.s.configs, { index, membership }];
   }
 }
 
-/** A new entry of this term that says who the members are. */
+/** Appends a configuration entry in the current term. */
 export function appendMembership(turn: Turn, membership: Membership): void {
   const { log, hard } = turn.s;
   const index = (log.last + 1) as LogIndex;

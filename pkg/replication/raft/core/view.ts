@@ -22,9 +22,9 @@ export interface PeerView {
   readonly phase: "probe" | "replicate" | "snapshot";
   readonly silentTicks: number;
   readonly lost: boolean;
-  /** It has answered in this term: before that nobody knows what it has. */
+  /** It has responded in this term. Until then its match index is unknown. */
   readonly isHeard: boolean;
-  /** Its link broke, and it was not heard since. */
+  /** Its connection broke and it has not responded since. */
   readonly isCutOff: boolean;
 }
 
@@ -37,26 +37,29 @@ export interface RaftView extends CoreView {
   readonly membership: Membership;
   readonly membershipIndex: LogIndex;
   readonly membershipCommitted: boolean;
-  /** Whose votes elect a leader, whoever is lost next. A new one is among them once its change is committed. */
+  /**
+   * The voters that count in any next election. A new voter is included once its change is
+   * committed.
+   */
   readonly settledVoters: readonly NodeId[];
-  /** Reads at level LEADER are answered without a round. */
+  /** Reads at level LEADER need no heartbeat round. */
   readonly hasLease: boolean;
   readonly hearsQuorum: boolean;
-  /** Ticks since a quorum was last heard; 0 for one who leads nobody. */
+  /** Ticks since the last quorum contact; 0 on a node that is not the leader. */
   readonly silentTicks: number;
   readonly transferTo: NodeId | null;
   readonly lost: boolean;
   readonly peers: readonly PeerView[];
 }
 
-const NOT_ADDED = "not a member yet; take it in: nornicctl member add";
+const NOT_ADDED = "not a member yet; add it: nornicctl member add";
 const REMOVED = "removed from the cluster; this process may be stopped";
 
 export function viewOf(parts: CoreParts, s: RaftState): RaftView {
   return new StateView(parts, s);
 }
 
-/** Looked at after every step, by its fields; what is asked for seldom is worked out then. */
+/** Created after every step, so rarely used properties are computed lazily in getters. */
 class StateView implements RaftView {
   readonly role: string;
   readonly state: CoreView["state"];
@@ -141,7 +144,7 @@ class StateView implements RaftView {
   }
 }
 
-/** RA-19: the leader takes no other change of the members yet. */
+/** RA-19: true while a membership change is in progress on this leader. */
 export function isChanging(s: RaftState): boolean {
   const newest = s.configs.at(-1);
   if (newest === undefined || s.lead === null) return false;

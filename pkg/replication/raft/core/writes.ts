@@ -11,7 +11,7 @@ import type { Turn } from "./turn.js";
 type Of<Kind extends RaftInput["kind"]> = Extract<RaftInput, { kind: Kind }>;
 type Refusal = Pick<Extract<RaftEffect, { kind: "refuse" }>, "code" | "reason">;
 
-/** RA-10, RA-12: writes get the next indexes of this term, or are refused before they happened. */
+/** RA-10, RA-12: appends writes in the current term, or refuses them with no effect. */
 export function onPropose(turn: Turn, { proposals }: Of<"propose">): void {
   if (proposals.length === 0) return;
   const refusal = refusalOf(turn);
@@ -38,13 +38,16 @@ function refusalOf(turn: Turn): Refusal | undefined {
     return { code: "NO_LEADER", reason: "the new leader does not accept writes yet" };
   }
   if (s.lead.transfer !== null) {
-    return { code: "NO_LEADER", reason: `leadership is handed to ${s.lead.transfer.target}` };
+    return {
+      code: "NO_LEADER",
+      reason: `leadership is being transferred to ${s.lead.transfer.target}`,
+    };
   }
   const reason = fullnessOf(s.obstacles);
   return reason === null ? undefined : { code: "OVERLOADED", reason };
 }
 
-/** A leader hands over; whoever stops never campaigns again. */
+/** Begins shutdown. A leader transfers leadership, and the node never campaigns again. */
 export function onStop(turn: Turn): void {
   if (turn.s.phase === "stopping") return;
   turn.s.phase = "stopping";

@@ -3,7 +3,7 @@ import { type Entry, type EntryKind, NAMED_KINDS, type PeerPayload } from "../..
 import { badField, toRecord } from "../../wire/index.js";
 import { WIRE_LIMITS } from "./limits.js";
 
-/** The entries as NornicDB's log entries; payloads go along as the bytes they are. */
+/** Encodes entries in NornicDB's log entry format. Payload bytes are passed through unchanged. */
 export function toWireEntries(entries: readonly Entry[]): PeerPayload {
   return entries.map(({ index, term, kind, payload }) => {
     const command = payload.length === 0 ? null : payload;
@@ -12,8 +12,8 @@ export function toWireEntries(entries: readonly Entry[]): PeerPayload {
 }
 
 /**
- * Reads entries that must follow `prev` without a gap, their terms not falling and none above
- * `termMax`.
+ * Decodes entries. Their indexes must be consecutive from `follows`, and their terms must not
+ * decrease or exceed `termMax`.
  * @throws ReplicationError `INVALID` naming the field
  */
 export function toEntries(
@@ -30,7 +30,7 @@ export function toEntries(
   return value.map((item: PeerPayload, at) => {
     const entry = toEntry(item, `${where}[${at}]`);
     index += 1;
-    if (entry.index !== index) throw badField(`${where}[${at}].index`, `${index}, the next one`);
+    if (entry.index !== index) throw badField(`${where}[${at}].index`, `${index}, the next index`);
     const termMin = Math.max(term, 1);
     if (entry.term < termMin || entry.term > follows.termMax) {
       throw badField(`${where}[${at}].term`, `from ${termMin} to ${follows.termMax}`);
@@ -44,10 +44,10 @@ const EMPTY = new Uint8Array(0);
 
 function toEntry(item: PeerPayload, where: string): Entry {
   const { index, term, kind, command } = toRecord(item, where);
-  if (!isSafeCount(index)) throw badField(`${where}.index`, "a whole number from 0 to 2^53 - 1");
-  if (!isSafeCount(term)) throw badField(`${where}.term`, "a whole number from 0 to 2^53 - 1");
+  if (!isSafeCount(index)) throw badField(`${where}.index`, "an integer from 0 to 2^53 - 1");
+  if (!isSafeCount(term)) throw badField(`${where}.term`, "an integer from 0 to 2^53 - 1");
   if (kind !== undefined && !NAMED_KINDS.includes(kind as EntryKind)) {
-    throw badField(`${where}.kind`, `one of ${NAMED_KINDS.join(", ")}, or left out`);
+    throw badField(`${where}.kind`, `one of ${NAMED_KINDS.join(", ")}, or omitted`);
   }
   if (command !== null && !(command instanceof Uint8Array && command.length > 0)) {
     throw badField(`${where}.command`, "bytes or null");

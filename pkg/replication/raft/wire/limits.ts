@@ -1,7 +1,7 @@
-/** Bounds of what another raft node may send in one message. */
+/** Limits on one message from another Raft node. */
 export const WIRE_LIMITS = {
-  /** Entries of one append. */
+  /** Entries per append. */
   entriesMax: 65_536,
-  /** Characters of a disk id. */
+  /** Characters in a disk id. */
   diskIdLengthMax: 128,
 } as const;

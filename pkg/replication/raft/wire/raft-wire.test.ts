@@ -49,7 +49,7 @@ const content = fc.oneof(
   config.map((payload) => ({ kind: "marker" as const, payload })),
 );
 
-/** Entries after `prev` with terms that grow by 0 or 1. */
+/** Builds entries after `prev` whose terms increase by 0 or 1. */
 function entriesAfter(
   prev: { readonly index: number; readonly term: number },
   contents: readonly (readonly [Pick<Entry, "kind" | "payload">, number])[],
@@ -168,7 +168,7 @@ const anyMessage: fc.Arbitrary<RaftMessage> = fc.oneof(
   rest,
 );
 
-/** Entries compare by the bytes of their payload, wherever those lie. */
+/** Converts payloads to strings, so that entries compare by content and not by buffer. */
 function plain(body: RaftMessage): unknown {
   if (body.kind !== "append") return body;
   const entries = body.entries.map((entry) => ({ ...entry, payload: text(entry.payload) }));
@@ -188,8 +188,8 @@ function refusedField(read: () => unknown): string | undefined {
   return undefined;
 }
 
-describe("raft messages in frames", () => {
-  it("RW-1 RW-3 every message comes back equal, payloads byte for byte", () => {
+describe("raft message encoding", () => {
+  it("RW-1 RW-3 round-trips every message, with byte-identical payloads", () => {
     fc.assert(
       fc.property(anyMessage, (body) => {
         expect(plain(roundTrip(body))).toEqual(plain(body));
@@ -198,7 +198,7 @@ describe("raft messages in frames", () => {
     );
   });
 
-  it("RW-2 votes and appends are spelled as documented", () => {
+  it("RW-2 encodes votes and appends in the documented format", () => {
     const at = { term: toTerm(3), prevIndex: toLogIndex(7), prevTerm: toTerm(2) };
     const vote: RaftMessage = {
       kind: "vote_request",
@@ -238,7 +238,7 @@ describe("raft messages in frames", () => {
     );
   });
 
-  it("RW-2 a refused append says where the logs part", () => {
+  it("RW-2 a rejected append carries the conflict index and term", () => {
     const refused = { kind: "append_response", term: toTerm(4), success: false } as const;
     const where = { prevIndex: toLogIndex(9), conflictIndex: toLogIndex(6), disk: "d1" };
     expect(onWire({ ...refused, ...where, conflictTerm: toTerm(2) })).toBe(
@@ -249,11 +249,11 @@ describe("raft messages in frames", () => {
   });
 });
 
-describe("what another node may send", () => {
+describe("raft message validation", () => {
   const read = (type: number, payload: PeerPayload) => toRaftMessage(SELF.id, { type, payload });
   const samples = () => fc.sample(anyMessage, { seed: 7, numRuns: 300 });
 
-  it("RW-4 a message without one of its fields, or with one of another type, is refused by its name (FC-138)", () => {
+  it("RW-4 rejects a missing or mistyped field and names it (FC-138)", () => {
     const optional = /^(conflict_index|conflict_term|leader_addr|entries|x)$/;
     for (const body of samples()) {
       const { type, payload } = toPeerMessage(body, SELF);
@@ -272,7 +272,7 @@ describe("what another node may send", () => {
     }
   });
 
-  it("RW-4 our additions are checked the same way", () => {
+  it("RW-4 validates extension fields in the same way", () => {
     for (const body of samples()) {
       const { type, payload } = toPeerMessage(body, SELF);
       const { x } = payload as { x?: { [key: string]: PeerPayload } };
@@ -288,7 +288,7 @@ describe("what another node may send", () => {
     }
   });
 
-  it("RW-4 whatever the payload is, it is read or refused with INVALID, nothing else (FC-137)", () => {
+  it("RW-4 decodes any payload or rejects it with INVALID (FC-137)", () => {
     const types = Array.from({ length: 256 }, (_, type) => type).filter(isRaftType);
     expect(types).toEqual([1, 2, 3, 4, 26, 27, 38, 39, 40, 42]);
     const names = fc.constantFrom(
@@ -330,14 +330,14 @@ describe("what another node may send", () => {
     expect(refusedField(() => read(MessageType.walBatch, null))).toBe("type");
   });
 
-  it("RW-4 a vote that is given has no reason why not", () => {
+  it("RW-4 rejects a granted vote that has a refusal reason", () => {
     const x = { for: 4, refusal: "loyal", disk: "d" };
     const vote = { term: 4, vote_granted: true, voter_id: "n1", x };
     const field = refusedField(() => read(MessageType.voteResponse, vote));
     expect(field).toBe("vote_response.x.refusal");
   });
 
-  it("RW-5 a message that names another sender is refused (FC-143)", () => {
+  it("RW-5 rejects a message that names another sender (FC-143)", () => {
     for (const body of samples()) {
       const message = toPeerMessage(body, SELF);
       if (!/append|heartbeat|vote/.test(body.kind)) continue;
@@ -358,7 +358,7 @@ describe("what another node may send", () => {
   const field = (entries: PeerPayload, more = {}) =>
     refusedField(() => read(MessageType.appendEntries, { ...head, ...more, entries }));
 
-  it("RW-6 entries follow each other, and their terms rise up to the leader's", () => {
+  it("RW-6 requires consecutive indexes and non-decreasing terms up to the leader's", () => {
     expect(field([noop(4, 2), noop(5, 5)])).toBe(undefined);
     expect(field([noop(5, 2)])).toBe("append.entries[0].index");
     expect(field([noop(4, 2), noop(4, 2)])).toBe("append.entries[1].index");
@@ -374,7 +374,7 @@ describe("what another node may send", () => {
     expect(field([noop(4, 2)], { x: { round: 1, at: 1, disk: null } })).toBe("append.entries");
   });
 
-  it("RW-6 kinds that we do not know, and payloads that do not fit their kind, are refused", () => {
+  it("RW-6 rejects unknown entry kinds and payloads that do not match their kind", () => {
     const entry = (more: object) => [{ index: 4, term: 2, ...more }];
     expect(field(entry({ kind: "command", command: null }))).toBe("append.entries[0].kind");
     expect(field(entry({ kind: "else", command: null }))).toBe("append.entries[0].kind");
@@ -387,13 +387,13 @@ describe("what another node may send", () => {
     expect(field([null])).toBe("append.entries[0]");
   });
 
-  it("RW-6 as many entries as the limit says are read, one more is refused", () => {
+  it("RW-6 accepts the maximum number of entries and rejects one more", () => {
     const many = (n: number) => Array.from({ length: n }, (_, i) => noop(4 + i, 2));
     expect(field(many(WIRE_LIMITS.entriesMax))).toBe(undefined);
     expect(field(many(WIRE_LIMITS.entriesMax + 1))).toBe("append.entries");
   });
 
-  it("RW-7 NornicDB's messages are read; their disk is unknown", () => {
+  it("RW-7 decodes NornicDB's messages, with an unknown disk id", () => {
     const vote = { term: 4, candidate_id: "n1", last_log_index: 9, last_log_term: 3 };
     expect(read(MessageType.voteRequest, vote)).toMatchObject({ forTerm: 4, configIndex: 0 });
     const granted = { term: 4, vote_granted: true, voter_id: "n1" };

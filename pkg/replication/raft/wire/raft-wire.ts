@@ -21,7 +21,7 @@ import { WIRE_LIMITS } from "./limits.js";
 /** The sending node, which NornicDB's messages name in their payload. */
 export interface WireSender {
   readonly id: NodeId;
-  /** Where it is reached; travels as `leader_addr`. */
+  /** The advertised address, sent as `leader_addr`. */
   readonly address: string;
 }
 
@@ -35,7 +35,7 @@ const VOTE_REFUSALS: { readonly [Reason in VoteRefusal]: true } = {
   lost: true,
 };
 
-/** The message as it crosses the wire: codes 1-4 as documented, what we add to them under `x`. */
+/** Encodes a message. Types 1 to 4 use NornicDB's format, with extension fields under `x`. */
 export function toPeerMessage(body: RaftMessage, sender: WireSender): PeerMessage {
   const { term } = body;
   switch (body.kind) {
@@ -171,24 +171,24 @@ const READERS: ReadonlyMap<number, Reader> = new Map<number, Reader>([
   [MessageType.forget, (_, payload) => toForget(payload)],
 ]);
 
-/** True for the codes that {@link toRaftMessage} reads. */
+/** True for the message types that {@link toRaftMessage} decodes. */
 export function isRaftType(type: number): boolean {
   return READERS.has(type);
 }
 
 /**
- * Reads a message of the node that the transport knows as `from`; entries keep the payloads they
- * came with, which are views of the frame.
- * @throws ReplicationError `INVALID` naming the field that is missing, of the wrong type, out of
- * range, or says another sender; nothing of the message may be used then
+ * Decodes a message from the peer that the transport identified as `from`. Entry payloads are views
+ * into the frame.
+ * @throws ReplicationError `INVALID` naming the field that is missing, mistyped, out of range or
+ * names another sender; the whole message must then be discarded
  */
 export function toRaftMessage(from: NodeId, message: PeerMessage): RaftMessage {
   const read = READERS.get(message.type);
-  if (read === undefined) throw badField("type", "the code of a raft message");
+  if (read === undefined) throw badField("type", "a Raft message type");
   return read(from, message.payload);
 }
 
-/** Our additions; NornicDB's messages have none. */
+/** Returns the extension fields. NornicDB's own messages have none. */
 function extras(fields: PayloadFields): PayloadFields | undefined {
   return fields.value("x") === undefined ? undefined : fields.fields("x");
 }
@@ -197,11 +197,12 @@ function checkSender(fields: PayloadFields, name: string, from: NodeId): void {
   if (fields.nodeId(name) !== from) throw fields.bad(name, `the sender, ${from}`);
 }
 
-/** A place in the log: before the first entry there is no term, and nowhere else. */
+/** Reads a log position. The term must be 0 exactly when the index is 0. */
 function place(fields: PayloadFields, indexName: string, termName: string): Position {
   const index = fields.index(indexName);
   const term = fields.term(termName);
-  if ((index === 0) !== (term === 0)) throw fields.bad(termName, `0 just when ${indexName} is`);
+  if ((index === 0) !== (term === 0))
+    throw fields.bad(termName, `0 exactly when ${indexName} is 0`);
   return { index, term };
 }
 
@@ -236,7 +237,8 @@ function toVoteResponse(from: NodeId, payload: PeerPayload, preVote: boolean): V
   const reasons = Object.keys(VOTE_REFUSALS) as VoteRefusal[];
   const named = x !== undefined && x.value("refusal") !== null;
   const refusal = named ? x.oneOf("refusal", reasons) : null;
-  if (granted && refusal !== null) throw badField("vote_response.x.refusal", "null with a vote");
+  if (granted && refusal !== null)
+    throw badField("vote_response.x.refusal", "null when the vote is granted");
   const forTerm = x?.term("for") ?? term;
   return {
     kind: "vote_response",
