@@ -11,7 +11,9 @@ type Of<Kind extends HaInput["kind"]> = Extract<HaInput, { kind: Kind }>;
 
 const standing = ({ received, progress }: Peer) => ({ received, durable: progress.match });
 
-/** HA-7, HA-8: what may be acknowledged by the mode, and only under authority. */
+/**
+ * HA-7, HA-8: advances the commit index as far as the sync mode allows. Requires write authority.
+ */
 export function advanceCommit(turn: Turn): void {
   const { s, rules, options } = turn;
   if (s.lead === null || s.durable <= s.hard.commit || !hasAuthority(turn)) return;
@@ -30,7 +32,7 @@ export function setCommit(turn: Turn, index: LogIndex): void {
   applyMore(turn);
 }
 
-/** HA-14: what is committed and durable is applied, but never while a copy is put in place. */
+/** HA-14: applies entries that are committed and durable, except during a snapshot install. */
 export function applyMore(turn: Turn): void {
   if (mayApply(turn)) applyUpTo(turn, appliable(turn));
 }
@@ -42,7 +44,7 @@ export function onApplyRetry(turn: Turn): void {
 const mayApply = ({ s }: Turn) => s.rejoin?.kind !== "installing" && !s.lost;
 const appliable = ({ s }: Turn) => Math.min(s.hard.commit, s.durable) as LogIndex;
 
-/** How far any standby has come. */
+/** The highest received index and the highest durable index among all standbys. */
 function reachOf(turn: Turn): { readonly received: number; readonly durable: number } {
   let [received, durable] = [0, 0];
   for (const peer of turn.s.lead?.peers.values() ?? []) {
@@ -54,7 +56,7 @@ function reachOf(turn: Turn): { readonly received: number; readonly durable: num
 
 type Reach = ReturnType<typeof reachOf>;
 
-/** What is true of an entry at this moment: where it is. */
+/** The durability level that the entry at `index` has reached. */
 function durabilityOf({ received, durable }: Reach, index: LogIndex): Durability {
   if (durable >= index) return "persisted";
   return received >= index ? "received" : "local";
@@ -73,8 +75,9 @@ function isReached(reach: Reach, index: LogIndex, want: Durability | null): bool
 }
 
 /**
- * HA-6: a write is answered once, after it was applied, under authority. What cannot be answered
- * yet is owed: its result is handed over now and told later.
+ * HA-6: a write is acknowledged once, after it is applied, and only with write authority. If
+ * authority or the requested durability is missing, the driver holds the result and the
+ * acknowledgement is deferred.
  */
 export function onApplied(turn: Turn, input: Of<"applied">): void {
   const { s, rules } = turn;
@@ -98,7 +101,7 @@ export function onApplied(turn: Turn, input: Of<"applied">): void {
   applyMore(turn);
 }
 
-/** What was owed is told as soon as it is true and may be said. */
+/** Acknowledges the deferred writes that have reached their requested durability. */
 export function payOwed(turn: Turn): void {
   const { s, rules } = turn;
   if (s.owed.length === 0 || s.lead === null || !rules.mayAnswer(hasAuthority(turn))) return;
@@ -111,7 +114,10 @@ export function payOwed(turn: Turn): void {
   if (left.length < s.owed.length) s.owed = left;
 }
 
-/** HA-6: a node that is no primary any more cannot say what becomes of what it logged. */
+/**
+ * HA-6: fails all pending requests on step-down. Logged writes may still commit, so they get
+ * `COMMIT_UNKNOWN`.
+ */
 export function endWaiting(turn: Turn, reason: string): void {
   const { s } = turn;
   for (const { tickets } of s.waiting) refuse(turn, tickets, "COMMIT_UNKNOWN", reason);
@@ -132,7 +138,7 @@ export function endWaiting(turn: Turn, reason: string): void {
   s.readyReads = [];
 }
 
-/** A read is answered from a state that has reached its index. */
+/** Releases the pending reads whose read index has been applied. */
 export function answerReads(turn: Turn): void {
   const { s, rules } = turn;
   if (s.readyReads.length === 0 || !rules.mayAnswer(hasAuthority(turn))) return;

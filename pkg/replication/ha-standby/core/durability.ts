@@ -11,7 +11,9 @@ import type { Turn } from "./turn.js";
 
 type Of<Kind extends HaInput["kind"]> = Extract<HaInput, { kind: Kind }>;
 
-/** HA-2, HA-17: what the disk held is made durable before the node says anything. */
+/**
+ * HA-2, HA-17: loads the recovered state, which is synced again before the node sends any message.
+ */
 export function onRecovered(turn: Turn, input: Of<"recovered">): void {
   const { s, options, rules } = turn;
   const { hard } = input;
@@ -31,7 +33,10 @@ export function onRecovered(turn: Turn, input: Of<"recovered">): void {
   }
 }
 
-/** HA-2, HA-12: promises and entries up to `seq` are durable; what waited for them goes out. */
+/**
+ * HA-2, HA-12: the hard state and entries up to `seq` are durable. Sends the messages that waited
+ * for them.
+ */
 export function onPersisted(turn: Turn, input: Of<"persisted">): void {
   const { s } = turn;
   const before = s.durable;
@@ -50,12 +55,18 @@ export function onPersisted(turn: Turn, input: Of<"persisted">): void {
   advanceClaim(turn);
 }
 
-/** In `semi_sync` nobody waits for this disk: when more is on its way there, that one's word will do. */
+/**
+ * In `semi_sync` no commit waits for the standby's fsync, so the acknowledgement of the next
+ * pending fsync can cover this one.
+ */
 function isToldLater({ s, options }: Turn): boolean {
   return options.syncMode === "semi_sync" && s.durable < s.log.last;
 }
 
-/** HA-26: no room in the log: the newest entries never were; promises of the step still are. */
+/**
+ * HA-26: the log is full. Drops the entries from `from` on; the hard state of the same step is
+ * still persisted.
+ */
 export function onPersistRefused(turn: Turn, { from }: Of<"persist_refused">): void {
   const { s } = turn;
   refuseTail(turn, from);
@@ -63,7 +74,7 @@ export function onPersistRefused(turn: Turn, { from }: Of<"persist_refused">): v
   s.early = [];
   if (s.lead === null) return;
   if (s.lead.readyIndex >= from) {
-    stepDown(turn, "the log has no room for the first entry of the epoch");
+    stepDown(turn, "the log has no space for the first entry of the epoch");
     return;
   }
   const peers = [...s.lead.peers].map(

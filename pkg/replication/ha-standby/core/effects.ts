@@ -8,14 +8,16 @@ import type { HaMessage } from "../messages.js";
 type Durability = Extract<Effect, { kind: "answer" }>["durability"];
 type Shared<Kind extends Input["kind"]> = Extract<Input, { kind: Kind }>;
 
-/** What happened at the arbiter to the request `id`. `null`: it rejected, the outcome is unknown. */
+/**
+ * The result of arbiter request `id`. `answer` is null if the call failed with an unknown outcome.
+ */
 export interface ArbiterOutcome {
   readonly kind: "arbiter";
   readonly id: number;
   readonly answer: { readonly ok: boolean; readonly record: LeaseRecord } | null;
 }
 
-/** What may happen to the core of a pair. */
+/** Events that the driver feeds into the hot standby core. */
 export type HaInput =
   | Shared<
       | "persisted"
@@ -27,7 +29,7 @@ export type HaInput =
       | "stop"
     >
   | { readonly kind: "propose"; readonly proposals: readonly Proposal[] }
-  /** What the disk held at start; `terms`: runs of equal term from `base` on. */
+  /** The durable state at startup. `terms` lists the runs of equal term after `base`. */
   | {
       readonly kind: "recovered";
       readonly hard: HardState;
@@ -36,41 +38,44 @@ export type HaInput =
       readonly applied: Position;
       readonly terms: readonly TermRun[];
     }
-  /** One tick of the driver's timer went by. Ticks never come in bursts: late ones are dropped. */
+  /** One timer tick. Late ticks are dropped, so ticks never arrive in bursts. */
   | { readonly kind: "tick" }
-  /** The loop stood still for longer than a tick may last; comes before anything else after it. */
+  /**
+   * The event loop stalled for longer than a tick may last. Delivered before any other input after
+   * the stall.
+   */
   | { readonly kind: "stalled" }
   | { readonly kind: "message"; readonly from: NodeId; readonly body: HaMessage }
   | EntriesSent
-  /** Answer to `echo`, behind a `persist_refused` of the same step. */
+  /** Response to `echo`; delivered after any `persist_refused` of the same step. */
   | { readonly kind: "echoed"; readonly seq: number }
-  /** A message to that peer could not be sent or its link broke. */
+  /** A message to the peer could not be sent, or its connection broke. */
   | { readonly kind: "unreachable"; readonly peer: NodeId }
-  /** The peer's host is there and refused the connection: its process is gone. */
+  /** The peer's host refused the connection, so the peer's process is down. */
   | { readonly kind: "gone"; readonly peer: NodeId }
   | ArbiterOutcome
-  /** What a watch or a poll of the arbiter saw; a hint, never a proof. */
+  /** A lease record from watching or polling the arbiter. It may be stale, so it is only a hint. */
   | { readonly kind: "lease_seen"; readonly record: LeaseRecord }
-  /** The divergent entries asked for by `salvage` are in a file, synced. */
+  /** The divergent entries named by `salvage` are durable in a salvage file. */
   | { readonly kind: "salvaged"; readonly id: number }
-  /** A whole, checked copy of `from` lies ready, taken in `epoch`. */
+  /** A complete, verified snapshot that `from` took in `epoch` is ready to install. */
   | {
       readonly kind: "copy_received";
       readonly from: NodeId;
       readonly epoch: Term;
       readonly position: Position;
     }
-  /** The full sync asked for by `full_sync` ended without a copy. */
+  /** The transfer requested by `full_sync` ended without a snapshot. */
   | { readonly kind: "copy_failed"; readonly from: NodeId; readonly epoch: Term }
-  /** The `install` is done and durable: state machine and log base. */
+  /** The `install` is complete: the state machine and the new log base are durable. */
   | { readonly kind: "installed"; readonly position: Position }
-  /** The log was cut; its base is now here. */
+  /** The log was compacted up to `base`. */
   | { readonly kind: "compacted"; readonly base: Position }
-  /** A read that must see every acknowledged write; only a primary with authority can serve it. */
+  /** A linearizable read. Only a primary with write authority can serve it. */
   | { readonly kind: "read"; readonly ticket: number }
   /**
-   * An operator asks this node to become primary. `force`: losing what it does not have is accepted.
-   * `othersStopped`: the operator vouches that no other node runs.
+   * An operator promotes this node. `force` accepts the loss of writes that the node lacks.
+   * `othersStopped` is the operator's assertion that no other node is running.
    */
   | {
       readonly kind: "promote";
@@ -78,14 +83,14 @@ export type HaInput =
       readonly force: boolean;
       readonly othersStopped: boolean;
     }
-  /** An operator holds automatic promotion, or lets it go on. */
+  /** An operator pauses or resumes automatic failover. */
   | { readonly kind: "pause"; readonly on: boolean }
-  /** An operator asks this primary to hand over to `target`, or to the best standby. */
+  /** An operator requests a switchover to `target`, or to the best standby if it is null. */
   | {
       readonly kind: "switchover";
       readonly ticket: number;
       readonly target: NodeId | null;
-      /** The primary cannot apply: hand over once the standby has the whole log. */
+      /** The primary cannot apply entries: switch over as soon as the standby has the whole log. */
       readonly isApplyStalled?: true;
     };
 
@@ -120,15 +125,15 @@ export type HaNote =
   | "writes_resumed"
   | "stopping";
 
-/** What is asked of the arbiter; the answer comes as `arbiter` with the same id. */
+/** A request to the arbiter. Its result returns as an `arbiter` input with the same id. */
 export type ArbiterRequest =
   | { readonly op: "read" }
   | {
       readonly op: "acquire";
       readonly epoch: Term;
-      /** The record as the claim saw it; with any other the request comes too late. */
+      /** Compare-and-swap: the request is refused unless the lease record still has this epoch. */
       readonly ifEpoch: Term;
-      /** Who was in sync in that record, as the claim reckoned with; any other set refuses it. */
+      /** Compare-and-swap: the request is refused unless the record still has this in-sync set. */
       readonly ifInSync?: readonly NodeId[] | undefined;
       readonly inSync: readonly NodeId[];
       readonly force: boolean;
@@ -138,20 +143,23 @@ export type ArbiterRequest =
   | { readonly op: "release"; readonly epoch: Term };
 
 /**
- * What the core asks for, in list order: persist (at most one a step), then send, then the rest.
+ * Actions for the driver, in list order: `persist` (at most one per step), then sends, then the
+ * rest.
  */
 export type HaEffect =
   | Extract<Effect, { kind: "persist" | "apply" | "answer" | "refuse" }>
   | { readonly kind: "send"; readonly to: NodeId; readonly body: HaMessage }
   | SendEntries
-  /** Feed `echoed` back with this number, after whatever this step's `persist` brings at once. */
+  /** Feed back `echoed` with this number, after any immediate result of this step's `persist`. */
   | { readonly kind: "echo"; readonly seq: number }
-  /** Answer with `arbiter`; never two for one id. `release` needs no answer. */
+  /**
+   * Call the arbiter and feed back at most one `arbiter` input per id. `release` needs no response.
+   */
   | { readonly kind: "ask_arbiter"; readonly id: number; readonly request: ArbiterRequest }
   /**
-   * Write entries `from` to `upTo` of the log into a new salvage file with both epochs and sync it,
-   * then `salvaged`. They will be cut off afterwards. `state`: the log no longer holds all that
-   * differs, so a copy of the whole state machine is kept beside them.
+   * Write log entries `from` to `upTo` to a new salvage file, sync it, then feed back `salvaged`.
+   * The entries are truncated afterwards. If `state` is set, the log no longer holds all divergent
+   * writes, so a snapshot of the state machine is saved too.
    */
   | {
       readonly kind: "salvage";
@@ -162,19 +170,25 @@ export type HaEffect =
       readonly epoch: Term;
       readonly primary: NodeId;
     }
-  /** Fetch a copy of the primary's state at or above `minIndex`; then `copy_received` or `copy_failed`. */
+  /**
+   * Fetch a snapshot from the primary at or after `minIndex`, then feed back `copy_received` or
+   * `copy_failed`.
+   */
   | {
       readonly kind: "full_sync";
       readonly from: NodeId;
       readonly epoch: Term;
       readonly minIndex: LogIndex;
     }
-  /** Replace the state machine by the copy, start the log afresh at its position, then `installed`. */
+  /**
+   * Restore the state machine from the snapshot, reset the log to its position, then feed back
+   * `installed`.
+   */
   | { readonly kind: "install"; readonly position: Position }
   | { readonly kind: "discard_copy"; readonly position: Position }
   /**
-   * The write was applied, but may not be answered yet: keep its result until `settle` or `refuse`.
-   * A result can only be had in the step of its `applied`.
+   * The write is applied but cannot be acknowledged yet: keep its result until `settle` or
+   * `refuse`. The result is only available during the step of its `applied` input.
    */
   | {
       readonly kind: "hold";
@@ -182,19 +196,19 @@ export type HaEffect =
       readonly index: LogIndex;
       readonly term: Term;
     }
-  /** Answer what was held. */
+  /** Acknowledge a write whose result was kept by `hold`. */
   | { readonly kind: "settle"; readonly ticket: number; readonly durability: Durability }
-  /** A read may be answered from this node's state: it has reached `index`. */
+  /** The state machine has applied `index`, so the read may be served locally. */
   | { readonly kind: "read_ready"; readonly ticket: number; readonly index: LogIndex }
-  /** An operator's order has been carried out. */
+  /** An admin command has completed. */
   | {
       readonly kind: "done";
       readonly ticket: number;
       readonly index: LogIndex;
       readonly term: Term;
-      /** It was so before; nothing was changed. */
+      /** The command was a no-op: the node already had the requested role. */
       readonly already?: true;
-      /** Who was asked to take over. */
+      /** The standby that was asked to take over. */
       readonly successor?: NodeId;
     }
   | { readonly kind: "note"; readonly event: HaNote; readonly reason: string };

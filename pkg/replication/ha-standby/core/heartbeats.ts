@@ -31,8 +31,8 @@ export function sendHeartbeat(turn: Turn, to: NodeId): void {
   const { peers, readyIndex } = leadershipOf(turn);
   const peer = peers.get(to);
   if (peer === undefined) return;
-  // Before the first entry of the epoch is committed, the commit does not cover all that earlier
-  // primaries acknowledged.
+  // Until the first entry of this epoch is committed, the commit index does not cover all writes
+  // that earlier primaries acknowledged.
   const ready = peer.aligned && s.hard.commit >= readyIndex;
   send(turn, to, {
     kind: "heartbeat",
@@ -48,7 +48,7 @@ export function sendHeartbeat(turn: Turn, to: NodeId): void {
   });
 }
 
-/** HA-9, HA-12: what a standby holds, and what it promises. */
+/** HA-9, HA-12: records a standby's log positions and its promise not to seek promotion. */
 export function onHeartbeatResponse(turn: Turn, from: NodeId, answer: HaHeartbeatResponse): void {
   const { s } = turn;
   if (!hear(turn, from, answer) || answer.at > s.now) return;
@@ -73,7 +73,10 @@ export function onWalAck(turn: Turn, from: NodeId, ack: WalAck): void {
   replicateTo(turn, from);
 }
 
-/** HA-9, HA-24: an answer counts in its epoch, and from the disk it came from. */
+/**
+ * HA-9, HA-24: accepts a response only from the current epoch. A new disk id resets the standby's
+ * progress.
+ */
 function hear(
   turn: Turn,
   from: NodeId,

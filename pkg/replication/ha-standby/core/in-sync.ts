@@ -6,16 +6,23 @@ import { stepDown } from "./roles.js";
 import type { Peer } from "./state.js";
 import { askArbiter, type Turn } from "./turn.js";
 
-/** More different sets of unknown outcome than this are not kept apart: a new epoch ends them. */
+/**
+ * Limit on in-sync set updates with an unknown outcome. Beyond it, a new epoch invalidates them
+ * all.
+ */
 const UNSETTLED_SETS_MAX = 16;
 
-/** HA-10, HA-11: who may be promoted is changed one request at a time, and recorded first. */
+/**
+ * HA-10, HA-11: adds and removes in-sync standbys, one update at a time. The arbiter records a
+ * change before it takes effect.
+ */
 export function tendInSync(turn: Turn): void {
   const { s } = turn;
   if (s.lead === null || s.lead.pending !== null) return;
   const { inSync, unsettled, unsureSince } = s.lead;
   const hasBegun = s.hard.commit >= s.lead.readyIndex;
-  // Without an arbiter the epoch may wait for a standby that is gone: nobody else drops it.
+  // Without an arbiter, the epoch's first commit may be waiting for a lost standby that only this
+  // primary can remove.
   if (!hasBegun && turn.options.arbiter === "lease") return;
   if (unsettled.flat().some((id) => mayDrop(turn, id)) || unsettled.length > UNSETTLED_SETS_MAX) {
     beginAnew(turn);
@@ -27,7 +34,7 @@ export function tendInSync(turn: Turn): void {
   );
   const isUnsure = unsureSince !== null;
   if (isUnsure && s.now - unsureSince < turn.options.ticks.heartbeatTicks) return;
-  // Whatever the arbiter holds after a request of unknown outcome: it is told what is true.
+  // After an update with an unknown outcome, send the current set even if it has not changed.
   if (gone.length === 0 && back.length === 0 && !isUnsure) return;
   const next = [...inSync.filter((id) => !gone.includes(id)), ...back];
   if (turn.options.arbiter === "peer") adopt(turn, next);
@@ -38,10 +45,16 @@ export function tendInSync(turn: Turn): void {
   }
 }
 
-/** HA-11: a request that was given up and names who is dropped now takes no effect in a new epoch. */
+/**
+ * HA-11: starts a new epoch, so that a timed-out update cannot re-add a standby that is being
+ * removed.
+ */
 function beginAnew(turn: Turn): void {
   const { s } = turn;
-  stepDown(turn, "a former word to the arbiter may still arrive: a new epoch ends that");
+  stepDown(
+    turn,
+    "an earlier in-sync update may still reach the arbiter; a new epoch invalidates it",
+  );
   s.claimAfter = s.now;
   s.quietSince = Number.NEGATIVE_INFINITY;
 }
@@ -49,7 +62,7 @@ function beginAnew(turn: Turn): void {
 interface Contact {
   readonly peer: Peer;
   readonly silent: number;
-  /** For how long it has been of no use: silent, or there without following the log. */
+  /** Ticks without replication: the standby was silent, or responded without following the log. */
   readonly missing: number;
 }
 
@@ -62,7 +75,9 @@ function contactOf(turn: Turn, id: NodeId): Contact | undefined {
 const usefulAt = ({ aligned, heardAt, evenAt }: Peer) =>
   aligned ? heardAt : Math.min(heardAt, evenAt);
 
-/** HA-10: it is there and holds all that was acknowledged. */
+/**
+ * HA-10: a standby may join the in-sync set if it is in contact and has all acknowledged writes.
+ */
 function mayAdd(turn: Turn, id: NodeId): boolean {
   const { s, options, rules } = turn;
   const contact = contactOf(turn, id);
@@ -76,7 +91,7 @@ function mayAdd(turn: Turn, id: NodeId): boolean {
   return rules.mayJoin(held, s.hard.commit);
 }
 
-/** HA-11: whom the primary may go on without, once that is recorded. */
+/** HA-11: whether the standby may be removed from the in-sync set. */
 function mayDrop(turn: Turn, id: NodeId): boolean {
   const { s, options } = turn;
   const contact = contactOf(turn, id);
@@ -104,7 +119,7 @@ function othersRemain(turn: Turn, id: NodeId): boolean {
   });
 }
 
-/** The set is known to be this one now. */
+/** Makes `next` the current in-sync set. */
 export function adopt(turn: Turn, next: readonly NodeId[]): void {
   const { inSync, peers } = leadershipOf(turn);
   const added = next.filter((id) => !inSync.includes(id));
@@ -120,7 +135,7 @@ export function adopt(turn: Turn, next: readonly NodeId[]): void {
   }
   for (const id of dropped) note(turn, "standby_out_of_sync", id);
   if (dropped.length > 0 && next.length === 0 && turn.options.syncMode !== "async") {
-    note(turn, "degraded", "no standby is in sync: what is acknowledged now is only here");
+    note(turn, "degraded", "no standby is in sync: acknowledged writes exist only on this node");
   }
   advanceCommit(turn);
 }

@@ -8,7 +8,7 @@ import { adopt } from "./in-sync.js";
 import { stepDown } from "./roles.js";
 import { askArbiter, type Turn } from "./turn.js";
 
-/** HA-4: the lease is prolonged long before it ends. */
+/** HA-4: renews the lease well before it expires, and times out pending arbiter requests. */
 export function tendLease(turn: Turn): void {
   const { s, options } = turn;
   if (s.lead === null || options.arbiter !== "lease") return;
@@ -20,14 +20,17 @@ export function tendLease(turn: Turn): void {
   renewLease(turn);
 }
 
-/** The answer to an earlier request, if one is under way, no longer counts. */
+/** Sends a renewal. The response to any earlier renewal still in flight is ignored. */
 export function renewLease(turn: Turn): void {
   const { s } = turn;
   const id = askArbiter(turn, { op: "renew", epoch: s.hard.term });
   setLead(turn, { renewal: { id, sentAt: s.now } });
 }
 
-/** HA-11: what was asked may have happened, or may still happen. */
+/**
+ * HA-11: marks the pending in-sync set update as unresolved: it may have taken effect, or still
+ * may.
+ */
 function forgetPending(turn: Turn): void {
   const { pending, unsettled } = leadershipOf(turn);
   if (pending === null) return;
@@ -42,7 +45,7 @@ function forgetPending(turn: Turn): void {
 export const isSameSet = (a: readonly NodeId[], b: readonly NodeId[]) =>
   a.length === b.length && a.every((id) => b.includes(id));
 
-/** @returns whether the answer belonged to this leadership */
+/** @returns whether the response was for a request of the current primary term */
 export function onLeaseAnswer(turn: Turn, { id, answer }: ArbiterOutcome): boolean {
   const { s } = turn;
   if (s.lead === null) return false;
@@ -68,12 +71,12 @@ export function onLeaseAnswer(turn: Turn, { id, answer }: ArbiterOutcome): boole
   return true;
 }
 
-/** HA-23: the arbiter names another, or nobody: authority came from it and ends with it. */
+/** HA-23: steps down, because the arbiter no longer lists this node as the lease holder. */
 function yieldTo(turn: Turn, record: LeaseRecord): void {
   const { s, options } = turn;
   const mine: Term = s.hard.term;
   s.seen = Math.max(s.seen, record.epoch) as Term;
   note(turn, "lease_lost", `the arbiter holds epoch ${record.epoch} of ${record.holder}`);
-  stepDown(turn, `the arbiter refused to prolong epoch ${mine}`);
+  stepDown(turn, `the arbiter refused to renew the lease of epoch ${mine}`);
   if (record.holder === options.id) s.quietSince = Number.NEGATIVE_INFINITY;
 }

@@ -1,72 +1,71 @@
 import { invariant, type NodeId } from "../../../base/index.js";
 import type { SendingLimits } from "../../core/sending.js";
 
-/** All times of the core, in ticks of the driver's timer. */
+/** Timeouts and intervals of the core, in ticks of the driver's timer. */
 export interface HaTicks {
   readonly heartbeatTicks: number;
   /** A standby or primary that is silent for this long is not in contact. */
   readonly contactTicks: number;
-  /** A standby that is silent for this long is taken out of the set of those in sync. */
+  /** A standby that is silent for this long is removed from the in-sync set. */
   readonly lostTicks: number;
   /** Silence of the primary after which a standby seeks promotion. */
   readonly failoverTicks: number;
-  /** What the arbiter grants; also for how long a standby's promise binds it. */
+  /** Lease TTL; also the duration of a standby's promise not to seek promotion. */
   readonly ttlTicks: number;
   readonly renewTicks: number;
-  /** By how much clocks of two nodes may drift apart within one lease, and then some. */
+  /** Safety margin for clock drift between two nodes within one lease TTL. */
   readonly driftTicks: number;
-  /** How long a candidate waits for positions, and again for answers to its fence. */
+  /** A candidate's timeout for position responses, and again for fence responses. */
   readonly fenceTicks: number;
-  /** A request to the arbiter without an answer for this long has an unknown outcome. */
+  /** Timeout of an arbiter request. After it, the outcome is unknown. */
   readonly requestTicks: number;
-  /** A hand-over that takes longer is given up, and the primary goes on. */
+  /** Timeout of a switchover. After it, the primary resumes writes. */
   readonly switchoverTicks: number;
   /** A primary deposed sooner than this waits longer before the next promotion. */
   readonly dampingTicks: number;
-  /** `sync` without any standby goes on alone after this long; null: it refuses. */
+  /** In `sync` mode, accept writes without a standby after this long. Null: keep refusing them. */
   readonly fallbackTicks: number | null;
 }
 
 export interface HaLimits extends SendingLimits {
   readonly batchEntriesMax: number;
-  /** Batches that came too early and wait for the ones before them. */
+  /** Out-of-order batches that a standby buffers. */
   readonly earlyBatchesMax: number;
   /** Reads waiting for the state machine. */
   readonly readsMax: number;
-  /** Messages waiting for the disk; further ones are lost, as on a network. */
+  /** Messages waiting for an fsync. Further messages are dropped, as on a lossy network. */
   readonly heldMessagesMax: number;
-  /** `async`: a standby further behind than this is not in sync. */
+  /** In `async` mode, the largest lag in entries at which a standby joins the in-sync set. */
   readonly inSyncLagMax: number;
   /** Indexes that a primary leaves unused when committed entries may have been lost. */
   readonly skippedEntries: number;
-  /** Runs of one epoch that a table names. */
+  /** Epochs listed in the epoch table of a heartbeat. */
   readonly tableRunsMax: number;
 }
 
 export type SyncMode = "async" | "semi_sync" | "sync";
 
-/** What one core is created with. */
 export interface HaOptions {
   readonly id: NodeId;
-  /** Made with the data directory; a new directory has a new one. */
+  /** Disk id, generated with the data directory. A wiped directory gets a new one. */
   readonly disk: string;
-  /** All other nodes; the same set of nodes must be named everywhere. */
+  /** All other nodes. Every node must be configured with the same membership. */
   readonly peers: readonly NodeId[];
-  /** The configured role; it only matters where no epoch is known yet. */
+  /** The configured role. Only used at bootstrap, before any epoch is known. */
   readonly startsAsPrimary: boolean;
-  /** `lease`: a witness or etcd. `peer`: nobody but the nodes themselves. */
+  /** `lease`: a witness or etcd. `peer`: no external arbiter. */
   readonly arbiter: "lease" | "peer";
-  /** Only with `peer`. */
+  /** Behaviour during a partition. Only used with the `peer` arbiter. */
   readonly policy: "consistency" | "availability";
   readonly syncMode: SyncMode;
   readonly autoFailover: boolean;
   readonly ticks: HaTicks;
-  /** Milliseconds of a tick, for what people read; missing: those of the defaults. */
+  /** Tick length in milliseconds, for durations in messages. Default: 10. */
   readonly tickMs?: number;
   readonly limits: HaLimits;
 }
 
-/** With a tick of 10 ms: the documented defaults. */
+/** The documented defaults, for a tick of 10 ms. */
 export const DEFAULT_HA_TICKS: HaTicks = {
   heartbeatTicks: 100,
   contactTicks: 300,
@@ -99,14 +98,14 @@ export const DEFAULT_HA_LIMITS: HaLimits = {
 
 export const PEERS_MAX = 15;
 
-/** @throws InvariantViolation naming the relation that does not hold */
+/** @throws InvariantViolation naming the violated constraint */
 export function checkHaOptions(options: HaOptions): void {
   const { ticks, limits, peers, id } = options;
   const { fallbackTicks, ...always } = ticks;
   for (const [name, value] of Object.entries({ ...always, ...limits })) {
-    invariant(Number.isSafeInteger(value) && value > 0, `${name} is a whole number from 1`);
+    invariant(Number.isSafeInteger(value) && value > 0, `${name} is a positive integer`);
   }
-  invariant(fallbackTicks === null || fallbackTicks >= 0, "fallbackTicks is null or from 0");
+  invariant(fallbackTicks === null || fallbackTicks >= 0, "fallbackTicks is null or at least 0");
   invariant(ticks.contactTicks >= 2 * ticks.heartbeatTicks, "contactTicks >= 2 heartbeats");
   invariant(ticks.lostTicks >= ticks.contactTicks, "lostTicks >= contactTicks");
   invariant(ticks.ttlTicks > ticks.driftTicks + 2 * ticks.heartbeatTicks, "a lease outlasts drift");

@@ -19,8 +19,8 @@ import type { Turn } from "./turn.js";
 type Of<Kind extends HaInput["kind"]> = Extract<HaInput, { kind: Kind }>;
 
 /**
- * HA-22, HA-33: an operator's word. It waives what it names, and never that only one node may serve.
- * Everything is looked at first: a refusal leaves the node as it was.
+ * HA-22, HA-33: manual promotion. Its flags waive specific checks, but never the single-primary
+ * rule. All checks come first, so a refused command leaves the node unchanged.
  */
 export function onPromoteOrder(turn: Turn, input: Of<"promote">): void {
   const { s } = turn;
@@ -30,9 +30,9 @@ export function onPromoteOrder(turn: Turn, input: Of<"promote">): void {
   } else if (s.lead !== null) {
     promoteAgain(turn, ticket, othersStopped);
   } else if (s.claim?.ticket != null) {
-    refuse(turn, [ticket], "CONFLICT", "a promotion is under way", AGAIN);
+    refuse(turn, [ticket], "CONFLICT", "a promotion is in progress", AGAIN);
   } else if (s.lost || s.rejoin?.kind === "installing") {
-    const reason = "this node lacks data and needs a primary to copy from";
+    const reason = "this node lacks data and needs a snapshot from a primary";
     refuse(turn, [ticket], "CONFLICT", reason, "promote another node");
   } else {
     s.claim = null;
@@ -42,7 +42,10 @@ export function onPromoteOrder(turn: Turn, input: Of<"promote">): void {
 
 const AGAIN = "run the command again in a moment";
 
-/** HA-33: it is primary already. What an order may still do is let it go on without the others. */
+/**
+ * HA-33: `promote` on the primary. A no-op, unless `othersStopped` lets it resume writes without
+ * its standbys.
+ */
 function promoteAgain(turn: Turn, ticket: number, othersStopped: boolean): void {
   const { s, options } = turn;
   const { switchover, peers } = leadershipOf(turn);
@@ -59,8 +62,9 @@ function promoteAgain(turn: Turn, ticket: number, othersStopped: boolean): void 
     const all = `this node is primary already, but writes wait: ${reason}`;
     refuse(turn, [ticket], "NO_LEADER", all, hint);
   } else if (othersStopped) {
-    // It has all that was acknowledged, and nobody else runs: the claim cannot fail.
-    stepDown(turn, "an operator vouches that no other node runs");
+    // This node has all acknowledged writes and no other node is running, so the promotion cannot
+    // fail.
+    stepDown(turn, "an operator confirmed that no other node is running");
     startClaim(turn, { ticket, force: true, othersStopped });
   } else {
     const silent = perhapsInSync(turn).filter((id) => {
@@ -76,7 +80,7 @@ function promoteAgain(turn: Turn, ticket: number, othersStopped: boolean): void 
 
 const NO_SUCCESSOR = `${ARBITER_SILENT.reason}, so no other node could take over; this node stays primary`;
 
-/** HA-25: writes end, the standby gets all there is, then the roles change. */
+/** HA-25: starts a switchover: stop accepting writes, let the standby catch up, then swap roles. */
 export function onSwitchover(turn: Turn, input: Of<"switchover">): void {
   const { s, options } = turn;
   if (s.lead === null) {
@@ -112,7 +116,7 @@ export function onSwitchover(turn: Turn, input: Of<"switchover">): void {
   const needed = neededToBegin(turn);
   if (needed.length > 0) {
     const who = inWords(needed);
-    const reason = `no other node could begin without ${who}, which must have every write; this node stays primary`;
+    const reason = `no other node could take over without ${who}, which must have every write; this node stays primary`;
     refuse(turn, [input.ticket], "NO_STANDBY", reason, `start ${who} first`);
     return;
   }
@@ -125,7 +129,10 @@ export function onSwitchover(turn: Turn, input: Of<"switchover">): void {
   advanceSwitchover(turn);
 }
 
-/** Without an arbiter nobody records that a standby is lost, and in `sync` a new epoch waits for all. */
+/**
+ * Unreachable standbys that would block the new primary. Without an arbiter their loss is not
+ * recorded, and in `sync` mode a new epoch waits for every standby.
+ */
 function neededToBegin(turn: Turn): readonly NodeId[] {
   const { s, options } = turn;
   const { arbiter, policy, syncMode, ticks } = options;
@@ -142,7 +149,7 @@ function bestStandby(turn: Turn): NodeId | null {
   return ids.sort((a, b) => isFull(a) - isFull(b) || match(b) - match(a))[0] ?? null;
 }
 
-/** Starts one without anybody waiting, for a primary that stops. */
+/** Starts a switchover that no admin command waits for, on shutdown or low disk space. */
 export function handOver(turn: Turn): void {
   const { s, options } = turn;
   if (s.lead === null || s.lead.switchover !== null) return;
@@ -154,8 +161,8 @@ export function handOver(turn: Turn): void {
 }
 
 /**
- * HA-36: a primary without room for writes hands over to a standby in sync that has some. Not in
- * its first moments, so that two full disks do not pass the role to and fro.
+ * HA-36: a primary that is out of disk space switches over to an in-sync standby with free space.
+ * It must have been primary for one failover timeout, so that two full nodes do not flap.
  */
 export function leaveForRoom(turn: Turn): void {
   const { s, options } = turn;
@@ -188,7 +195,8 @@ export function advanceSwitchover(turn: Turn): void {
     const reason = ticket === null ? "shutdown" : "switchover";
     send(turn, target, { kind: "promote", epoch, last: lastPosition(s.log), reason });
   } else if (isArbiterSilent(turn) && (s.phase !== "stopping" || even)) {
-    // Nobody can take over. Who stops still stays until the standby has all there is.
+    // No standby can take over without the arbiter. A stopping primary still waits until the
+    // standby has caught up.
     setLead(turn, { switchover: null });
     if (ticket !== null) refuse(turn, [ticket], "CONFLICT", NO_SUCCESSOR, ARBITER_SILENT.hint);
     note(turn, "switchover_failed", NO_SUCCESSOR);
@@ -201,7 +209,7 @@ export function advanceSwitchover(turn: Turn): void {
   }
 }
 
-/** HA-25: the primary has stopped at `last` and asks this node to go on. */
+/** HA-25: the standby's side of a switchover. The primary has stepped down at `last`. */
 export function onPromote(turn: Turn, from: NodeId, message: Promote): void {
   const { s } = turn;
   const { last } = message;
@@ -213,7 +221,8 @@ export function onPromote(turn: Turn, from: NodeId, message: Promote): void {
     own.index === last.index &&
     own.term === last.term &&
     isReady(turn);
-  // An order that only asks so far wants the same, and goes on from here.
+  // An attempt that is still querying positions has the same goal, so it can be restarted from
+  // here.
   const isFree = s.claim === null || s.claim.stage === "asking";
   const ready = fits && s.phase === "ready" && isFree;
   send(turn, from, {

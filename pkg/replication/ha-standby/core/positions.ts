@@ -3,9 +3,9 @@ import { firstOfTerm, type LogTerms, termAt } from "../../progress/index.js";
 import type { EpochTable } from "../messages.js";
 
 /**
- * The newest runs of a log, `runsMax` of them, and more where these begin after `applied`: a standby
- * that takes a copy of the state has that position, and must find it. So it is when a primary began
- * many epochs without a standby, and could commit none of them.
+ * The newest `runsMax` epochs of the log, extended back to cover `applied`: a standby that installs
+ * a snapshot starts at that position and must find it in the table. The extension is needed when a
+ * primary started many epochs without a standby and committed none of them.
  */
 export function tableOf(log: LogTerms, runsMax: number, applied: LogIndex): EpochTable {
   const { runs, base, last } = log;
@@ -18,8 +18,8 @@ export function tableOf(log: LogTerms, runsMax: number, applied: LogIndex): Epoc
 }
 
 /**
- * The last entry that two logs share: the same index and epoch mean the same entries up to there.
- * Null: it lies before what one of them still knows.
+ * The last index that two logs share. Entries with the same index and epoch imply identical
+ * prefixes. Null if the divergence point lies in the compacted part of either log.
  */
 export function commonIndex(a: LogTerms, b: LogTerms): LogIndex | null {
   let index = Math.min(a.last, b.last) as LogIndex;

@@ -11,30 +11,35 @@ import { type Turn, takeId } from "./turn.js";
 
 type Of<Kind extends HaInput["kind"]> = Extract<HaInput, { kind: Kind }>;
 
-/** The primary sends its table as long as it cannot go on from where this log ends. */
+/**
+ * Handles the epoch table, which the primary sends while it cannot stream from the end of this log.
+ */
 export function onTable(turn: Turn, table: EpochTable): void {
   const { s } = turn;
   if (!s.aligned) alignWith(turn, table);
   else if (table.base.index > s.log.last) {
-    // HA-16: it went on for so long that its log lost what comes next here. Nothing differs, so
-    // nothing is kept aside.
+    // HA-16: the primary has compacted the entries that this standby needs next. The logs have not
+    // diverged, so there is nothing to salvage.
     s.aligned = false;
     fetchCopy(turn);
   }
 }
 
-/** HA-15, HA-16: where this log leaves the primary's, what is kept aside, and what is needed. */
+/**
+ * HA-15, HA-16: finds where this log diverges from the primary's, salvages the divergent tail, then
+ * truncates it or requests a snapshot.
+ */
 function alignWith(turn: Turn, table: EpochTable): void {
   const { s, rules } = turn;
   if (s.rejoin !== null || s.follow === null) return;
   const theirs: LogTerms = { base: table.base, runs: table.runs, last: table.last };
   const shared = s.lost ? null : commonIndex(s.log, theirs);
-  // A table may come late. What this log has of the epoch beyond it came from the primary itself.
+  // The table may be stale. Entries of the primary's epoch beyond its end came from that primary.
   const isLate =
     shared === theirs.last && termAt(s.log, (shared + 1) as LogIndex) === s.follow.epoch;
   const common = isLate ? s.log.last : shared;
   const mustCopy = s.lost || rules.mustCopy(common, s.hard.commit);
-  // The histories part, and the log no longer reaches back to where.
+  // The histories diverge before the start of the log, so the salvage needs a snapshot too.
   const state = common === null && !s.lost && isForeign(s.log, theirs);
   const from = ((common ?? s.log.base.index) + 1) as LogIndex;
   const cutFrom = mustCopy ? null : from;
@@ -48,7 +53,7 @@ function alignWith(turn: Turn, table: EpochTable): void {
   settleTail(turn, from, cutFrom);
 }
 
-/** They differ for certain, not only because one of them no longer knows its beginning. */
+/** Whether the logs have certainly diverged, as opposed to having no overlap after compaction. */
 function isForeign(own: LogTerms, theirs: LogTerms): boolean {
   if (own.last === 0) return false;
   if (theirs.last < own.base.index || own.last >= theirs.base.index) return true;
@@ -60,7 +65,7 @@ export function onSalvaged(turn: Turn, input: Of<"salvaged">): void {
   if (s.rejoin?.kind !== "salvaging" || s.rejoin.id !== input.id) return;
   const { from, cutFrom } = s.rejoin;
   s.rejoin = null;
-  note(turn, "tail_salvaged", `entries ${from} to ${s.log.last} are kept aside`);
+  note(turn, "tail_salvaged", `entries ${from} to ${s.log.last} are in a salvage file`);
   settleTail(turn, from, cutFrom);
 }
 
@@ -73,7 +78,7 @@ function settleTail(turn: Turn, from: LogIndex, cutFrom: LogIndex | null): void 
   }
   if (from <= s.log.last) {
     cutLog(turn, from);
-    note(turn, "tail_dropped", `entries from ${from} on are not the primary's`);
+    note(turn, "tail_dropped", `entries from ${from} on diverge from the primary's log`);
   }
   becomeAligned(turn);
 }
@@ -84,7 +89,7 @@ function fetchCopy(turn: Turn): void {
   s.rejoin = { kind: "full_sync" };
   const { primary, epoch } = s.follow;
   turn.effects.push({ kind: "full_sync", from: primary, epoch, minIndex: 0 as LogIndex });
-  note(turn, "full_sync_needed", `the log of ${primary} cannot go on from this one`);
+  note(turn, "full_sync_needed", `${primary} cannot stream from the end of this node's log`);
 }
 
 function becomeAligned(turn: Turn): void {
@@ -95,7 +100,10 @@ function becomeAligned(turn: Turn): void {
   if (s.follow !== null) acknowledge(turn, s.follow.primary, null);
 }
 
-/** HA-16: a whole copy is here; it is put in place only for the primary that is followed. */
+/**
+ * HA-16: installs a received snapshot only if it came from the current primary in its current
+ * epoch.
+ */
 export function onCopyReceived(turn: Turn, input: Of<"copy_received">): void {
   const { s } = turn;
   const wanted =
@@ -104,7 +112,7 @@ export function onCopyReceived(turn: Turn, input: Of<"copy_received">): void {
     s.follow.epoch === input.epoch;
   if (!wanted) {
     turn.effects.push({ kind: "discard_copy", position: input.position });
-    note(turn, "copy_ignored", `nobody waits for the copy at ${input.position.index}`);
+    note(turn, "copy_ignored", `the snapshot at entry ${input.position.index} is no longer needed`);
     return;
   }
   s.rejoin = { kind: "installing", position: input.position, asked: false };
@@ -116,7 +124,7 @@ export function onCopyFailed(turn: Turn, input: Of<"copy_failed">): void {
   if (s.rejoin?.kind === "full_sync" && s.follow?.epoch === input.epoch) s.rejoin = null;
 }
 
-/** Install and apply never overlap. */
+/** Starts the snapshot install once no apply is in flight: the two must not overlap. */
 export function startInstall(turn: Turn): void {
   const { s } = turn;
   if (s.rejoin?.kind !== "installing" || s.rejoin.asked || s.applying !== s.applied) return;
@@ -137,7 +145,7 @@ export function onInstalled(turn: Turn, input: Of<"installed">): void {
   s.applied = index;
   s.applying = index;
   s.answered = index;
-  // The history was replaced as a whole, and its commit with it.
+  // The snapshot replaces the whole history, so the commit index may decrease here.
   s.hard = { ...s.hard, commit: index };
   s.aligned = false;
   note(turn, "full_sync_done", `the state is at ${index}`);
@@ -147,7 +155,7 @@ export function onInstalled(turn: Turn, input: Of<"installed">): void {
 
 const isSame = (a: Position, b: Position) => a.index === b.index && a.term === b.term;
 
-/** The driver cut the log; what was there is known only by its last position. */
+/** The driver compacted the log. Only the position of the last removed entry is kept. */
 export function onCompacted(turn: Turn, input: Of<"compacted">): void {
   const { s } = turn;
   if (input.base.index > s.applied || termAt(s.log, input.base.index) === undefined) return;

@@ -11,7 +11,10 @@ import { askArbiter, setEpoch, type Turn } from "./turn.js";
 
 const SETBACKS_MAX = 4;
 
-/** HA-18: the epoch is written down with its first entry; nothing is served before both are durable. */
+/**
+ * HA-18: persists the new epoch and its first entries. The node serves nothing until both are
+ * durable.
+ */
 export function becomePrimary(
   turn: Turn,
   grant: { readonly epoch: Term; readonly leaseAt: number; readonly inSync: readonly NodeId[] },
@@ -56,13 +59,17 @@ export function becomePrimary(
   appendOwn(turn, opening);
   note(turn, "became_primary", `${reason}${lossText}`);
   if (options.arbiter === "peer" && options.policy === "availability") {
-    note(turn, "split_brain_possible", "no arbiter says that the old primary has stopped");
+    note(
+      turn,
+      "split_brain_possible",
+      "there is no arbiter to confirm that the old primary has stopped",
+    );
   }
   broadcastHeartbeat(turn);
   advanceCommit(turn);
 }
 
-/** Why this node becomes primary, for history and metrics. */
+/** The cause of this promotion, for the failover history and metrics. */
 function causeOf(
   turn: Turn,
   { grounds, ticket }: Claim,
@@ -70,13 +77,13 @@ function causeOf(
   const { s } = turn;
   const { follow } = s;
   if (follow?.yielded === true) return { cause: "order", reason: `${follow.primary} handed over` };
-  if (ticket !== null) return { cause: "order", reason: "an operator ordered it" };
+  if (ticket !== null) return { cause: "order", reason: "promoted by an operator" };
   if (grounds === "founding") return { cause: "founding", reason: "first primary of the pair" };
   if (grounds === "own") return { cause: "restart", reason: "it was primary before" };
   return { cause: "automatic", reason: follow === null ? NEWEST : silence(turn, follow) };
 }
 
-/** HA-34: whether writes that were acknowledged may be missing on the new primary. */
+/** HA-34: a message suffix that says whether the new primary may lack acknowledged writes. */
 function lossOf(turn: Turn, { grounds, fenced }: Claim): string {
   const { follow } = turn.s;
   const { syncMode, arbiter, policy } = turn.options;
@@ -93,7 +100,7 @@ function lossOf(turn: Turn, { grounds, fenced }: Claim): string {
 
 const NEWEST = "no node was primary, and this one has the newest writes";
 
-/** How a standby knows that its primary is lost. */
+/** Describes how long the primary has been silent, for the log and the failover history. */
 export function silence(turn: Turn, { primary, heardAt }: Follow): string {
   return `${primary} has been silent for ${inSeconds(turn, turn.s.now - heardAt)}`;
 }
@@ -102,7 +109,10 @@ function recordOf(turn: Turn, epoch: Term, inSync: readonly NodeId[]): LeaseReco
   return { epoch, holder: turn.options.id, inSync: [turn.options.id, ...inSync], held: true };
 }
 
-/** HA-6, HA-23: from this step on nothing is acknowledged; what was logged has an unknown fate. */
+/**
+ * HA-6, HA-23: gives up the primary role. No further write is acknowledged, and pending writes have
+ * an unknown outcome.
+ */
 export function stepDown(turn: Turn, reason: string): void {
   const { s, options } = turn;
   if (s.lead === null) return;
@@ -119,7 +129,7 @@ export function stepDown(turn: Turn, reason: string): void {
   note(turn, "became_standby", reason);
 }
 
-/** HA-39: no other node is about to be promoted, so the next tick starts a claim. */
+/** HA-39: no other node is about to be promoted, so the next tick starts a promotion attempt. */
 export function claimWithoutDelay({ s }: Turn): void {
   s.quietSince = Number.NEGATIVE_INFINITY;
   s.claimAfter = s.now;
@@ -133,14 +143,14 @@ export function stepDownToReclaim(turn: Turn, reason: string): void {
   claimWithoutDelay(turn);
 }
 
-/** A claim ends without a promotion. */
+/** Ends a failed promotion attempt and backs off before the next one. */
 export function endClaim(turn: Turn, reason: string, hint?: string): void {
   const { s, options } = turn;
   if (s.claim === null) return;
   const { ticket, stage } = s.claim;
   if (ticket !== null) refuse(turn, [ticket], "CONFLICT", reason, hint);
   s.claim = null;
-  // HA-33: an order that only asked makes this node no more patient when it seeks promotion itself.
+  // HA-33: a manual promotion that failed before fencing does not delay automatic failover.
   if (ticket !== null && stage === "asking") {
     note(turn, "claim_failed", reason);
     return;
@@ -152,7 +162,7 @@ export function endClaim(turn: Turn, reason: string, hint?: string): void {
   note(turn, "claim_failed", reason);
 }
 
-/** HA-1, HA-3: somebody leads a newer epoch, or this one that had no primary yet. */
+/** HA-1, HA-3: follows the primary of a newer epoch, or of the current epoch if none was known. */
 export function followPrimary(turn: Turn, primary: NodeId, epoch: Term): void {
   const { s } = turn;
   stepDown(turn, `${primary} is primary in epoch ${epoch}`);
@@ -165,7 +175,7 @@ export function followPrimary(turn: Turn, primary: NodeId, epoch: Term): void {
   s.claimAfter = s.now;
   s.aligned = false;
   s.early = [];
-  // A copy that is being put in place is finished first; what was being saved is saved again.
+  // A snapshot install must finish first. A salvage in progress is redone against the new primary.
   if (s.rejoin?.kind !== "installing") s.rejoin = null;
   s.follow = {
     primary,
@@ -181,7 +191,7 @@ export function followPrimary(turn: Turn, primary: NodeId, epoch: Term): void {
   applyMore(turn);
 }
 
-/** The holder stops by itself: whoever wants the lease need not wait for its end. */
+/** Releases the lease, so that the next primary need not wait for it to expire. */
 export function releaseLease(turn: Turn, epoch: Term): void {
   if (turn.options.arbiter === "lease") askArbiter(turn, { op: "release", epoch });
 }

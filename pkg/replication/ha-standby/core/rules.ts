@@ -6,22 +6,26 @@ interface Standing {
   readonly durable: LogIndex;
 }
 
-/** Where the log is durable here, and where the standbys stand in every set that may be in force. */
+/**
+ * The primary's durable index, and the standbys' positions in each in-sync set that may be in
+ * force.
+ */
 export interface Reach {
   readonly durable: LogIndex;
   readonly sets: readonly (readonly Standing[])[];
 }
 
 /**
- * The decisions on which safety rests, one function each, so that each can be read by itself and
- * so that tests can plant a wrong one and see the checkers find it. Production uses `RULES`.
+ * The safety-critical decisions, one function each. They can be reviewed in isolation, and
+ * simulations replace them with mutants to prove that the checkers detect the bug. Production uses
+ * `RULES`.
  */
 export interface Rules {
-  /** HA-3: a word of an older epoch is not followed. */
+  /** HA-3: messages from an older epoch are rejected. */
   obeys(messageEpoch: Term, epoch: Term): boolean;
-  /** HA-2: what makes or repeats a promise waits until the promise is durable. */
+  /** HA-2: outgoing messages wait until a pending change of the epoch is durable. */
   mustHold(promiseUnderWay: boolean): boolean;
-  /** HA-4: what was asked at tick `askedAt` gives authority at tick `now`. */
+  /** HA-4: whether a lease or promise requested at tick `askedAt` is still valid at tick `now`. */
   covers(asked: {
     readonly now: number;
     readonly askedAt: number;
@@ -29,48 +33,51 @@ export interface Rules {
     readonly ttlTicks: number;
     readonly driftTicks: number;
   }): boolean;
-  /** HA-5: without its arbiter a primary needs the promise of every standby that may be promoted. */
+  /** HA-5: without its arbiter, a primary needs a promise from every promotable standby. */
   agrees(promises: readonly boolean[]): boolean;
-  /** HA-6: answers go out under authority only, looked at again after the disk. */
+  /** HA-6: responses require write authority, which is checked again after the fsync. */
   mayAnswer(authority: boolean): boolean;
-  /** HA-7: how far `semi_sync` is acknowledged. */
+  /** HA-7: the highest index that may be committed in `semi_sync` mode. */
   semiSyncReach(reach: Reach): number;
-  /** HA-8: how far `sync` is acknowledged. */
+  /** HA-8: the highest index that may be committed in `sync` mode. */
   syncReach(reach: Reach): number;
-  /** HA-9: a standby counts in the answers of this epoch and from the disk it answered with. */
+  /** HA-9: only a standby's responses from the current epoch count. */
   counts(answerEpoch: Term, epoch: Term): boolean;
-  /** HA-10: a standby joins the set once it holds all that was acknowledged. */
+  /** HA-10: a standby joins the in-sync set once it has all acknowledged writes. */
   mayJoin(held: LogIndex, commit: LogIndex): boolean;
-  /** HA-11: writes go on without a standby only after the arbiter holds the set without it. */
+  /** HA-11: writes stop waiting for a standby only after the arbiter has recorded its removal. */
   setsInForce(
     known: readonly NodeId[],
     asked: readonly (readonly NodeId[])[],
   ): readonly (readonly NodeId[])[];
-  /** HA-12: what a standby reports as received and as durable. */
+  /** HA-12: the index that a standby reports as durable. */
   acknowledged(received: LogIndex, durable: LogIndex): LogIndex;
-  /** HA-13: a batch fits behind an entry of the same epoch. */
+  /** HA-13: log matching: the entry before a batch must have the epoch that the batch names. */
   fits(ownTerm: Term | undefined, prevTerm: Term): boolean;
-  /** HA-15: a divergent tail is kept aside before it is cut. */
+  /** HA-15: a divergent tail is salvaged before it is truncated. */
   mustSalvage(entries: number): boolean;
-  /** HA-16: what was committed is not rewound: the node needs a copy. */
+  /** HA-16: committed entries are never truncated; the node installs a snapshot instead. */
   mustCopy(common: LogIndex | null, commit: LogIndex): boolean;
-  /** HA-19: this node was told that it is in sync since it started, and holds what was told then. */
+  /**
+   * HA-19: the primary has reported this standby as in sync since its start, and the standby's log
+   * reaches the required commit index.
+   */
   isReady(told: {
     readonly inSync: boolean;
     readonly commit: LogIndex;
     readonly held: LogIndex;
   }): boolean;
-  /** HA-19: the arbiter names this node among those that may be promoted. */
+  /** HA-19: the arbiter's in-sync set contains this node. */
   isNamed(inSync: readonly NodeId[], id: NodeId): boolean;
-  /** HA-20: promises to the old primary have run out. */
+  /** HA-20: this node's promises to the old primary have expired. */
   promiseIsOver(now: number, promiseUntil: number): boolean;
-  /** HA-21: nobody who answered has more. */
+  /** HA-21: no responding node has a newer log. */
   isBest(own: Position, others: readonly Position[]): boolean;
-  /** HA-21: in `semi_sync` all others in sync must have answered. */
+  /** HA-21: in `semi_sync` mode, all other in-sync standbys must have responded to the fence. */
   mustHear(others: readonly NodeId[], heard: (id: NodeId) => boolean): boolean;
-  /** HA-32: the set that the arbiter must still hold when it grants; undefined: any. */
+  /** HA-32: the in-sync set on which the lease acquisition is conditional. Undefined: any set. */
   asReckoned(inSync: readonly NodeId[]): readonly NodeId[] | undefined;
-  /** HA-22: the epoch that the arbiter holds is this node's own. */
+  /** HA-22: this node was the primary of the arbiter's current epoch. */
   isOwn(own: {
     readonly id: NodeId;
     readonly holder: NodeId | null;
@@ -79,13 +86,13 @@ export interface Rules {
     readonly lastTerm: Term;
     readonly unbroken: boolean;
   }): boolean;
-  /** HA-17: the configured role only matters where no epoch is known. */
+  /** HA-17: the configured role applies only before any epoch is known. */
   startsAsPrimary(configured: boolean, epoch: Term): boolean;
-  /** HA-23: a renewal that was refused ends the leadership. */
+  /** HA-23: a primary steps down when a lease renewal is refused. */
   mustYield(granted: boolean): boolean;
-  /** HA-14: what of the primary's commit a standby believes. */
+  /** HA-14: how far a standby may follow the primary's commit index. */
   commitBound(told: LogIndex, verified: LogIndex, durable: LogIndex): number;
-  /** HA-24: what comes back from another disk is another standby. */
+  /** HA-24: a node that returns with another disk id is a new standby. */
   isSameDisk(known: string | null, disk: string): boolean;
 }
 

@@ -1,7 +1,7 @@
 import type { HaState } from "./state.js";
 import type { CoreParts } from "./turn.js";
 
-/** The life cycle of a standby; every one of them follows from the state, none is kept in it. */
+/** The life cycle of a standby. The stage is derived from the state and never stored. */
 export const STAGES = [
   "stopped",
   "connecting",
@@ -17,10 +17,12 @@ export const STAGES = [
 export type Stage = (typeof STAGES)[number];
 
 /**
- * `connecting`: no primary heard since the start. `syncing`: heard, the logs are compared or this
- * one is behind. `streaming`: in sync, as told by the primary. `reconnecting`: the primary is
- * silent. `fenced`: deposed, and no primary heard since. `failed`: it lacks what it had committed,
- * and waits for a primary to copy from.
+ * - `connecting`: no contact with a primary since startup.
+ * - `syncing`: the logs are being compared, or this one is behind.
+ * - `streaming`: the primary reports this standby as in sync.
+ * - `reconnecting`: the primary is silent.
+ * - `fenced`: deposed, with no contact with a primary since.
+ * - `failed`: committed entries are missing; waiting for a snapshot from a primary.
  */
 export function stageOf({ options }: CoreParts, s: HaState): Stage {
   if (s.phase !== "ready") return "stopped";

@@ -11,16 +11,19 @@ import { acknowledge, followCommit, standing } from "./standing.js";
 import type { Follow } from "./state.js";
 import { setEpoch, type Turn } from "./turn.js";
 
-/** HA-3: whose word counts: a newer epoch's, or this epoch's if it is given to the sender. */
+/**
+ * HA-3: accepts the sender as primary if its epoch is newer, or if the current epoch is assigned to
+ * it.
+ */
 function obey(turn: Turn, from: NodeId, epoch: HaHeartbeat["epoch"]): boolean {
   const { s, rules } = turn;
   if (!rules.obeys(epoch, s.hard.term)) return false;
   if (epoch <= s.hard.term) {
     const { votedFor } = s.hard;
     if (s.lead !== null || (votedFor !== null && votedFor !== from)) {
-      note(turn, "message_refused", `${from} claims epoch ${epoch}, which is ${votedFor}'s`);
-      // This node gave the epoch away, perhaps to itself, and it was granted to another: only a
-      // later one can be followed from here, and the answer asks for it.
+      note(turn, "message_refused", `${from} claims epoch ${epoch}, which belongs to ${votedFor}`);
+      // This node assigned the epoch to one node, perhaps itself, but the arbiter granted it to
+      // another. Move to a later epoch: the response then makes the primary start a new one.
       if (s.lead === null) leaveEpoch(turn);
       return false;
     }
@@ -32,7 +35,7 @@ function obey(turn: Turn, from: NodeId, epoch: HaHeartbeat["epoch"]): boolean {
 
 function leaveEpoch(turn: Turn): void {
   const { s } = turn;
-  endClaim(turn, "the epoch it seeks has a primary");
+  endClaim(turn, "the requested epoch already has a primary");
   setEpoch(turn, (s.hard.term + 1) as Term, null);
   s.quietSince = s.now;
 }
@@ -42,12 +45,12 @@ function setFollow(turn: Turn, change: Partial<Follow>): void {
   if (s.follow !== null) s.follow = { ...s.follow, ...change };
 }
 
-/** HA-3, HA-20: the primary is there; the answer says where this log ends, and promises. */
+/** HA-3, HA-20: responds with this standby's log positions and a promise not to seek promotion. */
 export function onHeartbeat(turn: Turn, from: NodeId, message: HaHeartbeat): void {
   const { s, options } = turn;
   const obeyed = obey(turn, from, message.epoch);
-  // While this node asks whether it may be promoted it promises on: what it promised is waited for
-  // before it is, and a primary whose arbiter is away lives on these promises (HA-33).
+  // HA-33: keep promising during a promotion attempt. The attempt waits for the promise to expire
+  // anyway, and a primary whose arbiter is unreachable depends on these promises.
   const promise = obeyed && s.follow?.yielded !== true;
   if (obeyed) {
     s.quietSince = s.now;
@@ -78,7 +81,10 @@ export function onHeartbeat(turn: Turn, from: NodeId, message: HaHeartbeat): voi
   });
 }
 
-/** HA-13: only what follows is taken; what comes early waits, what is known is answered again. */
+/**
+ * HA-13: appends only contiguous entries. Out-of-order batches are buffered, and duplicates are
+ * acknowledged again.
+ */
 export function onWalBatch(turn: Turn, from: NodeId, batch: WalBatch): void {
   const { s, options } = turn;
   if (!obey(turn, from, batch.epoch)) {
@@ -92,7 +98,7 @@ export function onWalBatch(turn: Turn, from: NodeId, batch: WalBatch): void {
     commit: Math.max(batch.commit, s.follow?.commit ?? 0) as LogIndex,
   });
   if (!isSound(batch)) {
-    note(turn, "message_refused", `entries of ${from} do not follow each other`);
+    note(turn, "message_refused", `the entries from ${from} are not contiguous`);
     return;
   }
   if (!s.aligned) {
@@ -131,7 +137,7 @@ function takeBatch(turn: Turn, batch: WalBatch): boolean {
     note(
       turn,
       "message_refused",
-      `entry ${prev.index} is not the primary's: the logs are compared`,
+      `entry ${prev.index} does not match the primary's log; comparing the logs again`,
     );
     return false;
   }
@@ -150,7 +156,7 @@ function isSound({ prev, entries, epoch }: WalBatch): boolean {
   return true;
 }
 
-/** The log had room for everything up to `upTo`. */
+/** The log has accepted all entries up to `upTo`, so they may be reported as received. */
 export function onEchoed(turn: Turn, upTo: number): void {
   const { s, options } = turn;
   if (s.lead !== null || !s.aligned) return;

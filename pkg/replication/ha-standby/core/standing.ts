@@ -4,9 +4,9 @@ import { setCommit } from "./commit.js";
 import type { Turn } from "./turn.js";
 
 /**
- * HA-12: what of `to`'s log is here, and what of it is durable. Answers carry the newest epoch that
- * this node knows. If that is later than the one in which the logs were compared, nothing is claimed:
- * `to` may lead it with another log, and would count the entries as its own.
+ * HA-12: the received and durable indexes to report to `to`. Responses carry this node's newest
+ * epoch. If that is later than the epoch in which the logs were compared, report nothing: `to` may
+ * lead the later epoch with another log, and would count these entries as its own.
  */
 export function standing(turn: Turn, to: NodeId) {
   const { s, rules } = turn;
@@ -19,14 +19,14 @@ export function standing(turn: Turn, to: NodeId) {
   return { aligned: true, received, durable: rules.acknowledged(received, durable) };
 }
 
-/** HA-14: the commit that is saved never lies beyond what is durable here. */
+/** HA-14: follows the primary's commit index, but never beyond the local durable index. */
 export function followCommit(turn: Turn): void {
   const { s, rules } = turn;
   if (s.follow === null || !s.aligned) return;
   setCommit(turn, rules.commitBound(s.follow.commit, s.log.last, s.durable) as LogIndex);
 }
 
-/** HA-12: the true position, whatever came. */
+/** HA-12: sends the standby's actual positions, whether or not the last batch was accepted. */
 export function acknowledge(turn: Turn, to: NodeId, gapAt: LogIndex | null): void {
   const { s, options } = turn;
   const { epoch, disk } = { epoch: s.hard.term, disk: options.disk };

@@ -4,27 +4,29 @@ import type { LeaseRecord } from "../../ports/index.js";
 import type { Progress } from "../../progress/index.js";
 import type { HaMessage, PositionAnswer, WalBatch } from "../messages.js";
 
-/** Applied, but not answered yet: authority or what the caller asked for is missing. */
+/**
+ * An applied write whose acknowledgement waits for write authority or for its requested durability.
+ */
 export interface Owed {
   readonly ticket: number;
   readonly index: LogIndex;
   readonly want: Durability | null;
 }
 
-/** What a primary knows of one standby. */
+/** The primary's record of one standby. */
 export interface Peer {
   readonly progress: Progress;
   readonly disk: string | null;
-  /** Tick at which it was last heard; that of the promotion before. */
+  /** Tick of the standby's last response; initially the tick of the promotion. */
   readonly heardAt: number;
-  /** The newest answered question's tick that came with a promise. */
+  /** Send tick of the newest heartbeat that the standby answered with a promise. */
   readonly promisedAt: number;
   readonly aligned: boolean;
   readonly received: LogIndex;
   readonly applied: LogIndex;
-  /** Tick at which it last held all there was. */
+  /** Tick at which the standby last had the primary's whole log. */
   readonly evenAt: number;
-  /** Its disk has no room for writes. */
+  /** The standby is out of disk space. */
   readonly full: boolean;
 }
 
@@ -42,36 +44,41 @@ export interface Switchover {
   readonly deadline: number;
 }
 
-/** Exists exactly while the node is primary. */
+/** State that exists only while the node is primary. */
 export interface Leadership {
   readonly peers: ReadonlyMap<NodeId, Peer>;
   readonly since: number;
-  /** Index of the last entry that opens this epoch; until it is committed nobody is served. */
+  /** Index of the last entry that opens this epoch. No request is served until it is committed. */
   readonly readyIndex: LogIndex;
   readonly heartbeatElapsed: number;
   readonly sentCommit: LogIndex;
   readonly round: number;
-  /** Tick at which the newest granted request for the lease left. */
+  /** Send tick of the newest successful lease request. */
   readonly leaseAt: number;
-  /** Tick from which it is prolonged, unless that is under way; later after a failure. */
+  /** Tick of the next lease renewal, unless one is in flight. Postponed after a failure. */
   readonly renewAt: number;
   readonly renewal: { readonly id: number; readonly sentAt: number } | null;
-  /** Standbys that may be promoted, as the arbiter is known to hold it; without one, as agreed. */
+  /**
+   * The promotable standbys: the set that the arbiter has confirmed or, without one, the primary's
+   * own.
+   */
   readonly inSync: readonly NodeId[];
   readonly pending: PendingRecord | null;
-  /** Sets asked for in this epoch whose outcome was never learned: each may still take effect. */
+  /** In-sync set updates of this epoch with an unknown outcome. Each may still take effect. */
   readonly unsettled: readonly (readonly NodeId[])[];
-  /** Tick at which the newest request was given up; null: its outcome is known. */
+  /**
+   * Tick at which the newest in-sync set update failed or timed out. Null if its outcome is known.
+   */
   readonly unsureSince: number | null;
   readonly switchover: Switchover | null;
-  /** Who waits for this promotion. */
+  /** Ticket of the admin command that waits for this promotion. */
   readonly ticket: number | null;
-  /** What brought this node into the role. */
+  /** The `reason` label of `nornicdb_failovers_total`. */
   readonly cause: "founding" | "restart" | "order" | "automatic";
-  /** Tick at which the primary before was last heard; null where that is not known. */
+  /** Tick of the last contact with the previous primary; null if unknown. */
   readonly pausedSince: number | null;
   readonly hadAuthority: boolean;
-  /** Tick since which no standby is in sync. */
+  /** Tick since which no standby has been in sync. */
   readonly aloneSince: number;
 }
 
@@ -80,47 +87,59 @@ export interface Follow {
   readonly primary: NodeId;
   readonly epoch: Term;
   readonly heardAt: number;
-  /** The primary says that this node, on this disk, is in sync. */
+  /** The primary reports this node, with this disk id, as in sync. */
   readonly told: boolean;
-  /** The primary's commit when it began to say so. */
+  /** The primary's commit index when it first reported this node as in sync. */
   readonly joinedAt: LogIndex;
-  /** The highest commit that it has told. */
+  /** The highest commit index received from the primary. */
   readonly commit: LogIndex;
-  /** The primary's last entry, as told. */
+  /** The primary's last index, from its latest heartbeat. */
   readonly last: LogIndex;
-  /** Its process is gone, or it has stopped and asked this node to take over. */
+  /**
+   * `gone`: the primary's process is down. `yielded`: it has stepped down and asked this node to
+   * take over.
+   */
   readonly gone: boolean;
   readonly yielded: boolean;
 }
 
-/** Why a node may become primary. */
+/**
+ * Why a node may become primary:
+ * - `bootstrap`: there has been no primary yet.
+ * - `last_primary`: the last lease holder takes its role back.
+ * - `in_sync`: an in-sync standby takes over.
+ * - `newest_log`: all nodes respond, none has a primary, and this one has the newest log.
+ * - `forced`: an operator forced the promotion.
+ */
 export type Grounds = "founding" | "own" | "follow" | "all" | "order";
 
 export interface Claim {
   readonly stage: "asking" | "fencing" | "acquiring";
-  /** How often it began anew since those in sync had changed. */
+  /** Restarts of this attempt caused by changes of the in-sync set. */
   readonly round: number;
   readonly since: number;
   readonly ticket: number | null;
   readonly force: boolean;
   readonly othersStopped: boolean;
-  /** Identifies questions to peers and to the arbiter. */
+  /** Correlation id of the current requests to the peers and the arbiter. */
   readonly id: number;
   readonly record: LeaseRecord | null;
   readonly answers: ReadonlyMap<NodeId, PositionAnswer>;
   readonly grounds: Grounds | null;
   readonly epoch: Term;
-  /** Who answered the fence, where its log ends, and when. */
+  /**
+   * The nodes that accepted the fence, with their last log position and the tick of the response.
+   */
   readonly fenced: ReadonlyMap<NodeId, { readonly last: Position; readonly at: number }>;
 }
 
-/** What stands between the log and the primary's. */
+/** The step in progress while a standby reconciles its log with the primary's. */
 export type Rejoin =
   | {
       readonly kind: "salvaging";
       readonly id: number;
       readonly from: LogIndex;
-      /** The tail is cut from here; null: the log starts afresh from a copy. */
+      /** Truncate the log from this index. Null: reset the log from a snapshot instead. */
       readonly cutFrom: LogIndex | null;
     }
   | { readonly kind: "full_sync" }
@@ -128,31 +147,39 @@ export type Rejoin =
 
 /** `aligned` means that the whole log is a prefix of the followed primary's. */
 export interface HaState extends LogState<HaMessage> {
-  /** The log took everything up to here (it had room). */
+  /** The log has accepted all entries up to this index, though they may not be durable yet. */
   readonly logged: LogIndex;
   readonly owed: readonly Owed[];
   readonly follow: Follow | null;
   readonly aligned: boolean;
   readonly rejoin: Rejoin | null;
   readonly early: readonly WalBatch[];
-  /** Tick of the last sign that there is a primary, or that somebody seeks to be. */
+  /**
+   * Tick of the last evidence of a primary or a candidate. The failover timeout counts from here.
+   */
   readonly quietSince: number;
-  /** Until then this node has promised not to become primary. */
+  /** This node has promised not to become primary before this tick. */
   readonly promiseUntil: number;
   readonly claim: Claim | null;
-  /** No claim before this tick. */
+  /** No promotion attempt starts before this tick. */
   readonly claimAfter: number;
   readonly failedClaims: number;
-  /** Failovers in a short time; each makes the next one wait longer. */
+  /** Recent short-lived terms as primary. Each one lengthens this node's failover timeout. */
   readonly setbacks: number;
-  /** The record on which this run of claims, or this leadership, began; null after following. */
+  /**
+   * The lease record on which this node's promotion attempts or its term as primary began. Null
+   * once it follows another primary.
+   */
   readonly basis: LeaseRecord | null;
-  /** It was deposed, or its stored epoch belongs to another, and no primary was heard since. */
+  /**
+   * This node was deposed, or its stored epoch belongs to another node, and it has not heard from a
+   * primary since.
+   */
   readonly fenced: boolean;
-  /** Answers to questions from before this tick prove nothing: the loop stood still meanwhile. */
+  /** Tick of the last event loop stall. Leases and promises requested before it are invalid. */
   readonly floor: number;
   readonly seen: Term;
-  /** An operator holds automatic promotion. */
+  /** An operator has paused automatic failover. */
   readonly paused: boolean;
   readonly nextId: number;
   readonly lead: Leadership | null;
@@ -182,8 +209,8 @@ export const INITIAL_HA_STATE: HaState = {
 };
 
 /**
- * Field by field, so that all states have one shape: V8 spreads a copy of a copy twenty times
- * slower, and every later look at its fields is slower as well.
+ * Copies field by field, so that all states share one hidden class. V8 spreads a spread copy twenty
+ * times slower, and reads its fields more slowly too.
  */
 export function copyState(s: HaState): HaState {
   return {

@@ -39,12 +39,14 @@ import { type HaView, viewOf } from "./view.js";
 import { onEntriesSent, onUnreachable } from "./wal-streamer.js";
 import { onDisk, onPropose, onRead, onStop } from "./writes.js";
 
-/** A pair (or one primary with several standbys) as a pure function of state and input. */
+/**
+ * The replication protocol of one primary and its standbys, as a pure function of state and input.
+ */
 export interface HaCore {
   readonly initial: HaState;
   step(state: HaState, input: HaInput): HaStep<HaState>;
   view(state: HaState): HaView;
-  /** @throws InvariantViolation when the state breaks a rule of the mode */
+  /** @throws InvariantViolation if the state is inconsistent */
   assertInvariants(state: HaState): void;
 }
 
@@ -52,7 +54,7 @@ export interface HaCore {
 export function createHaCore(options: HaOptions, rules: Rules = RULES): HaCore {
   checkHaOptions(options);
   const parts = { options, rules };
-  // A state is looked at several times in a step's wake.
+  // Cache the view: callers request it several times after each step.
   let seen: { readonly state: HaState; readonly view: HaView } | undefined;
   return {
     initial: INITIAL_HA_STATE,
@@ -73,7 +75,7 @@ export function createHaCore(options: HaOptions, rules: Rules = RULES): HaCore {
   };
 }
 
-/** What a step may have made possible, whichever input it was. */
+/** Follow-up work that any input may have unblocked. */
 function settle(turn: Turn, before: HaState): void {
   const { s } = turn;
   if (s.rejoin !== null) startInstall(turn);
@@ -129,7 +131,7 @@ const HANDLERS: {
 };
 
 function handle(turn: Turn, input: HaInput): void {
-  // The table gives each kind its own handler, which the compiler cannot follow from here.
+  // The compiler cannot correlate `input.kind` with the parameter type of its handler.
   const handler = HANDLERS[input.kind] as (turn: Turn, input: HaInput) => void;
   handler(turn, input);
 }
@@ -172,7 +174,7 @@ function onMessage(turn: Turn, from: NodeId, body: HaMessage): void {
   }
 }
 
-/** HA-1: a standby obeys a newer epoch, so this one is over. */
+/** HA-1: steps down if a standby reports a newer epoch. */
 function isDeposed(turn: Turn, from: NodeId, epoch: Term): boolean {
   const { s } = turn;
   if (epoch <= s.hard.term) return false;
@@ -186,7 +188,10 @@ function isDeposed(turn: Turn, from: NodeId, epoch: Term): boolean {
   return true;
 }
 
-/** What a standby said may complete an acknowledgement, the set of those in sync, or a hand-over. */
+/**
+ * A standby's response may advance the commit index, release deferred writes or change the in-sync
+ * set.
+ */
 function afterAnswer(turn: Turn): void {
   if (turn.s.lead === null) return;
   advanceCommit(turn);
@@ -194,7 +199,9 @@ function afterAnswer(turn: Turn): void {
   tendInSync(turn);
 }
 
-/** HA-20: its process is gone: there is nothing to wait for but promises. */
+/**
+ * HA-20: the primary's process is down, so skip the failover timeout. Promises must still expire.
+ */
 function onGone(turn: Turn, peer: NodeId): void {
   const { s } = turn;
   if (s.follow?.primary !== peer || s.lead !== null) return;
@@ -206,7 +213,7 @@ function onArbiter(turn: Turn, outcome: ArbiterOutcome): void {
   if (!onLeaseAnswer(turn, outcome)) onClaimAnswer(turn, outcome);
 }
 
-/** A lease that has ended while the primary is silent: no reason to wait any longer. */
+/** Skips the rest of the failover timeout when the silent primary's lease has expired. */
 function onLeaseSeen(turn: Turn, { record }: Extract<HaInput, { kind: "lease_seen" }>): void {
   const { s, options } = turn;
   s.seen = Math.max(s.seen, record.epoch) as Term;

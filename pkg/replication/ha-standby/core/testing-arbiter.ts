@@ -23,15 +23,15 @@ export const TICKS: HaTicks = {
   fallbackTicks: null,
 };
 
-/** How a request to the arbiter ends. */
+/** The simulated outcome of an arbiter request. */
 export type Fate =
-  /** It takes effect and is answered at once. */
+  /** The request takes effect and is answered immediately. */
   | "answered"
-  /** It fails at once; nobody knows whether it took effect, and it did not. */
+  /** The request fails immediately without effect, but the caller cannot know that. */
   | "failed"
-  /** It takes effect, and the answer is lost. */
+  /** The request takes effect, but the response is lost. */
   | "unheard"
-  /** Nobody hears of it; `arrive` lets it take effect later. */
+  /** The request is delayed and never answered; `deliverDelayed` applies it later. */
   | "under way";
 
 interface Asked {
@@ -40,7 +40,7 @@ interface Asked {
   readonly request: ArbiterRequest;
 }
 
-/** The register that a witness or etcd is. */
+/** An in-memory lease register that stands in for a witness or etcd. */
 export class LabArbiter {
   epoch = 0;
   holder: NodeId | null = null;
@@ -57,7 +57,9 @@ export class LabArbiter {
     return { epoch: inEpoch(this.epoch), holder: this.holder, inSync: this.inSync, held };
   }
 
-  /** @returns the answer, null for none that says anything, undefined for none at all */
+  /**
+   * @returns the response; null for a failure with an unknown outcome; undefined for no response
+   */
   ask(asked: Asked): Extract<HaInput, { kind: "arbiter" }>["answer"] | undefined {
     this.asked.push(asked);
     const fate = this.fate(asked.from, asked.request);
@@ -68,7 +70,7 @@ export class LabArbiter {
     return fate === "unheard" ? undefined : { ok, record: this.record() };
   }
 
-  /** What was under way takes effect now. */
+  /** Applies the delayed requests. */
   arrive(): void {
     for (const { from, request } of this.#late) this.#decide(from, request);
     this.#late = [];

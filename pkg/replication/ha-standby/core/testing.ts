@@ -12,9 +12,9 @@ import { at, inEpoch, LabArbiter, name, TICKS } from "./testing-arbiter.js";
 
 export { at, inEpoch, name, TICKS };
 
-/** What a node starts with. */
+/** A node's initial durable state. */
 export interface Disk {
-  /** The epoch of each entry, from the one after `base` on. */
+  /** The epoch of each entry after `base`. */
   readonly terms?: readonly number[];
   readonly base?: Position;
   readonly epoch?: number;
@@ -30,15 +30,15 @@ export interface LabNode {
   hard: HardState;
   base: Position;
   entries: Entry[];
-  /** As a power cut would leave it. */
+  /** The state that survives a power loss. */
   durable: { readonly hard: HardState; readonly entries: readonly Entry[] };
   effects: HaEffect[];
-  /** Seqs that the disk has not reported; only with `syncs` off. */
+  /** Sequence numbers of persists that wait for `sync`. Only used when `autoSync` is off. */
   unsynced: number[];
   syncs: boolean;
-  /** The log has no room. */
+  /** The log refuses appends for lack of space. */
   isFull: boolean;
-  /** With this off, what the core asked to be applied, kept aside or copied stays asked. */
+  /** When false, apply, salvage and snapshot effects never complete. */
   works: boolean;
 }
 
@@ -50,13 +50,16 @@ interface Letter {
 
 type Change = Partial<Omit<HaOptions, "id" | "peers">>;
 
-/** A few cores on a bench: disks and the arbiter answer at once, letters when told to. */
+/**
+ * An in-memory cluster of cores. Disks and the arbiter respond immediately; messages are queued
+ * until `deliver`.
+ */
 export class Lab {
   readonly nodes = new Map<NodeId, LabNode>();
   readonly ids: readonly NodeId[];
   readonly arbiter = new LabArbiter();
   readonly cut = new Set<string>();
-  /** Letters of this kind are lost. */
+  /** Messages of this kind are dropped. */
   loses: HaMessage["kind"] | null = null;
   letters: Letter[] = [];
 
@@ -102,7 +105,7 @@ export class Lab {
     return this.#start(this.options(id, change), { hard, base, entries }, disk.applied);
   }
 
-  /** The process dies, and what was not synced with it. */
+  /** Kills the node; unsynced state is lost. */
   crash(id: string): LabNode {
     const node = this.node(id);
     this.nodes.delete(name(id));
@@ -155,7 +158,7 @@ export class Lab {
 
   node(id: string): LabNode {
     const node = this.nodes.get(name(id));
-    if (node === undefined) throw new Error(`${id} does not run`);
+    if (node === undefined) throw new Error(`${id} is not running`);
     return node;
   }
 
@@ -245,7 +248,7 @@ export class Lab {
     }
   }
 
-  /** The disk reports all that it was asked for. */
+  /** Completes all pending persists of the node. */
   sync(id: string): void {
     const node = this.node(id);
     if (node.unsynced.length > 0) this.input(id, this.#sync(node));
@@ -255,17 +258,17 @@ export class Lab {
     return this.input(to, { kind: "message", from: name(from), body });
   }
 
-  /** Carries letters until none is left; those over a cut link are lost. */
+  /** Delivers messages until the queue is empty. Messages on a cut link are dropped. */
   deliver(): void {
     for (let count = 0; this.letters.length > 0; count += 1) {
-      if (count > 10_000) throw new Error("letters without end");
+      if (count > 10_000) throw new Error("endless message loop");
       const { from, to, body } = this.letters.shift() as Letter;
       if (this.cut.has(`${from}>${to}`) || !this.nodes.has(to)) continue;
       if (body.kind !== this.loses) this.message(from, to, body);
     }
   }
 
-  /** Time goes by for every node that runs, or for those named, and for the arbiter. */
+  /** Advances time for the arbiter and for the given nodes (default: all running nodes). */
   tick(times = 1, ids?: readonly string[]): void {
     for (let count = 0; count < times; count += 1) {
       this.arbiter.now += 1;
@@ -274,7 +277,7 @@ export class Lab {
     }
   }
 
-  /** Ticks until it holds; fails after many. */
+  /** Ticks until the condition holds; throws after `ticksMax`. */
   until(holds: () => boolean, what: string, ticksMax = 200): void {
     for (let count = 0; !holds(); count += 1) {
       if (count >= ticksMax) throw new Error(`not within ${ticksMax} ticks: ${what}`);
@@ -282,7 +285,10 @@ export class Lab {
     }
   }
 
-  /** All nodes with empty disks; the first founds the epoch, and every other streams in sync. */
+  /**
+   * Starts all nodes on empty disks, and waits until the first is primary and the others are
+   * streaming.
+   */
   found(): this {
     for (const id of this.ids) this.boot(id);
     const [first, ...others] = this.ids as readonly [NodeId, ...NodeId[]];
@@ -304,7 +310,10 @@ export class Lab {
     return this.input(id, { kind: "propose", proposals });
   }
 
-  /** What the node told callers since the last look: `answer 1`, `refuse 2 NO_LEADER`. */
+  /**
+   * The node's responses to callers since the last call, such as `answer 1` or `refuse 2
+   * NO_LEADER`.
+   */
   answers(id: string): string[] {
     const { effects } = this.node(id);
     const told = effects.flatMap((effect): string[] => {
@@ -324,13 +333,13 @@ export class Lab {
     return this.node(id).effects.flatMap((one) => (one.kind === "note" ? [one.event] : []));
   }
 
-  /** What the node asked for of one kind since the last look at its answers. */
+  /** The node's effects of one kind since the last call of `answers`. */
   asked<Kind extends HaEffect["kind"]>(id: string, kind: Kind) {
     const isOne = (one: HaEffect): one is Extract<HaEffect, { kind: Kind }> => one.kind === kind;
     return this.node(id).effects.filter(isOne);
   }
 
-  /** Letters under way, of one kind. */
+  /** Queued messages of one kind. */
   posted<Kind extends HaMessage["kind"]>(kind: Kind) {
     const isOne = (one: HaMessage): one is Extract<HaMessage, { kind: Kind }> => one.kind === kind;
     return this.letters.map(({ body }) => body).filter(isOne);

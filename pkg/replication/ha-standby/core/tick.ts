@@ -38,11 +38,11 @@ function primaryTick(turn: Turn): void {
   }
 }
 
-/** A read without authority is an error, never an old value. */
+/** Without write authority, fail pending reads rather than risk a stale result. */
 function endReads(turn: Turn): void {
   const { s } = turn;
   const tickets = s.readyReads.map(({ ticket }) => ticket);
-  refuse(turn, tickets, "NO_LEADER", "the primary may not speak for the others now");
+  refuse(turn, tickets, "NO_LEADER", "the primary cannot confirm that it is still primary");
   if (tickets.length > 0) s.readyReads = [];
 }
 
@@ -65,15 +65,18 @@ function standbyTick(turn: Turn): void {
   startClaim(turn, BY_ITSELF);
 }
 
-/** Several standbys do not all begin in the same tick. */
+/**
+ * Staggers the failover timeout by node, so that standbys do not become candidates in the same
+ * tick.
+ */
 function rankOf(turn: Turn): number {
   const { id, peers } = turn.options;
   return 2 * [...peers, id].sort().indexOf(id);
 }
 
 /**
- * HA-4: after a gap nobody knows how long it was: what was asked before it proves nothing. A primary
- * asks again at once, so that its writes wait for an answer only.
+ * HA-4: a stall has an unknown length, so it invalidates all leases and promises requested before
+ * it. A primary renews them immediately, so that writes pause for one round trip only.
  */
 export function onStalled(turn: Turn): void {
   const { s, options } = turn;

@@ -7,7 +7,7 @@ import type { HaOptions } from "./options.js";
 import type { Rules } from "./rules.js";
 import type { HaState } from "./state.js";
 
-/** What the core of a pair is made of. */
+/** The type parameters of the shared core for hot standby. */
 export interface Pair {
   readonly state: HaState;
   readonly message: HaMessage;
@@ -31,17 +31,17 @@ export function askArbiter(turn: Turn, request: ArbiterRequest): number {
   return id;
 }
 
-/** HA-1: the epoch only grows, and within one epoch it is given to one node only. */
+/** HA-1: the epoch never decreases, and each epoch is assigned to one node only. */
 export function setEpoch(turn: Turn, epoch: Term, to: NodeId | null): void {
   const { hard } = turn.s;
-  invariant(epoch >= hard.term, "an epoch never falls");
+  invariant(epoch >= hard.term, "an epoch never decreases");
   if (epoch === hard.term && hard.votedFor === to) return;
-  invariant(epoch > hard.term || hard.votedFor === null, "an epoch is given once");
+  invariant(epoch > hard.term || hard.votedFor === null, "an epoch is assigned once");
   turn.s.hard = { ...hard, term: epoch, votedFor: to, epoch };
   turn.persist.promise = true;
 }
 
-/** The last entry that survives a power cut. */
+/** The position of the last durable entry. */
 export function durablePosition(turn: Turn) {
   const { s } = turn;
   return lastPosition(

@@ -11,7 +11,7 @@ import { type Refusal, refusalOf } from "./writes.js";
 /** One standby as the primary sees it. */
 export interface StandbyView {
   readonly id: NodeId;
-  /** It has answered in this epoch: before that nobody knows what it has. */
+  /** The standby has responded in this epoch. Until then its positions are unknown. */
   readonly isHeard: boolean;
   readonly inContact: boolean;
   readonly silentTicks: number;
@@ -21,7 +21,7 @@ export interface StandbyView {
   readonly durable: LogIndex;
   readonly applied: LogIndex;
   readonly lagEntries: number;
-  /** Ticks since it last held all there was; 0 while it does. */
+  /** Ticks since the standby last had the primary's whole log; 0 while it does. */
   readonly lagTicks: number;
 }
 
@@ -34,16 +34,18 @@ export interface HaView extends CoreView {
   readonly lastIndex: LogIndex;
   readonly durableIndex: LogIndex;
   readonly baseIndex: LogIndex;
-  /** This primary may acknowledge now. */
+  /** This node is primary and may acknowledge writes. */
   readonly authority: boolean;
   readonly splitBrainPossible: boolean;
-  /** Entries above this one may still be needed by a standby that is known. */
+  /** Log compaction should keep the entries after this index. */
   readonly retainFrom: LogIndex;
-  /** Ticks since the primary was heard; null on a primary and where none was heard. */
+  /**
+   * Ticks since the last message from the primary. Null on a primary, and before the first contact.
+   */
   readonly silentTicks: number | null;
   readonly lagEntries: number;
   readonly switchoverTo: NodeId | null;
-  /** What a write given to this node is told; null: it is taken. */
+  /** The error that a write would get now; null if writes are accepted. */
   readonly refusal: Refusal | null;
   readonly lost: boolean;
   readonly standbys: readonly StandbyView[];
@@ -61,7 +63,9 @@ export function viewOf(parts: CoreParts, s: HaState): HaView {
     role: s.lead !== null ? "primary" : s.fenced ? "fenced" : "standby",
     stage: stageOf(parts, s),
     state: stateOf(s, obstacle, failed),
-    reason: failed ? "committed entries are missing: a primary is needed to copy from" : obstacle,
+    reason: failed
+      ? "committed entries are missing: a snapshot from a primary is needed"
+      : obstacle,
     isLeader: serves && authority,
     term: s.hard.term,
     epoch: s.hard.term,
@@ -107,8 +111,8 @@ function primaryEnd({ follow }: HaState): number {
 }
 
 /**
- * HA-37: a primary keeps what some standby lacks. What a standby shares with its primary is kept
- * there; until the logs were compared, what it has may be nowhere else.
+ * HA-37: a primary retains the entries that any standby lacks. A standby compacts nothing until its
+ * log is aligned with the primary's, because its entries may exist nowhere else.
  */
 function retainFrom({ options }: CoreParts, s: HaState): LogIndex {
   if (s.lead === null) {

@@ -4,13 +4,13 @@ import { leadershipOf, setPeer } from "../../core/turn.js";
 import { maySend, toProbe } from "../../progress/index.js";
 import type { Turn } from "./turn.js";
 
-/** HA-12: the next entries for one standby, from its own position on, as its window allows. */
+/** HA-12: sends the standby its next entries, as far as its flow-control window allows. */
 export function replicateTo(turn: Turn, to: NodeId): void {
   const { s, options } = turn;
   const peer = leadershipOf(turn).peers.get(to);
   if (peer === undefined || !peer.aligned || !maySend(peer.progress, options.limits)) return;
   if (peer.progress.next > s.log.last) return;
-  // The standby sees from the next table that it needs a copy.
+  // The entries are compacted. The next epoch table makes the standby request a snapshot.
   if (!askEntries(turn, to, peer.progress)) setPeer(turn, to, { aligned: false });
 }
 
@@ -22,7 +22,7 @@ export function onEntriesSent(turn: Turn, input: EntriesSent): void {
   if (takeSent(turn, input)) replicateTo(turn, input.to);
 }
 
-/** What was under way may be lost; it goes on with the next answered round. */
+/** Batches in flight may be lost. Pause the stream until the next heartbeat response. */
 export function onUnreachable(turn: Turn, id: NodeId): void {
   const peer = turn.s.lead?.peers.get(id);
   if (peer === undefined) return;

@@ -15,7 +15,7 @@ import { replicateAll } from "./wal-streamer.js";
 type Of<Kind extends HaInput["kind"]> = Extract<HaInput, { kind: Kind }>;
 export type Refusal = Pick<Extract<HaEffect, { kind: "refuse" }>, "code" | "reason">;
 
-/** HA-6: writes get the next indexes of this epoch, or are refused before they happened. */
+/** HA-6: appends the writes to the log, or refuses them without any effect. */
 export function onPropose(turn: Turn, input: Of<"propose">): void {
   if (input.proposals.length === 0) return;
   const refusal = refusalOf(turn);
@@ -32,7 +32,10 @@ export function onPropose(turn: Turn, input: Of<"propose">): void {
   advanceCommit(turn);
 }
 
-/** HA-30: a write that asks for a standby's word is not begun where none could give it. */
+/**
+ * HA-30: refuses writes that request durability on a standby while no standby is in contact.
+ * Returns the others.
+ */
 function attainable(turn: Turn, proposals: readonly Proposal[]): readonly Proposal[] {
   const asks = ({ durability }: Proposal) => durability !== undefined && durability !== "local";
   const asking = proposals.filter(asks);
@@ -43,11 +46,11 @@ function attainable(turn: Turn, proposals: readonly Proposal[]): readonly Propos
     aligned && s.now - heardAt < options.ticks.contactTicks;
   if (peers.some(isHere)) return proposals;
   const tickets = asking.map(({ ticket }) => ticket);
-  refuse(turn, tickets, "NO_STANDBY", "no standby is in contact that could say that it has it");
+  refuse(turn, tickets, "NO_STANDBY", "no standby is in contact to acknowledge the write");
   return proposals.filter((proposal) => !asks(proposal));
 }
 
-/** What keeps this node from taking a write now; undefined: nothing. */
+/** Why this node cannot accept a write now; undefined if it can. */
 export function refusalOf(turn: Turn): Refusal | undefined {
   const { s, options } = turn;
   if (s.phase === "starting") return { code: "NO_LEADER", reason: "the node is starting" };
@@ -57,11 +60,14 @@ export function refusalOf(turn: Turn): Refusal | undefined {
     return { code: "NO_LEADER", reason: "the new primary does not accept writes yet" };
   }
   if (s.lead.switchover !== null) {
-    return { code: "NO_LEADER", reason: `the role is handed to ${s.lead.switchover.target}` };
+    return {
+      code: "NO_LEADER",
+      reason: `a switchover to ${s.lead.switchover.target} is in progress`,
+    };
   }
   if (!hasAuthority(turn)) {
     return options.arbiter === "lease"
-      ? { code: "NO_LEADER", reason: "the lease ran out and could not be renewed" }
+      ? { code: "NO_LEADER", reason: "the lease expired and could not be renewed" }
       : { code: "NO_STANDBY", reason: "a standby does not answer, and could become primary" };
   }
   return standbyMissing(turn) ?? obstacle(turn);
@@ -72,7 +78,7 @@ function elsewhere(turn: Turn): Refusal {
   if (follow !== null && now - follow.heardAt < turn.options.ticks.failoverTicks) {
     return { code: "NOT_LEADER", reason: `${follow.primary} is primary` };
   }
-  const reason = fenced ? "this node was deposed" : "no primary is heard";
+  const reason = fenced ? "this node was deposed" : "no contact with a primary";
   return { code: "NO_LEADER", reason };
 }
 
@@ -81,7 +87,7 @@ function obstacle(turn: Turn): Refusal | undefined {
   return reason === null ? undefined : { code: "OVERLOADED", reason };
 }
 
-/** HA-8: what the mode promises cannot be had now. */
+/** HA-8: refuses writes while the sync mode's durability guarantee cannot be met. */
 function standbyMissing(turn: Turn): Refusal | undefined {
   const { s, options } = turn;
   const { syncMode, ticks } = options;
@@ -101,14 +107,22 @@ function standbyMissing(turn: Turn): Refusal | undefined {
   return { code: "NO_STANDBY", reason: "no standby is in sync" };
 }
 
-/** Only a primary with authority knows that it has seen every acknowledged write. */
+/**
+ * Serves a linearizable read. Only a primary with write authority is sure to have every
+ * acknowledged write.
+ */
 export function onRead(turn: Turn, input: Of<"read">): void {
   const { s, options } = turn;
   if (s.lead === null) {
     const { code, reason } = elsewhere(turn);
     refuse(turn, [input.ticket], code, reason);
   } else if (s.hard.commit < s.lead.readyIndex || !hasAuthority(turn)) {
-    refuse(turn, [input.ticket], "NO_LEADER", "the primary may not speak for the others now");
+    refuse(
+      turn,
+      [input.ticket],
+      "NO_LEADER",
+      "the primary cannot confirm that it is still primary",
+    );
   } else if (s.readyReads.length >= options.limits.readsMax) {
     refuse(turn, [input.ticket], "OVERLOADED", "too many reads are waiting");
   } else {
@@ -117,7 +131,7 @@ export function onRead(turn: Turn, input: Of<"read">): void {
   }
 }
 
-/** A primary hands over; whoever stops seeks no promotion any more. */
+/** Begins shutdown: a primary switches over, and a candidate abandons its promotion attempt. */
 export function onStop(turn: Turn): void {
   if (turn.s.phase === "stopping") return;
   turn.s.phase = "stopping";

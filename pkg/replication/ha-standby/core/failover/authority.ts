@@ -5,7 +5,10 @@ import type { Turn } from "../turn.js";
 
 const NEVER = Number.NEGATIVE_INFINITY;
 
-/** HA-4, HA-5: this primary may acknowledge at this tick. */
+/**
+ * HA-4, HA-5: write authority, the right to acknowledge writes at this tick. It comes from the
+ * arbiter's lease, or from a promise of every promotable standby not to seek promotion.
+ */
 export function hasAuthority(turn: Turn): boolean {
   const { s, options } = turn;
   if (s.lead === null) return false;
@@ -14,7 +17,7 @@ export function hasAuthority(turn: Turn): boolean {
   return s.lead.inSync.length === 0 || hasAgreement(turn);
 }
 
-/** The arbiter answered a moment ago; without one there is none to wait for. */
+/** Whether the arbiter's lease is valid. Always true without an external arbiter. */
 export function hasArbiter(turn: Turn): boolean {
   const { lead } = turn.s;
   return turn.options.arbiter === "peer" || (lead !== null && covered(turn, lead.leaseAt));
@@ -25,7 +28,10 @@ export function holdsLease(turn: Turn): boolean {
   return turn.options.arbiter === "lease" && hasArbiter(turn);
 }
 
-/** It was asked for long enough, and did not answer. Right after a stall nobody knows that yet. */
+/**
+ * Whether the arbiter is known to be unreachable. After a stall, that takes one request timeout to
+ * establish.
+ */
 export function isArbiterSilent(turn: Turn): boolean {
   const { s, options } = turn;
   return !hasArbiter(turn) && s.now - s.floor >= options.ticks.requestTicks;
@@ -37,14 +43,14 @@ function covered(turn: Turn, askedAt: number): boolean {
   return rules.covers({ now: s.now, askedAt, floor: s.floor, ttlTicks, driftTicks });
 }
 
-/** HA-5: every standby that might be promoted has promised not to seek it, a moment ago. */
+/** HA-5: whether every promotable standby has an unexpired promise not to seek promotion. */
 function hasAgreement(turn: Turn): boolean {
   const ids = perhapsInSync(turn);
   const promises = ids.map((id) => covered(turn, turn.s.lead?.peers.get(id)?.promisedAt ?? NEVER));
   return turn.rules.agrees(promises);
 }
 
-/** HA-11: every set that the arbiter may hold now or later in this epoch. */
+/** HA-11: every in-sync set that the arbiter may hold now or later in this epoch. */
 export function setsInForce(turn: Turn): readonly (readonly NodeId[])[] {
   const { lead } = turn.s;
   if (lead === null) return [];
@@ -55,12 +61,15 @@ export function setsInForce(turn: Turn): readonly (readonly NodeId[])[] {
   );
 }
 
-/** Standbys that the arbiter holds as in sync if any of the requests so far took effect. */
+/**
+ * Standbys that are in the arbiter's in-sync set under at least one outcome of the unresolved
+ * updates.
+ */
 export function perhapsInSync(turn: Turn): readonly NodeId[] {
   return [...new Set(setsInForce(turn).flat())];
 }
 
-/** Standbys that it holds as in sync now, whichever of the requests took effect. */
+/** Standbys that are in the arbiter's in-sync set under every outcome of the unresolved updates. */
 export function surelyInSync(turn: Turn): readonly NodeId[] {
   const { lead } = turn.s;
   if (lead === null) return [];
@@ -76,14 +85,14 @@ export function peersOf(turn: Turn, ids: readonly NodeId[]): Peer[] {
   return ids.flatMap((id) => turn.s.lead?.peers.get(id) ?? []);
 }
 
-/** Says when the right to acknowledge is lost and when it is back. */
+/** Logs the loss and the recovery of write authority. Returns whether the node has it. */
 export function noteAuthority(turn: Turn): boolean {
   const { s } = turn;
   if (s.lead === null) return false;
   const has = hasAuthority(turn);
   if (has === s.lead.hadAuthority) return has;
   setLead(turn, { hadAuthority: has });
-  if (has) note(turn, "authority_back", "the lease or the standbys' word holds again");
-  else note(turn, "authority_lost", "neither the lease nor the standbys' word holds any more");
+  if (has) note(turn, "authority_back", "the lease or the standbys' promises are valid again");
+  else note(turn, "authority_lost", "the lease and the standbys' promises have expired");
   return has;
 }

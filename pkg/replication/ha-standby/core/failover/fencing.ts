@@ -23,7 +23,10 @@ import {
   WAIT,
 } from "./promotion-reason.js";
 
-/** HA-3: the epoch is written down before the answer leaves; a lower or equal one is refused. */
+/**
+ * HA-3: persists the candidate's epoch before responding. A fence with a lower or equal epoch is
+ * refused.
+ */
 export function onFence(turn: Turn, from: NodeId, message: Fence): void {
   const { s, options } = turn;
   const { term, votedFor } = s.hard;
@@ -37,7 +40,8 @@ export function onFence(turn: Turn, from: NodeId, message: Fence): void {
     stepDown(turn, `${message.candidate} fenced this node: ${message.reason}`);
     endClaim(turn, `${message.candidate} seeks epoch ${message.epoch}`);
     setEpoch(turn, message.epoch, message.candidate);
-    // Time for the candidate, and no more: others that have less may seek promotion again and again.
+    // Give the candidate one failover timeout and no more: nodes with shorter logs may fence
+    // repeatedly.
     s.claimAfter = Math.max(s.claimAfter, s.now + options.ticks.failoverTicks);
     note(turn, "fenced", `${message.candidate} takes over in epoch ${message.epoch}`);
   }
@@ -59,7 +63,8 @@ function hasLostRace(turn: Turn, { candidate, reason }: Fence): boolean {
 
 export function onPositionQuery(turn: Turn, from: NodeId, query: PositionQuery): void {
   const { s, options } = turn;
-  // HA-39: a candidate that asks again in the epoch it fenced this node with has failed to get it.
+  // HA-39: a candidate that queries again in the epoch of its own fence has failed to get the
+  // lease.
   const hasFailed = s.hard.votedFor === from && query.epoch === s.hard.term;
   const mayHoldLease = options.arbiter === "lease" && s.basis?.holder === options.id;
   if (hasFailed && mayHoldLease) claimWithoutDelay(turn);
@@ -75,7 +80,10 @@ export function onPositionQuery(turn: Turn, from: NodeId, query: PositionQuery):
   });
 }
 
-/** HA-20, HA-21: the old primary has stopped, and nobody in sync has more. */
+/**
+ * HA-20, HA-21: decides whether fencing is complete: the old primary has stopped, and no in-sync
+ * standby has a newer log.
+ */
 export function isClear(turn: Turn, claim: Claim, grounds: Grounds): Decision {
   const { s, options } = turn;
   if (s.durable < s.log.last || s.persistedSeq < s.persistSeq) return WAIT;
@@ -101,7 +109,7 @@ export function isClear(turn: Turn, claim: Claim, grounds: Grounds): Decision {
   if (unheard.length > 0) return missing(turn, unheard);
   if (!hasStopped(turn, claim, old)) return WAIT;
   if (options.syncMode !== "sync") return best(turn, claim, grounds);
-  // Whoever was in sync has all that was acknowledged in that epoch, however long other logs are.
+  // An in-sync standby has every write acknowledged in that epoch, even if other logs are longer.
   const epoch = s.follow?.epoch ?? 0;
   const later = [...claim.fenced].find(([, { last }]) => last.term > epoch)?.[0];
   return later === undefined ? go(grounds) : behind(turn, later, true);
@@ -117,7 +125,7 @@ function best(turn: Turn, claim: Claim, grounds: Grounds): Decision {
   return better === undefined ? go(grounds) : behind(turn, better, true);
 }
 
-/** Whose answer is missing and needed. */
+/** The nodes whose fence response is required and still missing. */
 function mustHear(turn: Turn, claim: Claim, old: NodeId | null): readonly NodeId[] {
   const { options, rules } = turn;
   const acked = (id: NodeId) => claim.fenced.has(id);
@@ -131,7 +139,10 @@ function mustHear(turn: Turn, claim: Claim, old: NodeId | null): readonly NodeId
   return rules.mustHear(others, acked) ? [] : others.filter((id) => !acked(id));
 }
 
-/** HA-20: it said so, or this node's last promise to it has run out. */
+/**
+ * HA-20: the old primary has confirmed that it stopped, or this node's last promise to it has
+ * expired.
+ */
 function hasStopped(turn: Turn, claim: Claim, old: NodeId | null): boolean {
   const { s, rules, options } = turn;
   if (s.follow?.yielded === true || (old !== null && claim.fenced.has(old))) return true;
@@ -141,7 +152,7 @@ function hasStopped(turn: Turn, claim: Claim, old: NodeId | null): boolean {
   return s.now - claim.since >= fenceTicks + driftTicks;
 }
 
-/** HA-22: what an operator orders may lose data, but makes no second primary. */
+/** HA-22: a forced promotion may lose writes, but must not create a second primary. */
 function byOrder(turn: Turn, claim: Claim, settled: boolean): Decision {
   const { s, options, rules } = turn;
   const { record, fenced } = claim;
@@ -159,7 +170,7 @@ function byOrder(turn: Turn, claim: Claim, settled: boolean): Decision {
   if (withdrawn.length === 0) {
     const who = inWords([holder, ...others]);
     return fail(
-      `${holder} may still be primary with the word of ${inWords(others)}; none of them answers`,
+      `${holder} may still be primary with the support of ${inWords(others)}; none of them answers`,
       `if ${who} are stopped: nornicctl promote --force --others-stopped`,
     );
   }

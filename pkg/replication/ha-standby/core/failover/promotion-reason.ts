@@ -4,15 +4,15 @@ import { lastPosition } from "../../../progress/index.js";
 import type { Claim, Grounds } from "../state.js";
 import type { Turn } from "../turn.js";
 
-/** What a claim does next. */
+/** The next action of a promotion attempt. */
 export type Decision =
   | { readonly kind: "go"; readonly grounds: Grounds }
   | { readonly kind: "wait" }
-  /** `yields`: to another that has more, and needs quiet to seek promotion itself. */
+  /** `yields`: back off, so that a node with a newer log can be promoted without being fenced. */
   | {
       readonly kind: "fail";
       readonly reason: string;
-      /** What an operator can do about it. */
+      /** The operator's next step. */
       readonly hint?: string | undefined;
       readonly yields: boolean;
     };
@@ -28,10 +28,10 @@ const fail = (reason: string, hint?: string, yields = false): Decision => ({
 
 export const ARBITER_SILENT = {
   reason: "the arbiter does not answer",
-  hint: "bring the arbiter back, then run the command again; no flag takes its place",
+  hint: "bring the arbiter back, then run the command again; no flag overrides this",
 };
 
-/** HA-33: who is in the way, and the flags with which an operator goes on without them. */
+/** HA-33: fails the attempt, naming the unreachable nodes and the flags that override them. */
 export function missing(turn: Turn, ids: readonly NodeId[]): Decision {
   const [does, is, have] = ids.length === 1 ? ["does", "is", "it has"] : ["do", "are", "they have"];
   const who = inWords(ids);
@@ -42,14 +42,16 @@ export function missing(turn: Turn, ids: readonly NodeId[]): Decision {
   );
 }
 
-const isPrimary = (id: NodeId) =>
-  fail(`${id} is primary`, `have it hand over: nornicctl switchover, asked of ${id}`);
+const isPrimary = (id: NodeId) => fail(`${id} is primary`, `run nornicctl switchover on ${id}`);
 
-/** HA-19: why this node may seek to be primary now, from what it asked. */
+/**
+ * HA-19: chooses the promotion reason from the responses of the arbiter and the peers, or waits, or
+ * fails.
+ */
 export function decide(turn: Turn, claim: Claim): Decision {
   const { s, options } = turn;
   if (s.lost || s.rejoin?.kind === "installing") {
-    return fail("this node lacks data and needs a primary to copy from", "promote another node");
+    return fail("this node lacks data and needs a snapshot from a primary", "promote another node");
   }
   const decision = options.arbiter === "lease" ? byLease(turn, claim) : byPeers(turn, claim);
   if (decision.kind !== "wait" || !isLate(turn, claim, options.ticks.failoverTicks))
@@ -62,8 +64,8 @@ export function isLate(turn: Turn, claim: Claim, ticks: number): boolean {
 }
 
 /**
- * The record as it was before this node's own requests: while it followed nobody, whatever the
- * arbiter granted it changed nothing else.
+ * The lease record from before this node's own acquisitions. Until the node follows another
+ * primary, its own grants do not change which nodes are eligible.
  */
 export function basisOf(turn: Turn, record: LeaseRecord): LeaseRecord {
   const { basis } = turn.s;
@@ -119,7 +121,7 @@ function byPeers(turn: Turn, claim: Claim): Decision {
   }
   const lastTerm = lastPosition(s.log).term;
   const unbroken = s.basis !== null;
-  // A node that only sought this epoch is no more entitled to it than any other.
+  // A node that only sought this epoch, without leading it, does not count as its last primary.
   const led = unbroken || lastTerm === s.hard.term;
   const own = rules.isOwn({
     id: options.id,
@@ -135,14 +137,14 @@ function byPeers(turn: Turn, claim: Claim): Decision {
     if (alone) return go("own");
     if (policy === "availability" || claim.ticket === null) return WAIT;
   } else if (own && isNewest && claim.ticket === null) {
-    // Somebody may have led since, unheard by this node.
+    // Another node may have been primary since then without this node's knowledge.
     return bestOf(turn, claim, "own");
   }
   const { follow } = s;
   const automatic = policy === "availability" && isAutomatic(turn);
   const may = automatic || claim.ticket !== null || follow?.yielded === true;
   if (may && follow !== null && isReady(turn, claim)) {
-    // HA-33: nobody has waited for the primary's silence yet, so it is asked, and given the time to answer.
+    // HA-33: a manual promotion skips the failover timeout, so give the primary time to respond.
     const asked = claim.ticket === null || certain || hasHeardAll(turn, claim);
     return asked || isLate(turn, claim, ticks.fenceTicks) ? go("follow") : WAIT;
   }
@@ -155,9 +157,10 @@ function isElsewhere(turn: Turn, primary: NodeId | null): boolean {
 }
 
 /**
- * HA-19: a standby that was told so since it started, and holds what it was told of. An `async`
- * primary commits before its standby has the entries, so under load a standby always knows of more
- * than it holds: to fail over by itself it needs what was committed when it came in sync.
+ * HA-19: whether the primary has reported this standby as in sync since its start, and the standby
+ * has all entries known to be committed. An `async` primary commits before it replicates, so a
+ * standby under load always lags: automatic failover then only requires the entries that were
+ * committed when it joined the in-sync set.
  */
 export function isReady(turn: Turn, claim?: Claim): boolean {
   const { s, rules, options } = turn;
@@ -167,7 +170,7 @@ export function isReady(turn: Turn, claim?: Claim): boolean {
   return rules.isReady({ inSync: told, commit: mayLag ? joinedAt : commit, held: s.log.last });
 }
 
-/** HA-38: whether a standby may take over without an operator's word. */
+/** HA-38: whether automatic failover is enabled and not paused. */
 function isAutomatic({ options, s }: Turn): boolean {
   return options.autoFailover && !s.paused;
 }
@@ -177,23 +180,26 @@ function isAllowed(turn: Turn, claim: Claim): boolean {
   return isAutomatic(turn) || claim.ticket !== null || s.follow?.yielded === true;
 }
 
-/** HA-17: the first epoch of all: the configured primary, unless another node has more. */
+/**
+ * HA-17: bootstrap. The configured primary takes the first epoch, unless another node has a newer
+ * log.
+ */
 function founding(turn: Turn, claim: Claim): Decision {
   const { s, options, rules } = turn;
-  // An epoch that was this node's alone is none: a founding came to nothing, or it was standalone.
+  // Ignore an epoch that only this node used: a bootstrap failed, or the node was standalone.
   const known = s.hard.votedFor === options.id ? (0 as Term) : s.hard.term;
   const configured = rules.startsAsPrimary(options.startsAsPrimary, known);
   if (!configured && claim.ticket === null) return fail("there has been no primary yet");
-  // An arbiter knows whether there has been an epoch; without one only the others do.
+  // An arbiter knows whether an epoch has ever started; without one, every peer must be asked.
   const enough = options.arbiter === "lease" && isLate(turn, claim, options.ticks.fenceTicks * 2);
   if (!hasHeardAll(turn, claim) && !enough) return WAIT;
   return bestOf(turn, claim, "founding");
 }
 
-/** HA-22: every node is there, none has a primary, and none has more than this one. */
+/** HA-22: promotes this node if all nodes respond, none has a primary, and none has a newer log. */
 function byAll(turn: Turn, claim: Claim): Decision {
   if (!isAutomatic(turn) && claim.ticket === null) {
-    return fail(turn.s.paused ? "automatic failover is paused" : "promotion is by hand");
+    return fail(turn.s.paused ? "automatic failover is paused" : "automatic failover is off");
   }
   if (!hasHeardAll(turn, claim)) {
     return isLate(turn, claim, turn.options.ticks.fenceTicks)
@@ -218,7 +224,7 @@ function bestOf(turn: Turn, claim: Claim, grounds: Grounds): Decision {
   return better === undefined ? go(grounds) : behind(turn, better);
 }
 
-/** Who has more than this node. */
+/** A node whose log is newer than this node's, if any. */
 export function ahead(
   turn: Turn,
   others: readonly (readonly [NodeId, { readonly last: Position }])[],

@@ -13,10 +13,10 @@ import { ARBITER_SILENT, basisOf, decide } from "./promotion-reason.js";
 type Order = Pick<Claim, "ticket" | "force" | "othersStopped">;
 export const BY_ITSELF: Order = { ticket: null, force: false, othersStopped: false };
 
-/** A claim begins anew so often when those in sync changed meanwhile; then it has failed. */
+/** Restarts of a promotion attempt after concurrent changes of the in-sync set, before it fails. */
 const CLAIM_ROUNDS_MAX = 3;
 
-/** HA-18: first ask where all are, then fence, then ask the arbiter, then serve. */
+/** HA-18: starts a promotion attempt: query log positions, fence, acquire the lease, then serve. */
 export function startClaim(turn: Turn, order: Order, round = 0): void {
   const { s, options } = turn;
   const id = options.arbiter === "lease" ? askArbiter(turn, { op: "read" }) : takeId(turn);
@@ -35,8 +35,8 @@ export function startClaim(turn: Turn, order: Order, round = 0): void {
     epoch: 0 as Term,
     fenced: new Map(),
   };
-  const reason = ticket === null ? "no primary is heard" : "an operator asked";
-  note(turn, "claim_started", round === 0 ? reason : "others are in sync than when it asked");
+  const reason = ticket === null ? "no contact with a primary" : "requested by an operator";
+  note(turn, "claim_started", round === 0 ? reason : "the in-sync set has changed");
   for (const to of options.peers)
     send(turn, to, { kind: "position_query", epoch: s.hard.term, id });
   advanceClaim(turn);
@@ -67,7 +67,7 @@ export function onFenceResponse(turn: Turn, from: NodeId, answer: FenceResponse)
   advanceClaim(turn);
 }
 
-/** The arbiter's answer to a claim's question. */
+/** Handles the arbiter's response to a request of the current promotion attempt. */
 export function onClaimAnswer(turn: Turn, { id, answer }: ArbiterOutcome): void {
   const { s } = turn;
   if (answer !== null) s.seen = Math.max(s.seen, answer.record.epoch) as Term;
@@ -85,10 +85,10 @@ export function onClaimAnswer(turn: Turn, { id, answer }: ArbiterOutcome): void 
     } else if (!answer.ok) {
       endClaim(turn, `the arbiter holds epoch ${record.epoch} of ${record.holder}`);
     } else if (!isFresh(turn, claim)) {
-      endClaim(turn, "the lease that was granted has run out");
+      endClaim(turn, "the granted lease has already expired");
     } else if (isForced(claim) && record.epoch !== claim.epoch) {
       releaseLease(turn, record.epoch);
-      endClaim(turn, "somebody was primary since this node asked");
+      endClaim(turn, "another node became primary during the promotion");
     } else {
       const { epoch, inSync } = record;
       becomePrimary(turn, { epoch, leaseAt: claim.since, inSync }, claim);
@@ -96,14 +96,16 @@ export function onClaimAnswer(turn: Turn, { id, answer }: ArbiterOutcome): void 
   }
 }
 
-/** HA-32: who is in sync is not what the claim reckoned with. */
+/**
+ * HA-32: whether the lease was refused because the in-sync set changed after the candidate read it.
+ */
 function isOvertaken({ ok, record }: LeaseAnswer, claim: Claim): boolean {
   if (ok || claim.record === null || claim.round >= CLAIM_ROUNDS_MAX) return false;
   const { epoch, inSync } = claim.record;
   return record.epoch === epoch && !isSameSet(record.inSync, inSync);
 }
 
-/** HA-4: a grant counts from when it was asked for, like a renewal. */
+/** HA-4: a grant, like a renewal, is valid from the time the request was sent. */
 function isFresh(turn: Turn, claim: Claim): boolean {
   const { s, rules, options } = turn;
   const { ttlTicks, driftTicks } = options.ticks;
@@ -113,7 +115,7 @@ function isFresh(turn: Turn, claim: Claim): boolean {
 const isForced = ({ grounds, force }: Claim) =>
   grounds === "all" || (grounds === "order" && force) || (grounds === "founding" && force);
 
-/** Whatever has become known may let the claim go on. */
+/** Re-evaluates the promotion attempt after new information or a tick. */
 export function advanceClaim(turn: Turn): void {
   const { s, options } = turn;
   const { claim } = s;
@@ -134,7 +136,10 @@ export function advanceClaim(turn: Turn): void {
   }
 }
 
-/** HA-21: a fence holds up whoever has more; the next one waits until that node has acted. */
+/**
+ * HA-21: a fence delays the node with the newer log, so back off until that node has had time to
+ * act.
+ */
 function giveWay(turn: Turn): void {
   const { s, options } = turn;
   const nodes = options.peers.length + 1;
@@ -143,13 +148,13 @@ function giveWay(turn: Turn): void {
 
 function fence(turn: Turn, claim: Claim, grounds: Grounds): void {
   const { s, options } = turn;
-  // What this log lacked of a primary's is of no interest any more; until here it went on.
+  // A candidate no longer needs to catch up with the old primary: abandon the rejoin.
   if (s.rejoin !== null && s.rejoin.kind !== "installing") {
     s.rejoin = null;
     s.aligned = false;
   }
   const known = [...claim.answers.values()].map((answer) => answer.epoch);
-  // Who is silent may have gone on through epochs that nobody here has heard of.
+  // An unreachable node may have reached epochs that no responding node knows.
   const isUnseen = claim.ticket !== null && claim.answers.size < options.peers.length;
   const isVouched = options.arbiter === "peer" && (grounds === "order" || isUnseen);
   const highest = Math.max(s.hard.term, s.seen, claim.record?.epoch ?? 0, ...known);
@@ -159,10 +164,16 @@ function fence(turn: Turn, claim: Claim, grounds: Grounds): void {
   sendFences(turn);
 }
 
-/** HA-22: as many epochs may have begun unseen by a node that an operator made primary. */
+/**
+ * HA-22: epoch increment of a manual promotion without an arbiter, to outrank epochs that
+ * unreachable nodes may have used.
+ */
 const EPOCHS_UNSEEN = 1000;
 
-/** HA-1: without an arbiter no two nodes ever take the same epoch: each has its own remainder. */
+/**
+ * HA-1: without an arbiter, each node uses its own residue class of epochs, so two nodes never
+ * choose the same one.
+ */
 function nextEpoch(turn: Turn, highest: number): Term {
   const { id, peers, arbiter } = turn.options;
   if (arbiter === "lease") return (highest + 1) as Term;
@@ -176,7 +187,8 @@ export function sendFences(turn: Turn): void {
   const { s, options } = turn;
   const { claim } = s;
   if (claim?.stage !== "fencing" || claim.grounds === "founding") return;
-  // The arbiter grants an epoch once; without one another may have begun to lead since it answered.
+  // An arbiter grants each epoch once. Without one, another node may have become primary since its
+  // position response, so fencing is required.
   if (claim.grounds === "own" && options.arbiter === "lease") return;
   for (const to of options.peers) {
     if (claim.fenced.has(to)) continue;
