@@ -16,17 +16,21 @@ export interface ConnectionParts extends Omit<ConversationParts, "flush" | "onRe
 
 type Waiting = Buffer | typeof TOO_LARGE;
 
-/** Reading stops between two reads only; one of 64 KiB holds fewer messages than this. */
+/**
+ * Headroom in the queue. The socket can only be paused between reads, and one 64 KiB read holds
+ * fewer messages than this.
+ */
 const MESSAGES_PER_READ = 16_384;
 
-/** An empty chunk between two messages. */
+/** Bolt's NOOP: an empty chunk between two messages. */
 const SIGN_OF_LIFE = Buffer.alloc(2);
 
 const UNFORESEEN = "Neo.DatabaseError.General.UnknownError";
 
 /**
- * The bytes of one client: agrees on a version, puts messages together, has them answered in order,
- * and stops reading while too much waits. A RESET is seen as soon as it arrives.
+ * One Bolt connection: negotiates the version, reassembles messages, handles them in order, and
+ * applies backpressure when the queue is full. RESET is detected on arrival, ahead of queued
+ * messages.
  */
 export class BoltConnection {
   readonly #parts: ConnectionParts;
@@ -34,7 +38,7 @@ export class BoltConnection {
   readonly #dechunker = new Dechunker();
   readonly #waiting: BoundedQueue<Waiting>;
   #waitingBytes = 0;
-  /** What has arrived before a version was agreed on. */
+  /** Bytes received before the handshake completed. */
   #greeting = Buffer.alloc(0);
   #isChoosing = false;
   #conversation: Conversation | undefined;
@@ -44,7 +48,7 @@ export class BoltConnection {
   #heardMs: number;
   #sentMs: number;
   readonly #openedMs: number;
-  /** Since when the client has taken nothing of what waits to be sent. */
+  /** When the send buffer filled up; undefined while the client keeps reading. */
   #stalledMs: number | undefined;
   #isClosed = false;
   #revoked: { readonly error: ReplicationError; readonly atMs: number } | undefined;
@@ -64,7 +68,7 @@ export class BoltConnection {
     stream.on("close", () => this.stop());
   }
 
-  /** Nothing is lost if the connection ends now. */
+  /** True if no request is in flight and no transaction or result is open. */
   get isIdle(): boolean {
     return !this.#isWorking && (this.#conversation?.isIdle ?? true);
   }
@@ -73,7 +77,10 @@ export class BoltConnection {
     return this.#isClosed;
   }
 
-  /** Called once in a while: ends a connection that has been silent or stuck for too long. */
+  /**
+   * Called periodically. Enforces the authentication, idle and send timeouts, and sends
+   * keep-alives.
+   */
   check(nowMs: number): void {
     const { signInTimeoutMs, idleTimeoutMs, stallTimeoutMs, signOfLifeMs } = this.#parts.limits;
     const isSignedIn = this.#revoked !== undefined || this.#conversation?.isSignedIn === true;
@@ -87,7 +94,7 @@ export class BoltConnection {
       this.#hand(SIGN_OF_LIFE);
   }
 
-  /** Rolls back what is open. Idempotent. */
+  /** Closes the connection and rolls back its open transaction. Idempotent. */
   stop(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
@@ -169,7 +176,7 @@ export class BoltConnection {
     return this.#waiting.length >= waitingMessagesMax || this.#waitingBytes >= waitingBytesMax;
   }
 
-  /** What is under way ends now; what waits before the RESET is ignored. */
+  /** Cancels the request in flight. Requests queued before the RESET get IGNORED. */
   #interrupt(conversation: Conversation): void {
     this.#resets += 1;
     if (this.#isWorking) void conversation.reset().catch((error: unknown) => this.#surprise(error));
@@ -177,7 +184,7 @@ export class BoltConnection {
 
   async #work(conversation: Conversation): Promise<void> {
     this.#isWorking = true;
-    // Answers to the first requests do not wait for a later one that takes long.
+    // Flush early responses so that they do not wait for a slow request later in the pipeline.
     const cancel = this.#parts.timers.soon(() => this.#write());
     for (;;) {
       const message = this.#waiting.shift();
@@ -201,7 +208,7 @@ export class BoltConnection {
       const request = readRequest(message);
       if (request.name === "GOODBYE") return this.stop();
       if (this.#hasFailed) return conversation.ignored();
-      // The error of an open result says whether its statement has committed.
+      // Let PULL and DISCARD through: the result's own error says whether its statement committed.
       const isOfResult = request.name === "PULL" || request.name === "DISCARD";
       if (this.#revoked !== undefined && !isOfResult) throw this.#revoked.error;
       await conversation.answer(request);
@@ -233,13 +240,13 @@ export class BoltConnection {
     conversation.failure(
       failure ?? {
         code: UNFORESEEN,
-        message: "unexpected failure; the server's log has the cause",
+        message: "internal error; see the server log for the cause",
       },
     );
     if (!conversation.isSignedIn) this.#finish();
   }
 
-  /** A broken invariant ends the process; anything else that nobody foresaw is for the log. */
+  /** Logs an unexpected error. An invariant violation also crashes the process. */
   #surprise(error: unknown): void {
     if (error instanceof InvariantViolation)
       this.#parts.timers.soon(() => {
@@ -250,7 +257,7 @@ export class BoltConnection {
     });
   }
 
-  /** Sends what is written and closes; the client cannot go on from here. */
+  /** Flushes pending responses and closes the connection after a fatal error. */
   #finish(): void {
     if (this.#isClosed || this.#stream.writableEnded) return;
     const writer = this.#conversation?.writer;
@@ -259,7 +266,7 @@ export class BoltConnection {
     this.#parts.timers.after(FINISH_MS, () => this.stop());
   }
 
-  /** Hands over what is written, and waits while the client takes nothing. */
+  /** Flushes pending responses and waits for the socket to drain. */
   async #send(): Promise<void> {
     this.#write();
     await this.#drain?.promise;
@@ -288,15 +295,15 @@ export class BoltConnection {
 /** How long a revoked connection stays open for the request that receives the error. */
 const REVOKED_MS = 2_000;
 
-/** The codes with which work fails when its session is closed. */
+/** Status codes of requests that were aborted because their session closed. */
 const ABORTED = /\.Transaction(Terminated|NotFound)$/;
 
-/** So long a client has for the last answer. */
+/** Time the client gets to read the final response before the socket is destroyed. */
 const FINISH_MS = 1_000;
 
 function tooLarge(bytes: number): BoltError {
   return new BoltError(
     "Neo.ClientError.Request.Invalid",
-    `the message is larger than ${bytes} bytes; send less at a time, for example by UNWIND over parts of a list`,
+    `the message is larger than ${bytes} bytes; send smaller batches, for example by splitting the list passed to UNWIND`,
   );
 }

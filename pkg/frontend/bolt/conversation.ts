@@ -34,10 +34,12 @@ const SUCCESS = 0x70;
 const IGNORED = 0x7e;
 const FAILURE = 0x7f;
 
-/** Official drivers talk to nothing whose name does not begin like this. */
+/** The official drivers reject a server whose agent string does not start with `Neo4j/`. */
 const SERVER_NAME = `Neo4j/${NEO4J_VERSION}-nornicdb`;
 
-/** A driver that has heard nothing for so long takes the server for lost and tries another. */
+/**
+ * Connection hints. After the receive timeout a driver treats the server as down and tries another.
+ */
 const HINTS = new Map<string, Value>([
   ["telemetry.enabled", false],
   ["connection.recv_timeout_seconds", 60],
@@ -49,7 +51,7 @@ export interface ConversationParts {
   readonly limits: BoltLimits;
   readonly connectionId: string;
   readonly remote: string;
-  /** Sends what is written, and waits while the client takes nothing. */
+  /** Flushes pending responses and waits for the socket to drain. */
   readonly flush: () => Promise<void>;
   /** Called when a reload revokes the credentials of the session. */
   readonly onRevoked: (error: ReplicationError) => void;
@@ -61,8 +63,8 @@ interface OpenResult {
 }
 
 /**
- * One client's side of the protocol, from the agreed version on: what each request means in the state
- * that the ones before it left, and the answer to it. Requests come one at a time.
+ * The Bolt state machine of one connection, after the handshake. Validates each request against the
+ * current state and writes its response. Handles one request at a time.
  */
 export class Conversation {
   readonly #parts: ConversationParts;
@@ -79,11 +81,11 @@ export class Conversation {
   readonly #results = new Map<number, OpenResult>();
   #lastResult = -1;
   /**
-   * A RESET has ended a result. A driver that closes its session may ask for the rest behind it, and
-   * gives the connection to the next session before it hears the answer: an error would hit that one.
+   * True if a RESET discarded an open result. A driver that closes its session may pipeline a PULL
+   * behind the RESET and reuse the connection at once, so a FAILURE would reach the next session.
    */
   #wasCut = false;
-  /** Which notifications the client wants, and which of the transaction at hand. */
+  /** The notification filter of the connection, and that of the current transaction. */
   #wanted = EVERY_NOTIFICATION;
   #filter = EVERY_NOTIFICATION;
 
@@ -102,12 +104,15 @@ export class Conversation {
     return this.#session !== undefined;
   }
 
-  /** Nothing is open that a closed connection would take from the client. */
+  /** True if no transaction or result is open. */
   get isIdle(): boolean {
     return !this.#inTransaction && this.#results.size === 0;
   }
 
-  /** @throws what `toFailure` translates; nothing has been answered then but rows */
+  /**
+   * @throws an error for `toFailure` to translate; only RECORD messages may have been written by
+   * then
+   */
   async answer(request: BoltRequest): Promise<void> {
     switch (request.name) {
       case "HELLO":
@@ -134,7 +139,7 @@ export class Conversation {
         return this.#rollback();
       case "GOODBYE":
       case "RESET":
-        throw invalidRequest(`${request.name} is not possible in this state of the connection`);
+        throw invalidRequest(`${request.name} is not allowed in the current connection state`);
     }
   }
 
@@ -150,7 +155,7 @@ export class Conversation {
     this.#writer.message(FAILURE, [failureFields(failure, this.#version)]);
   }
 
-  /** Ends what is under way in the session, and what was open. May come during `answer`. */
+  /** Cancels the running request and rolls back. May be called while a request is being handled. */
   async reset(): Promise<void> {
     await this.#session?.reset();
     this.#wasCut ||= this.#results.size > 0;
@@ -170,7 +175,7 @@ export class Conversation {
   }
 
   #hello(request: BoltRequest): void {
-    if (this.#greeted) throw invalidRequest("HELLO was sent before");
+    if (this.#greeted) throw invalidRequest("HELLO was already sent");
     const extra = mapField(request, 0);
     const asked = extra.get("patch_bolt");
     const patches = Array.isArray(asked) && asked.includes("utc") ? ["utc"] : [];
@@ -195,8 +200,9 @@ export class Conversation {
 
   #logon(request: BoltRequest): void {
     if (!this.#greeted || !isAtLeast(this.#version, 5, 1))
-      throw invalidRequest("LOGON comes after HELLO, from Bolt 5.1 on");
-    if (this.#session !== undefined) throw invalidRequest("LOGON needs a LOGOFF before it");
+      throw invalidRequest("LOGON requires Bolt 5.1 or later and must follow HELLO");
+    if (this.#session !== undefined)
+      throw invalidRequest("already authenticated; send LOGOFF before LOGON");
     this.#signIn(mapField(request, 0));
     this.success();
   }
@@ -220,7 +226,7 @@ export class Conversation {
     this.#unsubscribe = authenticator.grantOf(principal).onRevoked(onRevoked);
   }
 
-  /** Too many guesses are no overload: a driver must not go on by itself. */
+  /** Reports rate limiting as a client error, not as overload, so that drivers do not retry it. */
   #authenticate(extra: ValueMap): Principal {
     const { authenticator, remote } = this.#parts;
     try {
@@ -233,18 +239,20 @@ export class Conversation {
     }
   }
 
-  /** The session, if nothing is open in it. */
+  /**
+   * Returns the session. Throws unless it is in Bolt's READY state: no open transaction or result.
+   */
   #ready(name: string): QuerySession {
     const session = this.#signedIn(name);
-    if (this.#inTransaction) throw invalidRequest(`${name} is not possible in a transaction`);
+    if (this.#inTransaction) throw invalidRequest(`${name} is not allowed inside a transaction`);
     if (this.#results.size > 0)
-      throw invalidRequest(`${name} has to wait until the last result is read or discarded`);
+      throw invalidRequest(`${name} is not allowed until the open result is consumed or discarded`);
     return session;
   }
 
   #signedIn(name: string): QuerySession {
     if (this.#session !== undefined) return this.#session;
-    throw new BoltError("Neo.ClientError.Security.Unauthorized", `${name} needs a sign-in first`);
+    throw new BoltError("Neo.ClientError.Security.Unauthorized", `${name} requires authentication`);
   }
 
   async #route(request: BoltRequest): Promise<void> {
@@ -256,7 +264,7 @@ export class Conversation {
     const { writer, readers, routers = readers, ttlSeconds } = await this.#parts.runner.routes();
     const used = context.get("address");
     const own = readers.length === 0 && typeof used === "string" ? [used] : readers;
-    // Drivers give up on a table without readers or routers, and ask again for one without a writer.
+    // Drivers reject a routing table without readers or routers, but refetch one without a writer.
     const servers = [
       { role: "ROUTE", addresses: routers.length === 0 ? own : routers },
       { role: "READ", addresses: own },
@@ -266,8 +274,8 @@ export class Conversation {
       ["ttl", ttlSeconds],
       ["servers", servers.map((server) => new Map<string, Value>(Object.entries(server)))],
     ]);
-    // A driver that named none and is told one keeps no routers for the next time: it would ask the
-    // address that it was given at first, for each session, and find nobody once that node is lost.
+    // Return a database name only if the driver sent one. Otherwise the driver does not cache the
+    // routers, asks its seed address for every session, and fails when that node is down.
     if (target.get("db")) table.set("db", "neo4j");
     this.success(new Map([["rt", table]]));
   }
@@ -285,7 +293,7 @@ export class Conversation {
     this.success(this.#database(extra));
   }
 
-  /** From 5.8 on a client that named no database is told which it got. */
+  /** From Bolt 5.8, the response names the home database if the client did not select one. */
   #database(extra: ValueMap | null): Map<string, Value> {
     const isTold = extra !== null && isAtLeast(this.#version, 5, 8) && !extra.get("db");
     return new Map<string, Value>(isTold ? [["db", "neo4j"]] : []);
@@ -295,7 +303,7 @@ export class Conversation {
     const session = this.#inTransaction ? this.#signedIn("RUN") : this.#ready("RUN");
     const extra = this.#inTransaction ? null : mapField(request, 2);
     if (this.#results.size >= this.#parts.limits.openResultsMax)
-      throw invalidRequest(`${this.#results.size} results are open; read or discard some first`);
+      throw invalidRequest(`${this.#results.size} results are open; consume or discard some first`);
     if (extra === null) checkRunInTransaction(request, this.#mode);
     const options = extra && transactionOptions(extra);
     if (extra !== null) this.#filter = notificationFilter(extra, this.#wanted);
@@ -314,7 +322,7 @@ export class Conversation {
     const id = demand.result ?? this.#lastResult;
     const open = this.#results.get(id);
     if (open !== undefined) return [id, open];
-    throw invalidRequest("no result is open under this number");
+    throw invalidRequest("no open result has this qid");
   }
 
   async #pull(demand: Demand): Promise<void> {
@@ -331,7 +339,7 @@ export class Conversation {
     this.success(new Map([["has_more", true]]));
   }
 
-  /** @returns how many rows it were */
+  /** @returns the number of rows written */
   #write({ rows }: RowBatch): number {
     if ("ends" in rows) {
       const { bytes, ends } = rows;
@@ -373,7 +381,7 @@ export class Conversation {
   #transaction(name: string): QuerySession {
     const session = this.#signedIn(name);
     if (this.#inTransaction) return session;
-    throw invalidRequest(`${name} needs a transaction, which BEGIN opens`);
+    throw invalidRequest(`${name} requires an open transaction; send BEGIN first`);
   }
 
   async #commit(): Promise<void> {
@@ -390,7 +398,7 @@ export class Conversation {
   }
 }
 
-/** @throws BoltError for a way to sign in that there is not */
+/** @throws BoltError for an unsupported authentication scheme */
 function credentialsOf(extra: ValueMap): Credentials {
   const text = (name: string) => {
     const value = extra.get(name);
@@ -403,6 +411,6 @@ function credentialsOf(extra: ValueMap): Credentials {
   if (scheme === "bearer") return { kind: "bearer", token: text("credentials") };
   throw new BoltError(
     "Neo.ClientError.Security.Unauthorized",
-    `there is no sign-in by ${JSON.stringify(scheme.slice(0, 40))}; use basic or bearer`,
+    `unsupported authentication scheme ${JSON.stringify(scheme.slice(0, 40))}; use basic or bearer`,
   );
 }

@@ -1,17 +1,17 @@
-/** A message that was larger than allowed; its bytes were not kept. */
+/** Stands in for a message that exceeded the size limit and was dropped. */
 export const TOO_LARGE = Symbol("too large");
 
-/** Puts messages together from chunks, however the bytes are cut on their way. */
+/** Reassembles Bolt messages from chunks, which may be split across reads at any byte. */
 export class Dechunker {
   #parts: Buffer[] = [];
   #size = 0;
-  /** Bytes that the chunk under way still has. */
+  /** Bytes remaining in the current chunk. */
   #left = 0;
-  /** The first byte of a header whose second one has not arrived. */
+  /** The high byte of a chunk header whose low byte has not arrived yet. */
   #half: number | undefined;
   #isTooLarge = false;
 
-  /** @param bytes kept, not copied, until the messages in them have been taken */
+  /** @param bytes retained without copying until the messages in it are complete */
   read(
     bytes: Buffer,
     messageBytesMax: number,

@@ -3,13 +3,13 @@ import { type Value, ValueError, type ValueErrorCode, type ValueMap } from "../.
 import { type BoltVersion, isAtLeast } from "./versions.js";
 
 /**
- * What official drivers do with a status code of Neo4j:
- * - `Neo.TransientError.…`: a managed transaction is tried again, after about a second
- * - `…Cluster.NotALeader`: the driver asks for the routes again, then retries
- * - `Neo.TransientError.General.DatabaseUnavailable`: it leaves this server alone, then retries
- * - everything else goes to the application at once
+ * Maps error codes to Neo4j status codes. The official drivers react as follows:
+ * - `Neo.TransientError.…`: retry a managed transaction after about 1 s
+ * - `…Cluster.NotALeader`: refresh the routing table, then retry
+ * - `Neo.TransientError.General.DatabaseUnavailable`: drop this server, then retry
+ * - anything else: raise the error to the application
  *
- * `COMMIT_UNKNOWN` must be in the last group: what may have happened is not done twice.
+ * `COMMIT_UNKNOWN` must be in the last group, because a retry could apply the write twice.
  */
 const OF_REPLICATION: Readonly<Record<ErrorCode, string>> = {
   INVALID: "Neo.ClientError.Statement.ArgumentError",
@@ -43,7 +43,7 @@ const OF_VALUE: Readonly<Record<ValueErrorCode, string>> = {
   DATA: "Neo.ClientError.Request.Invalid",
 };
 
-/** The GQL status of codes, by their longest beginning in this table, with its description. */
+/** GQL status and description by status code prefix. Longer prefixes come first. */
 const GQL_STATUS: readonly (readonly [code: string, status: string, description: string])[] = [
   [
     "Neo.ClientError.Statement.SyntaxError",
@@ -90,7 +90,7 @@ const GQL_STATUS: readonly (readonly [code: string, status: string, description:
   ["Neo", "50N42", "general processing exception - unexpected error"],
 ];
 
-/** An error of Bolt itself, under a status code of Neo4j. */
+/** A protocol-level error with a Neo4j status code. */
 export class BoltError extends Error {
   override readonly name = "BoltError";
   constructor(
@@ -109,7 +109,7 @@ export interface Failure {
   readonly message: string;
 }
 
-/** @returns undefined for what nobody foresaw */
+/** @returns undefined for an unexpected error */
 export function toFailure(error: unknown): Failure | undefined {
   if (!(error instanceof Error)) return undefined;
   if (error instanceof ReplicationError) {
@@ -127,7 +127,7 @@ export function toFailure(error: unknown): Failure | undefined {
     : undefined;
 }
 
-/** The fields of a FAILURE. */
+/** Builds the metadata of a FAILURE message. */
 export function failureFields({ code, message }: Failure, version: BoltVersion): ValueMap {
   if (!isAtLeast(version, 5, 7))
     return new Map([

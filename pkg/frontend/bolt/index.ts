@@ -1,3 +1,17 @@
+/**
+ * The Bolt front end: Neo4j's wire protocol, versions 4.4 to 5.8, over TCP, TLS and WebSocket on
+ * one port.
+ *
+ * A request passes through `BoltServer` (protocol detection), `BoltConnection` (handshake,
+ * dechunking, queueing), `BoltProtocol` (the state machine) and a `QuerySession`, which runs the
+ * Cypher.
+ *
+ * Invariants:
+ * - Responses are sent in request order. After a FAILURE, requests get IGNORED until RESET.
+ * - Input and output buffers are bounded; a slow client causes backpressure.
+ * - A commit with an unknown outcome is reported as retryable only if it has a request id.
+ */
+
 export { BOLT_LIMITS, type BoltLimits } from "./limits.js";
 export { QuerySessions, type QuerySessionsParts } from "./query-sessions.js";
 export { BoltServer, type BoltServerParts } from "./server.js";

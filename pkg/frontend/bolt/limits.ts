@@ -1,29 +1,29 @@
-/** The bounds of the Bolt front end. */
+/** Limits and timeouts of the Bolt front end. */
 export interface BoltLimits {
-  /** Connections open at one time; further ones are closed at once. */
+  /** Maximum concurrent connections. Further ones are closed immediately. */
   readonly connectionsMax: number;
-  /** From the first byte until the client has signed in. */
+  /** Time allowed from connecting to successful authentication. */
   readonly signInTimeoutMs: number;
-  /** How long a connection may ask nothing. Drivers replace theirs after an hour. */
+  /** Idle timeout of a connection. Drivers replace their connections after 1 hour. */
   readonly idleTimeoutMs: number;
-  /** How long a client may take nothing of what it asked for. */
+  /** Send timeout for a client that has stopped reading. */
   readonly stallTimeoutMs: number;
-  /** After so long without an answer the client is told that its request is still under way. */
+  /** Interval of NOOP keep-alives during a long request. */
   readonly signOfLifeMs: number;
-  /** Largest message, and largest one before the client has signed in. */
+  /** Maximum message size after and before authentication. */
   readonly messageBytesMax: number;
   readonly signInBytesMax: number;
-  /** Largest frame of a WebSocket; a message may need many. */
+  /** Maximum WebSocket frame size. A message may span many frames. */
   readonly frameBytesMax: number;
-  /** Messages, and their bytes, that wait for the ones before them. */
+  /** Maximum count and total size of pipelined messages in the queue. */
   readonly waitingMessagesMax: number;
   readonly waitingBytesMax: number;
-  /** Results of one transaction that are not read to their end. */
+  /** Maximum unconsumed results per transaction. */
   readonly openResultsMax: number;
-  /** Rows asked from a query at once, and bytes of them that are sent at once. */
+  /** Rows fetched per batch, and buffered bytes that trigger a flush. */
   readonly rowsPerBatch: number;
   readonly sendBytes: number;
-  /** How long `close` lets transactions finish. */
+  /** Grace period that `close` gives open transactions. */
   readonly drainMs: number;
 }
 

@@ -2,7 +2,7 @@ import type { Notification } from "../../session/index.js";
 import { isList, type Value, type ValueMap } from "../../values/index.js";
 import { diagnosticRecord } from "./failures.js";
 
-/** Which notifications a client wants; it says so when it connects, and for single transactions. */
+/** Selects the notifications a client receives. Set in HELLO; a transaction may override it. */
 export interface NotificationFilter {
   readonly minimum: string;
   readonly disabled: readonly Value[];
@@ -10,7 +10,7 @@ export interface NotificationFilter {
 
 export const EVERY_NOTIFICATION: NotificationFilter = { minimum: "INFORMATION", disabled: [] };
 
-/** @param otherwise what holds where the client says nothing */
+/** @param otherwise the defaults for fields that the client omits */
 export function notificationFilter(
   extra: ValueMap,
   otherwise: NotificationFilter,
@@ -37,7 +37,7 @@ export function wantedNotifications(
   );
 }
 
-/** Up to Bolt 5.4. */
+/** Encodes a notification for Bolt 5.4 and earlier. */
 export function notificationFields(notification: Notification): ValueMap {
   const { code, title, description, severity, category, position } = notification;
   return new Map<string, Value>([
@@ -50,7 +50,7 @@ export function notificationFields(notification: Notification): ValueMap {
   ]);
 }
 
-/** From Bolt 5.5 on. */
+/** Encodes a notification as a GQL status object, for Bolt 5.5 and later. */
 export function notificationStatus(notification: Notification): ValueMap {
   const { code, title, description, severity, category, position } = notification;
   const record = new Map(diagnosticRecord(category));

@@ -29,7 +29,7 @@ export interface QuerySessionsParts {
   readonly routes: () => Awaitable<Routes>;
 }
 
-/** Bolt's sessions over the queries that HTTP uses too. */
+/** Implements Bolt sessions on the Cypher query layer that HTTP also uses. */
 export class QuerySessions implements QueryRunner {
   readonly #parts: QuerySessionsParts;
 
@@ -50,9 +50,9 @@ class Session implements QuerySession {
   readonly #parts: QuerySessionsParts;
   readonly #client: SessionClient;
   #transaction: QueryTransaction | undefined;
-  /** The transaction has a request id. */
+  /** True if the transaction has a request id, which makes a retry idempotent. */
   #isNamed = false;
-  /** Ends a transaction that is about to open, too. */
+  /** Aborts the current transaction, including one that is still being opened. */
   #control = new AbortController();
 
   constructor(parts: QuerySessionsParts, client: SessionClient) {
@@ -83,7 +83,10 @@ class Session implements QuerySession {
     return toBookmark(await this.#committed(this.#current().commit()));
   }
 
-  /** What may have happened is repeated by drivers only if they are told to: under an id it is safe. */
+  /**
+   * Reports an unknown commit outcome as retryable, but only if a request id makes the retry
+   * idempotent.
+   */
   async #committed<T>(commit: Promise<T>): Promise<T> {
     try {
       return await this.#orAtLeader(commit);
@@ -92,14 +95,14 @@ class Session implements QuerySession {
       if (!isUnknown || !this.#isNamed) throw error;
       throw new BoltError(
         "Neo.TransientError.Transaction.Outdated",
-        `${error.message}; run it again`,
+        `${error.message}; retry the transaction`,
       );
     }
   }
 
   /**
-   * Who writes what others write at the leader comes too late again and again on any other node: a driver
-   * that can go there is sent there. All other writes go on to the leader unseen.
+   * Contended writes keep failing validation on a follower, so redirect routing drivers to the
+   * leader. All other writes are forwarded transparently.
    */
   async #orAtLeader<T>(work: Promise<T>): Promise<T> {
     try {
@@ -111,7 +114,7 @@ class Session implements QuerySession {
       if (writer === null || writesHere !== false) throw error;
       throw new BoltError(
         "Neo.ClientError.Cluster.NotALeader",
-        `${error.message}. Another node leads`,
+        `${error.message}. Another node is the leader`,
       );
     }
   }
@@ -154,7 +157,7 @@ class Session implements QuerySession {
   }
 }
 
-/** @param bookmark of a statement that was its own transaction */
+/** @param bookmark set for an autocommit statement */
 function toResult(result: RunningResult, bookmark?: string): QueryResult {
   const summary = (of: Summary): QuerySummary => ({
     ...summaryOf(of),
@@ -171,7 +174,7 @@ function toResult(result: RunningResult, bookmark?: string): QueryResult {
   };
 }
 
-/** Terms first: after a restore the indexes begin lower. */
+/** Returns the latest bookmark. Compares terms first, because a restore can lower the index. */
 function latest(bookmarks: readonly string[]) {
   return bookmarks
     .map((text) => parseBookmark(text, "bookmarks"))
@@ -188,7 +191,10 @@ function summaryOf({ counters, plan, mode, notices }: Summary): Omit<QuerySummar
   };
 }
 
-/** Drivers want a tree whose root is the last step; here steps follow each other. */
+/**
+ * Converts the linear list of operators to the tree that drivers expect, rooted at the last
+ * operator.
+ */
 function planOf(steps: NonNullable<Summary["plan"]>, isProfiled: boolean): ValueMap | undefined {
   let root: ValueMap | undefined;
   for (const { operator, details, rows, children } of steps) {
@@ -206,6 +212,6 @@ function planOf(steps: NonNullable<Summary["plan"]>, isProfiled: boolean): Value
 }
 
 function terminated(): BoltError {
-  const message = "the transaction was ended by a reset; nothing of it has happened";
+  const message = "the transaction was terminated by a reset and rolled back";
   return new BoltError("Neo.ClientError.Transaction.TransactionTerminated", message);
 }

@@ -2,7 +2,7 @@ import { isList, isMap, Unpacker, type Value, type ValueMap } from "../../values
 import { BoltError, invalidRequest } from "./failures.js";
 import type { TransactionOptions } from "./session.js";
 
-/** What a client can ask, by the number in its message. */
+/** Structure tags of the Bolt request messages. */
 export const REQUESTS = {
   HELLO: 0x01,
   GOODBYE: 0x02,
@@ -38,11 +38,11 @@ export function readRequest(message: Buffer): BoltRequest {
   if (name === undefined) throw invalidRequest(`unknown message 0x${tag.toString(16)}`);
   const fields: Value[] = [];
   for (let at = 0; at < count; at += 1) fields.push(unpacker.unpack());
-  if (!unpacker.isAtEnd) throw invalidRequest(`${name} has bytes behind its end`);
+  if (!unpacker.isAtEnd) throw invalidRequest(`${name} has trailing bytes`);
   return { name, fields };
 }
 
-/** Whether a message is a RESET, without reading it. */
+/** Detects a RESET from its two header bytes, without decoding the message. */
 export const isReset = (message: Buffer) => message[1] === REQUESTS.RESET && message[0] === 0xb0;
 
 export function mapField({ name, fields }: BoltRequest, at: number): ValueMap {
@@ -54,19 +54,19 @@ export function mapField({ name, fields }: BoltRequest, at: number): ValueMap {
 export function textField({ name, fields }: BoltRequest, at: number): string {
   const field = fields[at];
   if (typeof field === "string") return field;
-  throw invalidRequest(`${name}: field ${at + 1} must be text`);
+  throw invalidRequest(`${name}: field ${at + 1} must be a string`);
 }
 
-/** The names under which stock clients ask for the one database there is. */
+/** Names that select the only database. */
 const DATABASES: readonly Value[] = [null, "", "neo4j"];
 
-/** @throws BoltError for another database, or another user's rights */
+/** @throws BoltError for an unknown database or an impersonation request */
 export function checkTarget(extra: ValueMap): void {
   const database = extra.get("db") ?? null;
   if (!DATABASES.includes(typeof database === "string" ? database.toLowerCase() : database))
     throw new BoltError(
       "Neo.ClientError.Database.DatabaseNotFound",
-      `there is no database ${JSON.stringify(database)}; this server has one, "neo4j"`,
+      `database ${JSON.stringify(database)} does not exist; the only database is "neo4j"`,
     );
   checkImpersonation(extra);
 }
@@ -75,7 +75,7 @@ function checkImpersonation(extra: ValueMap): void {
   if ((extra.get("imp_user") ?? null) !== null)
     throw new BoltError(
       "Neo.ClientError.Security.Forbidden",
-      "impersonation is not supported; sign in as the user itself",
+      "impersonation is not supported; connect as that user",
     );
 }
 
@@ -98,12 +98,12 @@ export function checkRunInTransaction(
     throw invalidRequest('mode "r" cannot be set inside a write transaction; send it with BEGIN');
 }
 
-/** The options of BEGIN, and of RUN without a transaction. */
+/** Parses the options of BEGIN or of an autocommit RUN. */
 export function transactionOptions(extra: ValueMap): TransactionOptions {
   checkTarget(extra);
   const bookmarks = extra.get("bookmarks") ?? [];
   if (!isList(bookmarks) || !bookmarks.every((item): item is string => typeof item === "string"))
-    throw new BoltError("Neo.ClientError.Transaction.InvalidBookmark", "bookmarks must be texts");
+    throw new BoltError("Neo.ClientError.Transaction.InvalidBookmark", "bookmarks must be strings");
   const timeout = extra.get("tx_timeout") ?? null;
   if (timeout !== null && (typeof timeout !== "number" || !(timeout >= 0)))
     throw invalidRequest("tx_timeout must be a number of milliseconds");
@@ -118,19 +118,19 @@ export function transactionOptions(extra: ValueMap): TransactionOptions {
 }
 
 export interface Demand {
-  /** Infinity for all. */
+  /** Number of rows requested; Infinity for all. */
   readonly rows: number;
-  /** Which result; undefined for the last one. */
+  /** The `qid` of the result; undefined for the most recent one. */
   readonly result: number | undefined;
 }
 
-/** What PULL and DISCARD ask for. */
+/** Parses the arguments of PULL and DISCARD. */
 export function demandOf(request: BoltRequest): Demand {
   const extra = mapField(request, 0);
   const rows = extra.get("n");
   const result = extra.get("qid") ?? -1;
   if (typeof rows !== "number" || !Number.isSafeInteger(rows) || (rows < 1 && rows !== -1))
-    throw invalidRequest(`${request.name}: n must be -1 or a positive whole number`);
+    throw invalidRequest(`${request.name}: n must be -1 or a positive integer`);
   if (typeof result !== "number") throw invalidRequest(`${request.name}: qid must be a number`);
   return {
     rows: rows === -1 ? Number.POSITIVE_INFINITY : rows,

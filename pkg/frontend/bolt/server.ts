@@ -18,9 +18,12 @@ export interface BoltServerParts extends OriginPolicy {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly logger: Logger;
-  /** With it the port speaks TLS too; which one a client wants shows in its first byte. */
+  /** Enables TLS on the same port. The first byte shows whether a client uses it. */
   readonly tls?: ServerTls | undefined;
-  /** With TLS, clients without it are hung up on before they say who they are, unless `optional`. */
+  /**
+   * With TLS enabled, plaintext clients are disconnected before they authenticate, unless this is
+   * `optional`.
+   */
   readonly tlsLevel?: "required" | "optional" | undefined;
   readonly limits?: Partial<BoltLimits> | undefined;
 }
@@ -35,7 +38,7 @@ export class BoltServer {
   readonly #http: HttpServer;
   readonly #webSockets: WebSocketServer;
   readonly #connections = new Set<BoltConnection>();
-  /** Ends the wait for a client that does not get to Bolt, by its address. */
+  /** Cancels the handshake timeout of a socket, by its remote address and port. */
   readonly #undecided = new Map<string, Cancel>();
   #opened = 0;
 
@@ -64,7 +67,9 @@ export class BoltServer {
         Upgrade: "websocket",
         Connection: "close",
       });
-      response.end("This port speaks Bolt, also over WebSocket. HTTP has a port of its own.\n");
+      response.end(
+        "This port serves Bolt over TCP and WebSocket. Use the HTTP port for HTTP requests.\n",
+      );
     });
     this.#http.on("upgrade", (request, socket, head) => {
       const rejection = guard.check(request.headers);
@@ -75,7 +80,7 @@ export class BoltServer {
     });
   }
 
-  /** @throws the system's error (`EADDRINUSE`, …) */
+  /** @throws the operating system's error, such as `EADDRINUSE` */
   listen(): Promise<Address> {
     return this.#server.listen();
   }
@@ -99,7 +104,7 @@ export class BoltServer {
     this.#sniff(socket, false);
   }
 
-  /** Hands the stream, with its first byte put back, to whoever speaks that protocol. */
+  /** Peeks at the first byte and dispatches the socket to TLS, Bolt or HTTP. */
   #sniff(socket: Socket, isSecure: boolean): void {
     socket.once("readable", () => {
       const bytes: Buffer | null = socket.read();
@@ -119,8 +124,7 @@ export class BoltServer {
   }
 
   #refusePlain(socket: Socket): void {
-    const message =
-      "A client without TLS was refused; its address must begin with bolt+s or neo4j+s";
+    const message = "Refused a client without TLS; its URI must use bolt+s or neo4j+s";
     this.#parts.logger.log("warn", "bolt_plain_refused", message, { peer: socket.remoteAddress });
     socket.destroy();
   }
@@ -148,8 +152,8 @@ function forbid(socket: Duplex, { message, details }: ReplicationError): void {
   );
 }
 
-/** The same for a socket and the TLS on top of it. */
+/** A key that is equal for a TCP socket and the TLS socket that wraps it. */
 const nameOf = ({ remoteAddress, remotePort }: Socket) => `${remoteAddress} ${remotePort}`;
 
-/** How every HTTP request begins. */
+/** An HTTP request starts with an uppercase method name. */
 const isCapital = (byte: number) => byte >= 0x41 && byte <= 0x5a;

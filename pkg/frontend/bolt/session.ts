@@ -4,106 +4,111 @@ import type { Notice } from "../../session/index.js";
 import type { PackStreamFormat, Value, ValueMap } from "../../values/index.js";
 
 /**
- * What Bolt needs from whoever runs queries. All methods reject with a `ReplicationError`, a
- * `ValueError`, or any error whose `code` is a status code of Neo4j (`Neo.ClientError.…`).
+ * The query layer as the Bolt server uses it. Methods reject with a `ReplicationError`, a
+ * `ValueError`, or an error whose `code` is a Neo4j status code (`Neo.ClientError.…`).
  */
 export interface QueryRunner {
-  /** For one client, from when it has signed in. */
+  /** Opens a session for an authenticated client. */
   openSession(client: SessionClient): QuerySession;
-  /** Who takes which requests, as this node knows it now. */
+  /** Returns this node's current view of the routing table. */
   routes(): Awaitable<Routes>;
 }
 
 export interface SessionClient {
   readonly principal: Principal;
-  /** Name and version of the driver or program, and its address; for logs and lists of queries. */
+  /** The client's user agent and remote address, for logs and query listings. */
   readonly agent: string;
   readonly remote: string;
-  /** Its driver goes to whichever node takes the writes, as with an address that begins with `neo4j:`. */
+  /** True for a routing driver (a `neo4j:` URI), which can follow a redirect to the leader. */
   readonly isRouted: boolean;
-  /** How rows are packed, for a runner that packs them where it runs the query. */
+  /**
+   * The PackStream format, so that the runner can encode rows on the thread that runs the query.
+   */
   readonly format: PackStreamFormat;
 }
 
-/** Addresses (`host:port`) at which clients reach Bolt. */
+/** A routing table of advertised Bolt addresses (`host:port`). */
 export interface Routes {
   /** null while there is no leader. */
   readonly writer: string | null;
-  /** False: the writer is another node. */
+  /** False if the writer is another node. */
   readonly writesHere?: boolean | undefined;
-  /** Empty where there is but one node: then the address that the client used is the answer. */
+  /** Empty on a standalone node, which returns the address that the client connected to. */
   readonly readers: readonly string[];
   readonly ttlSeconds: number;
-  /** Who may be asked for routes, also members that may be down; the readers if missing. */
+  /** Members that serve routing tables, including ones that may be down. Defaults to `readers`. */
   readonly routers?: readonly string[] | undefined;
 }
 
 /**
- * One client's transactions, one at a time. Calls do not overlap, except that `reset` and `close` may
- * come while another is under way.
+ * The session of one client, with at most one open transaction. Calls do not overlap, except that
+ * `reset` and `close` may interrupt another call.
  */
 export interface QuerySession {
   begin(options: TransactionOptions): Promise<void>;
   /**
-   * Runs a statement in the open transaction or, without one, in its own, which is committed when
-   * the result has been read or discarded to its end.
-   * @param options for a transaction of its own; null within one
+   * Runs a statement in the open transaction, or in autocommit mode. An autocommit statement is
+   * committed by the time its result is fully consumed or discarded.
+   * @param options for autocommit; null inside a transaction
    */
   run(text: string, parameters: ValueMap, options: TransactionOptions | null): Promise<QueryResult>;
   /** @returns the bookmark of the commit */
   commit(): Promise<string>;
   rollback(): Promise<void>;
   /**
-   * Ends what is under way and rolls back. A call under way rejects soon, unless it is a commit that
-   * can no longer be stopped: that one says truthfully how it ended.
+   * Cancels the call in flight and rolls back. That call rejects promptly, except for a commit that
+   * is past cancellation, which reports its real outcome.
    */
   reset(): Promise<void>;
-  /** As `reset`; afterwards the session is not used again. */
+  /** Like `reset`, but the session cannot be used afterwards. */
   close(): Promise<void>;
 }
 
 export interface TransactionOptions {
-  /** A hint; a write in a transaction for reading is refused. */
+  /** The access mode. A write in a read transaction is refused. */
   readonly mode: "read" | "write";
-  /** The tokens of HTTP; the transaction sees at least what they name. */
+  /** The transaction reads at or after these bookmarks. They have the same format as over HTTP. */
   readonly bookmarks: readonly string[];
-  /** Missing: the server's own. */
+  /** Undefined selects the server's default. */
   readonly timeoutMs: number | undefined;
-  /** What the application attached; `requestId` in it makes a repeated transaction happen once. */
+  /** Transaction metadata from the application. Its `requestId` makes retries idempotent. */
   readonly metadata: ValueMap;
 }
 
 export interface QueryResult {
   readonly columns: readonly string[];
-  /** The next rows, `rowsMax` at most; fewer only with the summary or when more would take long. */
+  /**
+   * Fetches up to `rowsMax` rows. Returns fewer at the end of the result, or if more would take
+   * long.
+   */
   next(rowsMax: number): Promise<RowBatch>;
-  /** Runs the statement to its end without its rows. */
+  /** Runs the statement to completion and drops its remaining rows. */
   discard(): Promise<QuerySummary>;
 }
 
 export interface RowBatch {
-  /** Rows as values, or packed in the session's format. */
+  /** Rows as values, or already encoded in the session's PackStream format. */
   readonly rows: readonly (readonly Value[])[] | PackedRows;
-  /** With the last rows. */
+  /** Set on the last batch. */
   readonly summary?: QuerySummary | undefined;
 }
 
-/** Packed lists of values, one behind the other, and where each one ends. */
+/** Concatenated PackStream lists, one per row, with the end offset of each. */
 export interface PackedRows {
   readonly bytes: Uint8Array;
   readonly ends: readonly number[];
 }
 
 export interface QuerySummary {
-  /** It reads, reads and writes, writes, or changes the schema. */
+  /** The query type: read, read-write, write or schema. */
   readonly type: "r" | "rw" | "w" | "s";
-  /** What changed, by names such as `nodesCreated`; zeros may be left out. */
+  /** Update counters such as `nodesCreated`. Zeros may be omitted. */
   readonly counters: Readonly<Record<string, number>>;
-  /** What the query's author may not have meant. */
+  /** Warnings about likely mistakes in the query. */
   readonly notices?: readonly Notice[] | undefined;
-  /** Of a transaction of its own. */
+  /** Set for an autocommit statement. */
   readonly bookmark?: string | undefined;
-  /** After EXPLAIN and PROFILE, in the form that drivers know. */
+  /** Set for EXPLAIN and PROFILE respectively, in Neo4j's format. */
   readonly plan?: ValueMap | undefined;
   readonly profile?: ValueMap | undefined;
 }

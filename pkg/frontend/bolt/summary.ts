@@ -10,7 +10,7 @@ import {
 import type { QuerySummary } from "./session.js";
 import { type BoltVersion, isAtLeast } from "./versions.js";
 
-/** What drivers read at the end of a result. */
+/** Builds the metadata of the SUCCESS message that ends a result. */
 export function summaryFields(
   { type, counters, bookmark, plan, profile, notices = [] }: QuerySummary,
   result: {
@@ -37,7 +37,7 @@ export function summaryFields(
   return fields;
 }
 
-/** `nodesCreated` is `nodes-created` there. */
+/** Converts counter names to Bolt's kebab case: `nodesCreated` becomes `nodes-created`. */
 function statsOf(counters: QuerySummary["counters"]): ValueMap {
   const stats = new Map<string, Value>();
   for (const [name, count] of Object.entries(counters))

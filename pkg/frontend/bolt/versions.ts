@@ -1,12 +1,15 @@
 import type { PackStreamFormat } from "../../values/index.js";
 
-/** A version of Bolt, comparable as one number. */
+/** A Bolt protocol version. */
 export interface BoltVersion {
   readonly major: number;
   readonly minor: number;
 }
 
-/** Newest first; `back` counts the minors below that are spoken too. 5.5 must never be agreed on. */
+/**
+ * Supported versions, newest first. `back` is the number of earlier minor versions in the range.
+ * 5.5 must never be negotiated.
+ */
 export const VERSION_RANGES: readonly (BoltVersion & { readonly back: number })[] = [
   { major: 5, minor: 8, back: 2 },
   { major: 5, minor: 4, back: 4 },
@@ -15,7 +18,7 @@ export const VERSION_RANGES: readonly (BoltVersion & { readonly back: number })[
 
 export const MAGIC = Buffer.from("6060b017", "hex");
 const PROPOSALS = 4;
-/** The magic number and four proposals of four bytes. */
+/** Handshake length: the magic number and four 4-byte version proposals. */
 export const HELLO_BYTES = MAGIC.length + PROPOSALS * 4;
 const MANIFEST = 0x0000_01ff;
 
@@ -30,11 +33,11 @@ function isSpoken({ major, minor }: BoltVersion): boolean {
 
 export type Agreement =
   | { readonly kind: "version"; readonly version: BoltVersion; readonly answer: Buffer }
-  /** The client chooses from the list in the answer. */
+  /** The response lists the supported versions, and the client picks one. */
   | { readonly kind: "manifest"; readonly answer: Buffer }
   | { readonly kind: "none"; readonly answer: Buffer };
 
-/** @param proposals the sixteen bytes behind the magic number */
+/** @param proposals the 16 bytes after the magic number */
 export function agree(proposals: Buffer): Agreement {
   const words = [0, 4, 8, 12].map((at) => proposals.readUInt32BE(at));
   if (words.includes(MANIFEST)) return { kind: "manifest", answer: manifest() };
@@ -52,18 +55,21 @@ function versionBytes({ major, minor }: BoltVersion): Buffer {
   return Buffer.of(0, 0, minor, major);
 }
 
-/** The ranges behind their number, then no capabilities. */
+/** Encodes the manifest: the number of version ranges, the ranges, and an empty capability set. */
 function manifest(): Buffer {
   const ranges = VERSION_RANGES.flatMap(({ major, minor, back }) => [0, back, minor, major]);
   return Buffer.from([0, 0, 1, 0xff, VERSION_RANGES.length, ...ranges, 0]);
 }
 
-/** Longest choice that is read: a version, and capabilities as a number of up to ten bytes. */
+/**
+ * Maximum length of the client's choice: a 4-byte version and a capability varint of up to 10
+ * bytes.
+ */
 const CHOICE_BYTES_MAX = 14;
 
 /**
- * The client's answer to the manifest.
- * @returns undefined while bytes are missing, null if it is nothing that was offered
+ * Parses the client's response to the manifest.
+ * @returns undefined if it is incomplete, null if it selects a version that was not offered
  */
 export function readChoice(
   bytes: Buffer,
@@ -76,7 +82,7 @@ export function readChoice(
   return bytes[0] === 0 && bytes[1] === 0 && isSpoken(version) ? { version, size } : null;
 }
 
-/** @param patches what a client of 4.4 asked for in HELLO */
+/** @param patches the `patch_bolt` list that a Bolt 4.4 client sent in HELLO */
 export function formatOf(version: BoltVersion, patches: readonly unknown[]): PackStreamFormat {
   const isFive = isAtLeast(version, 5, 0);
   return { elementIds: isFive, utc: isFive || patches.includes("utc") };

@@ -15,7 +15,10 @@ import { bodyMap, onlyFields } from "./write-answer.js";
 const string: Schema = { type: "string" };
 const reading = { method: "GET", need: "read", answers: { 200: ANY } } as const;
 
-/** What operators ask and do: the cluster, the log, verification, snapshots. */
+/**
+ * Registers the operator routes: cluster status, WAL position, verification, snapshots and admin
+ * commands.
+ */
 export function addAdminRoutes(app: FastifyInstance, context: HttpContext): void {
   const { service } = context;
   const tell = (url: string, summary: string, body: () => Promise<unknown>) =>
@@ -36,28 +39,33 @@ export function addAdminRoutes(app: FastifyInstance, context: HttpContext): void
   tell("/admin/raft/state", "Term, role and indexes of this node", async () =>
     raftState(await health()),
   );
-  tell("/admin/replication/lag", "How far this node and its peers are behind", async () =>
+  tell("/admin/replication/lag", "Replication lag of this node and its peers", async () =>
     replicationLag(await health(), await cluster()),
   );
-  tell("/admin/wal/position", "The log's ends, and what the storage has of it", async () => {
-    const { firstIndex, lastIndex, durableIndex, commitIndex } = await health();
-    const { applied, durable } = await service.walPosition();
-    return {
-      first_index: firstIndex,
-      last_index: lastIndex,
-      durable_index: durableIndex,
-      commit_index: commitIndex,
-      applied,
-      storage_durable: durable,
-    };
-  });
-  const history = "Events of role, leader and state since the start; failovers also of before";
+  tell(
+    "/admin/wal/position",
+    "First, last, durable, committed and applied WAL positions",
+    async () => {
+      const { firstIndex, lastIndex, durableIndex, commitIndex } = await health();
+      const { applied, durable } = await service.walPosition();
+      return {
+        first_index: firstIndex,
+        last_index: lastIndex,
+        durable_index: durableIndex,
+        commit_index: commitIndex,
+        applied,
+        storage_durable: durable,
+      };
+    },
+  );
+  const history =
+    "Role, leader and state events since startup, and the persistent failover history";
   tell("/admin/history", history, async () => ({
     failovers: await service.failovers(),
     events: service.history().map(({ sequence, event }) => ({ sequence, ...event })),
   }));
   const accounts =
-    "By member: its health, its changes of role, and how long its writes and syncs took";
+    "Diagnostics per member: health, role changes, and write and fsync latency history";
   tell("/admin/accounts", accounts, async () => {
     const told = (await service.administer("accounts", {})) as { readonly [id: string]: object };
     return Object.fromEntries(
@@ -69,7 +77,7 @@ export function addAdminRoutes(app: FastifyInstance, context: HttpContext): void
     need: "monitor",
     tag: "cluster",
     url: "/cluster/health",
-    summary: "Whether every member is well",
+    summary: "Health of all members; 503 if one is unhealthy or there is no leader",
     answers: { 200: ANY, 503: ANY },
     handle: async ({ reply }) => {
       const picture = await cluster();
@@ -89,7 +97,7 @@ function addVerification(app: FastifyInstance, context: HttpContext): void {
     tag: "admin",
     need: "admin",
     url: "/admin/verify",
-    summary: "Compare the digest kept while applying with one computed from every row",
+    summary: "Compare the incremental digest with one recomputed from every row",
     problems: [409],
     answers: { 200: ANY },
     handle: async ({ reply }) => sendJson(reply, 200, await context.service.verify()),
@@ -99,7 +107,7 @@ function addVerification(app: FastifyInstance, context: HttpContext): void {
     need: "monitor",
     tag: "admin",
     url: "/admin/verify",
-    summary: "How far the comparison is that runs now, or what the last one came to",
+    summary: "Progress of the running verification, or the result of the last one",
     handle: async ({ reply }) => sendJson(reply, 200, await context.service.verification()),
   });
   addRoute(app, context, {
@@ -107,7 +115,7 @@ function addVerification(app: FastifyInstance, context: HttpContext): void {
     need: "admin",
     tag: "admin",
     url: "/admin/snapshot",
-    summary: "A consistent copy of everything, as bytes that `restore` takes",
+    summary: "Download a consistent snapshot for `restore`",
     answers: { 200: { type: "string", format: "binary" } },
     answerTypes: ["application/octet-stream"],
     problems: [409],
@@ -134,9 +142,14 @@ function addVerification(app: FastifyInstance, context: HttpContext): void {
         }
         out.end();
       } catch (error) {
-        context.logger.log("error", "snapshot_failed", "A snapshot could not be sent to its end", {
-          reason: error instanceof Error ? error.message : String(error),
-        });
+        context.logger.log(
+          "error",
+          "snapshot_failed",
+          "Snapshot download failed before completion",
+          {
+            reason: error instanceof Error ? error.message : String(error),
+          },
+        );
         reply.raw.destroy();
       } finally {
         await snapshot.close();
@@ -151,7 +164,7 @@ interface ActionRoute {
   readonly action: AdminAction;
   readonly fields?: Readonly<Record<string, Schema>>;
   readonly query?: Readonly<Record<string, Schema>>;
-  /** May be sent again under the same `Idempotency-Key`. */
+  /** Accepts an `Idempotency-Key`, so it is safe to retry. */
   readonly repeatable?: boolean;
 }
 
@@ -224,7 +237,7 @@ const ACTIONS: readonly ActionRoute[] = [
     action: "list conflicts",
     query: {
       state: { enum: ["open", "ended"], default: "open" },
-      after: { ...string, description: "`after` of the page before." },
+      after: { ...string, description: "The `after` value of the previous page." },
       limit: { type: "integer", minimum: 1, maximum: 1_000, default: 100 },
     },
   },
@@ -247,7 +260,11 @@ const ACTIONS: readonly ActionRoute[] = [
     url: "/admin/salvage/:id",
     action: "show salvage",
     query: {
-      after: { type: "integer", minimum: 0, description: "`after` of the page before." },
+      after: {
+        type: "integer",
+        minimum: 0,
+        description: "The `after` value of the previous page.",
+      },
       limit: { type: "integer", minimum: 1, maximum: 1_000, default: 1_000 },
     },
   },
@@ -262,7 +279,7 @@ function addActions(app: FastifyInstance, context: HttpContext): void {
       url,
       tag: "admin",
       need: "admin",
-      summary: `${action[0]!.toUpperCase()}${action.slice(1)}; 409 in a mode that has no such thing`,
+      summary: `${action[0]!.toUpperCase()}${action.slice(1)}; 409 if the replication mode does not support it`,
       ...(method === "GET" ? {} : { body: object(fields) }),
       ...(query === undefined ? {} : { query }),
       ...(repeatable ? { headers: WRITE_HEADERS } : {}),
@@ -291,7 +308,7 @@ function addTexts(app: FastifyInstance, context: HttpContext): void {
     need: "monitor",
     tag: "health",
     url: "/metrics",
-    summary: "Metrics as Prometheus reads them",
+    summary: "Metrics in the Prometheus text format",
     answers: { 200: { type: "string" } },
     answerTypes: ["text/plain"],
     handle: async ({ reply }) => {

@@ -9,10 +9,13 @@ import { HttpRefusal, retryAfterSeconds, toProblem, toReplicationError } from ".
 
 const JSON_TYPE = "application/json; charset=utf-8";
 
-/** A cache may keep an answer, but must ask whether it still holds; without this it may guess. */
+/**
+ * Caches may store a response but must revalidate it. Without the header they may cache
+ * heuristically.
+ */
 export const CACHING = "no-cache";
 
-/** Sends text that is JSON already. */
+/** Sends a body that is already serialized as JSON. */
 export function sendText(
   reply: FastifyReply,
   status: number,
@@ -42,12 +45,15 @@ export function sendRead<T>(
   sendText(reply, 200, answerText(body, face));
 }
 
-/** The receipt as clients see it; the results stand beside it. */
+/** Serializes the public fields of a receipt. The operation results are sent separately. */
 export function receiptText(receipt: Receipt): string {
   return `{"index":${receipt.index},"term":${receipt.term},"durability":"${receipt.durability}","replayed":${receipt.replayed}}`;
 }
 
-/** @param wrote - whether the request may have written something, for errors nobody foresaw */
+/**
+ * Sends an error as an RFC 9457 problem document.
+ * @param wrote - whether the request may have written; decides the outcome of an unexpected error
+ */
 export function sendProblem(
   context: HttpContext,
   request: FastifyRequest,
@@ -63,7 +69,7 @@ export function sendProblem(
   const error = toReplicationError(thrown, wrote);
   const isForeseen = error === thrown || thrown instanceof ClientGone;
   if (!isForeseen && error.cause !== undefined) {
-    context.logger.log("error", "http_unexpected", "A request failed in a way nobody foresaw", {
+    context.logger.log("error", "http_unexpected", "An HTTP request failed unexpectedly", {
       method: request.method,
       reason: thrown instanceof Error ? (thrown.stack ?? thrown.message) : String(thrown),
     });
@@ -74,8 +80,8 @@ export function sendProblem(
   if (retryAfter !== undefined) reply.header("retry-after", String(retryAfter));
   if (error.code === "UNAUTHENTICATED") reply.header("www-authenticate", 'Basic realm="nornic"');
   if (error instanceof HttpRefusal && error.allow !== undefined) reply.header("allow", error.allow);
-  // Closed with bytes of a refused body still arriving, it would reach its sender as a reset
-  // instead of as this answer; what is sent on is dropped unread.
+  // Keep the connection open and discard the rest of the body. Closing it while data is still
+  // arriving would give the client a TCP reset instead of this response.
   if (error.code === "TOO_LARGE") reply.removeHeader("connection");
   if (context.closing.aborted) reply.header("connection", "close");
   reply
@@ -87,8 +93,8 @@ export function sendProblem(
 }
 
 /**
- * Sends a write on to the leader before it is tried here, when the leader's address is known. Clients
- * take no credentials along to another address: with these a write is forwarded instead.
+ * Redirects a write to the leader without attempting it here, if the leader's address is known. A
+ * request with credentials is forwarded instead, because clients drop them on a redirect.
  */
 export async function redirectFromFollower(
   context: HttpContext,
@@ -104,14 +110,17 @@ export async function redirectFromFollower(
   return true;
 }
 
-/** FC-151: once only. The node there forwards, so that two that name each other are no circle. */
+/**
+ * FC-151: redirects at most once. The target forwards instead, so two nodes that name each other
+ * cannot loop.
+ */
 function redirect(request: FastifyRequest, reply: FastifyReply, http: string): void {
   const location = new URL(request.raw.url ?? "/", http);
   location.searchParams.delete("redirect");
   reply.code(307).header("location", location.href).send();
 }
 
-/** `?redirect=true`: a write that belongs to the leader is answered with its address. */
+/** For `?redirect=true`: turns a `NOT_LEADER` error into a redirect to the leader. */
 export async function redirectToLeader(
   context: HttpContext,
   request: FastifyRequest,

@@ -19,7 +19,7 @@ import { addRoute, type Call } from "./route.js";
 import { ANY, TYPES_QUERY } from "./schemas.js";
 import { SlowStream } from "./slow-stream.js";
 
-/** How one change, one error and one sign of life look in a format. */
+/** How a stream format encodes a change, an error and a heartbeat. */
 interface Framing {
   readonly type: string;
   readonly change: (change: Change, face: JsonFace) => string;
@@ -33,7 +33,10 @@ function toText(change: Change, face: JsonFace): string {
   return withCanonicalIntegers(answerText(answer, face));
 }
 
-/** The index, as long as it says enough: clients may take it for a number. */
+/**
+ * Uses the plain index while it is unambiguous, because clients may parse the id as a number. After
+ * a restore it is a bookmark.
+ */
 function toEventId(change: Change): string {
   return isTermOfNewHistory(change.term) ? toBookmark(change) : String(change.index);
 }
@@ -48,7 +51,8 @@ const EVENTS: Framing = {
   type: "text/event-stream; charset=utf-8",
   change: (change, face) =>
     `id: ${toEventId(change)}\nevent: change\ndata: ${toText(change, face)}\n\n`,
-  // An `EventSource` takes an event named `error` for a lost connection, so that one comes second.
+  // `EventSource` also fires `error` for a lost connection, so send a distinct `problem` event
+  // first.
   error: (problem) => `event: problem\ndata: ${problem}\n\nevent: error\ndata: ${problem}\n\n`,
   heartbeat: ": still here\n\n",
 };
@@ -59,19 +63,23 @@ export function addChangeRoutes(app: FastifyInstance, context: HttpContext): voi
     url: "/changes",
     tag: "changes",
     need: "read",
-    summary: "The stream of changes after a log index, each once and in order",
+    summary: "Stream the changes after a log position, in order and without duplicates",
     description:
-      "One JSON document a line, or server-sent events when Accept asks for text/event-stream. " +
-      "To resume, ask again with the bookmark of the last change received; browsers do it by " +
-      "themselves with Last-Event-ID. Its index does, too, until the store is restored from a " +
-      "copy. 410 COMPACTED: changes in between are gone, or were undone by a restore or a failover; read anew.",
+      "Returns newline-delimited JSON, or server-sent events with Accept: text/event-stream. @@SP" +
+      "To resume, pass the bookmark of the last change received; browsers do so @@SP" +
+      "automatically with Last-Event-ID. Its index also works, unless the store was restored from a @@SP" +
+      "snapshot. 410 COMPACTED means that changes were compacted, or undone by a restore or failover; reload the data.",
     query: {
       after: {
         type: ["integer", "string"],
         default: 0,
         description: "The bookmark of a change, a read or a write, or the index of a change.",
       },
-      follow: { type: "boolean", default: true, description: "false: end where the log ends now." },
+      follow: {
+        type: "boolean",
+        default: true,
+        description: "If false, the stream stops at the current end of the log.",
+      },
       ...TYPES_QUERY,
     },
     headers: { "Last-Event-ID": { type: "string" } },
@@ -97,7 +105,7 @@ export function addChangeRoutes(app: FastifyInstance, context: HttpContext): voi
 function toPosition(given: string, field: string): LogIndex | Position {
   if (/^\d{1,15}$/.test(given)) return toLogIndex(Number(given));
   if (given.startsWith("nb")) return parseBookmark(given, field);
-  throw invalid(field, "a bookmark, or the index of a change, is needed");
+  throw invalid(field, "must be a bookmark or the index of a change");
 }
 
 async function stream(

@@ -1,13 +1,13 @@
 import type { IncomingMessage } from "node:http";
 import { BlockList, isIP } from "node:net";
 
-/** Where a request comes from: the peer of its connection, unless that is a proxy that is trusted. */
+/** Returns the client address of a request: the socket's peer, unless that is a trusted proxy. */
 export type ClientAddressOf = (request: IncomingMessage) => string;
 
 /**
- * @param trusted - addresses and networks (`10.0.0.0/8`) of proxies whose `X-Forwarded-For` counts.
- * A client writes into that header what it likes, so it is read from its end, up to the first
- * address that is no such proxy.
+ * @param trusted - addresses and CIDR ranges (`10.0.0.0/8`) of proxies whose `X-Forwarded-For` is
+ * trusted. Clients can forge the start of that header, so it is read from right to left, up to the
+ * first address that is not a trusted proxy.
  */
 export function clientAddresses(trusted: readonly string[]): ClientAddressOf {
   const peerOf = (request: IncomingMessage) => request.socket.remoteAddress ?? "";

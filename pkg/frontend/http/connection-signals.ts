@@ -4,10 +4,10 @@ import type { FastifyRequest } from "fastify";
 import type { Authenticator, Principal } from "../../service/index.js";
 import { principalOf } from "./principal.js";
 
-/** Why waiting ends that nobody is left to be told of. */
+/** The abort reason of a request whose client has disconnected. */
 export class ClientGone extends Error {
   constructor() {
-    super("the client has gone");
+    super("the client disconnected");
   }
 }
 
@@ -48,7 +48,7 @@ export class ConnectionSignals {
     return controller.signal;
   }
 
-  /** Ends the waiting of every connection, also of later ones; the connections stay open. */
+  /** Aborts the signals of all current and future connections. The connections stay open. */
   abortAll(reason: unknown): void {
     this.#aborted = reason;
     for (const { controllers } of this.#connections.values())

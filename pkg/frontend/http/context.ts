@@ -8,7 +8,7 @@ import type { CrossOrigin } from "./cross-origin.js";
 import type { HttpLimits } from "./limits.js";
 import type { PathTable } from "./path-table.js";
 
-/** What every route has at hand. */
+/** Dependencies shared by all route handlers. */
 export interface HttpContext {
   readonly service: Service;
   readonly timers: Timers;
@@ -16,16 +16,16 @@ export interface HttpContext {
   readonly logger: Logger;
   readonly limits: HttpLimits;
   readonly signals: ConnectionSignals;
-  /** Aborts when the server begins to close: streams end then. */
+  /** Aborted when the server starts to shut down, which ends all streams. */
   readonly closing: AbortSignal;
   readonly paths: PathTable;
   readonly guard: OriginGuard;
   readonly crossOrigin: CrossOrigin;
-  /** Who asks, for the limit on guesses. */
+  /** Resolves the client address, for rate limiting of failed authentication. */
   readonly addressOf: ClientAddressOf;
   readonly metricsText: () => Awaitable<string>;
-  /** Where a node serves HTTP, if that is known. */
+  /** Returns the HTTP URL of a node, if it is known. */
   readonly httpOf: (nodeId: string) => string | undefined;
-  /** As `httpOf`, and asks the node when it is not known yet. */
+  /** Like `httpOf`, but queries the node if its URL is not known yet. */
   readonly findHttp: (nodeId: string) => Awaitable<string | undefined>;
 }

@@ -4,7 +4,7 @@ import type { OriginGuard } from "../socket/index.js";
 const EXPOSED = "ETag, Location, Nornic-Bookmark, Nornic-Served-By, Retry-After";
 const PREFLIGHT_SECONDS = "600";
 
-/** Lets pages of other origins read answers, as far as a setting names those origins. */
+/** Adds CORS headers for the configured origins. */
 export class CrossOrigin {
   readonly #guard: OriginGuard;
 
@@ -12,7 +12,7 @@ export class CrossOrigin {
     this.#guard = guard;
   }
 
-  /** Marks an answer; also one that a browser asks for ahead of the request it is about. */
+  /** Adds the CORS headers common to all responses, including preflight responses. */
   mark(request: FastifyRequest, reply: FastifyReply): void {
     const { origin } = request.raw.headers;
     reply.header("vary", "Origin");
@@ -22,7 +22,7 @@ export class CrossOrigin {
       .header("access-control-expose-headers", EXPOSED);
   }
 
-  /** What a browser asks before it sends a request with a method or headers of its own. */
+  /** Adds the headers specific to a preflight response. */
   answerPreflight(request: FastifyRequest, reply: FastifyReply, methods: readonly string[]): void {
     const { headers } = request.raw;
     const asked = headers["access-control-request-headers"];

@@ -31,14 +31,14 @@ export function addCypherRoutes(
     url: "/query",
     tag: "graph",
     need: "read",
-    summary: "Ask and change the graph in openCypher",
+    summary: "Run an openCypher query",
     description:
-      "Each row is a list in the order of `columns`. With Accept: application/x-ndjson the answer " +
-      "is a stream of any length: a line with the columns, one for each row, one with the summary " +
-      "or an error. `types=exact` tells and takes values that JSON lacks with their types.",
+      "Each row is an array in the order of `columns`. With Accept: application/x-ndjson the response @@SP" +
+      "is a stream of unlimited length: a line with the columns, one per row, and one with the summary @@SP" +
+      "or an error. `types=exact` uses type tags for parameters and results that JSON cannot represent.",
     query: {
       ...TYPES_QUERY,
-      timeout: { type: "string", description: "The longest that the query may take." },
+      timeout: { type: "string", description: "Query timeout." },
       consistency: { type: "string" },
       after: { type: "string", description: "A bookmark." },
     },

@@ -7,8 +7,8 @@ import { addRoutes, NO_SCHEMAS } from "./routes.js";
 import { SHARED_SCHEMAS } from "./schemas.js";
 
 /**
- * The text of `/openapi.json`, of routes that nobody can call. Whoever serves needs no description, and
- * would wait for it at every start.
+ * Builds the OpenAPI document from a second Fastify instance that never listens. Loading the
+ * generator on demand keeps it out of the server's startup time.
  */
 export async function describeApi(context: HttpContext, queries?: Queries): Promise<unknown> {
   const app = fastify({ exposeHeadRoutes: false, schemaController: NO_SCHEMAS });

@@ -8,7 +8,7 @@ import { replicationHealth } from "./health-body.js";
 import { toProblem, toReplicationError } from "./problem.js";
 import { toCredentials } from "./route.js";
 
-/** `WS /events`: the node's state once, then each event as one JSON message. */
+/** Serves `WS /events`: the node's current state, then one JSON message per event. */
 export class EventSockets {
   readonly #context: HttpContext;
   readonly #server = new WebSocketServer({ noServer: true, maxPayload: 1024 });
@@ -17,7 +17,7 @@ export class EventSockets {
     this.#context = context;
   }
 
-  /** Takes over a connection that asked to be upgraded, or refuses it in HTTP. */
+  /** Handles a WebSocket upgrade request, or rejects it with an HTTP error. */
   onUpgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void {
     socket.on("error", () => socket.destroy());
     let principal: Principal;
@@ -34,7 +34,7 @@ export class EventSockets {
     for (const client of this.#server.clients) client.close(1001, "the node is shutting down");
   }
 
-  /** For clients that did not answer the closing. */
+  /** Disconnects clients that did not complete the closing handshake. */
   terminate(): void {
     for (const client of this.#server.clients) client.terminate();
   }
@@ -47,7 +47,8 @@ export class EventSockets {
     if (rejection !== undefined) throw rejection;
     if (closing.aborted) throw new ReplicationError("SHUTTING_DOWN", "this node is shutting down");
     const path = (request.url ?? "/").split("?", 1)[0];
-    if (path !== "/events") throw new ReplicationError("NOT_FOUND", "only /events is a WebSocket");
+    if (path !== "/events")
+      throw new ReplicationError("NOT_FOUND", "the only WebSocket endpoint is /events");
     const { authenticator } = service;
     const credentials = toCredentials(authenticator.required ? headers.authorization : undefined);
     const principal = authenticator.authenticate(credentials, this.#context.addressOf(request));
@@ -69,12 +70,12 @@ export class EventSockets {
       const stop = service.onEvent(send);
       client.once("close", stop);
     } catch {
-      client.close(1013, "too many clients listen for events already");
+      client.close(1013, "too many event listeners");
       return;
     }
     service.health().then(
       (health) => send({ kind: "state_now", replication: replicationHealth(health) }),
-      () => client.close(1011, "the node does not answer"),
+      () => client.close(1011, "the node is not responding"),
     );
   }
 }

@@ -25,29 +25,40 @@ import {
 } from "./schemas.js";
 import { bodyMap, onlyFields, writeBatch, writeOne } from "./write-answer.js";
 
-const BOUND = { type: "string", description: "KEY being a property." } as const;
-/** What `GET /nodes` finds nodes by. */
+const BOUND = { type: "string", description: "KEY is a property name." } as const;
+/** Filter and ordering parameters of `GET /nodes`. */
 const FIND_QUERY = {
   label: { type: "string" },
-  "where.KEY": { type: "string", description: "Any number of them, KEY being a property." },
+  "where.KEY": {
+    type: "string",
+    description: "Equality filter; KEY is a property name. May be repeated.",
+  },
   "gt.KEY": BOUND,
   "gte.KEY": BOUND,
   "lt.KEY": BOUND,
   "lte.KEY": BOUND,
-  id: { type: "string", description: "Only these, in their order; may be repeated." },
-  orderBy: { type: "string", description: "A property; who lacks it comes last." },
+  id: {
+    type: "string",
+    description: "Return only these nodes, in the order given. May be repeated.",
+  },
+  orderBy: { type: "string", description: "Property to sort by. Nodes without it come last." },
   descending: { type: "boolean" },
-  count: { type: "boolean", description: "Say in total how many there are on all pages." },
+  count: {
+    type: "boolean",
+    description: "Return the number of matches across all pages in `total`.",
+  },
 } as const;
 const DIRECTIONS = ["out", "in", "both"] as const;
-/** What a thing shows beside its content: it may be put back as it was read. */
+/**
+ * Metadata fields of a GET response. A body may contain them, so that an entity can be written back
+ * as it was read.
+ */
 const SHOWN = ["id", "version"];
 const PATCH_DESCRIPTION =
-  "A value that is given takes the place of the whole old one, also where both are maps: what the " +
-  "new map lacks is gone.";
+  "Each given property replaces the old value entirely. Nested maps are @@SP" + "not merged.";
 const PUT_DESCRIPTION =
-  "The ETag is that of what is stored now, which a GET shows: with id and version, and in an order " +
-  "of its own.";
+  "The ETag identifies the stored entity as a GET returns it: with id and version, and with its keys @@SP" +
+  "possibly reordered.";
 const graph = { tag: "graph" } as const;
 const reading = { ...graph, method: "GET", need: "read", problems: [410] } as const;
 const writing = {
@@ -59,7 +70,7 @@ const writing = {
 } as const;
 const writingData = { ...writing, query: { ...WRITE_QUERY, ...TYPES_QUERY } } as const;
 
-/** Nodes, edges, increments, batches, counts and indexes. */
+/** Registers the routes for nodes, edges, increments, batches, counts and indexes. */
 export function addGraphRoutes(app: FastifyInstance, context: HttpContext): void {
   addNodeRoutes(app, context);
   addEdgeRoutes(app, context);
@@ -84,7 +95,7 @@ function addNodeRoutes(app: FastifyInstance, context: HttpContext): void {
     ...writingData,
     method: "PATCH",
     url: "/nodes/:id",
-    summary: "Change some properties, and the labels if given; null removes a property",
+    summary: "Update properties, and labels if given; null removes a property",
     description: PATCH_DESCRIPTION,
     body: ref("NodeBody"),
     answers: { 200: ref("Written") },
@@ -94,7 +105,7 @@ function addNodeRoutes(app: FastifyInstance, context: HttpContext): void {
     ...writing,
     method: "DELETE",
     url: "/nodes/:id",
-    summary: "Delete a node; while it has edges only with ?detach=true, which deletes them too",
+    summary: "Delete a node; if it has edges, requires ?detach=true, which also deletes them",
     query: { ...WRITE_QUERY, detach: { type: "boolean" } },
     answers: { 200: ref("Written") },
     handle: (call) => {
@@ -112,8 +123,8 @@ function addNodeRoutes(app: FastifyInstance, context: HttpContext): void {
     url: "/nodes/:id",
     summary: "Read a node",
     description:
-      "Many clients take the ids . and .. out of a path before they ask. These are found with " +
-      "POST /query by elementId(n), and written with POST /commands.",
+      "Many clients remove the segments . and .. from a path. Read nodes with these ids through @@SP" +
+      "POST /query with elementId(n), and write them through POST /commands.",
     query: { ...READ_QUERY, ...TYPES_QUERY },
     problems: [404],
     answers: { 200: ref("Node") },
@@ -130,7 +141,7 @@ function addEdgeRoutes(app: FastifyInstance, context: HttpContext): void {
     ...writingData,
     method: "PUT",
     url: "/edges/:id",
-    summary: "Create or replace an edge; both its nodes must exist",
+    summary: "Create or replace an edge; both endpoints must exist",
     description: PUT_DESCRIPTION,
     body: ref("EdgeBody"),
     answers: { 200: ref("Written"), 201: ref("Written") },
@@ -140,7 +151,7 @@ function addEdgeRoutes(app: FastifyInstance, context: HttpContext): void {
     ...writingData,
     method: "PATCH",
     url: "/edges/:id",
-    summary: "Change some properties of an edge; null removes one",
+    summary: "Update properties of an edge; null removes a property",
     description: PATCH_DESCRIPTION,
     body: ref("EdgePatch"),
     answers: { 200: ref("Written") },
@@ -175,8 +186,8 @@ function addIncrementRoutes(app: FastifyInstance, context: HttpContext): void {
       ...writing,
       method: "POST",
       url: `/${what}s/:id/increment`,
-      summary: `Add a whole number to a property of the ${what}; one that is missing counts as 0`,
-      description: "Several regions may add at the same time: what they add sums up.",
+      summary: `Add an integer to a property of the ${what}; a missing property counts as 0`,
+      description: "Concurrent increments from several regions add up.",
       body: ref("Increment"),
       answers: { 200: ref("Written") },
       handle: (call) => writeOne(context, call, fromBody(call.request, `increment_${what}`, [])),
@@ -191,9 +202,9 @@ function addPageRoutes(app: FastifyInstance, context: HttpContext): void {
     url: "/nodes",
     summary: "Find nodes by id, label and properties",
     description:
-      "where.KEY=VALUE asks for equality. A VALUE such as 12345 or true finds both the number or " +
-      'boolean and the text; in quotes ("12345") the text alone. gt, gte, lt and lte take its place for bounds. Several ' +
-      "conditions must all hold.",
+      "where.KEY=VALUE tests equality. A VALUE such as 12345 or true matches both the number or @@SP" +
+      'boolean and the string; a quoted VALUE ("12345") matches only the string. Use gt, gte, lt and lte in place of where for ranges. All @@SP' +
+      "conditions must hold.",
     query: {
       ...FIND_QUERY,
       ...PAGE_QUERY,
@@ -225,7 +236,7 @@ function addPageRoutes(app: FastifyInstance, context: HttpContext): void {
   addRoute(app, context, {
     ...reading,
     url: "/nodes/:id/edges",
-    summary: "Read the edges of a node, in order of id",
+    summary: "List the edges of a node, ordered by id",
     query: {
       direction: { enum: DIRECTIONS, default: "both" },
       type: { type: "string" },
@@ -256,7 +267,7 @@ function addSummaryRoutes(app: FastifyInstance, context: HttpContext): void {
   addRoute(app, context, {
     ...reading,
     url: "/counts",
-    summary: "How many nodes and edges there are",
+    summary: "Count nodes and edges",
     query: READ_QUERY,
     answers: { 200: object({ nodes: { type: "integer" }, edges: { type: "integer" } }) },
     handle: async ({ request, reply, query }) =>
@@ -266,7 +277,7 @@ function addSummaryRoutes(app: FastifyInstance, context: HttpContext): void {
   addRoute(app, context, {
     ...reading,
     url: "/indexes",
-    summary: "The indexes there are; create_index and drop_index in /commands change them",
+    summary: "List indexes; change them with create_index and drop_index in /commands",
     query: READ_QUERY,
     answers: { 200: object({ items: listOf(index) }) },
     handle: async ({ request, reply, query }) => {
@@ -282,7 +293,7 @@ function addBatchRoutes(app: FastifyInstance, context: HttpContext): void {
     ...writingData,
     method: "POST",
     url: "/commands",
-    summary: "Several writes at once, all or nothing",
+    summary: "Apply a batch of writes atomically",
     headers: WRITE_HEADERS,
     body: object({ requestId: { type: "string" }, commands: listOf(ref("Operation")) }, [
       "commands",
@@ -295,18 +306,21 @@ function addBatchRoutes(app: FastifyInstance, context: HttpContext): void {
       onlyFields(body, ["requestId", "commands"]);
       const { requestId } = body;
       if (requestId !== undefined && typeof requestId !== "string") {
-        throw invalid("requestId", "a string is needed");
+        throw invalid("requestId", "must be a string");
       }
       const key = idempotencyKey(call.request);
       if (requestId !== undefined && key !== undefined && key !== requestId) {
-        throw invalid("requestId", "it differs from the header Idempotency-Key");
+        throw invalid("requestId", "differs from the Idempotency-Key header");
       }
       return writeBatch(context, call, { operations: body.commands, requestId });
     },
   });
 }
 
-/** A thing may be put back as it was read, with its id and version; `If-Match` guards a version. */
+/**
+ * Builds an operation from the body. The body may contain `id` and `version` as they were read, but
+ * only `If-Match` enforces a version.
+ */
 function fromBody(request: FastifyRequest, op: keyof typeof OPERATION_FIELDS, shown = SHOWN) {
   const body = bodyMap(request);
   const id = idOf(request);
@@ -316,8 +330,9 @@ function fromBody(request: FastifyRequest, op: keyof typeof OPERATION_FIELDS, sh
   if (!Object.keys(body).every(isContent)) {
     onlyFields(body, [...[...needs, ...may].filter(isContent), ...shown]);
   }
-  if (body.id !== undefined && body.id !== id) throw invalid("id", "it differs from the path's");
-  // In this order: what is written behind a spread takes V8 ten times as long.
+  if (body.id !== undefined && body.id !== id)
+    throw invalid("id", "differs from the id in the path");
+  // Keep the spread last: in V8, properties after a spread are 10 times slower.
   return { op, id, ...body };
 }
 

@@ -1,6 +1,6 @@
 import type { Health } from "../../service/index.js";
 
-/** The `replication` part of `/health`, under NornicDB's names. */
+/** The `replication` object of `/health`, with NornicDB's field names. */
 export function replicationHealth(health: Health) {
   return {
     mode: health.mode,
@@ -30,7 +30,7 @@ export function replicationHealth(health: Health) {
   };
 }
 
-/** The region of the node, and how the others stand towards it; nothing of it in other modes. */
+/** This node's region and, in multi-region mode, the lag and clock offset of the other regions. */
 function regionHealth({ region, regions }: Health) {
   if (regions === undefined) return { region };
   return {
@@ -55,8 +55,8 @@ function pairHealth({ stage, inSync, splitBrainPossible, failoverPausedUntilMs }
 }
 
 /**
- * All members: the node whose picture it is and those it knows. `match_index` is what each has of
- * the log; null where only the leader could tell.
+ * Lists the reporting node and its peers. `match_index` is the last log index a member has, or null
+ * if only the leader knows it.
  */
 export function members(health: Health) {
   const self = {
@@ -100,7 +100,10 @@ export function clusterStatus(health: Health) {
   };
 }
 
-/** How far this node is behind, by its own account and the leader's, and how far the others are. */
+/**
+ * Reports this node's lag, as the larger of its own and the leader's figure, and the lag of its
+ * peers.
+ */
 export function replicationLag(own: Health, cluster: Health) {
   const all = members(cluster);
   const asSeen = all.find(({ id }) => id === own.nodeId);

@@ -23,12 +23,14 @@ const open = {
 } as const;
 const verbose: Readonly<Record<string, Schema>> = { verbose: { type: "boolean" } };
 
-/** What orchestrators, balancers and people ask; none of it needs credentials. */
+/**
+ * Registers the health probes for orchestrators and load balancers. None requires authentication.
+ */
 export function addHealthRoutes(app: FastifyInstance, context: HttpContext): void {
   addRoute(app, context, {
     ...open,
     url: "/health",
-    summary: "The node's replication, and whether it is well",
+    summary: "Health and replication status of this node",
     handle: async ({ reply }) => {
       const health = await context.service.health();
       const well = health.healthy && !context.closing.aborted;
@@ -41,17 +43,17 @@ export function addHealthRoutes(app: FastifyInstance, context: HttpContext): voi
   addRoute(app, context, {
     ...open,
     url: "/livez",
-    summary: "The node's loop turns; when not, restart the process",
+    summary: "Liveness probe: the event loop responds. Restart the process if it fails",
     query: verbose,
     handle: (call) => answerChecks(context, call, ["loop"]),
   });
   addRoute(app, context, {
     ...open,
     url: "/readyz",
-    summary: "The node can serve its role",
+    summary: "Readiness probe: the node can serve its role",
     query: {
       ...verbose,
-      exclude: { type: "string", description: "A check to leave out; may be repeated." },
+      exclude: { type: "string", description: "A check to skip. May be repeated." },
     },
     handle: (call) => {
       const given = call.query.exclude ?? [];
@@ -63,7 +65,7 @@ export function addHealthRoutes(app: FastifyInstance, context: HttpContext): voi
   addRoute(app, context, {
     ...open,
     url: "/readyz/:check",
-    summary: "One of the checks behind /readyz",
+    summary: "Run a single readiness check",
     query: verbose,
     handle: (call) => {
       const { check } = call.request.params as { readonly check: string };
@@ -73,7 +75,7 @@ export function addHealthRoutes(app: FastifyInstance, context: HttpContext): voi
   addRoute(app, context, {
     ...open,
     url: "/startupz",
-    summary: "The node has recovered its log and serves",
+    summary: "Startup probe: the node has finished log recovery",
     handle: async ({ reply }) => {
       const { state, reason } = await context.service.health();
       sendJson(reply, state === "starting" || state === "failed" ? 503 : 200, { state, reason });
@@ -93,12 +95,12 @@ function addBalancerRoutes(app: FastifyInstance, context: HttpContext): void {
   }[] = [
     ...["/primary", "/leader"].map((url) => ({
       url,
-      summary: "200 on the node that takes writes",
+      summary: "200 on the node that accepts writes",
       holds: (health: Health) => health.isLeader && health.state === "ready",
     })),
     {
       url: "/replica",
-      summary: "200 on a node that follows, and not further behind than ?lag= entries",
+      summary: "200 on a replica that lags by at most ?lag= entries",
       query: { lag: { type: "integer", minimum: 0 } },
       holds: (health, { query }) => {
         const lagMax = whole(query, "lag", { min: 0, max: Number.MAX_SAFE_INTEGER });
@@ -106,10 +108,10 @@ function addBalancerRoutes(app: FastifyInstance, context: HttpContext): void {
         return follows && health.lagEntries <= (lagMax ?? Infinity);
       },
     },
-    { url: "/read-only", summary: "200 on a node that answers reads", holds: serves },
+    { url: "/read-only", summary: "200 on a node that serves reads", holds: serves },
     {
       url: "/sync",
-      summary: "200 on a standby that every acknowledged write has reached",
+      summary: "200 on a standby that has every acknowledged write",
       holds: (health) => serves(health) && !health.isLeader && health.inSync === true,
     },
   ];

@@ -21,9 +21,9 @@ const UNPACK = {
 type BodyLimits = Pick<HttpLimits, "bodyBytesMax" | "jsonDepthMax">;
 
 /**
- * Reads a body of JSON as its headers describe it.
- * @returns undefined for an empty one
- * @throws ReplicationError `INVALID` | `TOO_LARGE`, `field` body or the header that is wrong
+ * Decompresses, decodes and parses a JSON request body.
+ * @returns undefined for an empty body
+ * @throws ReplicationError `INVALID` or `TOO_LARGE`; `field` is `body` or the offending header
  */
 export function readJsonBody(
   headers: IncomingHttpHeaders,
@@ -38,7 +38,7 @@ export function readJsonBody(
       parseBytes(plain, charset, limits),
     );
   }
-  throw new HttpRefusal(415, "INVALID", "Content-Encoding: only one of gzip, deflate and br", {
+  throw new HttpRefusal(415, "INVALID", "Content-Encoding: must be one of gzip, deflate and br", {
     field: "content-encoding",
     hint: "send the body uncompressed, or as gzip",
   });
@@ -53,22 +53,29 @@ async function unpacked(
     return await UNPACK[coding](bytes, { maxOutputLength: bodyBytesMax });
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "ERR_BUFFER_TOO_LARGE") {
-      throw new ReplicationError("TOO_LARGE", `body: more than ${bodyBytesMax} bytes unpacked`);
+      throw new ReplicationError(
+        "TOO_LARGE",
+        `body: more than ${bodyBytesMax} bytes after decompression`,
+      );
     }
-    throw new ReplicationError("INVALID", `body: it is not ${coding}, as Content-Encoding says`, {
-      field: "content-encoding",
-    });
+    throw new ReplicationError(
+      "INVALID",
+      `body: not valid ${coding} data, although Content-Encoding says so`,
+      {
+        field: "content-encoding",
+      },
+    );
   }
 }
 
-/** Bytes in another encoding would be stored as replacement characters, and the text lost. */
+/** Rejects encodings other than UTF-8, which would be stored as replacement characters. */
 function parseBytes(bytes: Buffer, charset: string, limits: BodyLimits): unknown {
   const isPlain = charset === "utf-8" || charset === "utf8" || isAscii(bytes);
   if (!isPlain || !isUtf8(bytes)) {
     const isWide = UTF_16_MARKS.some((mark) => bytes.subarray(0, 2).equals(mark));
     const found = isWide ? "UTF-16" : isPlain ? undefined : charset.slice(0, 32);
     const named = found === undefined ? "" : `, not ${found}`;
-    throw new ReplicationError("INVALID", `body: its text must be encoded as UTF-8${named}`, {
+    throw new ReplicationError("INVALID", `body: must be encoded as UTF-8${named}`, {
       field: "body",
       hint: `convert it first: iconv -f ${isWide ? "UTF-16" : "ISO-8859-1"} -t UTF-8`,
     });
@@ -84,8 +91,7 @@ function charsetOf(type: string | undefined): string {
 }
 
 /**
- * Bounded in depth before anything is built. Keys such as `__proto__` come out as plain own
- * properties.
+ * Checks the nesting depth before parsing. Keys such as `__proto__` become ordinary own properties.
  */
 function parseJson(text: string, depthMax: number): unknown {
   if (deeperThan(text, depthMax)) throw bad(`nested deeper than ${depthMax} levels`);

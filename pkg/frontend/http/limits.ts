@@ -1,36 +1,36 @@
-/** The bounds of the HTTP front end. */
+/** Limits and timeouts of the HTTP front end. */
 export interface HttpLimits {
-  /** Largest request body. */
+  /** Maximum size of a request body. */
   readonly bodyBytesMax: number;
-  /** Bodies from this size on are counted while they are being read. */
+  /** Larger bodies reserve memory from admission control while they are read. */
   readonly largeBodyBytes: number;
-  /** Deepest nesting of arrays and objects in a body. */
+  /** Maximum nesting depth of arrays and objects in a body. */
   readonly jsonDepthMax: number;
-  /** Longest id in a path, in characters once decoded. */
+  /** Maximum length of an id in a path, in decoded characters. */
   readonly pathParameterCharsMax: number;
-  /** Most items a page may ask for, and what a page holds if it does not ask. */
+  /** Maximum and default page size. */
   readonly pageItemsMax: number;
   readonly pageItemsDefault: number;
-  /** Most conditions in one query. */
+  /** Maximum number of filter conditions per request. */
   readonly conditionsMax: number;
-  /** Connections open at one time; further ones are closed at once. */
+  /** Maximum concurrent connections. Further ones are closed immediately. */
   readonly connectionsMax: number;
-  /** Time a client has for the headers, and for the whole request. */
+  /** Timeouts for receiving the headers and the whole request. */
   readonly headersTimeoutMs: number;
   readonly requestTimeoutMs: number;
-  /** How long an idle connection is kept. */
+  /** Idle timeout of a keep-alive connection. */
   readonly keepAliveTimeoutMs: number;
-  /** How long a connection may stand still in either direction. */
+  /** Socket inactivity timeout, in either direction. */
   readonly connectionTimeoutMs: number;
-  /** How long a stream waits for a slow client before it ends. */
+  /** Send timeout of a stream whose client has stopped reading. */
   readonly streamStallMs: number;
-  /** Time between the comments that keep an event stream open. */
+  /** Interval of the heartbeat comments in a server-sent event stream. */
   readonly streamHeartbeatMs: number;
-  /** Bytes a listener on `/events` may be behind. */
+  /** Maximum buffered bytes per `/events` client before it is disconnected. */
   readonly eventBytesMax: number;
-  /** How long `close` lets requests finish before they are answered as unknown. */
+  /** Grace period that `close` gives requests in flight. Writes then fail with `COMMIT_UNKNOWN`. */
   readonly drainMs: number;
-  /** How long after that until what is left is cut. */
+  /** Further delay after `drainMs` before the remaining sockets are destroyed. */
   readonly cutMs: number;
 }
 

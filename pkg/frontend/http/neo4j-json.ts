@@ -1,7 +1,7 @@
 import type { JsonObject, JsonValue } from "../../base/index.js";
 import { fromStored, toJson } from "../../values/index.js";
 
-/** A row with exact types, as Neo4j's Query API shows it to plain JSON clients. */
+/** Converts a row from tagged JSON to the plain JSON format of Neo4j's Query API. */
 export function neo4jRow(row: readonly JsonValue[]): readonly JsonValue[] {
   return row.map(toNeo4j);
 }
@@ -39,7 +39,7 @@ const edge = ({ id, from, to, type, properties: own }: JsonObject): JsonObject =
   properties: properties(own as JsonObject),
 });
 
-/** Nodes and relationships in turn. */
+/** A path is an array of alternating nodes and relationships. */
 function path({ nodes, edges }: JsonObject): JsonValue {
   const steps = edges as readonly JsonObject[];
   return (nodes as readonly JsonObject[]).flatMap((one, at) => {

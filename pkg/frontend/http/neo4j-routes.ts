@@ -29,14 +29,14 @@ import {
 
 const BODY = object({
   ...STATEMENT,
-  accessMode: { enum: ["Read", "Write", "READ", "WRITE"], description: "In any case." },
+  accessMode: { enum: ["Read", "Write", "READ", "WRITE"], description: "Case-insensitive." },
   includeCounters: {},
-  maxExecutionTime: { type: "number", description: "Seconds that the transaction may be open." },
+  maxExecutionTime: { type: "number", description: "Transaction timeout in seconds." },
 });
 const ROWS = { kind: "json", face: "exact" } as const;
 const URL = "/db/:name/query/v2";
 
-/** Neo4j's Query API: single statements, and transactions of several requests. */
+/** Registers Neo4j's Query API: autocommit statements and explicit transactions. */
 export function addNeo4jRoutes(app: FastifyInstance, context: HttpContext, queries: Queries): void {
   const transactions = new SharedTransactions(context, queries);
   const add = (
@@ -67,7 +67,7 @@ export function addNeo4jRoutes(app: FastifyInstance, context: HttpContext, queri
     return dataOf(context, call, result);
   };
 
-  add("POST", "", "The same as Neo4j's Query API", async (call, asked) => {
+  add("POST", "", "Run a statement, as in Neo4j's Query API", async (call, asked) => {
     const options = transactionOptions(context, call, asked);
     const answer = await queries.run(asked.statement, asked.parameters, ROWS, options);
     const data = await dataOf(context, call, answer).catch((error: unknown) => {
@@ -75,23 +75,26 @@ export function addNeo4jRoutes(app: FastifyInstance, context: HttpContext, queri
     });
     return { ...data, bookmarks: [toBookmark(answer.bookmark)] };
   });
-  add("POST", "/tx", "Begin a transaction of several requests", (call, asked) =>
+  add("POST", "/tx", "Begin an explicit transaction", (call, asked) =>
     transactions.begin(call, asked, (transaction) => run(transaction, call, asked)),
   );
-  add("POST", "/tx/:id", "Run a statement in it, or keep it open", (call, asked) =>
-    transactions.use(call, (transaction) => run(transaction, call, asked)),
+  add(
+    "POST",
+    "/tx/:id",
+    "Run a statement in the transaction, or reset its idle timeout",
+    (call, asked) => transactions.use(call, (transaction) => run(transaction, call, asked)),
   );
   add(
     "POST",
     "/tx/:id/commit",
-    "Commit it, after a last statement if there is one",
+    "Commit the transaction, after an optional final statement",
     (call, asked) =>
       transactions.use(call, async (transaction) => {
         const data = await run(transaction, call, asked);
         return { ...data, bookmarks: [toBookmark(await transaction.commit())] };
       }),
   );
-  add("DELETE", "/tx/:id", "Roll it back", (call) =>
+  add("DELETE", "/tx/:id", "Roll back the transaction", (call) =>
     transactions.use(call, async (transaction) => {
       transaction.rollback();
       return {};
@@ -101,7 +104,10 @@ export function addNeo4jRoutes(app: FastifyInstance, context: HttpContext, queri
 
 const DATABASES = new Set(["neo4j", "nornic"]);
 
-/** Errors of queries have Neo4j's shape, those of the cluster are problems as everywhere. */
+/**
+ * Runs a handler and sends its response. Query errors use Neo4j's format; cluster errors remain
+ * problem documents.
+ */
 async function told(
   context: HttpContext,
   call: Call,
@@ -113,7 +119,7 @@ async function told(
   const type = request.raw.headers.accept?.includes(TYPED) === true ? TYPED : undefined;
   try {
     if (!DATABASES.has(name)) {
-      const message = `Database "${name}" does not exist: there is one, called neo4j`;
+      const message = `Database "${name}" does not exist; the only database is neo4j`;
       throw new QueryError("Neo.ClientError.Database.DatabaseNotFound", message);
     }
     const isTyped = request.raw.headers["content-type"]?.startsWith(TYPED) === true;

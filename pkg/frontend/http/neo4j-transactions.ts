@@ -11,23 +11,29 @@ import { single } from "./request-options.js";
 import type { Call } from "./route.js";
 import { type Asked, transactionOptions } from "./statements.js";
 
-/** Names the node that holds a transaction; clients send it back with each request of it. */
+/**
+ * The header that names the node holding a transaction. Clients echo it in each request of the
+ * transaction.
+ */
 export const AFFINITY = "neo4j-cluster-affinity";
 
 interface Shared {
   readonly transaction: QueryTransaction;
-  /** Ends what it is doing when its client goes away meanwhile. */
+  /** Aborts the transaction if the client disconnects during a request. */
   readonly control: AbortController;
-  /** Who began it; others do not find it. */
+  /** The principal that began the transaction. Other principals get a not-found error. */
   readonly owner: Principal;
   isBusy: boolean;
 }
 
-/** What an answer holds. */
+/** A JSON response body. */
 export type Body = Readonly<Record<string, unknown>>;
 type Work = (transaction: QueryTransaction) => Promise<Body>;
 
-/** Transactions that are open between requests. They end by themselves when nothing is asked of them. */
+/**
+ * Explicit transactions that stay open across HTTP requests. Each is rolled back after its idle
+ * timeout.
+ */
 export class SharedTransactions {
   readonly #context: HttpContext;
   readonly #queries: Queries;
@@ -61,7 +67,9 @@ export class SharedTransactions {
     return this.#work(call, (call.request.params as { readonly id: string }).id, work);
   }
 
-  /** @returns what the work does, and until when the transaction is open, if it still is */
+  /**
+   * @returns the body from `work`, plus the transaction's id and expiry time if it is still open
+   */
   async #work(call: Call, id: string, work: Work): Promise<Body> {
     const { request, reply } = call;
     const { nodeId } = this.#context.service;
@@ -81,7 +89,7 @@ export class SharedTransactions {
       const expires = new Date(transaction.expiresMs).toISOString().replace(/\.\d+/, "");
       return { ...done, transaction: { id, expires } };
     } catch (error) {
-      // An answer that names no transaction tells the client that it has ended.
+      // Clients treat a response without a `transaction` field as the end of the transaction.
       transaction.rollback();
       throw error;
     } finally {
@@ -96,7 +104,7 @@ export class SharedTransactions {
     const address = holder === service.nodeId ? undefined : httpOf(holder);
     const reason =
       address === undefined
-        ? `It has ended, after ${QUERY_LIMITS.idleMs / 1_000} s without a request for example, or another node holds it: send its requests to the node that began it`
+        ? `It has ended, for example after ${QUERY_LIMITS.idleMs / 1_000} s without a request, or another node holds it: send its requests to the node that began it`
         : `Node ${holder} holds it: send its requests to ${address}`;
     const message = `Transaction ${JSON.stringify(id)} is not on node ${service.nodeId}. ${reason}`;
     return new QueryError("Neo.ClientError.Request.Invalid", message);
@@ -109,6 +117,6 @@ function mayContinue(principal: Principal | undefined, owner: Principal): boolea
 }
 
 function busy(): QueryError {
-  const message = "A request of this transaction is under way: wait for its answer";
+  const message = "Another request of this transaction is in progress: wait for its response";
   return new QueryError("Neo.ClientError.Transaction.TransactionAccessedConcurrently", message);
 }

@@ -9,10 +9,10 @@ import {
   type Value,
 } from "../../values/index.js";
 
-/** The media type in which Neo4j's Query API tells every value with its type. */
+/** The media type of Neo4j's typed JSON, in which every value carries its type. */
 export const TYPED = "application/vnd.neo4j.query";
 
-/** `{"$type": "Integer", "_value": "1"}`. */
+/** Builds a typed value, such as `{"$type": "Integer", "_value": "1"}`. */
 const typed = (type: string, value: JsonValue): JsonObject => ({ $type: type, _value: value });
 
 const TYPE_OF_TAG: Readonly<Record<string, string>> = {
@@ -27,7 +27,7 @@ const TYPE_OF_TAG: Readonly<Record<string, string>> = {
   $bytes: "Base64",
 };
 
-/** @param value in the exact form of this program */
+/** @param value in this project's tagged JSON form (`types=exact`) */
 export function toTyped(value: JsonValue): JsonObject {
   if (value === null) return typed("Null", null);
   if (typeof value === "boolean") return typed("Boolean", value);
@@ -48,7 +48,7 @@ export function toTyped(value: JsonValue): JsonObject {
   return typed(isZoned ? "ZonedDateTime" : (TYPE_OF_TAG[only] as string), text);
 }
 
-/** Clients read the seconds, also where they are zero. */
+/** Adds `:00` to a time without seconds, because Neo4j clients require them. */
 const withSeconds = (text: string) => text.replace(/^((?:.*T)?\d\d:\d\d)(?=$|[Z+[-])/, "$1:00");
 
 function properties(map: JsonObject): JsonObject {
@@ -90,7 +90,10 @@ function pointText([srid, ...coordinates]: readonly number[]): string {
 
 const POINT = /^SRID=(\d+);POINT(?: Z)? ?\(([^ )]+) ([^ )]+)(?: ([^ )]+))?\)$/;
 
-/** @throws ReplicationError `INVALID` for what is no typed value; ValueError for a wrong text */
+/**
+ * @throws ReplicationError `INVALID` if `json` is not a typed value; ValueError if its string is
+ * malformed
+ */
 export function fromTyped(json: JsonValue): Value {
   const { $type, _value } = Object(json) as {
     readonly $type?: unknown;
@@ -130,7 +133,7 @@ export function fromTyped(json: JsonValue): Value {
     }
   }
   const shown = JSON.stringify(json)?.slice(0, 100);
-  throw new ReplicationError("INVALID", `parameters: ${shown} is no typed value`, {
+  throw new ReplicationError("INVALID", `parameters: ${shown} is not a typed value`, {
     field: "parameters",
     hint: 'write {"$type": "Integer", "_value": "1"}, or send Content-Type: application/json',
   });

@@ -3,8 +3,8 @@ import type { Server as TlsServer } from "node:https";
 import type { Socket } from "node:net";
 
 /**
- * The sockets of a server, also those that node does not count as idle connections: opened ahead
- * of a request that never came, or still in the TLS handshake.
+ * Tracks all sockets of a server, including those that Node's `closeIdleConnections` misses:
+ * preconnected sockets without a request, and sockets still in the TLS handshake.
  */
 export class OpenSockets {
   readonly #all = new Set<Socket>();
@@ -15,12 +15,15 @@ export class OpenSockets {
     keep(this.#readable, server, "setSecureContext" in server ? "secureConnection" : "connection");
   }
 
-  /** Closes the connections on which nothing was ever asked. */
+  /** Closes the connections that have never sent a byte. */
   closeSilent(): void {
     for (const socket of this.#readable) if (socket.bytesRead === 0) socket.destroy();
   }
 
-  /** The connection below one whose handshake has failed: it still takes an answer in the clear. */
+  /**
+   * Returns the TCP socket under a TLS socket whose handshake failed, so that a plaintext error can
+   * be sent.
+   */
   below(socket: Socket): Socket {
     const { remoteAddress, remotePort } = socket;
     const isIt = (one: Socket) =>

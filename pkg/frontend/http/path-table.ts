@@ -1,10 +1,10 @@
 const ORDER = ["GET", "HEAD", "PUT", "PATCH", "POST", "DELETE", "OPTIONS"];
 
-/** Which methods each path takes, for `Allow` and for a wrong method to be told from a wrong path. */
+/** The methods of each path. Provides the `Allow` header and distinguishes 405 from 404. */
 export class PathTable {
   readonly #methods = new Map<string, { readonly path: RegExp; readonly methods: Set<string> }>();
 
-  /** @param url - as the router takes it: `/nodes/:id` */
+  /** @param url - a route pattern such as `/nodes/:id` */
   add(method: string, url: string): void {
     let entry = this.#methods.get(url);
     if (entry === undefined) {
@@ -18,7 +18,7 @@ export class PathTable {
     if (method === "GET") entry.methods.add("HEAD");
   }
 
-  /** @returns the methods of that path; none when there is no such path */
+  /** @returns the allowed methods, or an empty array for an unknown path */
   methodsOf(path: string): readonly string[] {
     const found = new Set<string>();
     for (const { path: pattern, methods } of this.#methods.values()) {

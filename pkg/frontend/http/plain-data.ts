@@ -15,10 +15,10 @@ import {
 export type Fields = Readonly<Record<string, unknown>>;
 
 /**
- * Over HTTP plain JSON is data. In the store a map key that begins with one `$` is the tag of a typed
- * value, so that people's own keys (`$ref`, `$oid`) get one more on their way in, and lose it again.
- * Who asks for `exact` writes and reads the tags and that one more.
- * @throws ReplicationError `INVALID` for a tag that there is not, or that has no such value
+ * Converts the properties of operations to their stored form. In storage, a key with a single
+ * leading `$` is a type tag, so user keys such as `$ref` are escaped with a second `$` on write and
+ * unescaped on read. With `exact`, the client sends the tags and escapes itself.
+ * @throws ReplicationError `INVALID` for an unknown tag or an invalid tagged value
  */
 export function toStoredData(operations: unknown, face: JsonFace): unknown {
   if (!Array.isArray(operations)) return operations;
@@ -30,7 +30,7 @@ export function toStoredData(operations: unknown, face: JsonFace): unknown {
   });
 }
 
-/** The properties themselves are a map, whatever their names; each value may be a tagged one. */
+/** The top level is always a property map, never a tagged value. Only its values may be tagged. */
 function typed(properties: unknown, field: string): unknown {
   if (!isMap(properties)) return properties;
   const stored: Record<string, unknown> = {};
@@ -48,8 +48,9 @@ function typed(properties: unknown, field: string): unknown {
 }
 
 /**
- * What is put back as it was shown keeps its type: a date was shown as a text, 1.0 as 1.
- * @param before - the stored properties that it was shown from
+ * Preserves the type of each value that is written back unchanged. Plain JSON shows a date as a
+ * string and 1.0 as 1.
+ * @param before - the stored properties that the client read
  */
 export function withTypesOf(before: JsonObject, properties: Fields): JsonObject {
   const stored: Record<string, JsonValue> = {};
@@ -61,7 +62,7 @@ export function withTypesOf(before: JsonObject, properties: Fields): JsonObject 
   return stored;
 }
 
-/** @returns the text of an answer, whose properties are in their stored form */
+/** Serializes a response whose properties are in stored form. */
 export function answerText(answer: unknown, face: JsonFace): string {
   const text = JSON.stringify(answer);
   if (face === "exact" || !text.includes('"$')) return text;
@@ -74,7 +75,7 @@ export function isMap(value: unknown): value is Fields {
 
 const hasDollarKey = (value: unknown) => hasKey(value, (key) => key.startsWith("$"));
 
-/** Whether there is a typed value in something stored; people's own keys begin with `$$` there. */
+/** Whether a stored value contains a type tag. Escaped user keys start with `$$`. */
 export const hasTag = (stored: unknown) =>
   hasKey(stored, (key) => key.startsWith("$") && !key.startsWith("$$"));
 

@@ -5,60 +5,60 @@ import {
   ReplicationError,
 } from "../../service/index.js";
 
-/** What each code is on HTTP: the status, and the title of its problem. The one such table. */
+/** The HTTP status and problem title of each error code. */
 export const PROBLEMS: Readonly<Record<ErrorCode, { status: number; title: string }>> = {
-  INVALID: { status: 400, title: "The request is not valid" },
-  UNAUTHENTICATED: { status: 401, title: "Credentials are needed" },
-  FORBIDDEN: { status: 403, title: "The request is not allowed" },
-  READ_ONLY: { status: 403, title: "This node takes no writes" },
+  INVALID: { status: 400, title: "Invalid request" },
+  UNAUTHENTICATED: { status: 401, title: "Authentication required" },
+  FORBIDDEN: { status: 403, title: "Permission denied" },
+  READ_ONLY: { status: 403, title: "This node is read-only" },
   NOT_FOUND: { status: 404, title: "Not found" },
-  CONFLICT: { status: 409, title: "The state does not allow it" },
-  CONSTRAINT_VIOLATED: { status: 409, title: "A constraint does not allow it" },
-  KEY_REUSED: { status: 422, title: "The idempotency key is that of another request" },
-  COMPACTED: { status: 410, title: "That part of the log is no longer kept" },
-  VERSION_MISMATCH: { status: 412, title: "The precondition does not hold" },
+  CONFLICT: { status: 409, title: "Conflict with the current state" },
+  CONSTRAINT_VIOLATED: { status: 409, title: "Constraint violated" },
+  KEY_REUSED: { status: 422, title: "The idempotency key was used for a different request" },
+  COMPACTED: { status: 410, title: "The requested log entries were compacted" },
+  VERSION_MISMATCH: { status: 412, title: "Precondition failed" },
   TOO_LARGE: { status: 413, title: "The request is too large" },
-  KEY_BLOCKED: { status: 423, title: "An earlier write of this key is undecided" },
-  OVERLOADED: { status: 429, title: "The node has no room for this now" },
+  KEY_BLOCKED: { status: 423, title: "An earlier write to this key has an unknown outcome" },
+  OVERLOADED: { status: 429, title: "The node is overloaded" },
   NOT_LEADER: { status: 503, title: "This node is not the leader" },
   NO_LEADER: { status: 503, title: "There is no leader" },
-  NO_QUORUM: { status: 503, title: "Too few nodes answer" },
-  NO_STANDBY: { status: 503, title: "No standby answers" },
+  NO_QUORUM: { status: 503, title: "No quorum" },
+  NO_STANDBY: { status: 503, title: "No standby is available" },
   LAGGING: { status: 503, title: "This node is too far behind" },
   SHUTTING_DOWN: { status: 503, title: "This node is shutting down" },
   CLOSED: { status: 503, title: "This node is closed" },
-  STORAGE_FAILED: { status: 503, title: "The storage has failed" },
-  COMMIT_UNKNOWN: { status: 504, title: "Whether the write took effect is unknown" },
+  STORAGE_FAILED: { status: 503, title: "Storage failure" },
+  COMMIT_UNKNOWN: { status: 504, title: "The outcome of the write is unknown" },
 };
 
-/** What only HTTP can get wrong: a status of HTTP's own in place of the one that goes with the code. */
+/** An HTTP-level error whose status overrides the default status of its error code. */
 export class HttpRefusal extends ReplicationError {
   constructor(
     readonly status: 405 | 408 | 415 | 431,
     code: ErrorCode,
     message: string,
     details: ErrorDetails = {},
-    /** For `Allow`. */
+    /** The value of the `Allow` header. */
     readonly allow?: string,
   ) {
     super(code, message, details);
   }
 }
 
-/** The command that finds the cause, where whoever refused names no way on. */
+/** The diagnostic command to suggest when an error has no hint of its own. */
 const HINTS: Readonly<Partial<Record<ErrorCode, string>>> = {
-  READ_ONLY: "nornicctl explain writes says why",
-  NO_LEADER: "nornicctl explain leader says who is missing",
-  NO_QUORUM: "nornicctl explain leader says who is missing",
-  NO_STANDBY: "nornicctl explain lag says which standby is missing, and why",
-  LAGGING: "nornicctl explain lag says why",
-  STORAGE_FAILED: "run nornicctl doctor on the machine of this node",
+  READ_ONLY: "nornicctl explain writes shows the cause",
+  NO_LEADER: "nornicctl explain leader shows which members are unreachable",
+  NO_QUORUM: "nornicctl explain leader shows which members are unreachable",
+  NO_STANDBY: "nornicctl explain lag shows which standby is unavailable, and why",
+  LAGGING: "nornicctl explain lag shows the cause",
+  STORAGE_FAILED: "run nornicctl doctor on this node's host",
 };
 
 const OWN_TITLES: Readonly<Record<HttpRefusal["status"], string>> = {
-  405: "The path does not take this method",
-  408: "The request did not arrive in time",
-  415: "This format of the body is not supported",
+  405: "Method not allowed",
+  408: "Request timeout",
+  415: "Unsupported media type",
   431: "The headers are too large",
 };
 
@@ -68,7 +68,7 @@ const OUTCOME_TITLES: Readonly<Partial<Record<Outcome, string>>> = {
 };
 
 export interface Problem {
-  /** `urn:nornicdb:error:CODE`: an identifier, not an address. */
+  /** `urn:nornicdb:error:CODE`. An identifier, not a URL to fetch. */
   readonly type: string;
   readonly title: string;
   readonly status: number;
@@ -77,15 +77,17 @@ export interface Problem {
   readonly outcome: Outcome;
   readonly field?: string;
   readonly hint?: string;
-  /** An earlier request under the same key got this answer. */
+  /** The error is the cached result of an earlier request with the same idempotency key. */
   readonly replayed?: true;
   readonly retryAfterMs?: number;
-  /** The write has taken effect there; what is unknown is whether other regions have it. */
+  /**
+   * The position at which the write committed locally. Whether other regions have it is unknown.
+   */
   readonly committed?: { readonly index: number; readonly term: number };
   readonly leader?: { readonly id: string; readonly http?: string };
 }
 
-/** @param httpOf - where a node serves HTTP, if that is known */
+/** @param httpOf - returns the HTTP URL of a node, if it is known */
 export function toProblem(
   error: ReplicationError,
   httpOf: (nodeId: string) => string | undefined,
@@ -113,14 +115,17 @@ export function toProblem(
   };
 }
 
-/** Seconds for `Retry-After`: 503 always carries one, so that no client has to guess. */
+/** Seconds for `Retry-After`. Every 503 response has the header. */
 export function retryAfterSeconds(problem: Problem): number | undefined {
   if (problem.retryAfterMs !== undefined)
     return Math.max(1, Math.ceil(problem.retryAfterMs / 1000));
   return problem.status === 503 ? 1 : undefined;
 }
 
-/** @returns the error as one of ours; `wrote`: whether the request may have written something */
+/**
+ * Wraps any error as a `ReplicationError`.
+ * @param wrote - whether the request may have written
+ */
 export function toReplicationError(error: unknown, wrote: boolean): ReplicationError {
   if (error instanceof ReplicationError) return error;
   return fromFramework(error) ?? unexpected(error, wrote);
@@ -133,29 +138,38 @@ function fromFramework(error: unknown): ReplicationError | undefined {
     case "FST_ERR_CTP_BODY_TOO_LARGE":
       return new ReplicationError("TOO_LARGE", "the body is too large");
     case "FST_ERR_CTP_INVALID_MEDIA_TYPE":
-      return new HttpRefusal(415, "INVALID", "Content-Type: a body is application/json here", {
+      return new HttpRefusal(415, "INVALID", "Content-Type: must be application/json", {
         field: "content-type",
         hint: "send the header content-type: application/json",
       });
     case "FST_ERR_CTP_EMPTY_JSON_BODY":
-      return new ReplicationError("INVALID", "body: it is empty", { field: "body" });
+      return new ReplicationError("INVALID", "body: must not be empty", { field: "body" });
     case "FST_ERR_BAD_URL":
-      return new ReplicationError("INVALID", "path: it cannot be decoded", {
+      return new ReplicationError("INVALID", "path: invalid percent-encoding", {
         field: "path",
-        hint: "percent-encode what stands in the path as UTF-8",
+        hint: "percent-encode the path as UTF-8",
       });
     case "FST_ERR_CTP_INVALID_CONTENT_LENGTH":
-      return new ReplicationError("INVALID", "Content-Length: it differs from the body's length", {
-        field: "content-length",
-      });
+      return new ReplicationError(
+        "INVALID",
+        "Content-Length: does not match the length of the body",
+        {
+          field: "content-length",
+        },
+      );
   }
   const client = typeof statusCode === "number" && statusCode >= 400 && statusCode < 500;
-  return client ? new ReplicationError("INVALID", "the request cannot be read") : undefined;
+  return client ? new ReplicationError("INVALID", "the request is malformed") : undefined;
 }
 
 function unexpected(error: unknown, wrote: boolean): ReplicationError {
   const options = { cause: error };
   return wrote
-    ? new ReplicationError("COMMIT_UNKNOWN", "the node failed while it wrote", {}, options)
-    : new ReplicationError("STORAGE_FAILED", "the node failed while it answered", {}, options);
+    ? new ReplicationError("COMMIT_UNKNOWN", "internal error during the write", {}, options)
+    : new ReplicationError(
+        "STORAGE_FAILED",
+        "internal error while handling the request",
+        {},
+        options,
+      );
 }

@@ -5,19 +5,20 @@ import { type Fields, hasTag, isMap, toStoredData, withTypesOf } from "./plain-d
 interface PutBack {
   readonly id: string;
   readonly properties: Fields;
-  /** Of the thing when it was read. */
+  /** The version of the entity that the client read. */
   readonly version: unknown;
 }
 
 interface Stored {
   readonly operations: unknown;
-  /** On what is stored now, so that the same request may come out differently. */
+  /** True if the operations depend on the stored data, so a retry may encode them differently. */
   readonly depends: boolean;
 }
 
 /**
- * Operations of plain JSON in their stored form. Who names a version has read the thing, and gives
- * back what was shown: a date as its text. It stays a date.
+ * Converts plain JSON operations to their stored form. An operation that names a version is a
+ * read-modify-write, so unchanged values keep their stored type: a date that was read as a string
+ * stays a date.
  */
 export function storedOperations(service: Service, operations: unknown): Stored | Promise<Stored> {
   const plain = toStoredData(operations, "readable");
@@ -51,7 +52,9 @@ function isPutBack(operation: unknown): PutBack | undefined {
   return { id, properties, version };
 }
 
-/** What is here is enough if it is what the client has seen; else what counts now. */
+/**
+ * Reads the local copy if it has the version that the client saw, and otherwise reads at `QUORUM`.
+ */
 async function propertiesOf(
   service: Service,
   { op }: Fields,

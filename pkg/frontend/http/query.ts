@@ -11,29 +11,32 @@ import {
 } from "../../service/index.js";
 import { type JsonFace, storedName } from "../../values/index.js";
 
-/** Not a lone `%`, which stands for itself. */
+/** Runs of percent-encoded bytes. A lone `%` is a literal. */
 const ENCODED = /(?:%[0-9a-f]{2})+/gi;
 
-/** The query of one request; the keys were checked against what the route knows. */
+/** The parsed query string of a request, with keys already validated against the route. */
 export type Query = Readonly<Record<string, string | readonly string[]>>;
 
-/** @throws ReplicationError `INVALID` for text that is not UTF-8: it would be looked for as another */
+/**
+ * @throws ReplicationError `INVALID` for bytes that are not UTF-8, which would silently match a
+ * different string
+ */
 export function checkEncoding(query: string): void {
   const encoded = query.match(ENCODED);
   if (encoded === null) return;
   try {
     decodeURIComponent(encoded.join(" "));
   } catch {
-    throw new ReplicationError("INVALID", "query: it cannot be decoded", {
+    throw new ReplicationError("INVALID", "query: invalid percent-encoding", {
       field: "query",
-      hint: "percent-encode what stands in the query as UTF-8",
+      hint: "percent-encode the query string as UTF-8",
     });
   }
 }
 
 /**
- * @param known - the parameters of the route; one that ends in a dot stands for all with that start
- * @throws ReplicationError `INVALID`, naming the unknown parameter and the nearest known one
+ * @param known - the route's parameters; a name that ends in a dot is a prefix
+ * @throws ReplicationError `INVALID`, naming the unknown parameter and the closest known one
  */
 export function checkQuery(query: Query, known: readonly string[]): void {
   for (const key in query) {
@@ -45,17 +48,18 @@ export function checkQuery(query: Query, known: readonly string[]): void {
 
 function unknownParameter(key: string, known: readonly string[]): ReplicationError {
   const nearest = known.toSorted((a, b) => distance(key, a) - distance(key, b))[0];
-  return new ReplicationError("INVALID", `${key.slice(0, 64)}: no such query parameter here`, {
+  return new ReplicationError("INVALID", `${key.slice(0, 64)}: unknown query parameter`, {
     field: key.slice(0, 64),
-    hint: nearest === undefined ? "this request takes none" : `did you mean ${nearest}?`,
+    hint:
+      nearest === undefined ? "this route takes no query parameters" : `did you mean ${nearest}?`,
   });
 }
 
-/** @throws ReplicationError `INVALID` when the parameter stands there twice */
+/** @throws ReplicationError `INVALID` if the parameter is repeated */
 export function text(query: Query, name: string): string | undefined {
   const value = query[name];
   if (value === undefined || typeof value === "string") return value;
-  throw invalid(name, "it may stand there once");
+  throw invalid(name, "must not be repeated");
 }
 
 export function whole(
@@ -67,16 +71,16 @@ export function whole(
   if (value === undefined) return undefined;
   const number = /^\d{1,16}$/.test(value) ? Number(value) : Number.NaN;
   if (number >= range.min && number <= range.max) return number;
-  throw invalid(name, `a whole number from ${range.min} to ${range.max} is needed`);
+  throw invalid(name, `must be an integer from ${range.min} to ${range.max}`);
 }
 
-/** `?flag` and `?flag=true` are true, in any case. */
+/** Parses a boolean parameter, case-insensitively. A bare `?flag` is true. */
 export function flag(query: Query, name: string): boolean | undefined {
   const value = text(query, name)?.toLowerCase();
   if (value === undefined) return undefined;
   if (value === "" || value === "true" || value === "1") return true;
   if (value === "false" || value === "0") return false;
-  throw invalid(name, "true or false is needed");
+  throw invalid(name, "must be true or false");
 }
 
 export function oneOf<T extends string>(
@@ -88,10 +92,10 @@ export function oneOf<T extends string>(
   if (value === undefined) return undefined;
   const found = allowed.find((one) => one === value);
   if (found !== undefined) return found;
-  throw invalid(name, `one of ${allowed.join(", ")} is needed`);
+  throw invalid(name, `must be one of ${allowed.join(", ")}`);
 }
 
-/** `?types=`: whether values that JSON lacks are shown and read with their types. */
+/** Parses `?types=`, which selects plain or tagged JSON for values that JSON cannot represent. */
 export function face(query: Query): JsonFace {
   return oneOf(query, "types", ["readable", "exact"] as const) ?? "readable";
 }
@@ -101,14 +105,14 @@ export function timeout(query: Query, maxMs: number): number | undefined {
   return value === undefined ? undefined : toWaitMs(value, { field: "timeout", maxMs });
 }
 
-/** Levels may be written in small letters. */
+/** Parses `?consistency=`, case-insensitively. */
 export function consistency(query: Query): ReadLevel | undefined {
   const value = text(query, "consistency");
   if (value === undefined) return undefined;
   return oneOf({ consistency: value.toUpperCase() }, "consistency", READ_LEVELS);
 }
 
-/** One `where.KEY=VALUE`; `or` is VALUE as a text, where it may be one. */
+/** One `where.KEY=VALUE` filter. `or` is VALUE as a string, if that should match too. */
 export interface Condition {
   readonly property: string;
   readonly value: PropertyValue;
@@ -116,9 +120,9 @@ export interface Condition {
 }
 
 /**
- * The conditions `where.KEY=VALUE`. A value that looks like a number, `true`, `false` or `null` is
- * that or the text, as nobody can tell a zip code from a number; in quotes (`"1"`) it is the text
- * alone. A key given twice must equal both.
+ * Parses the `where.KEY=VALUE` filters. A value that looks like a number, `true`, `false` or `null`
+ * matches that value or the string, because a zip code looks like a number. A quoted value (`"1"`)
+ * matches only the string. A repeated key must match all its values.
  */
 export function conditions(query: Query, max: number): readonly Condition[] {
   const found: Condition[] = [];
@@ -136,7 +140,10 @@ export function conditions(query: Query, max: number): readonly Condition[] {
 
 const BOUNDS = ["gt", "gte", "lt", "lte"] as const;
 
-/** The bounds `gte.KEY=VALUE` and their like; a value means one of the type that the property has. */
+/**
+ * Parses the range filters, such as `gte.KEY=VALUE`. The value is interpreted as the type of the
+ * property it is compared with.
+ */
 export function ranges(query: Query, max: number): readonly PropertyRange[] {
   const found: PropertyRange[] = [];
   for (const key in query) {
@@ -149,12 +156,12 @@ export function ranges(query: Query, max: number): readonly PropertyRange[] {
   return found;
 }
 
-/** `orderBy=KEY`, with `descending`. */
+/** Parses `orderBy=KEY` and `descending`. */
 export function order(query: Query): NodeQuery["orderBy"] {
   const property = text(query, "orderBy");
   const descending = flag(query, "descending");
   if (property !== undefined) return { property: storedName(property), descending };
-  if (descending) throw invalid("descending", "orderBy is needed too");
+  if (descending) throw invalid("descending", "requires orderBy");
   return undefined;
 }
 

@@ -31,16 +31,16 @@ export function readOptions(
   };
 }
 
-/** @returns the header, which may stand there once */
+/** @throws ReplicationError `INVALID` if the header is repeated */
 export function single(request: FastifyRequest, name: string): string | undefined {
   const value = request.raw.headers[name];
   if (value === undefined || typeof value === "string") return value;
-  throw invalid(name, "it may stand there once");
+  throw invalid(name, "must not be repeated");
 }
 
 /**
- * The header `Idempotency-Key`, bare or as a structured field, which is in quotes: both are the same
- * key, and the one that `requestId` names in a body.
+ * Parses `Idempotency-Key`, which may be bare or a quoted structured field. Both forms denote the
+ * same key as `requestId` in a body.
  */
 export function idempotencyKey(request: FastifyRequest): string | undefined {
   const given = single(request, "idempotency-key")?.trim();
@@ -48,13 +48,13 @@ export function idempotencyKey(request: FastifyRequest): string | undefined {
   return quoted === null ? given : quoted[1]!.replace(/\\(.)/g, "$1");
 }
 
-/** Versions that a header of ETags names, or any. */
+/** The versions listed in an ETag header, or `any` for `*`. */
 export type ETags = "any" | readonly number[];
 
 /**
- * What a write is only to be done on: `If-Match: "12"` or a list asks for one of those versions,
- * `If-Match: *` that it exists, `If-None-Match: *` that it does not. A proxy that compresses makes
- * an ETag weak (`W/"12"`); as ours are versions, that takes nothing from them.
+ * Parses the precondition of a write. `If-Match: "12"` or a list requires one of those versions,
+ * `If-Match: *` requires that the entity exists, and `If-None-Match: *` that it does not. Weak
+ * ETags (`W/"12"`) from a compressing proxy are accepted, because they still name the version.
  */
 export function expectation(
   request: FastifyRequest,
@@ -68,13 +68,13 @@ export function expectation(
   if (match === "any") return { exists: true };
   if (match !== undefined) {
     if (match.length > 0) return { versions: match };
-    throw invalid("if-match", 'one ETag of ours is needed, such as "12", or *');
+    throw invalid("if-match", 'must be an ETag from this server, such as "12", or *');
   }
   if (noneMatch === "any") return { exists: false };
   throw invalid("if-none-match", "only * is accepted when writing");
 }
 
-/** Whether a reader has that version already. */
+/** Whether `If-None-Match` lists this version. */
 export function isKnown(request: FastifyRequest, version: number): boolean {
   const known = etags(request, "if-none-match");
   return known === "any" || known?.includes(version) === true;
@@ -84,7 +84,7 @@ export function toETag(version: number): string {
   return `"${version}"`;
 }
 
-/** ETags of others name no version of ours; they are never the one. */
+/** Parses an ETag header. An ETag that is not a version number never matches. */
 function etags(request: FastifyRequest, name: "if-match" | "if-none-match"): ETags | undefined {
   const header = request.raw.headers[name];
   if (header === undefined) return undefined;
@@ -94,5 +94,5 @@ function etags(request: FastifyRequest, name: "if-match" | "if-none-match"): ETa
   );
 }
 
-/** No log gets that far. */
+/** A version that no log index reaches. */
 const NO_VERSION = Number.MAX_SAFE_INTEGER;

@@ -12,26 +12,26 @@ export interface Call {
   readonly query: Query;
 }
 
-/** One route: what it is for the reader of `/openapi.json`, and what it does. */
+/** A route: its OpenAPI description and its handler. */
 export interface Route {
   readonly method: "GET" | "PUT" | "PATCH" | "DELETE" | "POST";
   readonly url: string;
   readonly tag: "graph" | "changes" | "health" | "cluster" | "admin";
   readonly summary: string;
   readonly description?: string;
-  /** `open`: no credentials are asked for. */
+  /** The minimum role. `open` requires no authentication. */
   readonly need: Role | "open";
   readonly query?: Readonly<Record<string, Schema>>;
-  /** Parameters that it does not know pass: some monitors add one against caches. */
+  /** Ignore unknown query parameters. Some monitors add one to bypass caches. */
   readonly anyQuery?: boolean;
   readonly headers?: Readonly<Record<string, Schema>>;
   readonly body?: Schema;
   readonly answers: Readonly<Record<number, Schema>>;
-  /** Media types of the answers; `application/json` when missing. */
+  /** Media types of the responses. Defaults to `application/json`. */
   readonly answerTypes?: readonly string[];
-  /** Errors beyond those any route may answer. */
+  /** Error statuses in addition to those common to all routes. */
   readonly problems?: readonly number[];
-  /** A rejection becomes a problem; the handler need not catch. */
+  /** Thrown errors and rejections are sent as problem documents. */
   readonly handle: (call: Call) => void | Promise<void>;
 }
 
@@ -117,7 +117,10 @@ function admit(
   }
 }
 
-/** Until the body is read: from then on what is made of it is counted. */
+/**
+ * Reserves memory while the body is read. After that, admission control counts the command built
+ * from it.
+ */
 function reserveBody(
   { service: { admission } }: HttpContext,
   request: FastifyRequest,
@@ -134,7 +137,7 @@ function reserveBody(
   reply.raw.once("close", release);
 }
 
-/** @throws ReplicationError `UNAUTHENTICATED` for a scheme that is not known */
+/** @throws ReplicationError `UNAUTHENTICATED` for an unknown scheme */
 export function toCredentials(header: string | undefined): Credentials {
   if (header === undefined) return NO_CREDENTIALS;
   const [scheme = "", value = ""] = header.split(" ", 2);
@@ -146,7 +149,10 @@ export function toCredentials(header: string | undefined): Credentials {
       return { kind: "basic", user: plain.slice(0, colon), password: plain.slice(colon + 1) };
     }
   }
-  throw new ReplicationError("UNAUTHENTICATED", "Authorization: Basic or Bearer is needed");
+  throw new ReplicationError(
+    "UNAUTHENTICATED",
+    "Authorization: the scheme must be Basic or Bearer",
+  );
 }
 
 const answered = (types: readonly string[], schema: Schema) => ({
@@ -154,12 +160,12 @@ const answered = (types: readonly string[], schema: Schema) => ({
   content: Object.fromEntries(types.map((type) => [type, { schema }])),
 });
 const PROBLEM = {
-  description: "What went wrong; match on `code`",
+  description: "Error; match on `code`",
   content: { "application/problem+json": { schema: PROBLEM_REF } },
 };
 const REDIRECT = {
   description:
-    "The leader's address, in `Location`. Browsers and many clients drop `Authorization` on the way: send it again there.",
+    "Redirect to the leader in `Location`. Browsers and many clients drop `Authorization` on a redirect, so send it again.",
   headers: { Location: { type: "string" } },
   type: "null",
 };

@@ -8,7 +8,7 @@ import { addGraphRoutes } from "./graph-routes.js";
 import { addHealthRoutes } from "./health-routes.js";
 import { addNeo4jRoutes } from "./neo4j-routes.js";
 
-/** Given at once, these keep fastify from loading its schema compilers: the service checks requests. */
+/** No-op compilers, which keep Fastify from loading its own. The service validates requests. */
 export const NO_SCHEMAS = {
   compilersFactory: {
     buildValidator: () => () => () => true,

@@ -1,13 +1,13 @@
 import { DEFINITION_TYPES, DURABILITIES, OPERATION_FIELDS } from "../../service/index.js";
 
-/** A JSON schema, for the description of the API; requests are checked by the service. */
+/** A JSON Schema, used only for the OpenAPI document. The service validates requests. */
 export type Schema = Readonly<Record<string, unknown>>;
 
 const string = { type: "string" };
 const whole = { type: "integer", minimum: 0 };
 const properties = {
   type: "object",
-  description: "Names and their values, which may be any JSON.",
+  description: "A map from property names to any JSON values.",
   additionalProperties: true,
 };
 const labels = { type: "array", items: string };
@@ -25,11 +25,11 @@ export const PROBLEM_REF = ref("Problem");
 const precondition = {
   oneOf: [object({ version: whole }, ["version"]), object({ exists: { type: "boolean" } })],
 };
-const value = { type: "integer", description: "What an increment has come to." };
+const value = { type: "integer", description: "The property's value after an increment." };
 const edge = { from: string, to: string, type: string, properties };
 
 type Op = keyof typeof OPERATION_FIELDS;
-/** What each field of an operation holds, where `OWN_FIELDS` says nothing else. */
+/** The schema of each operation field, unless `OWN_FIELDS` overrides it. */
 const FIELDS: Schema = {
   ...edge,
   id: string,
@@ -44,10 +44,13 @@ const FIELDS: Schema = {
 const OWN_FIELDS: { readonly [op in Op]?: Schema } = {
   create_schema: { type: { enum: DEFINITION_TYPES }, properties: labels },
 };
-/** Only queries make these, to notice what others write meanwhile. */
+/**
+ * Internal operations that queries emit to detect write conflicts. Omitted from the API
+ * description.
+ */
 const OF_QUERIES: readonly string[] = ["touch_node", "touch_edge", "check", "note"] satisfies Op[];
 
-/** @param without - fields that the path or a header names */
+/** @param without - fields that come from the path or a header */
 function schemaOf(op: Op, own: Schema, without: readonly string[] = []): Schema {
   const { needs, may } = OPERATION_FIELDS[op];
   const schemas = [...needs, ...may]
@@ -61,10 +64,13 @@ const operationSchemas = (Object.keys(OPERATION_FIELDS) as Op[])
   .filter((op) => !OF_QUERIES.includes(op))
   .map((op) => schemaOf(op, { op: { const: op } }));
 
-/** The body of a route that is about one thing: its id is in the path, the condition in a header. */
+/**
+ * The body of a single-entity route, which takes the id from the path and the precondition from a
+ * header.
+ */
 const bodyOf = (op: Op) => schemaOf(op, {}, ["id", "if"]);
 
-/** The shapes that several routes share, under `components/schemas`. */
+/** Schemas shared by several routes, listed under `components/schemas`. */
 export const SHARED_SCHEMAS: readonly Schema[] = [
   { $id: "NodeBody", ...bodyOf("put_node") },
   { $id: "Node", ...object({ id: string, labels, properties, version: whole }) },
@@ -79,7 +85,10 @@ export const SHARED_SCHEMAS: readonly Schema[] = [
       index: whole,
       term: whole,
       durability: { enum: DURABILITIES },
-      replayed: { type: "boolean", description: "The request id was known: nothing was done now." },
+      replayed: {
+        type: "boolean",
+        description: "True if this is the cached result of an earlier request with the same id.",
+      },
     }),
   },
   {
@@ -110,7 +119,7 @@ export const SHARED_SCHEMAS: readonly Schema[] = [
         title: string,
         status: whole,
         detail: string,
-        code: { ...string, description: "Match on this; docs/reference/errors.md lists all." },
+        code: { ...string, description: "Stable error code; docs/errors.md lists them all." },
         outcome: { enum: ["not_applied", "unknown", "applied", "partial"] },
         field: string,
         hint: string,
@@ -127,35 +136,39 @@ export const TYPES_QUERY: Readonly<Record<string, Schema>> = {
     enum: ["readable", "exact"],
     default: "readable",
     description:
-      'exact: dates, points, 1.0 and so on with their types, as in {"$date":"2026-01-31"}.',
+      'exact: tag dates, points, whole floats and similar values with their type, as in {"$date":"2026-01-31"}.',
   },
 };
 export const WRITE_QUERY: Readonly<Record<string, Schema>> = {
-  timeout: { ...string, description: "Longest wait, as in Go: 250ms, 1.5s, 1m." },
+  timeout: { ...string, description: "Timeout as a Go duration: 250ms, 1.5s, 1m." },
   durability: {
     enum: DURABILITIES,
-    description: "Acknowledge not before the write is at least there; at most what the mode gives.",
+    description:
+      "Minimum durability before the write is acknowledged, up to what the mode provides.",
   },
   redirect: {
     type: "boolean",
     description:
-      "Answer 307 to the leader instead of forwarding, unless there are credentials: clients drop them on the way.",
+      "Respond with a 307 redirect to the leader instead of forwarding. Ignored if the request has credentials, which clients drop on a redirect.",
   },
 };
 export const WRITE_HEADERS: Readonly<Record<string, Schema>> = {
-  "Idempotency-Key": { ...string, description: "The request id: the same one is applied once." },
+  "Idempotency-Key": {
+    ...string,
+    description: "The request id. Requests with the same id are applied only once.",
+  },
 };
 export const GUARD_HEADERS: Readonly<Record<string, Schema>> = {
   "If-Match": { ...string, description: 'An ETag ("12"), or * for "it exists".' },
-  "If-None-Match": { ...string, description: '* for "it does not exist yet".' },
+  "If-None-Match": { ...string, description: "* to require that the entity does not exist." },
 };
 export const READ_QUERY: Readonly<Record<string, Schema>> = {
   consistency: { enum: ["ONE", "LEADER", "QUORUM", "LOCAL_ONE", "LOCAL_QUORUM", "ALL"] },
-  after: { ...string, description: "A bookmark: the answer is at or after it." },
-  timeout: { ...string, description: "Longest wait, as in Go: 250ms, 1.5s, 1m." },
-  maxLag: { ...whole, description: "Entries this node may be behind, at level ONE." },
+  after: { ...string, description: "A bookmark. The read is served at or after its position." },
+  timeout: { ...string, description: "Timeout as a Go duration: 250ms, 1.5s, 1m." },
+  maxLag: { ...whole, description: "Maximum lag of this node in log entries, for level ONE." },
 };
 export const PAGE_QUERY: Readonly<Record<string, Schema>> = {
   limit: { type: "integer", minimum: 1, maximum: 10_000, default: 100 },
-  cursor: { ...string, description: "From the page before." },
+  cursor: { ...string, description: "The cursor of the previous page." },
 };

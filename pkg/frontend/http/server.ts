@@ -22,7 +22,7 @@ import { declarePrincipal } from "./principal.js";
 import { HttpRefusal, toProblem, toReplicationError } from "./problem.js";
 import { addRoutes, NO_SCHEMAS } from "./routes.js";
 
-/** PEM texts. With `ca`, clients must show a certificate that it signed. */
+/** PEM-encoded TLS material. With `ca`, clients must present a certificate signed by it. */
 export interface HttpTls {
   readonly cert: string;
   readonly key: string;
@@ -32,7 +32,7 @@ export interface HttpTls {
 
 export interface HttpServerParts extends OriginPolicy {
   readonly service: Service;
-  /** For `/query`; without them there is no such route. */
+  /** Enables the Cypher routes, such as `/query`. */
   readonly queries?: Queries | undefined;
   /** Port 0 picks a free one. */
   readonly address: Address;
@@ -40,48 +40,48 @@ export interface HttpServerParts extends OriginPolicy {
   readonly random: Random;
   readonly logger: Logger;
   readonly tls?: HttpTls | undefined;
-  /** The text of `/metrics`. */
+  /** Renders the body of `/metrics`. */
   readonly metricsText: () => Awaitable<string>;
-  /** Where a node serves HTTP (`http://host:port`), for redirects and errors. */
+  /** Returns the HTTP URL of a node (`http://host:port`), for redirects and errors. */
   readonly httpOf?: ((nodeId: string) => string | undefined) | undefined;
-  /** As `httpOf`, and asks the node when it is not known yet. */
+  /** Like `httpOf`, but queries the node if its URL is not known yet. */
   readonly findHttp?: ((nodeId: string) => Awaitable<string | undefined>) | undefined;
-  /** Where this node serves Bolt (`bolt://host:port`), if it does. */
+  /** This node's Bolt URL (`bolt://host:port`), if Bolt is enabled. */
   readonly boltUrl?: string | null | undefined;
-  /** Where it serves SQL (`postgresql://host:port`), if it does. */
+  /** This node's SQL URL (`postgresql://host:port`), if SQL is enabled. */
   readonly sqlUrl?: string | null | undefined;
   readonly limits?: Partial<HttpLimits> | undefined;
-  /** Proxies, as addresses or networks, whose `X-Forwarded-For` says who asks. */
+  /** Addresses or CIDR ranges of proxies whose `X-Forwarded-For` is trusted. */
   readonly trustedProxies?: readonly string[] | undefined;
 }
 
 export interface HttpServer {
-  /** @throws the system's error (`EADDRINUSE`, …) */
+  /** @throws the operating system's error, such as `EADDRINUSE` */
   listen(): Promise<Address>;
-  /** New connections get these certificates; open ones go on. */
+  /** Applies to new connections. Open connections are not affected. */
   reloadTls(tls: HttpTls): void;
   /**
-   * Stops accepting, refuses new requests with `SHUTTING_DOWN`, ends streams, and lets what is
-   * under way finish. After `drainMs` what still waits is answered `COMMIT_UNKNOWN`; `cutMs` later
-   * the rest is cut. Idempotent.
+   * Shuts down gracefully: stops accepting connections, refuses new requests with `SHUTTING_DOWN`,
+   * ends streams, and lets requests in flight finish. After `drainMs`, pending writes fail with
+   * `COMMIT_UNKNOWN`, and shortly afterwards the remaining sockets are destroyed. Idempotent.
    */
   close(): Promise<void>;
 }
 
 const DRAIN_STEP_MS = 20;
-/** A request in the clear came where a TLS handshake was due. */
+/** The error code for a plaintext HTTP request on a TLS port. */
 const NOT_ENCRYPTED = "ERR_SSL_HTTP_REQUEST";
-/** To read more than this takes long enough for others to notice. */
+/** Parsing a body of this size blocks the event loop long enough to delay other requests. */
 const LARGE_BODY_BYTES = 1024 * 1024;
 
-/** For who opens the address in a browser: where to go from here. */
+/** The discovery document served at `/`. */
 const WELCOME = {
   name: "nornic-replication",
   routes: "/openapi.json",
   health: "/health",
   metrics: "/metrics",
   nodes: "/nodes",
-  /** Clients of Neo4j's Query API look for these, and for the address behind `query`. */
+  /** Clients of Neo4j's Query API require these two fields and the `query` URL. */
   neo4j_version: NEO4J_VERSION,
   neo4j_edition: "community",
 };
@@ -159,7 +159,7 @@ class FastifyHttpServer implements HttpServer {
     );
   }
 
-  /** Builds the routes; before this nothing is served. */
+  /** Registers the parsers, hooks and routes. Call before `listen`. */
   async prepare(): Promise<void> {
     const app = this.#app;
     const context = this.#context;
@@ -251,7 +251,7 @@ class FastifyHttpServer implements HttpServer {
     await this.#app.close();
   }
 
-  /** Connections end as soon as they have had their answer, and at once when none is due. */
+  /** During shutdown, repeatedly closes the connections that have no response pending. */
   #closeIdle(): () => void {
     const { timers } = this.#context;
     let cancel = () => {};
@@ -291,7 +291,7 @@ function tlsOptions({ cert, key, ca, minVersion }: HttpTls) {
   };
 }
 
-/** Synchronous for a plain body: one that is compressed is unpacked in another thread first. */
+/** Synchronous for an uncompressed body. A compressed one is first inflated on the thread pool. */
 function readBody(
   { limits }: HttpContext,
   request: FastifyRequest,
@@ -307,7 +307,7 @@ function readBody(
   }
 }
 
-/** When bodies that have arrived are read, and their requests handled. */
+/** Schedules the parsing and handling of received request bodies on the event loop. */
 class BodyTurns {
   readonly #timers: Timers;
   readonly #small: (() => void)[] = [];
@@ -318,8 +318,8 @@ class BodyTurns {
   }
 
   /**
-   * At the end of this turn of the loop, in order. The same code then runs for many requests in a
-   * row, with no system call in between: that saves this thread a tenth of its time.
+   * Batches small bodies until the end of this event loop iteration, in order. Handling many
+   * requests with no system call in between saves about 10 % of this thread's time.
    */
   together(read: () => void): void {
     if (this.#small.push(read) > 1) return;
@@ -328,14 +328,17 @@ class BodyTurns {
     });
   }
 
-  /** One large body in a turn of the loop, so that health checks and small requests go on. */
+  /**
+   * Parses at most one large body per event loop iteration, so that health checks and small
+   * requests are not starved.
+   */
   alone(read: () => void): void {
     const next = () => new Promise<void>((go) => this.#timers.soon(go));
     this.#last = this.#last.then(read).then(next, next);
   }
 }
 
-/** A method that the path does not take, a path that there is not, and what `OPTIONS` asks. */
+/** Handles requests that match no route: 405, 404 and `OPTIONS`. */
 function answerOtherwise(context: HttpContext, request: FastifyRequest, reply: FastifyReply): void {
   const path = (request.raw.url ?? "/").split("?", 1)[0]!;
   const isRoot = path === "/" || path === "*";
@@ -346,18 +349,18 @@ function answerOtherwise(context: HttpContext, request: FastifyRequest, reply: F
     reply.code(204).header("allow", allow).send();
     return;
   }
-  const takes = `it takes ${methods.filter((one) => one !== "HEAD" && one !== "OPTIONS").join(", ")}`;
+  const takes = `use ${methods.filter((one) => one !== "HEAD" && one !== "OPTIONS").join(", ")}`;
   const what = `${request.method} ${path.slice(0, 200)}`;
   const error =
     methods.length > 0 && !isRoot
-      ? new HttpRefusal(405, "NOT_FOUND", `${what}: no such request`, { hint: takes }, allow)
-      : new ReplicationError("NOT_FOUND", `${what}: no such request`, {
-          hint: "GET /openapi.json lists all requests",
+      ? new HttpRefusal(405, "NOT_FOUND", `${what}: method not allowed`, { hint: takes }, allow)
+      : new ReplicationError("NOT_FOUND", `${what}: no such route`, {
+          hint: "GET /openapi.json lists all routes",
         });
   sendProblem(context, request, reply, error, false);
 }
 
-/** What node refuses before there is a request: bad syntax, too many headers, too slow. */
+/** Responds to errors from Node's HTTP parser: bad syntax, oversized headers and timeouts. */
 function refuseUnreadable(
   context: HttpContext,
   error: NodeJS.ErrnoException,
@@ -383,15 +386,19 @@ function unreadable(code: string | undefined): ReplicationError {
     case "ERR_HTTP_REQUEST_TIMEOUT":
       return new HttpRefusal(408, "INVALID", "the request did not arrive in time");
     case NOT_ENCRYPTED:
-      return new ReplicationError("INVALID", "this port speaks HTTP over TLS only", {
-        hint: "begin the address with https://",
+      return new ReplicationError("INVALID", "this port requires TLS", {
+        hint: "use an https:// URL",
       });
     case "HPE_INVALID_URL":
-      return new ReplicationError("INVALID", "path: it has characters that no address may have", {
-        field: "path",
-        hint: "percent-encode the path and the query as UTF-8",
-      });
+      return new ReplicationError(
+        "INVALID",
+        "path: contains characters that are not allowed in a URL",
+        {
+          field: "path",
+          hint: "percent-encode the path and the query as UTF-8",
+        },
+      );
     default:
-      return new ReplicationError("INVALID", "the request is not HTTP");
+      return new ReplicationError("INVALID", "the request is not valid HTTP");
   }
 }

@@ -3,8 +3,8 @@ import { deferred } from "../../base/index.js";
 import type { Cancel, Timers } from "../../runtime/index.js";
 
 /**
- * A long answer to a client that may read slowly: nothing is written while the client has not
- * taken what was written before, and a client that takes nothing for `stallMs` is cut.
+ * A streaming response with backpressure. `write` waits for the socket to drain, and a client that
+ * reads nothing for `stallMs` is disconnected.
  */
 export class SlowStream {
   readonly #response: ServerResponse;
@@ -21,14 +21,14 @@ export class SlowStream {
     this.#response = response;
     this.#timers = timers;
     this.#stallMs = options.stallMs;
-    // With a listener of its own, a connection that stands still is not cut by the server.
+    // A `timeout` listener stops the server from destroying the socket of an idle stream.
     response.on("timeout", () => {});
     response.once("close", () => this.#stop());
     response.on("error", () => this.#stop());
     if (options.heartbeat !== "") this.#beat(options.heartbeatMs, options.heartbeat);
   }
 
-  /** @returns false when the client has gone, or took nothing for too long */
+  /** @returns false if the client disconnected or stalled for too long */
   async write(chunk: string | Uint8Array): Promise<boolean> {
     if (!this.#open) return false;
     if (this.#response.write(chunk)) return true;

@@ -11,19 +11,19 @@ import { readOptions, writeOptions } from "./request-options.js";
 import type { Call } from "./route.js";
 import { ANY } from "./schemas.js";
 
-/** What a request asks, whichever of the two forms it has. */
+/** A Cypher request, parsed from the body of `/query` or of Neo4j's Query API. */
 export interface Asked {
-  /** Empty where a transaction is only to begin, go on or end. */
+  /** Empty if the request only begins, keeps alive or ends a transaction. */
   readonly statement: string;
   readonly parameters: JsonObject;
   readonly readOnly: boolean;
   readonly bookmarks: readonly string[];
-  /** Longest that its transaction may be open. */
+  /** The transaction timeout. */
   readonly openMsMax: number | undefined;
 }
 
 export const STATEMENT = {
-  statement: { type: "string", description: "openCypher; values belong into the parameters." },
+  statement: { type: "string", description: "An openCypher statement. Pass values as parameters." },
   parameters: ANY,
 };
 
@@ -35,13 +35,13 @@ export function toAsked(
   const given = (body ?? {}) as Readonly<Record<string, JsonValue | undefined>>;
   const { statement = isOptional ? "" : undefined, bookmarks = [] } = given;
   const { parameters = {}, maxExecutionTime: seconds = null } = given;
-  if (typeof statement !== "string") throw invalid("statement", "a text is needed");
+  if (typeof statement !== "string") throw invalid("statement", "must be a string");
   if (parameters !== null && (typeof parameters !== "object" || Array.isArray(parameters)))
-    throw invalid("parameters", "a map of names and values is needed");
+    throw invalid("parameters", "must be a map of names to values");
   if (!Array.isArray(bookmarks) || !bookmarks.every((one) => typeof one === "string"))
-    throw invalid("bookmarks", "a list of bookmarks is needed");
+    throw invalid("bookmarks", "must be a list of bookmarks");
   if (seconds !== null && !(typeof seconds === "number" && seconds > 0 && seconds < 1e6))
-    throw invalid("maxExecutionTime", "a number of seconds is needed");
+    throw invalid("maxExecutionTime", "must be a number of seconds");
   // Clients of Neo4j's HTTP API send the access mode as a header.
   const isReadHeader = isReadOnlyRequest({ "Access-Mode": headers["access-mode"] });
   const values =
@@ -55,7 +55,10 @@ export function toAsked(
   };
 }
 
-/** With the rights of the caller: who may only read opens a transaction that may only read. */
+/**
+ * Builds the transaction options. A principal with the `read` role always gets a read-only
+ * transaction.
+ */
 export function transactionOptions(
   context: HttpContext,
   { request, query }: Call,
@@ -64,7 +67,7 @@ export function transactionOptions(
   const { level, timeoutMs, signal, after } = readOptions(context, request, query);
   const { requestId } = writeOptions(context, request, query);
   const places = [...(after === undefined ? [] : [after]), ...asked.bookmarks];
-  // Terms first: after a restore the indexes begin lower.
+  // Compare terms first, because a restore can lower the index.
   const latest = places
     .map((text) => parseBookmark(text))
     .sort((a, b) => a.term - b.term || a.index - b.index)
@@ -74,7 +77,7 @@ export function transactionOptions(
   return { level, timeoutMs, openMsMax, signal, after: latest, requestId, readOnly };
 }
 
-/** A query may take longer than a connection may be silent. */
+/** Suspends the socket's inactivity timeout while a query runs, since a query may take longer. */
 export async function patiently(
   { request }: Call,
   { limits }: HttpContext,
@@ -114,8 +117,8 @@ export async function allRows(answer: QueryResult, { limits }: HttpContext) {
     if (batch.summary !== undefined) return { rows, summary: batch.summary };
     if (size > limits.bodyBytesMax) {
       await answer.discard();
-      const message = `the answer is larger than ${limits.bodyBytesMax} bytes`;
-      const hint = "ask for a stream with Accept: application/x-ndjson, or for less";
+      const message = `the result is larger than ${limits.bodyBytesMax} bytes`;
+      const hint = "stream it with Accept: application/x-ndjson, or return fewer rows";
       throw new ReplicationError("TOO_LARGE", message, { hint });
     }
   }

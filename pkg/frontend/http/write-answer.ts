@@ -8,7 +8,7 @@ import { face, flag, invalid } from "./query.js";
 import { expectation, toETag, writeOptions } from "./request-options.js";
 import type { Call } from "./route.js";
 
-/** Writes one operation made of the path, the body and the preconditions, and answers. */
+/** Applies one operation with the request's preconditions and sends the response. */
 export async function writeOne(
   context: HttpContext,
   call: Call,
@@ -35,7 +35,10 @@ export async function writeOne(
   sendText(reply, outcome === "created" && request.method !== "PATCH" ? 201 : 200, text);
 }
 
-/** Of several versions the one that is there; the write itself then makes sure that it still is. */
+/**
+ * For a list of ETags, picks the one that matches the current version. The write then checks it
+ * again atomically.
+ */
 async function precondition(
   { service }: HttpContext,
   { op, id }: Readonly<Record<string, unknown>>,
@@ -50,7 +53,7 @@ async function precondition(
   return { version: expected.versions.find((one) => one === thing.value?.version) ?? first };
 }
 
-/** Writes a batch and answers with all results. */
+/** Applies a batch of operations and responds with all results. */
 export async function writeBatch(
   context: HttpContext,
   call: Call,
@@ -64,7 +67,7 @@ export async function writeBatch(
   sendText(call.reply, 200, `{"results":${results},"receipt":${receiptText(answer.receipt)}}`);
 }
 
-/** @returns undefined when the request was sent on to the leader */
+/** @returns undefined if the client was redirected to the leader */
 async function write(
   context: HttpContext,
   call: Call,
@@ -89,7 +92,7 @@ async function write(
   }
 }
 
-/** The service counts operations; a client knows its own fields. */
+/** Rewrites the field path of an error (`ops[0].…`) to the name used in the HTTP request. */
 function renamed(error: unknown, rename: (field: string) => string): unknown {
   if (!(error instanceof ReplicationError) || error.details.field === undefined) return error;
   const { field } = error.details;
@@ -106,7 +109,7 @@ function markWritten(context: HttpContext, reply: FastifyReply, answer: WriteAns
     .header("nornic-served-by", context.service.nodeId);
 }
 
-/** @returns the body as a map; an absent one is an empty map where `optional` */
+/** @returns the body as an object; `{}` if it is absent and `optional` is set */
 export function bodyMap(
   request: FastifyRequest,
   optional = false,
@@ -116,18 +119,18 @@ export function bodyMap(
   if (typeof body === "object" && body !== null && !Array.isArray(body)) {
     return body as Record<string, unknown>;
   }
-  throw invalid("body", "a JSON object is needed");
+  throw invalid("body", "must be a JSON object");
 }
 
-/** Refuses fields that are not of this body, so that none is dropped without a word. */
+/** Rejects unknown fields, so that none is silently ignored. */
 export function onlyFields(
   body: Readonly<Record<string, unknown>>,
   known: readonly string[],
 ): void {
   for (const field in body) {
     if (!known.includes(field)) {
-      const fields = known.length > 0 ? `it takes ${known.join(", ")}` : "it takes none";
-      throw invalid(field.slice(0, 64), `not a field of this body; ${fields}`);
+      const fields = known.length > 0 ? `expected ${known.join(", ")}` : "this body has no fields";
+      throw invalid(field.slice(0, 64), `unknown field; ${fields}`);
     }
   }
 }

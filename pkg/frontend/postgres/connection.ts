@@ -20,9 +20,9 @@ import type { SignedIn, Step, Welcome } from "./steps.js";
 export interface ConnectionParts {
   readonly sql: Sql;
   readonly authenticator: Authenticator;
-  /** Whether another node leads; undefined: nobody knows. */
+  /** Whether another node is the leader. */
   readonly isReplica: () => Promise<boolean>;
-  /** Whether this node leads, as far as it knows now. */
+  /** Whether this node currently believes it is the leader. */
   readonly leads: () => boolean;
   readonly version: string;
   readonly clock: Clock;
@@ -33,15 +33,18 @@ export interface ConnectionParts {
   readonly startedMs: number;
   readonly processId: number;
   readonly remote: string;
-  /** Told once the client has signed in. */
+  /** Called once the client has authenticated. */
   readonly signedIn: () => void;
 }
 
 const NONCE_BYTES = 18;
-/** So long a client has for the last answer. */
+/** Time the client gets to read the final response before the socket is destroyed. */
 const FINISH_MS = 1_000;
 
-/** Takes the steps of one client's conversation: bytes, time, and statements for whoever runs them. */
+/**
+ * One PostgreSQL connection. Drives the protocol generator and performs its effects: socket I/O,
+ * timers and calls to the SQL session.
+ */
 export class PostgresConnection {
   readonly #parts: ConnectionParts;
   readonly #stream: Duplex;
@@ -53,7 +56,7 @@ export class PostgresConnection {
   #lastResult = 0;
   #asker: SqlAsker | undefined;
   #principal: Principal | undefined;
-  /** Bytes to be sent with the next ones. */
+  /** Output buffered until the next flush. */
   #unsent: Uint8Array[] = [];
   #unsentBytes = 0;
   #arrival: Deferred | undefined;
@@ -81,23 +84,23 @@ export class PostgresConnection {
     return this.#isClosed;
   }
 
-  /** Nothing is lost if the connection ends now. */
+  /** True if no request is in flight and no transaction is open. */
   get isIdle(): boolean {
     return this.#isAtRest && !this.#isInTransaction;
   }
 
-  /** Ends the statement under way; the client goes on. */
+  /** Cancels the running statement. The connection stays open. */
   cancel(): void {
     if (!this.#isAtRest) this.#session.cancel("user");
   }
 
-  /** Called once in a while. */
+  /** Called periodically. Enforces the send timeout. */
   check(nowMs: number): void {
     const { stallTimeoutMs } = this.#parts.limits;
     if (this.#stalledMs !== undefined && nowMs - this.#stalledMs > stallTimeoutMs) this.close();
   }
 
-  /** Says why, and closes. */
+  /** Sends a FATAL error and closes the connection. */
   stop(message = "terminating connection due to administrator command"): void {
     if (!this.#isClosed) this.#stream.write(errorResponse({ code: "57P01", message }, "FATAL"));
     this.close();
@@ -131,7 +134,7 @@ export class PostgresConnection {
         let answer: unknown;
         try {
           answer = this.#take(next.value);
-          // What can be answered at once waits for no turn of the loop.
+          // Await only promises, so that synchronous effects add no latency.
           if (answer instanceof Promise) answer = await answer;
         } catch (error) {
           next = conversation.throw(error);
@@ -145,7 +148,10 @@ export class PostgresConnection {
     this.close();
   }
 
-  /** A broken invariant ends the process; anything else that nobody foresaw ends the connection. */
+  /**
+   * Logs an unexpected error and sends it as FATAL. An invariant violation also crashes the
+   * process.
+   */
   #surprise(error: unknown): void {
     if (this.#isClosed) return;
     if (error instanceof InvariantViolation)
@@ -156,7 +162,7 @@ export class PostgresConnection {
     this.#parts.logger.log("error", "postgres_failed", "An SQL request failed unexpectedly", {
       reason,
     });
-    const message = "unexpected failure; the server's log has the cause";
+    const message = "internal error; see the server log for the cause";
     this.#stream.write(errorResponse({ code: "XX000", message }, "FATAL"));
   }
 
@@ -283,7 +289,7 @@ export class PostgresConnection {
     const isAnswered = this.#isAtRest;
     this.#isAtRest = false;
     if (this.#stream.isPaused()) this.#stream.resume();
-    // What comes next may wait for others for long: the whole answer before it does not.
+    // Flush the completed response first, because the next request may block on a lock.
     return isAnswered && this.#unsent.length > 0 ? this.#flush().then(() => frame) : frame;
   }
 
@@ -291,7 +297,7 @@ export class PostgresConnection {
     await this.#flush();
     for (;;) {
       if (this.#isClosed) throw new ConnectionEnded();
-      // It may have arrived while the answers left.
+      // The message may have arrived during the flush.
       const frame = this.#frames.take(isFirst, bytesMax);
       if (frame !== undefined) {
         this.#isAtRest = false;
@@ -303,12 +309,15 @@ export class PostgresConnection {
 
   #heard(): void {
     const { lost } = this.#listener;
-    // Only a client that connects again knows that it has missed some.
+    // Disconnecting is the only way to tell a client that it missed notifications.
     if (lost !== undefined) this.stop(`terminating connection: notifications were missed: ${lost}`);
     this.#arrival?.resolve();
   }
 
-  /** With those that its last statement has sent, unless the state comes after too slowly. */
+  /**
+   * Returns the pending notifications. Waits briefly for this session's own NOTIFY to be applied
+   * locally, so that it is included.
+   */
   async #ownNotices(): Promise<readonly SqlNotice[]> {
     const index = this.#session.notified?.index ?? 0;
     let isLate = false;
@@ -331,7 +340,7 @@ export class PostgresConnection {
     }
   }
 
-  /** Until there are bytes of the client, or notices. */
+  /** Waits until the client sends data or a notification arrives. */
   async #arrive(): Promise<void> {
     this.#arrival = deferred();
     if (this.#stream.isPaused()) this.#stream.resume();
@@ -345,7 +354,7 @@ export class PostgresConnection {
     return this.#unsentBytes < this.#parts.limits.sendBytes ? undefined : this.#flush();
   }
 
-  /** Hands over what is to be sent, and waits while the client takes nothing. */
+  /** Flushes buffered output and waits for the socket to drain. */
   async #flush(): Promise<void> {
     if (this.#unsent.length > 0 && !this.#isClosed) {
       const bytes = Buffer.concat(this.#unsent);
@@ -366,5 +375,5 @@ export class PostgresConnection {
   }
 }
 
-/** The client went while it was waited for. */
+/** The client disconnected while the server was waiting for a message. */
 class ConnectionEnded extends Error {}

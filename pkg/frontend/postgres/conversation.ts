@@ -34,7 +34,10 @@ import type { Settings, SettingsState } from "./settings.js";
 import { signIn } from "./sign-in.js";
 import { type Opened, send, type Talk, take } from "./steps.js";
 
-/** All that one client and the server say to each other: bytes in, steps out, nothing else. */
+/**
+ * Runs the PostgreSQL wire protocol for one connection. Performs no I/O itself: it yields effects
+ * for the caller to execute.
+ */
 export function* converse(limits: PostgresLimits): Talk {
   try {
     const settings = yield* signIn(limits);
@@ -47,21 +50,21 @@ export function* converse(limits: PostgresLimits): Talk {
   yield* take({ kind: "end" });
 }
 
-/** A statement with its parameters, and how far its rows are read. */
+/** A portal: a statement with bound parameters and a read position. */
 interface Portal {
   readonly statement: SqlStatement | null;
   readonly given: SqlArguments;
   opened: Opened | undefined;
   isAtEnd: boolean;
-  /** Of a statement that has written: what its client is told at its end. */
+  /** The command tag, set once a write statement has executed. */
   tag?: string;
-  /** It has written in autocommit mode. */
+  /** True if the statement was committed in autocommit mode. */
   isCommitted?: boolean;
 }
 
 const NOTHING_GIVEN: SqlArguments = { values: [], formats: [], resultFormats: [] };
 
-/** Statements that a failed transaction still takes. */
+/** Statements allowed in an aborted transaction. */
 const ENDS: readonly SqlAction["kind"][] = ["commit", "rollback", "rollback-to"];
 
 /** Statements that take a snapshot, after which the isolation level is fixed. */
@@ -70,17 +73,20 @@ const QUERIES: readonly SqlAction["kind"][] = ["select", "write", "copy", "decla
 /** Statements whose effects an error later in the same message must undo. */
 const CHANGES: readonly SqlAction["kind"][] = ["write", "listen", "unlisten"];
 
-/** The code is the one that clients must not retry blindly, whatever the cause was. */
+/**
+ * Always uses SQLSTATE 08007, whatever the cause, so that clients do not retry a committed
+ * statement.
+ */
 function failedAfterCommit(tag: string, cause: Error): PostgresError {
   const message = `the statement was committed (${tag}), but its result could not be sent: ${cause.message}`;
   return new PostgresError("08007", message, { hint: "do not run the statement again" });
 }
 
-/** @param isWanted - by the client itself */
+/** @param isWanted - true if the client itself requested a read-only transaction */
 function readOnly(isWanted: boolean): PostgresError {
   if (isWanted) return new PostgresError("25006", "cannot write in a read-only transaction");
-  return new PostgresError("25006", "this node does not lead, and SQL writes where the leader is", {
-    hint: "connect with target_session_attrs=read-write, or SET default_transaction_read_only = off to have writes sent on to the leader",
+  return new PostgresError("25006", "cannot write on a node that is not the leader", {
+    hint: "connect with target_session_attrs=read-write, or SET default_transaction_read_only = off to forward writes to the leader",
   });
 }
 
@@ -96,19 +102,21 @@ class Conversation {
     readonly wanted: ReadonlySet<string>;
     readonly settings: SettingsState;
   }[] = [];
-  /** Channels, and those that its transaction would leave it with. */
+  /** The channels listened on now, and the set that takes effect if the transaction commits. */
   #listening: ReadonlySet<string> = new Set();
   #wanted = this.#listening;
-  /** Came after a statement that had to know what comes next. */
+  /** A message that was read ahead to decide whether a write can autocommit. */
   #ahead: Frame | undefined;
-  /** Statements that were sent together, without BEGIN, take effect together. */
+  /** True in an implicit transaction: statements sent together without BEGIN commit atomically. */
   #isTogether = false;
   /** The current Query message has several statements, which form an implicit transaction block. */
   #isInImplicitBlock = false;
   /** Whether the open transaction has written, and whether a write was committed since the last ReadyForQuery. */
   #hasWritten = false;
   #hasCommitted = false;
-  /** What the client knows from ParameterStatus messages, as of this `Settings.text`. */
+  /**
+   * The settings last reported in ParameterStatus messages, and the `Settings.text` they came from.
+   */
   #reported: { readonly text: string; readonly values: ReadonlyMap<string, string> };
 
   constructor(limits: PostgresLimits, settings: Settings) {
@@ -118,7 +126,7 @@ class Conversation {
     this.#reported = { text: settings.text, values: new Map(settings.reported) };
   }
 
-  /** Until the client says that it goes. */
+  /** Handles messages until the client sends Terminate. */
   *talk(): Talk {
     yield* this.#ready();
     for (;;) {
@@ -128,7 +136,7 @@ class Conversation {
         yield* this.#answer(readRequest(type, content, this.#settings.encoding));
       } catch (error) {
         yield* this.#fail(error);
-        // What was sent before the client could hear of the error does not count.
+        // After an error in the extended query protocol, discard messages until Sync.
         if (type !== "Q" && !(yield* this.#skipToSync())) return;
         yield* this.#ready();
       }
@@ -143,7 +151,7 @@ class Conversation {
     return yield* take({ kind: "read", isFirst: false, bytesMax });
   }
 
-  /** @returns whether the client is still there */
+  /** @returns false if the client sent Terminate */
   *#skipToSync(): Talk<boolean> {
     for (;;) {
       const { type } = yield* this.#read();
@@ -165,7 +173,10 @@ class Conversation {
     if (this.#state === "T") this.#state = "E";
   }
 
-  /** Outside of a transaction nothing outlives the statements that were sent together. */
+  /**
+   * Sends ReadyForQuery. Outside a transaction block, first closes all portals and ends local
+   * settings.
+   */
   *#ready(): Talk {
     const isListening = this.#state === "I" && this.#listening.size > 0;
     if (this.#state === "I") yield* this.#closePortals();
@@ -179,7 +190,10 @@ class Conversation {
     while (isListening && (yield* this.#tell("any")));
   }
 
-  /** Sends what changes of settings have for the client: a warning, and new values of reported ones. */
+  /**
+   * Sends any warning caused by a settings change, and ParameterStatus for each changed reported
+   * setting.
+   */
   *#report(): Talk {
     const caveat = this.#settings.takeWarning();
     if (caveat !== undefined) yield* this.#warn(caveat);
@@ -207,7 +221,10 @@ class Conversation {
     }
   }
 
-  /** Clients are told between their transactions. @returns whether there was something */
+  /**
+   * Delivers notifications, which happens only between transactions.
+   * @returns whether any were sent
+   */
   *#tell(until: "own" | "any"): Talk<boolean> {
     const notices = yield* take({ kind: "notices", until });
     if (notices.length > 0) yield* send(...notices.map((notice) => this.#notification(notice)));
@@ -221,7 +238,10 @@ class Conversation {
     this.#listening = channels;
   }
 
-  /** Channels count from before a commit: a transaction hears what it has sent itself. */
+  /**
+   * Ends the transaction. LISTEN takes effect before the commit, so that a transaction receives its
+   * own NOTIFY.
+   */
   *#end(isCommit: boolean): Talk {
     const before = this.#listening;
     const hasWritten = this.#hasWritten;
@@ -256,7 +276,7 @@ class Conversation {
         if (this.#isTogether) yield* this.#endTogether(true);
         return yield* this.#ready();
       case "function-call":
-        throw new PostgresError("0A000", "Function calls of the protocol: not supported");
+        throw new PostgresError("0A000", "the FunctionCall message is not supported");
       default:
         return;
     }
@@ -269,7 +289,7 @@ class Conversation {
     this.#isInImplicitBlock = statements.length > 1;
     const lastChange = statements.findLastIndex(({ action }) => CHANGES.includes(action.kind));
     for (const [at, statement] of statements.entries()) {
-      // Again after each COMMIT or ROLLBACK in the message.
+      // A COMMIT or ROLLBACK in the message ends the implicit transaction, so begin a new one.
       if (this.#isInImplicitBlock && at <= lastChange) yield* this.#beginTogether();
       this.#checkState(statement);
       const portal = yield* this.#open(statement, NOTHING_GIVEN);
@@ -401,7 +421,7 @@ class Conversation {
   #columnsOf({ statement, opened }: Portal): readonly SqlColumn[] | null {
     if (statement?.action.kind === "fetch")
       return this.#portalNamed(statement.action.name).opened?.columns ?? null;
-    // What it gives is known before it has written.
+    // A write's RETURNING columns are known before it executes.
     if (statement?.action.kind === "write") return statement.columns;
     return opened?.columns ?? null;
   }
@@ -444,7 +464,10 @@ class Conversation {
     yield* take({ kind: "limit", ms: 0 });
   }
 
-  /** What ends at a Sync takes effect there, all of it or nothing. */
+  /**
+   * Reads the next message. Unless it is Sync, more statements follow, so an implicit transaction
+   * begins.
+   */
   *#lookAhead(): Talk {
     this.#ahead = yield* this.#read();
     if (this.#ahead.type !== "S") yield* this.#beginTogether();
@@ -454,7 +477,7 @@ class Conversation {
     const statement = portal.statement as SqlStatement;
     const { isReadOnly } = this.#settings;
     const { action } = statement;
-    // What builds on no rows may come from any node.
+    // NOTIFY and calls do not depend on rows read, so any node may run them.
     const isFree = action.kind === "write" && (action.what === "notify" || action.what === "call");
     if (isReadOnly === true && action.kind === "write" && action.needsWriteAccess)
       throw readOnly(true);
@@ -473,7 +496,7 @@ class Conversation {
     else portal.opened = { result, columns, head: undefined };
   }
 
-  /** What the client sends after `COPY … FROM STDIN`. */
+  /** Receives the data of `COPY … FROM STDIN`. */
   *#copied(): Talk<Buffer> {
     yield* send(copyIn());
     const parts: Buffer[] = [];
@@ -485,7 +508,7 @@ class Conversation {
         const why = content.toString().replace(/\0.*$/s, "");
         throw new PostgresError("57014", `COPY from stdin failed: ${why}`);
       }
-      if (type === "X") throw protocolViolation("the client ended during a COPY");
+      if (type === "X") throw protocolViolation("the client terminated the connection during COPY");
       if (type === "S" || type === "H") continue;
       if (type !== "d")
         throw protocolViolation(`unexpected message type "${type}" during COPY from stdin`);
@@ -494,15 +517,15 @@ class Conversation {
       if (size > this.#limits.waitingBytesMax)
         throw new PostgresError(
           "54000",
-          `COPY takes ${this.#limits.waitingBytesMax} bytes at once`,
+          `COPY data exceeds the limit of ${this.#limits.waitingBytesMax} bytes`,
           {
-            hint: "copy in several parts",
+            hint: "split the data into several COPY statements",
           },
         );
     }
   }
 
-  /** @param rowsMax - 0: all */
+  /** @param rowsMax - 0 for no limit */
   *#run(portal: Portal, rowsMax: number): Talk {
     const action = portal.statement?.action as SqlAction;
     const { tag } = portal;
@@ -520,8 +543,8 @@ class Conversation {
   }
 
   /**
-   * @param isSilent - the client wants to go past them
-   * @returns how many rows were sent now
+   * @param isSilent - skip the rows instead of sending them, for MOVE
+   * @returns the number of rows sent or skipped
    */
   *#rows(portal: Portal, rowsMax: number, isSilent = false): Talk<number> {
     let sent = 0;
@@ -543,7 +566,7 @@ class Conversation {
     }
   }
 
-  /** What concerns the session, not the data. */
+  /** Executes a utility statement: transaction control, settings and cursors. */
   *#do(action: SqlAction, portal: Portal): Talk {
     switch (action.kind) {
       case "begin":
@@ -655,7 +678,9 @@ class Conversation {
     yield* take({ kind: "begin" });
   }
 
-  /** Where a failed transaction can go on, without what it wrote since. */
+  /**
+   * Handles SAVEPOINT, RELEASE and ROLLBACK TO. ROLLBACK TO also recovers an aborted transaction.
+   */
   *#savepoint({
     kind,
     name,

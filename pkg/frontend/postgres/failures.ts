@@ -1,6 +1,6 @@
 import { type ErrorCode, ReplicationError } from "../../service/index.js";
 
-/** What PostgreSQL's clients know an error by. Those of class 40, 53 and 57 may be tried again. */
+/** The SQLSTATE of each error code. Classes 40, 53 and 57 are safe to retry. */
 const OF_REPLICATION: Readonly<Record<ErrorCode, string>> = {
   INVALID: "22023",
   UNAUTHENTICATED: "28P01",
@@ -38,7 +38,7 @@ export interface Failure {
   readonly constraint?: string | undefined;
 }
 
-/** An error of the protocol itself, or of a statement. */
+/** A protocol or statement error with a SQLSTATE. */
 export class PostgresError extends Error {
   override readonly name = "PostgresError";
   constructor(
@@ -54,7 +54,7 @@ export const protocolViolation = (message: string) => new PostgresError("08P01",
 
 const SQLSTATE = /^[0-9A-Z]{5}$/;
 
-/** @returns undefined for what nobody foresaw */
+/** @returns undefined for an unexpected error */
 export function toFailure(error: unknown): Failure | undefined {
   if (!(error instanceof Error)) return undefined;
   if (error instanceof ReplicationError) {

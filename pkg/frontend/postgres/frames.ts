@@ -1,17 +1,17 @@
 import { protocolViolation } from "./failures.js";
 
 export interface Frame {
-  /** One letter; empty for the first one of a connection, which has none. */
+  /** The message type byte. Empty for the startup message, which has none. */
   readonly type: string;
   readonly content: Buffer;
 }
 
-/** Puts messages together, however their bytes arrive. */
+/** Reassembles length-prefixed messages from a byte stream. */
 export class Frames {
   #parts: Buffer[] = [];
   #size = 0;
 
-  /** Bytes that wait. */
+  /** Number of buffered bytes. */
   get size(): number {
     return this.#size;
   }
@@ -22,8 +22,8 @@ export class Frames {
   }
 
   /**
-   * @returns undefined while it is not whole
-   * @throws PostgresError `08P01` for one that is too large, or shorter than its length
+   * @returns undefined if the next message is incomplete
+   * @throws PostgresError `08P01` for a length that is too large or less than 4
    */
   take(isFirst: boolean, bytesMax: number): Frame | undefined {
     const head = isFirst ? 4 : 5;
@@ -31,9 +31,7 @@ export class Frames {
     const start = this.#joined(head);
     const length = start.readInt32BE(head - 4);
     if (length < 4 || length > bytesMax)
-      throw protocolViolation(
-        `invalid message length: ${length}, at most ${bytesMax} are possible`,
-      );
+      throw protocolViolation(`invalid message length: ${length}; the limit is ${bytesMax}`);
     const size = head - 4 + length;
     if (this.#size < size) return undefined;
     const all = this.#joined(size);
@@ -44,7 +42,10 @@ export class Frames {
     return { type, content: all.subarray(head, size) };
   }
 
-  /** The first part, with so many bytes at least; a large message is put together once. */
+  /**
+   * Returns a contiguous buffer of at least `bytes` bytes. A large message is concatenated only
+   * once.
+   */
   #joined(bytes: number): Buffer {
     const [first] = this.#parts;
     if (first !== undefined && first.length >= bytes) return first;

@@ -1,6 +1,6 @@
-/** What the first bytes of a connection ask for, before anybody signs in. */
+/** The kind of the first packet on a connection. */
 export type Greeting =
-  /** More bytes are needed to tell. */
+  /** More bytes are needed to decide. */
   | { readonly kind: "unknown" }
   | { readonly kind: "tls" | "ask-tls" | "ask-gss" | "start" | "damaged" }
   | { readonly kind: "cancel"; readonly processId: number; readonly secret: number };
@@ -17,7 +17,8 @@ export function readGreeting(bytes: Buffer): Greeting {
   if (bytes.length < ASK_BYTES) return { kind: "unknown" };
   const code = bytes.readInt32BE(4);
   if (code === ASK_TLS || code === ASK_GSS) {
-    // Nothing may follow before the answer: it would pass for what was said under TLS (FC-169).
+    // Data sent ahead of the response could be injected into the TLS session, so reject it
+    // (FC-169).
     if (bytes.length > ASK_BYTES) return { kind: "damaged" };
     return { kind: code === ASK_TLS ? "ask-tls" : "ask-gss" };
   }

@@ -1,21 +1,21 @@
-/** The bounds of the PostgreSQL front end. */
+/** Limits and timeouts of the PostgreSQL front end. */
 export interface PostgresLimits {
-  /** Connections open at one time; further ones are refused. */
+  /** Maximum concurrent connections. Further ones are refused. */
   readonly connectionsMax: number;
-  /** From the first byte until the client has signed in. */
+  /** Time allowed from connecting to successful authentication. */
   readonly signInTimeoutMs: number;
-  /** How long a client may take nothing of what it asked for. */
+  /** Send timeout for a client that has stopped reading. */
   readonly stallTimeoutMs: number;
-  /** Largest message, and largest one before the client has signed in. */
+  /** Maximum message size after and before authentication. */
   readonly messageBytesMax: number;
   readonly signInBytesMax: number;
-  /** Bytes that wait for the messages before them; reading stops there. */
+  /** Buffered input at which the socket is paused. Also the maximum size of COPY data. */
   readonly waitingBytesMax: number;
-  /** Prepared statements and portals of one connection. */
+  /** Maximum prepared statements, portals and savepoints per connection, each. */
   readonly statementsMax: number;
-  /** Bytes that are sent at once. */
+  /** Buffered output that triggers a flush. */
   readonly sendBytes: number;
-  /** How long `close` lets statements and transactions finish. */
+  /** Grace period that `close` gives statements and transactions. */
   readonly drainMs: number;
 }
 

@@ -31,12 +31,12 @@ export const parameterStatus = (name: string, value: string, encoding: Encoding 
   message("S", name, label(value, encoding));
 export const backendKey = (processId: number, secret: number) => message("K", processId, secret);
 
-/** `I`: no transaction; `T`: in one; `E`: in one that has failed. */
+/** `I`: idle; `T`: in a transaction block; `E`: in an aborted transaction block. */
 export type TransactionState = "I" | "T" | "E";
 
 export const readyForQuery = (state: TransactionState) => message("Z", Buffer.from(state));
 
-/** Says which protocol and options the server does not know. */
+/** NegotiateProtocolVersion: reports the supported minor version and the unrecognized options. */
 export const negotiateVersion = (unknown: readonly string[]) =>
   message("v", 0, unknown.length, ...unknown);
 
@@ -60,7 +60,7 @@ export function parameterDescription(types: readonly number[]): Buffer {
   return flush("t");
 }
 
-/** @param formats - one for each column, or one for all */
+/** @param formats - one format code per column, or a single one for all columns */
 export function rowDescription(
   columns: readonly SqlColumn[],
   encoding: Encoding,
@@ -70,7 +70,7 @@ export function rowDescription(
   writer.addInt16(columns.length);
   for (const [at, { name, typeOid, typeSize, typeModifier }] of columns.entries()) {
     const format = formats.length === 1 ? formats[0] : formats[at];
-    // The zeros say that the column belongs to no table.
+    // Table OID and attribute number are zero: the source column is not reported.
     writer.add(label(name, encoding)).addInt32(0).addInt16(0);
     writer.addInt32(typeOid).addInt16(typeSize).addInt32(typeModifier);
     writer.addInt16(format ?? 0);
@@ -87,7 +87,7 @@ function textCopy(type: "G" | "H", columns: number): Buffer {
 
 export const copyOut = (columns: number) => textCopy("H", columns);
 
-/** Announces no columns: the client knows its own. */
+/** CopyInResponse with a column count of 0, which clients do not need for text formats. */
 export const copyIn = () => textCopy("G", 0);
 
 type Severity = "ERROR" | "FATAL" | "WARNING";

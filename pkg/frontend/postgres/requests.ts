@@ -2,7 +2,7 @@ import { BufferReader } from "pg-protocol/dist/buffer-reader.js";
 import { type Encoding, type SqlArguments, UTF8 } from "../../session/index.js";
 import { protocolViolation } from "./failures.js";
 
-/** What clients send once they have signed in. */
+/** The frontend messages that are valid after authentication. */
 export type Request =
   | { readonly kind: "query"; readonly text: string }
   | {
@@ -37,7 +37,10 @@ export class Fields {
     return this.#at === this.#bytes.length;
   }
 
-  /** @throws PostgresError `08P01`, like all of these; SqlError for bytes that are invalid in the encoding */
+  /**
+   * @throws PostgresError `08P01`, as do all readers here; SqlError for bytes that are invalid in
+   * the encoding
+   */
   text(): string {
     const end = this.#bytes.indexOf(0, this.#at);
     if (end < 0) throw protocolViolation("invalid string in message");
@@ -86,13 +89,13 @@ const EMPTY: Readonly<Record<string, Request["kind"]>> = {
   H: "flush",
   X: "terminate",
   F: "function-call",
-  // What is left of a COPY that has failed.
+  // Leftover CopyData, CopyDone and CopyFail messages of a failed COPY.
   d: "ignored",
   c: "ignored",
   f: "ignored",
 };
 
-/** @throws PostgresError `08P01` for a message that is no request */
+/** @throws PostgresError `08P01` for an unknown or malformed message */
 export function readRequest(type: string, content: Buffer, encoding: Encoding): Request {
   const known = EMPTY[type];
   if (known !== undefined) return { kind: known } as Request;
@@ -135,7 +138,7 @@ function readBind(fields: Fields): Request {
   const formats = fields.list(format);
   const values = fields.list(() => {
     const size = fields.int32();
-    // Of its own: a part of what has arrived would take all of that along to another thread.
+    // Copy the value: posting a view to a worker would clone the whole receive buffer.
     return size === -1 ? null : new Uint8Array(fields.bytes(size));
   });
   return {

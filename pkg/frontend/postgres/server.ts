@@ -11,10 +11,10 @@ import { errorResponse } from "./messages.js";
 export interface PostgresServerParts {
   readonly sql: Sql;
   readonly authenticator: Authenticator;
-  /** Whether another node leads, so that what is read here may be a little old. */
+  /** Whether another node is the leader, so that reads here may be stale. */
   readonly isReplica: () => Promise<boolean>;
   readonly leads: () => boolean;
-  /** Of PostgreSQL, whose answers clients expect. */
+  /** The PostgreSQL version reported to clients. */
   readonly version: string;
   /** Port 0 picks a free one. */
   readonly address: Address;
@@ -22,17 +22,17 @@ export interface PostgresServerParts {
   readonly timers: Timers;
   readonly random: Random;
   readonly logger: Logger;
-  /** With it a client without TLS is refused before it says who it is. */
+  /** Requires TLS: a plaintext client is refused before authentication. */
   readonly tls?: ServerTls | undefined;
   readonly limits?: Partial<PostgresLimits> | undefined;
 }
 
-/** PostgreSQL's protocol on one port, with and without TLS. */
+/** Serves the PostgreSQL wire protocol on one port, with or without TLS. */
 export class PostgresServer {
   readonly #parts: PostgresServerParts;
   readonly #limits: PostgresLimits;
   readonly #server: SocketServer;
-  /** By the number that a client cancels its statement with. */
+  /** By process ID, which a CancelRequest names. */
   readonly #connections = new Map<number, PostgresConnection>();
   readonly #startedMs: number;
 
@@ -52,7 +52,7 @@ export class PostgresServer {
     });
   }
 
-  /** @throws the system's error (`EADDRINUSE`, …) */
+  /** @throws the operating system's error, such as `EADDRINUSE` */
   listen(): Promise<Address> {
     return this.#server.listen();
   }
@@ -70,7 +70,10 @@ export class PostgresServer {
     socket.resume();
   }
 
-  /** Answers what is asked before the first message, and puts that back for whoever it is for. */
+  /**
+   * Handles SSLRequest and GSSENCRequest, then pushes the first real packet back onto the socket
+   * for its handler.
+   */
   #greet(socket: Socket, isSecure: boolean): void {
     const cancel = this.#parts.timers.after(this.#limits.signInTimeoutMs, () => socket.destroy());
     socket.once("close", cancel);
@@ -96,7 +99,7 @@ export class PostgresServer {
 
   #go(greeting: Greeting, socket: Socket, hasTls: boolean, cancel: Cancel): void {
     if (greeting.kind === "cancel") {
-      // Whoever does not know the secret is not told so (FC-152).
+      // A wrong secret key gets no error response (FC-152).
       const connection = this.#connections.get(greeting.processId);
       if (connection?.secret === greeting.secret) connection.cancel();
       socket.end();
@@ -112,12 +115,15 @@ export class PostgresServer {
 
   #refusePlain(socket: Socket): void {
     const peer = socket.remoteAddress;
-    const message = "A client without TLS was refused";
+    const message = "Refused a client without TLS";
     this.#parts.logger.log("warn", "postgres_plain_refused", message, { peer });
     this.#refuse(socket, "28000", "TLS is required: connect with sslmode=require");
   }
 
-  /** Clients know their own notices by it: another node should not have it too. */
+  /**
+   * Clients recognize their own notifications by process ID, so it is random to avoid collisions
+   * across nodes.
+   */
   #newProcessId(): number {
     for (;;) {
       const number = Buffer.from(this.#parts.random.bytes(4)).readUInt32BE() >>> 1;

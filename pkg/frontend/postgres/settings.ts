@@ -11,11 +11,11 @@ import { type Failure, PostgresError } from "./failures.js";
 interface Setting {
   readonly name: string;
   readonly value: string;
-  /** What a client may set it to; missing: nothing. */
+  /** The values a client may set. */
   readonly allowed?: RegExp;
   /** In place of `allowed`: gives the canonical form of a value, or undefined for an invalid one. */
   readonly parse?: (value: string) => string | undefined;
-  /** Clients are told of it at once. */
+  /** Changes are sent to the client in a ParameterStatus message. */
   readonly isReported?: boolean;
   readonly hint?: string;
 }
@@ -83,7 +83,7 @@ const SETTINGS: readonly Setting[] = [
     "is_superuser=off",
   ].map((text) => ({ ...fixed(text), isReported: true })),
   ...["lc_collate=C", "lc_ctype=C.UTF-8", "max_identifier_length=63", "row_security=on"].map(fixed),
-  // Nothing here waits for locks, and nothing is compiled.
+  // Accepted for client compatibility, but they have no effect.
   ...["lock_timeout", "idle_in_transaction_session_timeout", "idle_session_timeout", "jit"].map(
     (name) => ({ name, value: "0", allowed: ANY }),
   ),
@@ -93,7 +93,10 @@ const BY_NAME = new Map(SETTINGS.map((setting) => [setting.name.toLowerCase(), s
 
 type Values = ReadonlyMap<string, string>;
 
-/** What the client has set, by names in lower case. Immutable, so that a savepoint can keep it. */
+/**
+ * The values the client has set, by lowercase name. Immutable, so that a savepoint can keep a
+ * reference.
+ */
 export interface SettingsState {
   readonly session: Values;
   /** Ends with the transaction: `SET LOCAL`, and the transaction's characteristics. */
@@ -122,7 +125,7 @@ const SNAPSHOT_ONLY: Failure = {
  * rolls back its changes and begins the next one.
  */
 export class Settings {
-  /** Built-in defaults, and what the server says of itself. */
+  /** Built-in defaults and server-provided values. */
   readonly #defaults: Map<string, string>;
   /** From the startup message, to which RESET returns; undefined until `start`. */
   #startup: Values | undefined;
@@ -133,19 +136,19 @@ export class Settings {
   #warning: Failure | undefined;
   #hasQueried = false;
 
-  /** @param given - what the server says of itself and the client at its start, by name */
+  /** @param given - server-provided values, such as `server_version`, by name */
   constructor(given: Values) {
     this.#defaults = new Map(SETTINGS.map(({ name, value }) => [name.toLowerCase(), value]));
     for (const [name, value] of given) this.#defaults.set(name.toLowerCase(), value);
   }
 
-  /** What was set so far came with the startup message. */
+  /** Records the current values as those of the startup message. */
   start(): void {
     this.#startup = this.#state.session;
     this.end(true);
   }
 
-  /** undefined: the client has not set it. */
+  /** @returns undefined if the client has not set the parameter */
   #chosen(key: string): string | undefined {
     const { session, local } = this.#state;
     const value = local.get(key) ?? session.get(key);
@@ -161,7 +164,7 @@ export class Settings {
     return this.#chosen(key) ?? this.#defaults.get(key) ?? "";
   }
 
-  /** All of them, as `SqlEnvironment` has them. */
+  /** All settings, serialized as `SqlEnvironment` expects them. */
   get text(): string {
     this.#text ??= JSON.stringify([...this.#defaults.keys()].map((key) => [key, this.#get(key)]));
     return this.#text;
@@ -184,7 +187,7 @@ export class Settings {
     return name === undefined ? UTF8 : (encodingNamed(name) as Encoding);
   }
 
-  /** Whether the client wants to write; undefined: it has not said so, and the node decides. */
+  /** The client's read-only setting. If undefined, the node's role decides. */
   get isReadOnly(): boolean | undefined {
     const value = this.#chosen(READ_ONLY);
     return value === undefined ? undefined : value === "on";
@@ -208,13 +211,13 @@ export class Settings {
     return this.#state;
   }
 
-  /** Also rolls back to a savepoint. */
+  /** Replaces the state, for example on ROLLBACK TO SAVEPOINT. */
   restore(state: SettingsState): void {
     this.#state = state;
     this.#text = undefined;
   }
 
-  /** A savepoint is released: READ ONLY ends with it, other settings stay. */
+  /** On RELEASE SAVEPOINT, READ ONLY reverts to its saved value and other settings stay. */
   release(saved: SettingsState): void {
     const { session, local } = this.#state;
     if (local.get(READ_ONLY) !== saved.local.get(READ_ONLY))
@@ -228,7 +231,7 @@ export class Settings {
     return isFirst && !this.#get(ISOLATION).startsWith("read ");
   }
 
-  /** @returns what the client should know about the values set since the last call */
+  /** @returns the warning raised by a setting since the last call, if any */
   takeWarning(): Failure | undefined {
     const warning = this.#warning;
     this.#warning = undefined;
@@ -236,8 +239,9 @@ export class Settings {
   }
 
   /**
-   * @param value - null: as it was at the start
-   * @throws PostgresError for a name or value that is not supported, or `25001` if it is too late for the change
+   * @param value - null resets to the startup value
+   * @throws PostgresError for an unsupported name or value, or `25001` if it is too late in the
+   * transaction for the change
    */
   set(name: string, value: string | null, { isLocal = false, hasSavepoint = false } = {}): void {
     const key = name.toLowerCase();
@@ -292,7 +296,7 @@ export class Settings {
     }
     if (allowed?.test(value) === false)
       throw new PostgresError("0A000", `${known.name} = ${value}: not supported`, { hint });
-    // What may be spelled in several ways is one value.
+    // Normalize alternative spellings to the canonical value.
     return allowed === ANY || allowed === NUMBER ? value : known.value;
   }
 
@@ -326,7 +330,7 @@ export class Settings {
   }
 }
 
-/** Settings that the server gives, beside those that clients may set. */
+/** Read-only parameters that are also reported in ParameterStatus. */
 const TOLD = ["server_version", "in_hot_standby", "session_authorization"];
 const UNITS_MS: Readonly<Record<string, number>> = {
   us: 0.001,

@@ -18,7 +18,10 @@ import { type SignedIn, send, type Talk, take } from "./steps.js";
 const MAJOR = 3;
 const MECHANISM = "SCRAM-SHA-256";
 
-/** From the first message until statements may come. @throws PostgresError, after which nothing may */
+/**
+ * Handles the startup message and authentication.
+ * @throws PostgresError, which is fatal to the connection
+ */
 export function* signIn({ signInBytesMax }: PostgresLimits): Talk<Settings> {
   const { content } = yield* take({ kind: "read", isFirst: true, bytesMax: signInBytesMax });
   const fields = new Fields(content);
@@ -107,7 +110,8 @@ function* welcomed(who: SignedIn, options: ReadonlyMap<string, string>): Talk<Se
   const wanted = [...options].filter(
     ([name]) => !NO_SETTINGS.has(name) && !name.startsWith("_pq_."),
   );
-  // Drivers name their machine's time zone and the like: they are told what holds instead.
+  // Drivers send defaults such as their local time zone. Ignore unsupported values: ParameterStatus
+  // reports the actual ones.
   for (const [name, value] of wanted) setIfPossible(settings, name, value);
   for (const [name, value] of commandLine(options.get("options") ?? "")) settings.set(name, value);
   const told = settings.reported.map(([name, value]) => parameterStatus(name, value));
@@ -123,7 +127,10 @@ function setIfPossible(settings: Settings, name: string, value: string): void {
   }
 }
 
-/** `-c NAME=VALUE`, with a backslash before spaces inside of a value. */
+/**
+ * Parses the `options` startup parameter: `-c NAME=VALUE`, with spaces in a value escaped by a
+ * backslash.
+ */
 function commandLine(text: string): readonly (readonly [string, string])[] {
   const words = (text.match(/(?:\\.|[^\s\\])+/g) ?? []).map((word) => word.replace(/\\(.)/g, "$1"));
   const joined = words.join("\0").replace(/(^|\0)-c\0/g, "$1--");

@@ -10,13 +10,13 @@ import type {
 import type { Frame } from "./frames.js";
 
 /**
- * What the conversation wants done, one after the other. Whoever does it answers with the result, or throws
- * the error into it. `send` and `tell` need no answer.
+ * An effect that the protocol generator yields. The connection performs it and resumes the
+ * generator with the result, or throws the error into it.
  */
 export type Step =
   | { readonly kind: "read"; readonly isFirst: boolean; readonly bytesMax: number }
   | { readonly kind: "send"; readonly bytes: Uint8Array }
-  /** The client is told no more, and the connection ends. */
+  /** Flushes the output before the connection closes. */
   | { readonly kind: "end" }
   | { readonly kind: "challenge"; readonly user: string }
   | { readonly kind: "authenticate"; readonly credentials: Credentials }
@@ -28,9 +28,9 @@ export type Step =
     }
   | { readonly kind: "nonce" }
   | { readonly kind: "signed-in"; readonly who: SignedIn }
-  /** From now on a statement may take so long; 0: any time, and it is over. */
+  /** Starts the statement timeout; 0 cancels it. */
   | { readonly kind: "limit"; readonly ms: number }
-  /** `T`: in a transaction. */
+  /** The request is complete, and the connection is idle until the next one. */
   | { readonly kind: "rest"; readonly isInTransaction: boolean }
   | { readonly kind: "parse"; readonly text: string }
   | {
@@ -48,20 +48,20 @@ export type Step =
   | { readonly kind: "next"; readonly result: number; readonly rowsMax: number }
   | { readonly kind: "close"; readonly result: number }
   | { readonly kind: "begin" }
-  /** The rest of the transaction reads the state that its next statement sees. */
+  /** Pins the snapshot of the next statement for the rest of the transaction. */
   | { readonly kind: "keep-snapshot" }
-  /** Everything of the transaction takes effect, or nothing. */
+  /** Commits or rolls back. */
   | { readonly kind: "finish"; readonly isCommit: boolean }
-  /** From now on notices of these channels are heard, and no others. */
+  /** Replaces the set of channels listened on. */
   | { readonly kind: "listen"; readonly channels: ReadonlySet<string> }
   /**
-   * What was notified. `own`: with what this client has sent itself. `any`: once there is something; nothing as
-   * soon as the client has sent a message.
+   * Fetches notifications. `own` waits for this session's own NOTIFY. `any` waits for the next
+   * notification, and returns none as soon as the client sends a message.
    */
   | { readonly kind: "notices"; readonly until: "own" | "any" }
   | { readonly kind: "savepoint" }
   | { readonly kind: "release" | "roll-back-to"; readonly savepoint: number }
-  /** Whether this node leads; asked of those who write. */
+  /** Asks whether this node is the leader, before a write. */
   | { readonly kind: "leads" }
   | {
       readonly kind: "write";
@@ -76,29 +76,29 @@ export interface SignedIn {
   readonly database: string;
 }
 
-/** What the server says of itself to a client that has signed in. */
+/** BackendKeyData and the server-provided settings, sent after authentication. */
 export interface Welcome {
   readonly processId: number;
   readonly secret: number;
   readonly settings: ReadonlyMap<string, string>;
 }
 
-/** A statement that has begun, by the number under which its rows are asked for. */
+/** An open result, with the handle by which its rows are fetched. */
 export interface Opened {
   readonly result: number;
   readonly columns: readonly SqlColumn[];
   readonly head: Uint8Array | undefined;
 }
 
-/** A statement that has written, with its rows under that number. */
+/** The result of a write statement, with the handle of its RETURNING rows. */
 export interface Written {
   readonly result: number;
-  /** null: it gives no rows. */
+  /** null if the statement returns no rows. */
   readonly columns: readonly SqlColumn[] | null;
   readonly tag: string;
 }
 
-/** Answers by the kind of the step. */
+/** The result type of each kind of effect. */
 interface Answers {
   readonly read: Frame;
   readonly challenge: ScramChallenge | "password" | "none";
@@ -118,10 +118,10 @@ interface Answers {
 
 type AnswerOf<K extends Step["kind"]> = K extends keyof Answers ? Answers[K] : undefined;
 
-/** A part of the conversation: it takes steps, and gives `T` in the end. */
+/** A protocol routine: a generator that yields effects and returns `T`. */
 export type Talk<T = void> = Generator<Step, T, unknown>;
 
-/** Takes one step. */
+/** Yields one effect and returns its typed result. */
 export function* take<S extends Step>(step: S): Talk<AnswerOf<S["kind"]>> {
   return (yield step) as AnswerOf<S["kind"]>;
 }

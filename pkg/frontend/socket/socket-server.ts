@@ -10,20 +10,20 @@ import {
   type Timers,
 } from "../../runtime/index.js";
 
-/** PEM texts and the oldest version spoken. */
+/** The PEM-encoded certificate and key, and the minimum TLS version. */
 export interface ServerTls {
   readonly cert: string;
   readonly key: string;
   readonly minVersion?: "TLSv1.2" | "TLSv1.3" | undefined;
 }
 
-/** What a protocol makes of a socket. */
+/** A protocol connection, as the socket server manages it. */
 export interface ClientConnection {
-  /** Nothing is under way that a stop should wait for. */
+  /** True if there is no work in flight that a shutdown should wait for. */
   readonly isIdle: boolean;
-  /** Called every second: ends a connection that has been silent or stuck for too long. */
+  /** Called every second to enforce the connection's timeouts. */
   check(nowMs: number): void;
-  /** Ends it and what is open there. Idempotent. */
+  /** Closes the connection and rolls back its open transaction. Idempotent. */
   stop(): void;
 }
 
@@ -33,25 +33,28 @@ export interface SocketServerParts {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly logger: Logger;
-  /** What the log says when the listener fails. */
+  /** The log event and message for a listener error. */
   readonly failure: { readonly event: string; readonly text: string };
   readonly tls: ServerTls | undefined;
-  /** Names of the protocol that TLS clients may ask for. */
+  /** ALPN protocol names. */
   readonly protocols?: string[];
   readonly connectionsMax: number;
-  /** Longest that a stop waits for what is under way. */
+  /** Grace period that `close` gives work in flight. */
   readonly drainMs: number;
   readonly connections: () => Iterable<ClientConnection>;
-  /** @param isSecure - it is the inside of a TLS connection that was accepted before */
+  /** @param isSecure - true for the TLS socket that wraps a previously accepted socket */
   readonly accept: (socket: Socket, isSecure: boolean) => void;
-  /** Gets a socket too many, and ends it. */
+  /** Rejects and closes a socket that exceeds `connectionsMax`. */
   readonly refuse: (socket: Socket) => void;
 }
 
 const CHECK_MS = 1_000;
 const DRAIN_STEP_MS = 20;
 
-/** The port of a protocol whose clients stay connected, with and without TLS. */
+/**
+ * A TCP listener for long-lived connections, with TLS upgrade, a connection limit and graceful
+ * shutdown.
+ */
 export class SocketServer {
   readonly #parts: SocketServerParts;
   readonly #server: Server;
@@ -73,7 +76,7 @@ export class SocketServer {
     this.#tls.on("tlsClientError", (_error, socket) => socket.destroy());
   }
 
-  /** @throws the system's error (`EADDRINUSE`, …) */
+  /** @throws the operating system's error, such as `EADDRINUSE` */
   async listen(): Promise<Address> {
     const { address, logger, failure } = this.#parts;
     const { host, port } = address;
@@ -91,17 +94,20 @@ export class SocketServer {
     return { host, port: bound.port };
   }
 
-  /** Goes on in TLS with a socket that was accepted; `accept` gets its inside. */
+  /** Upgrades an accepted socket to TLS. `accept` is called again with the TLS socket. */
   secure(socket: Socket): void {
     this.#tls?.emit("connection", socket);
   }
 
-  /** New connections get these certificates; open ones go on. */
+  /** Applies to new connections. Open connections are not affected. */
   reloadTls(tls: ServerTls): void {
     this.#tls?.setSecureContext(tlsOptions(tls));
   }
 
-  /** Accepts nothing more, lets what is under way finish for a while, then ends the rest. Idempotent. */
+  /**
+   * Stops accepting, waits up to `drainMs` for work in flight, then closes the remaining
+   * connections. Idempotent.
+   */
   close(): Promise<void> {
     this.#closed ??= this.#close();
     return this.#closed;
