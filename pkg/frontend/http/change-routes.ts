@@ -65,9 +65,9 @@ export function addChangeRoutes(app: FastifyInstance, context: HttpContext): voi
     need: "read",
     summary: "Stream the changes after a log position, in order and without duplicates",
     description:
-      "Returns newline-delimited JSON, or server-sent events with Accept: text/event-stream. @@SP" +
-      "To resume, pass the bookmark of the last change received; browsers do so @@SP" +
-      "automatically with Last-Event-ID. Its index also works, unless the store was restored from a @@SP" +
+      "Returns newline-delimited JSON, or server-sent events with Accept: text/event-stream. " +
+      "To resume, pass the bookmark of the last change received; browsers do so " +
+      "automatically with Last-Event-ID. Its index also works, unless the store was restored from a " +
       "snapshot. 410 COMPACTED means that changes were compacted, or undone by a restore or failover; reload the data.",
     query: {
       after: {

@@ -33,8 +33,8 @@ export function addCypherRoutes(
     need: "read",
     summary: "Run an openCypher query",
     description:
-      "Each row is an array in the order of `columns`. With Accept: application/x-ndjson the response @@SP" +
-      "is a stream of unlimited length: a line with the columns, one per row, and one with the summary @@SP" +
+      "Each row is an array in the order of `columns`. With Accept: application/x-ndjson the response " +
+      "is a stream of unlimited length: a line with the columns, one per row, and one with the summary " +
       "or an error. `types=exact` uses type tags for parameters and results that JSON cannot represent.",
     query: {
       ...TYPES_QUERY,

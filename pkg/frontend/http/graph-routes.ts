@@ -55,9 +55,9 @@ const DIRECTIONS = ["out", "in", "both"] as const;
  */
 const SHOWN = ["id", "version"];
 const PATCH_DESCRIPTION =
-  "Each given property replaces the old value entirely. Nested maps are @@SP" + "not merged.";
+  "Each given property replaces the old value entirely. Nested maps are " + "not merged.";
 const PUT_DESCRIPTION =
-  "The ETag identifies the stored entity as a GET returns it: with id and version, and with its keys @@SP" +
+  "The ETag identifies the stored entity as a GET returns it: with id and version, and with its keys " +
   "possibly reordered.";
 const graph = { tag: "graph" } as const;
 const reading = { ...graph, method: "GET", need: "read", problems: [410] } as const;
@@ -123,7 +123,7 @@ function addNodeRoutes(app: FastifyInstance, context: HttpContext): void {
     url: "/nodes/:id",
     summary: "Read a node",
     description:
-      "Many clients remove the segments . and .. from a path. Read nodes with these ids through @@SP" +
+      "Many clients remove the segments . and .. from a path. Read nodes with these ids through " +
       "POST /query with elementId(n), and write them through POST /commands.",
     query: { ...READ_QUERY, ...TYPES_QUERY },
     problems: [404],
@@ -202,8 +202,8 @@ function addPageRoutes(app: FastifyInstance, context: HttpContext): void {
     url: "/nodes",
     summary: "Find nodes by id, label and properties",
     description:
-      "where.KEY=VALUE tests equality. A VALUE such as 12345 or true matches both the number or @@SP" +
-      'boolean and the string; a quoted VALUE ("12345") matches only the string. Use gt, gte, lt and lte in place of where for ranges. All @@SP' +
+      "where.KEY=VALUE tests equality. A VALUE such as 12345 or true matches both the number or " +
+      'boolean and the string; a quoted VALUE ("12345") matches only the string. Use gt, gte, lt and lte in place of where for ranges. All ' +
       "conditions must hold.",
     query: {
       ...FIND_QUERY,
