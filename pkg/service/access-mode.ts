@@ -27,7 +27,7 @@ export function isReadOnlyRequest(fields: object): boolean {
       case "impuser":
         throw new ReplicationError(
           "FORBIDDEN",
-          "impersonation is not supported; sign in as the user itself",
+          "impersonation is not supported; connect as that user",
           { field: "impersonatedUser" },
         );
     }

@@ -1,6 +1,9 @@
 import { ReplicationError } from "../replication/index.js";
 
-/** Counts what is under way. At a bound new work is refused with `OVERLOADED`; nothing queues. */
+/**
+ * Admission control: counts requests and bytes in flight. At a limit, new work is refused with
+ * `OVERLOADED` instead of queued.
+ */
 export class Admission {
   readonly #requestsMax: number;
   readonly #bytesMax: number;
@@ -22,8 +25,8 @@ export class Admission {
   }
 
   /**
-   * Takes one request in. Each `enter` is paired with one `leave` of the same bytes.
-   * @throws ReplicationError `OVERLOADED` at a bound, `SHUTTING_DOWN` after `close`
+   * Admits one request. Pair each call with a `leave` of the same size.
+   * @throws ReplicationError `OVERLOADED` at a limit, `SHUTTING_DOWN` after `close`
    */
   enter(bytes: number): void {
     this.#admit(bytes);
@@ -37,7 +40,7 @@ export class Admission {
     this.#bytes -= bytes;
   }
 
-  /** Sets memory aside for a body that is still being read. */
+  /** Reserves memory for a request body that is still being read. */
   reserve(bytes: number): void {
     this.#admit(bytes);
     this.#bytes += bytes;
@@ -47,7 +50,7 @@ export class Admission {
     this.#bytes -= bytes;
   }
 
-  /** From here on nothing new is taken in; what is under way goes on. */
+  /** Refuses all further requests. Requests in flight continue. */
   close(): void {
     this.#closed = true;
   }
@@ -56,7 +59,7 @@ export class Admission {
     if (this.#closed) {
       throw new ReplicationError("SHUTTING_DOWN", "this node is shutting down", {
         retryAfterMs: 1000,
-        hint: "ask another node, or this one once it is back",
+        hint: "retry on another node, or on this one after it restarts",
       });
     }
     if (this.#bytes + bytes > this.#bytesMax) throw overloaded("bytes", this.#bytesMax);
@@ -66,10 +69,10 @@ export class Admission {
 function overloaded(what: string, max: number): ReplicationError {
   return new ReplicationError(
     "OVERLOADED",
-    `this node already works on ${max} ${what}, the most it takes`,
+    `this node has reached its limit of ${max} ${what} in flight`,
     {
       retryAfterMs: 100,
-      hint: "try again a little later, or send less at a time",
+      hint: "retry shortly, or reduce concurrency or request size",
     },
   );
 }

@@ -6,22 +6,28 @@ import { Grant } from "./grant.js";
 import { isProven, provenKey, type ScramKeys, type ScramSalts, serverSignature } from "./scram.js";
 
 const ROLES = ["monitor", "read", "write", "admin"] as const;
-/** Each may do what the ones before it may; `monitor` reads health and metrics, and no data. */
+/**
+ * Each role includes the rights of those before it. `monitor` can read health and metrics, but no
+ * data.
+ */
 export type Role = (typeof ROLES)[number];
 
-/** Who asks. `name` may be logged, the secret is not kept. */
+/** An authenticated identity. It holds no secret, so it is safe to log. */
 export interface Principal {
   readonly name: string;
   readonly role: Role;
 }
 
-/** What a client showed, whatever the protocol. With a tokens file a password is a token too. */
+/**
+ * The credentials a client presented, in any protocol. With a tokens file, a password is treated as
+ * a token.
+ */
 export type Credentials =
   | { readonly kind: "none" }
   | { readonly kind: "basic"; readonly user: string; readonly password: string }
   | { readonly kind: "bearer"; readonly token: string };
 
-/** Remembers a secret's SHA-256 only, and shows neither in logs, JSON or `inspect`. */
+/** Holds only the SHA-256 of a secret, and redacts it in logs, JSON and `inspect`. */
 export class SecretDigest {
   readonly #sha256: Buffer;
 
@@ -39,7 +45,7 @@ export class SecretDigest {
     return new SecretDigest(bytes);
   }
 
-  /** Takes the same time for every secret of one length. */
+  /** Compares in constant time. */
   matches(secretSha256: Buffer): boolean {
     return timingSafeEqual(this.#sha256, secretSha256);
   }
@@ -75,10 +81,10 @@ export type AuthenticationPolicy =
       readonly scram?: Scram | undefined;
     };
 
-/** For clients that prove a secret without showing it. */
+/** The verifiers for SCRAM authentication. */
 export interface Scram {
   readonly salts: ScramSalts;
-  /** By user, or by name of a token; several tokens may share one. */
+  /** By user or token name. Several tokens may share a name. */
   readonly keys: ReadonlyMap<string, readonly ScramEntry[]>;
 }
 
@@ -92,12 +98,12 @@ export interface TokenEntry {
 
 const TOKENS_MAX = 1000;
 const TOKEN_CHARS_MIN = 16;
-/** As spreadsheets and word processors put them around a text. */
+/** Straight or typographic quotes around a value, as spreadsheets and word processors add them. */
 const QUOTED = /^["'\u2018-\u201f\u00ab].*["'\u2018-\u201f\u00bb]$/;
 
 /**
- * Reads `none` or `user:password`.
- * @throws ReplicationError `INVALID`; the text is never repeated in the message
+ * Parses `none` or `user:password`.
+ * @throws ReplicationError `INVALID`; the message never contains the input
  */
 export function parsePasswordPolicy(text: string, salts?: ScramSalts): AuthenticationPolicy {
   if (text === "none") return { kind: "none" };
@@ -116,9 +122,9 @@ export function parsePasswordPolicy(text: string, salts?: ScramSalts): Authentic
 }
 
 /**
- * Reads a tokens file: one `ROLE NAME TOKEN` a line, `#` opens a comment, and `sha256:HEX` stands
- * for a token whose text is not in the file.
- * @throws ReplicationError `INVALID`, naming the line and never the token
+ * Parses a tokens file: one `ROLE NAME TOKEN` per line. `#` starts a comment, and `sha256:HEX`
+ * gives a token by its hash.
+ * @throws ReplicationError `INVALID`, naming the line but never the token
  */
 export function parseTokens(text: string, salts?: ScramSalts): AuthenticationPolicy {
   const tokens: ReadToken[] = [];
@@ -128,7 +134,7 @@ export function parseTokens(text: string, salts?: ScramSalts): AuthenticationPol
     tokens.push(parseTokenLine(words.split(/\s+/), at + 1));
   }
   if (tokens.length === 0 || tokens.length > TOKENS_MAX) {
-    throw new ReplicationError("INVALID", `tokens file: 1 to ${TOKENS_MAX} tokens are needed`, {
+    throw new ReplicationError("INVALID", `tokens file: must contain 1 to ${TOKENS_MAX} tokens`, {
       field: "tokens",
     });
   }
@@ -141,7 +147,10 @@ export function parseTokens(text: string, salts?: ScramSalts): AuthenticationPol
 
 type ReadToken = TokenEntry & { readonly text?: string | undefined };
 
-/** A name that has a token whose text is not in the file has no keys: its clients must send theirs. */
+/**
+ * Derives the SCRAM verifiers. A name with a hashed token gets none, so its clients use cleartext
+ * authentication.
+ */
 function keysOfTokens(tokens: readonly ReadToken[], salts: ScramSalts): Scram["keys"] {
   const keys = new Map<string, readonly ScramEntry[]>();
   for (const { name, text, role, token } of tokens) {
@@ -160,7 +169,8 @@ function parseTokenLine(words: readonly string[], line: number): ReadToken {
       hint: "write: ROLE NAME TOKEN, with ROLE one of monitor, read, write, admin",
     });
   if (!ROLES.includes(role as Role)) throw bad("the role is not monitor, read, write or admin");
-  if (name === undefined || token === undefined || rest.length > 0) throw bad("not three words");
+  if (name === undefined || token === undefined || rest.length > 0)
+    throw bad("expected three fields");
   if (QUOTED.test(name) || QUOTED.test(token))
     throw bad("quotes would be part of the token or name");
   if (token.startsWith("sha256:")) {
@@ -168,16 +178,16 @@ function parseTokenLine(words: readonly string[], line: number): ReadToken {
     return { name, role: role as Role, token: SecretDigest.ofHex(token.slice(7)) };
   }
   if (token.length < TOKEN_CHARS_MIN)
-    throw bad(`a token has ${TOKEN_CHARS_MIN} characters or more`);
+    throw bad(`a token must have at least ${TOKEN_CHARS_MIN} characters`);
   return { name, role: role as Role, token: SecretDigest.of(token), text: token };
 }
 
 interface AuthenticationLimits {
-  /** Different secrets that one source may get wrong at once. */
+  /** Distinct wrong secrets allowed per client address before it is rate limited. */
   readonly failuresMax: number;
-  /** Time until one of them is forgiven. */
+  /** Interval at which the failure count drops by one. */
   readonly forgiveAfterMs: number;
-  /** Sources remembered; the oldest is forgotten first. */
+  /** Maximum client addresses tracked. The oldest is evicted first. */
   readonly sourcesMax: number;
 }
 
@@ -187,7 +197,7 @@ const AUTHENTICATION_LIMITS: AuthenticationLimits = {
   sourcesMax: 10_000,
 };
 
-/** A client sends its secret, or proves it by SCRAM. */
+/** How a client authenticated: by sending its secret, or by SCRAM. */
 type Method = "secret" | "scram";
 
 /** A credential that a client has used, with the role it had then. */
@@ -210,20 +220,29 @@ function isValid(policy: AuthenticationPolicy, used: TokenEntry, method: Method)
 }
 
 interface Failures {
-  /** Of the secrets that were wrong: one that is shown again and again is an old one, not a guess. */
+  /**
+   * Digests of the wrong secrets. Repeating one indicates a stale credential, not a guess, so it
+   * counts once.
+   */
   readonly secrets: Set<string>;
   count: number;
   sinceMs: number;
 }
 
-/** One policy for every front end: who a client is, and what it may do. */
+/**
+ * Authentication and authorization for all front ends, with per-address rate limiting of failed
+ * attempts.
+ */
 export class Authenticator {
   #policy: AuthenticationPolicy;
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #limits: AuthenticationLimits;
   readonly #failures = new Map<string, Failures>();
-  /** Digests of secrets that were right: a guess of another client does not keep these out. */
+  /**
+   * Digests of credentials that have authenticated. They bypass the rate limit, so that a guessing
+   * client cannot lock out others at its address.
+   */
   readonly #proven = new Set<string>();
   /** By name. All clients of one credential share a principal, and with it a grant. */
   readonly #used = new Map<string, readonly UsedCredential[]>();
@@ -267,7 +286,7 @@ export class Authenticator {
   /** @param principal - one that this authenticator returned */
   grantOf(principal: Principal): Grant {
     const grant = this.#grants.get(principal);
-    invariant(grant !== undefined, "a principal comes from its authenticator");
+    invariant(grant !== undefined, "the principal must come from this authenticator");
     return grant;
   }
 
@@ -276,13 +295,16 @@ export class Authenticator {
   }
 
   /**
-   * @param source - where the guess comes from (the remote address), for the limit on failures
-   * @throws ReplicationError `UNAUTHENTICATED`; `OVERLOADED` after too many failures of `source`
+   * @param source - the client address, for rate limiting
+   * @throws ReplicationError `UNAUTHENTICATED`; `OVERLOADED` after too many failures from `source`
    */
   authenticate(credentials: Credentials, source: string): Principal {
     if (this.#policy.kind === "none") return this.#anonymous;
     if (credentials.kind === "none") {
-      throw new ReplicationError("UNAUTHENTICATED", "no user and password, and no token, was sent");
+      throw new ReplicationError(
+        "UNAUTHENTICATED",
+        "no credentials were sent; use a user and password, or a token",
+      );
     }
     const shown = shownDigest(credentials);
     if (!this.#proven.has(shown)) this.#refuseGuessing(source);
@@ -296,9 +318,10 @@ export class Authenticator {
   }
 
   /**
-   * How a client shows who it is that can prove a secret without sending it.
-   * @param user - the user, or the name of a token
-   * @returns undefined if the server knows only a hash of that secret, so that the client must send it
+   * Starts a SCRAM exchange.
+   * @param user - the user or token name
+   * @returns undefined if the server has only a hash of the secret, so the client must send it in
+   * cleartext
    */
   challenge(user: string): ScramChallenge | undefined {
     if (this.#policy.kind === "none" || this.#policy.scram === undefined) return undefined;
@@ -331,7 +354,7 @@ export class Authenticator {
     if (hasRole(principal.role, need)) return;
     throw new ReplicationError(
       "FORBIDDEN",
-      `${principal.name} has the role ${principal.role}; this needs ${need}`,
+      `${principal.name} has the role ${principal.role}; this request requires ${need}`,
     );
   }
 
@@ -374,7 +397,7 @@ export class Authenticator {
   #refuseGuessing(source: string): void {
     const count = this.#failuresOf(source);
     if (count < this.#limits.failuresMax) return;
-    throw new ReplicationError("OVERLOADED", "too many failed attempts to sign in", {
+    throw new ReplicationError("OVERLOADED", "too many failed authentication attempts", {
       retryAfterMs: this.#limits.forgiveAfterMs,
     });
   }
@@ -410,7 +433,7 @@ export class Authenticator {
     kept.secrets.add(shown);
     kept.count += 1;
     if (kept.count < this.#limits.failuresMax) return;
-    const message = "Too many wrong credentials from one address: new ones are refused for a while";
+    const message = "Too many failed authentication attempts from one address; rate limiting it";
     this.#logger.log("warn", "sign_in_refused", message, { source });
   }
 }
@@ -418,7 +441,9 @@ export class Authenticator {
 export interface ScramChallenge {
   readonly salt: Buffer;
   readonly iterations: number;
-  /** @throws ReplicationError `UNAUTHENTICATED`; `OVERLOADED` after too many failures of `source` */
+  /**
+   * @throws ReplicationError `UNAUTHENTICATED`; `OVERLOADED` after too many failures from `source`
+   */
   prove(
     message: string,
     proof: Buffer,
@@ -426,7 +451,7 @@ export interface ScramChallenge {
   ): { readonly principal: Principal; readonly signature: Buffer };
 }
 
-/** Names what was shown, and tells nothing of it. */
+/** A fingerprint that identifies credentials without revealing them. */
 function shownDigest(credentials: Exclude<Credentials, { kind: "none" }>): string {
   const { kind } = credentials;
   const text = kind === "basic" ? `${credentials.user}:${credentials.password}` : credentials.token;

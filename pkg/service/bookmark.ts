@@ -3,14 +3,14 @@ import { ReplicationError } from "../replication/index.js";
 
 const FORM = /^nb1:(0|[1-9a-z][0-9a-z]{0,10}):(0|[1-9a-z][0-9a-z]{0,10})$/;
 
-/** @returns the token for a position; clients pass it on unread, and any front end takes it back */
+/** Encodes a log position as a bookmark: an opaque token that every front end accepts. */
 export function toBookmark(position: Position): string {
   return `nb1:${position.index.toString(36)}:${position.term.toString(36)}`;
 }
 
 /**
- * @param field - the name the client gave it under, for the message
- * @throws ReplicationError `INVALID` when the text is not a bookmark of ours
+ * @param field - the request field, for the error message
+ * @throws ReplicationError `INVALID` if the string is not a valid bookmark
  */
 export function parseBookmark(text: string, field = "after"): Position {
   const match = FORM.exec(text);
@@ -19,7 +19,7 @@ export function parseBookmark(text: string, field = "after"): Position {
   if (!isSafeCount(index) || !isSafeCount(term)) {
     throw new ReplicationError("INVALID", `${field}: not a bookmark`, {
       field,
-      hint: "pass on, unchanged, the bookmark that an earlier answer carried",
+      hint: "pass the bookmark of an earlier response unchanged",
     });
   }
   return { index: toLogIndex(index), term: toTerm(term) };

@@ -8,8 +8,8 @@ interface Waiter {
 }
 
 /**
- * Lets large commands go on a few at a time, in order of arrival: all at once they would take every
- * thread's time from small ones, and outlast their own deadlines. One is let through whatever its size.
+ * A FIFO semaphore, weighted by bytes, for large commands. Run all at once, they would starve small
+ * commands and miss their own timeouts. One command is always admitted, whatever its size.
  */
 export class ByteTurns {
   readonly #bytesMax: number;
@@ -23,8 +23,8 @@ export class ByteTurns {
   }
 
   /**
-   * @returns how to make room for the next
-   * @throws ReplicationError `OVERLOADED` when the caller's time ends before its turn comes
+   * @returns a function that releases the bytes
+   * @throws ReplicationError `OVERLOADED` if the timeout expires or the signal aborts while queued
    */
   async take(
     bytes: number,
@@ -40,10 +40,14 @@ export class ByteTurns {
       if (!this.#waiting.includes(waiter)) return;
       this.#waiting = this.#waiting.filter((one) => one !== waiter);
       waiter.admitted.reject(
-        new ReplicationError("OVERLOADED", "other large writes took all the memory for this", {
-          retryAfterMs: 1000,
-          hint: "send less at a time, or wait longer: ?timeout=60s",
-        }),
+        new ReplicationError(
+          "OVERLOADED",
+          "the write was not applied: it timed out waiting for memory held by other large writes",
+          {
+            retryAfterMs: 1000,
+            hint: "send smaller writes, or raise the timeout: ?timeout=60s",
+          },
+        ),
       );
       this.#admit();
     };

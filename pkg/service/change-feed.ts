@@ -5,13 +5,16 @@ import type { Change, GraphReader } from "../storage/index.js";
 
 type Batch = readonly Change[];
 
-/** Changes, and where the state was before they were read: up to there are no others. */
+/**
+ * A batch of changes, and the applied position before the read. An empty batch means that there are
+ * no changes up to that position.
+ */
 interface Found {
   readonly batch: Batch;
   readonly here: Position;
 }
 
-/** What the feed reads: the changes, and how far they reach. */
+/** The storage methods that the change feed uses. */
 export interface ChangeSource extends Pick<GraphReader, "changes"> {
   getWALPosition(): Position | PromiseLike<Position>;
 }
@@ -23,17 +26,17 @@ export interface ChangeFeedLimits {
 }
 
 export interface ChangesOptions {
-  /** Changes behind this one; 0 for all that are kept. */
+  /** Start after this position; 0 for all retained changes. */
   readonly after: LogIndex | Position;
-  /** Waits for new changes at the end; without it the stream ends there. */
+  /** Wait for new changes at the end of the log instead of ending the stream. */
   readonly follow: boolean;
   readonly signal: AbortSignal;
 }
 
 /**
- * Change streams of one node. A stream holds no more than one read of changes: it reads on only
- * when its consumer asks. Waiting streams share one timer, which runs only while there are any; a
- * write through this node's service wakes them at once.
+ * The change streams of one node. Streams are pull-based and buffer at most one batch. Waiting
+ * streams share one poll timer, which runs only while a stream waits. A write through this node's
+ * service wakes them immediately.
  */
 export class ChangeFeed {
   readonly #source: ChangeSource;
@@ -41,7 +44,7 @@ export class ChangeFeed {
   readonly #limits: ChangeFeedLimits;
   #streams = 0;
   readonly #waiters = new Set<{ readonly scanned: number; readonly wake: () => void }>();
-  /** The highest index known to be applied here; it may trail the truth by one poll. */
+  /** The highest index known to be applied locally. May be one poll interval stale. */
   #known = 0;
   #cancelPoll: Cancel = () => {};
   #closed = false;
@@ -52,21 +55,21 @@ export class ChangeFeed {
     this.#limits = limits;
   }
 
-  /** Streams open now. */
+  /** Number of open streams. */
   get streams(): number {
     return this.#streams;
   }
 
   /**
-   * Opens a stream; the first changes are read before this resolves, so that a refusal comes as an
-   * error and not in mid-stream. The stream ends when `signal` aborts or the feed closes.
+   * Opens a stream. The first batch is read before this resolves, so that errors surface before the
+   * response starts. The stream ends when `signal` aborts or the feed closes.
    * @throws ReplicationError `COMPACTED`, `OVERLOADED`
    */
   async open(options: ChangesOptions): Promise<AsyncIterable<Batch>> {
     if (this.#streams >= this.#limits.changeStreamsMax) {
       throw new ReplicationError(
         "OVERLOADED",
-        `${this.#limits.changeStreamsMax} change streams are open already`,
+        `the limit of ${this.#limits.changeStreamsMax} open change streams is reached`,
         { retryAfterMs: 1000 },
       );
     }
@@ -79,14 +82,14 @@ export class ChangeFeed {
     }
   }
 
-  /** Tells waiting streams that `index` was applied here. */
+  /** Wakes the waiting streams after `index` was applied locally. */
   notify(index: number): void {
     if (index <= this.#known) return;
     this.#known = index;
     for (const waiter of this.#waiters) if (waiter.scanned < index) waiter.wake();
   }
 
-  /** Ends all streams after what they have read. Idempotent. */
+  /** Ends each stream after its current batch. Idempotent. */
   close(): void {
     this.#closed = true;
     this.#cancelPoll();
@@ -130,7 +133,8 @@ export class ChangeFeed {
         after = last;
         yield batch;
       } else if (options.follow) {
-        // Entries without changes are behind the stream too: they are not read again, and may go.
+        // Advance past entries without changes, so that they are not read again and may be
+        // compacted.
         if (here.index > (typeof after === "number" ? after : after.index)) after = here;
         await this.#moved(here.index, options.signal);
       } else {
@@ -145,12 +149,13 @@ export class ChangeFeed {
   async #read(after: LogIndex | Position): Promise<Found> {
     const known = this.#known;
     const here = await this.#source.getWALPosition();
-    // A write that the leader has answered may not be here yet.
+    // Correct the index downwards too: a write acknowledged by the leader may not be applied here
+    // yet.
     if (this.#known === known) this.#known = here.index;
     return { here, batch: await this.#source.changes(after, this.#limits.changesPerRead) };
   }
 
-  /** Resolves when something above `scanned` was applied, and when the stream is to end. */
+  /** Resolves when an entry after `scanned` is applied, or when the stream must end. */
   async #moved(scanned: number, signal: AbortSignal): Promise<void> {
     if (this.#known > scanned || signal.aborted || this.#closed) return;
     const woken = deferred();

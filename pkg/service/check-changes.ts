@@ -4,16 +4,22 @@ import type { Timers } from "../runtime/index.js";
 import { edgeKey, nodeKey, type Operation, STORAGE_LIMITS } from "../storage/index.js";
 import type { ServiceStorage } from "./service-storage.js";
 
-/** Fewer things than this cannot be too much: each is there as it was and as it becomes. */
+/**
+ * Fewer entities cannot exceed the limit, even with each counted at its maximum size before and
+ * after the change.
+ */
 const THINGS_MIN = Math.floor(STORAGE_LIMITS.changedCharsMax / STORAGE_LIMITS.commandBytesMax / 2);
-/** Below the level that bounds changes, only what no node could keep is refused: texts end there. */
+/**
+ * V8's maximum string length. It is the only limit below the format level that bounds the size of
+ * changes.
+ */
 const TEXT_CHARS_MAX = 536_870_888;
-/** Things looked up before others have their turn. */
+/** Entities looked up before yielding to the event loop. */
 const SLICE = 500;
 
 /**
- * Refuses a small command that changes very much before it is in the log. It is an estimate: what gets
- * past it is refused while applying.
+ * Refuses a small command that would rewrite too much data, before it enters the log. This is an
+ * estimate; the exact limit is enforced when the entry is applied.
  * @throws ReplicationError `TOO_LARGE`
  */
 export async function checkChanges(
@@ -34,13 +40,16 @@ export async function checkChanges(
     if (bytes <= bytesMax) continue;
     throw new ReplicationError(
       "TOO_LARGE",
-      `the command changes things that hold more than ${bytesMax} bytes together`,
+      `the command changes entities that hold more than ${bytesMax} bytes in total`,
       { hint: "split it into several commands" },
     );
   }
 }
 
-/** Of operations that keep what is there; the others bring all that they write. */
+/**
+ * The key of an entity that the operation modifies in place. Other operations already contain all
+ * the data they write.
+ */
 function changedKey(operation: Operation): string[] {
   switch (operation.op) {
     case "patch_node":

@@ -10,7 +10,10 @@ const STATES = ["open", "ended"] as const;
 const PAGE_DEFAULT = 100;
 const PAGE_MAX = 1_000;
 
-/** Conflicts between regions: listed as this node has them, resolved by a write like any other. */
+/**
+ * Admin commands for conflicts between regions. Listing reads local state; resolving is a
+ * replicated write.
+ */
 export function conflictActions(storage: ConflictReads, replicator: Replicator): AdminActions {
   return {
     "list conflicts": async (args) => {
@@ -39,7 +42,7 @@ async function findConflict(storage: ConflictReads, id: string) {
   const { conflicts } = await storage.endedConflicts("", PAGE_MAX);
   const ended = conflicts.find((conflict) => conflict.id === id);
   if (ended !== undefined) return ended;
-  throw new ReplicationError("NOT_FOUND", `there is no conflict "${id}", open or lately ended`);
+  throw new ReplicationError("NOT_FOUND", `conflict "${id}" is neither open nor recently ended`);
 }
 
 function pageOf({ state = "open", after = "", limit = String(PAGE_DEFAULT) }: Args) {
@@ -47,30 +50,37 @@ function pageOf({ state = "open", after = "", limit = String(PAGE_DEFAULT) }: Ar
   if (known === undefined) throw invalid("state", `must be one of ${STATES.join(", ")}`);
   const count = Number(limit);
   if (!Number.isInteger(count) || count < 1 || count > PAGE_MAX) {
-    throw invalid("limit", `must be a whole number from 1 to ${PAGE_MAX}`);
+    throw invalid("limit", `must be an integer from 1 to ${PAGE_MAX}`);
   }
   return [known, String(after), count] as const;
 }
 
 function toId(id: JsonValue | undefined): string {
   if (typeof id === "string" && id !== "") return id;
-  throw invalid("id", "must be a conflict's id");
+  throw invalid("id", "must be a conflict id");
 }
 
-/** The state looks at it once more: what it refuses there is refused on all nodes alike. */
+/**
+ * Checks only the shape. The state machine validates the choice again, deterministically on every
+ * node.
+ */
 function toChoice({ keep, origin, seq, value }: Args): Choice {
   if (keep === "winner" && origin === undefined && seq === undefined && value === undefined) {
     return { keep };
   }
   if (keep === "loser" && value === undefined) {
     if (typeof origin !== "string") throw invalid("origin", "must name the loser's region");
-    if (typeof seq !== "number") throw invalid("seq", "must be the loser's number in its region");
+    if (typeof seq !== "number")
+      throw invalid("seq", "must be the loser's sequence number in its region");
     return { keep, origin, seq };
   }
   if (keep === undefined && value !== undefined && origin === undefined && seq === undefined) {
     return { value };
   }
-  throw invalid("keep", 'is "winner", or "loser" with origin and seq; or a value is given instead');
+  throw invalid(
+    "keep",
+    'must be "winner", or "loser" with origin and seq; or pass a value instead',
+  );
 }
 
 function invalid(field: string, problem: string): ReplicationError {

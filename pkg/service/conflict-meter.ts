@@ -1,7 +1,7 @@
 import type { Metrics } from "../runtime/index.js";
 import type { ConflictReads } from "../storage/index.js";
 
-/** Counts conflicts between regions that came up on this node since it started. */
+/** Counts the conflicts between regions that this node has detected since startup. */
 export class ConflictMeter {
   readonly #storage: Pick<ConflictReads, "conflictNews">;
   readonly #total;
@@ -11,12 +11,12 @@ export class ConflictMeter {
     this.#storage = storage;
     this.#total = metrics.counter(
       "nornicdb_conflicts_total",
-      "Conflicts between regions that came up since this node started",
+      "Conflicts between regions detected since this node started",
       ["strategy"],
     );
   }
 
-  /** Call before metrics are read. */
+  /** Call before each scrape. */
   async count(): Promise<void> {
     const { total, strategy } = await this.#storage.conflictNews(this.#counted);
     if (strategy === undefined) return;

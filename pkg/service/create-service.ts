@@ -76,26 +76,29 @@ export interface ServiceParts {
   readonly logger: Logger;
   readonly metrics: Metrics;
   readonly authentication: AuthenticationPolicy;
-  /** The level of reads that name none. */
+  /** The default read consistency level. */
   readonly readLevel?: ReadLevel | undefined;
   readonly limits?: Partial<ServiceLimits> | undefined;
-  /** Free bytes on the volume of the data, for the `disk` check. */
+  /** Free bytes on the data volume, for the `disk` check. */
   readonly freeBytes?: (() => Awaitable<number>) | undefined;
-  /** Takes the place of the storage's own snapshot. */
+  /** Overrides the storage's `snapshot`. */
   readonly snapshot?: (() => Promise<SnapshotReader>) | undefined;
-  /** What this mode can do beyond the common; the rest answers `CONFLICT`. */
+  /** The admin commands of this replication mode. Others fail with `CONFLICT`. */
   readonly adminActions?: AdminActions | undefined;
-  /** Compares the replicas of all members; missing where there is one. */
+  /** Compares the replicas of all members. Absent on a standalone node. */
   readonly verifyReplicas?: (() => Promise<ReplicasReport>) | undefined;
-  /** Role changes of this node, kept over restarts, oldest first; missing where nothing is kept. */
+  /**
+   * Role changes of this node, oldest first, persisted across restarts. Absent if none are
+   * persisted.
+   */
   readonly failovers?: (() => Promise<JsonValue>) | undefined;
-  /** The leader's own picture of itself and the others. */
+  /** Fetches the leader's health report, which covers all members. */
   readonly leaderHealth?: (() => Promise<Health>) | undefined;
 }
 
 const VERIFY_TRIES_MAX = 5;
 
-/** @returns the service of one node; it owns nothing it was handed */
+/** Creates the service of one node. It does not take ownership of its dependencies. */
 export function createService(parts: ServiceParts): Service {
   return new NodeService(parts);
 }
@@ -241,7 +244,9 @@ class NodeService implements Service {
       return await leaderHealth();
     } catch (error) {
       const reason = error instanceof Error ? error.message : String(error);
-      logger.log("debug", "leader_silent", "The leader did not describe the cluster", { reason });
+      logger.log("debug", "leader_silent", "The leader did not return its health report", {
+        reason,
+      });
       return own;
     }
   }
@@ -288,7 +293,7 @@ class NodeService implements Service {
   }
 
   async #verifyAll(read: Int32Array): Promise<VerifyReport> {
-    // First: what differs from the other replicas is put right, the rows here among it.
+    // Compare the replicas first: that repairs diverged ones, possibly including this node's rows.
     const replicas = await this.#verifyReplicas();
     const own = await this.#verifyRows(read);
     const compared = replicas?.result === "unknown" ? "unknown" : "different";
@@ -318,7 +323,7 @@ class NodeService implements Service {
       if (fresh.position.index !== kept.position.index) continue;
       const differing = kept.shards.flatMap((sum, at) => (sum === fresh.shards[at] ? [] : [at]));
       if (differing.length > 0) {
-        logger.log("error", "verify_mismatch", "Stored data is not what was written", {
+        logger.log("error", "verify_mismatch", "Stored data does not match its digest", {
           index: kept.position.index,
           shards: differing.length,
         });
@@ -326,10 +331,14 @@ class NodeService implements Service {
       const { position } = kept;
       return { equal: differing.length === 0, position, shards: kept.shards.length, differing };
     }
-    throw new ReplicationError("CONFLICT", "writes went on during every comparison", {
-      retryAfterMs: 1000,
-      hint: "try again when there are fewer writes",
-    });
+    throw new ReplicationError(
+      "CONFLICT",
+      "concurrent writes interrupted every verification attempt",
+      {
+        retryAfterMs: 1000,
+        hint: "retry when there are fewer writes",
+      },
+    );
   }
 
   snapshot() {
@@ -355,7 +364,7 @@ class NodeService implements Service {
   async #apply(operations: unknown, options: WriteOptions): Promise<Receipt> {
     const plain = lenientOperations(operations);
     const { operations: valid, level } = inspectOperations(plain);
-    // What every level allows, which is nearly everything, asks nobody.
+    // Fast path: almost all operations are valid at every format level.
     if (level > LEVEL_FIRST) await this.#levels.check(plain, level, options.signal);
     const { storage, timers } = this.#parts;
     await checkChanges(valid, storage, timers, () => this.allows("changesBound"));
@@ -388,7 +397,7 @@ class NodeService implements Service {
   ): Promise<ReadAnswer<T>> {
     const level = options.level ?? this.#readLevel;
     if (!READ_LEVELS.includes(level)) {
-      throw new ReplicationError("INVALID", "consistency: no such read level", {
+      throw new ReplicationError("INVALID", "consistency: unknown read level", {
         field: "consistency",
         hint: `the levels are ${READ_LEVELS.join(", ")}`,
       });
@@ -407,7 +416,8 @@ class NodeService implements Service {
       } catch (error) {
         const behind = error instanceof ReplicationError && error.code === "LAGGING";
         if (!behind || level !== "ONE" || after !== undefined) throw error;
-        // On a full disk the log is ahead of what can be read. `ONE` promises what is here.
+        // On a full disk the commit index is ahead of the applied state. Level `ONE` allows reading
+        // that state.
         const here = await this.#parts.storage.getWALPosition();
         return { value: await run(NO_POSITION), bookmark: toBookmark(here) };
       }
@@ -417,15 +427,16 @@ class NodeService implements Service {
   }
 
   /**
-   * An index that is not there yet may come, where this node is behind. One that does not come is of
-   * another history, as before a restore: what is written next would be left out without a word.
+   * Waits until `given` is applied locally, in case this node lags. An index that never arrives
+   * belongs to another history, for example from before a restore, and streaming from it would
+   * silently skip new writes.
    * @throws ReplicationError `LAGGING`
    */
   async #reach(given: ChangesRequest["after"]): Promise<void> {
     const { storage, replicator } = this.#parts;
     const after = typeof given === "number" ? { ...NO_POSITION, index: given } : given;
     if (after.index <= (await storage.getWALPosition()).index) return;
-    // In a restored store it may be plain that the position is of before: then nobody waits for it.
+    // Fail fast if a restored store can already tell that the position predates the restore.
     await storage.changes(given, 1);
     const maxLagEntries = Number.MAX_SAFE_INTEGER;
     const at = await replicator.read("ONE", { after, maxLagEntries });
@@ -436,7 +447,7 @@ class NodeService implements Service {
     if (timeoutMs === undefined || (timeoutMs > 0 && timeoutMs <= this.limits.timeoutMsMax)) return;
     throw new ReplicationError(
       "INVALID",
-      `timeout: above 0 and up to ${this.limits.timeoutMsMax}`,
+      `timeout: must be above 0 and at most ${this.limits.timeoutMsMax} ms`,
       {
         field: "timeout",
       },
@@ -445,8 +456,8 @@ class NodeService implements Service {
 }
 
 /**
- * The state tells a repeated request from another one under its id, but not of what it applied before
- * format level 2. What was done to which things is known of those, too.
+ * Detects a reused request id by comparing operation kinds and ids with the cached result. The
+ * state machine does this itself, but not for requests applied before format level 2.
  * @throws ReplicationError `KEY_REUSED`
  */
 function checkSameRequest(operations: readonly Operation[], result: JsonValue): void {
@@ -460,10 +471,10 @@ function checkSameRequest(operations: readonly Operation[], result: JsonValue): 
 }
 
 function beyondTheLog(after: number, last: number): ReplicationError {
-  return new ReplicationError("LAGGING", `after: ${after} is above the log's end, ${last}`, {
+  return new ReplicationError("LAGGING", `after: ${after} is beyond the end of the log, ${last}`, {
     field: "after",
     retryAfterMs: 1000,
-    hint: "it may be of another cluster or from before a restore: read the data anew, and go on from the bookmark of that",
+    hint: "it may be from another cluster or from before a restore: reload the data and resume from the bookmark of that read",
   });
 }
 

@@ -12,8 +12,8 @@ export interface EventSources {
 }
 
 /**
- * Hands the node's events to any number of listeners, up to a bound, and adds lag and conflicts:
- * while someone listens both are looked at from time to time, and told when there is something new.
+ * Broadcasts the node's events to a bounded number of listeners. While there is a listener, it also
+ * polls lag and conflicts and emits an event when they change.
  */
 export class EventFan {
   readonly #replicator: Replicator;
@@ -43,7 +43,7 @@ export class EventFan {
   add(listener: (event: ServiceEvent) => void): () => void {
     const max = this.#limits.eventListenersMax;
     if (this.#listeners.size >= max) {
-      throw new ReplicationError("OVERLOADED", `${max} clients listen for events already`, {
+      throw new ReplicationError("OVERLOADED", `the limit of ${max} event listeners is reached`, {
         retryAfterMs: 1000,
       });
     }
@@ -91,7 +91,10 @@ export class EventFan {
     }
   }
 
-  /** Of those that came up while nobody listened nobody is told. */
+  /**
+   * Returns the conflicts since the last call. Those detected while there was no listener are
+   * skipped.
+   */
   async #newConflicts(): Promise<readonly ConflictNotice[]> {
     const news = await this.#storage.conflictNews?.(this.#conflictsSeen);
     this.#conflictsSeen = news?.total ?? 0;

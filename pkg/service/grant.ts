@@ -3,7 +3,10 @@ import type { Cancel } from "../runtime/index.js";
 
 export type RevocationListener = (error: ReplicationError) => void;
 
-/** Access that one credential gave. Open connections, streams and transactions listen for its end. */
+/**
+ * The access granted by one credential. Open connections, streams and transactions subscribe to its
+ * revocation.
+ */
 export class Grant {
   readonly #listeners = new Set<RevocationListener>();
   #revocation: ReplicationError | undefined;

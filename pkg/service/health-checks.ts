@@ -6,7 +6,7 @@ import type { Timers } from "../runtime/index.js";
 export const CHECK_NAMES = ["loop", "storage", "log", "disk", "leader"] as const;
 export type CheckName = (typeof CHECK_NAMES)[number];
 
-/** `reason` says what is wrong; null when nothing is. */
+/** `reason` describes the failure; null if the check passed. */
 export interface CheckResult {
   readonly name: CheckName;
   readonly ok: boolean;
@@ -17,14 +17,14 @@ export interface HealthSources {
   readonly replicator: Pick<Replicator, "health">;
   readonly storage: { getWALPosition(): Awaitable<unknown> };
   readonly timers: Timers;
-  /** Free bytes on the volume of the data; without it the `disk` check looks at the state alone. */
+  /** Free bytes on the data volume. Without it, the `disk` check uses only the node's state. */
   readonly freeBytes?: (() => Awaitable<number>) | undefined;
   readonly limits: { readonly checkTimeoutMs: number; readonly diskFreeBytesMin: number };
 }
 
 /**
- * Runs the named checks, each within `checkTimeoutMs`.
- * @returns one result a name, in the order asked
+ * Runs the named checks, each with a timeout of `checkTimeoutMs`.
+ * @returns one result per name, in the same order
  */
 export async function runChecks(
   names: readonly CheckName[],
@@ -44,11 +44,11 @@ export async function runChecks(
   );
 }
 
-/** @throws ReplicationError `INVALID` naming the checks there are */
+/** @throws ReplicationError `INVALID`, listing the valid names */
 export function toCheckName(text: string): CheckName {
   const name = CHECK_NAMES.find((known) => known === text);
   if (name) return name;
-  throw new ReplicationError("INVALID", `there is no check of that name`, {
+  throw new ReplicationError("INVALID", `unknown health check`, {
     field: "check",
     hint: `the checks are ${CHECK_NAMES.join(", ")}`,
   });
@@ -88,7 +88,7 @@ async function disk(health: Health, sources: HealthSources): Promise<string | nu
   return free < min ? `the disk is nearly full: ${free} bytes are free, writes need ${min}` : null;
 }
 
-/** Rejects when there is no answer after `checkTimeoutMs`. */
+/** Rejects if `run` takes longer than `checkTimeoutMs`. */
 export function within<T>(
   run: () => Awaitable<T>,
   sources: Pick<HealthSources, "timers" | "limits">,
@@ -96,7 +96,7 @@ export function within<T>(
   const { timers, limits } = sources;
   return new Promise<T>((resolve, reject) => {
     const cancel = timers.after(limits.checkTimeoutMs, () =>
-      reject(new Error(`no answer within ${limits.checkTimeoutMs / 1_000} s`)),
+      reject(new Error(`no response within ${limits.checkTimeoutMs / 1_000} s`)),
     );
     Promise.resolve()
       .then(run)

@@ -1,12 +1,12 @@
 import type { Replicator, ReplicatorEvent } from "../replication/index.js";
 
-/** The last events of this node since it started, oldest first, each numbered from 1. */
+/** An event of this node, numbered from 1 since startup. */
 export interface HistoryEntry {
   readonly sequence: number;
   readonly event: ReplicatorEvent;
 }
 
-/** Keeps the newest events, up to a bound. */
+/** A bounded buffer of the most recent events. */
 export class History {
   readonly #entriesMax: number;
   readonly #entries: HistoryEntry[] = [];
@@ -16,7 +16,7 @@ export class History {
     this.#entriesMax = entriesMax;
   }
 
-  /** @returns how to stop recording */
+  /** @returns a function that stops recording */
   record(replicator: Replicator): () => void {
     return replicator.onEvent((event) => {
       this.#sequence += 1;

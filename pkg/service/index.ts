@@ -1,3 +1,18 @@
+/**
+ * The service layer: the protocol-independent API of one node, shared by HTTP, Bolt and SQL. It
+ * provides authentication, admission control, bookmarks, change streams, health checks and admin
+ * commands.
+ *
+ * A write is validated, checked against the format level, encoded, admitted and passed to the
+ * replicator. A read asks the replicator for a position that satisfies its consistency level, then
+ * reads storage at or after that position.
+ *
+ * Invariants:
+ * - Requests, bytes, streams and listeners are bounded; excess load fails with `OVERLOADED`.
+ * - A read with a bookmark never sees a state older than that bookmark.
+ * - Secrets are retained only as hashes and SCRAM verifiers.
+ */
+
 export {
   DURABILITIES,
   type Durability,

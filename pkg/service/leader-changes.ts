@@ -3,14 +3,14 @@ import type { Replicator } from "../replication/index.js";
 import type { Metrics } from "../runtime/index.js";
 
 /**
- * Counts the leaderships that this node has learned of, the first one included: another leader, or
- * the same one in a later term.
- * @returns how to stop counting
+ * Counts the leader changes that this node observes, including the first election and the
+ * re-election of a leader in a later term.
+ * @returns a function that stops counting
  */
 export function countLeaderChanges(replicator: Replicator, metrics: Metrics): () => void {
   const total = metrics.counter(
     "nornicdb_cluster_leader_changes_total",
-    "Changes of leader that this node saw since it started",
+    "Leader changes observed since this node started",
   );
   let last: { readonly leaderId: NodeId; readonly term: number } | undefined;
   return replicator.onEvent((event) => {

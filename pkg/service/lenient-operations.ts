@@ -1,11 +1,13 @@
 type Fields = Readonly<Record<string, unknown>>;
 
-/** What clients write for "nothing": Go, Java and C# send unset lists and maps as null. */
+/**
+ * Optional fields that may be null. Go, Java and C# clients serialize unset lists and maps as null.
+ */
 const MAY_BE_NULL = ["labels", "properties", "detach", "if"] as const;
 
 /**
- * Operations as clients write them without thinking: with null for what is left out, and with the
- * `version` of a thing that is put back as it was read. What is wrong stays for the validation.
+ * Normalizes operations before validation: drops null optional fields, and the `version` of an
+ * entity that is written back as it was read. Anything invalid is left for validation to report.
  */
 export function lenientOperations(input: unknown): unknown {
   if (!Array.isArray(input)) return input;

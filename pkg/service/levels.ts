@@ -11,9 +11,12 @@ import {
 import type { AdminActions } from "./service.js";
 import type { ServiceStorage } from "./service-storage.js";
 
-/** A new cluster raises its level among its first entries; one with more waits for an operator. */
+/**
+ * A new cluster raises its format level within this many entries. An older one waits for an
+ * operator.
+ */
 const FIRST_ENTRIES = 1_000;
-/** Longest that a write waits for a new cluster to raise its level, in milliseconds. */
+/** Maximum time that a write waits for a new cluster to raise its format level. */
 const RAISE_MS_MAX = 5_000;
 const LOOK_MS = 50;
 
@@ -23,7 +26,7 @@ interface LevelsParts {
   readonly actions: AdminActions;
 }
 
-/** What the format level in force allows. */
+/** Gates features on the cluster's current format level. */
 export class Levels {
   readonly #parts: LevelsParts;
 
@@ -36,8 +39,9 @@ export class Levels {
   }
 
   /**
-   * Waits for a new cluster that is about to raise its level by itself.
-   * @throws ReplicationError `INVALID` for what the level in force does not allow
+   * Validates operations against the current format level. In a new cluster, first waits for the
+   * automatic upgrade.
+   * @throws ReplicationError `INVALID` for an operation that needs a higher level
    */
   async check(operations: unknown, wanted: number, signal?: AbortSignal): Promise<void> {
     const level = await this.#awaitLevel(wanted, signal);
@@ -53,8 +57,8 @@ export class Levels {
   }
 
   /**
-   * Waits as `check` does.
-   * @param what - the feature as people know it
+   * Requires a feature, and waits as `check` does.
+   * @param what - the feature's name in the error message
    * @throws ReplicationError `INVALID`
    */
   async need(feature: LevelFeature, what: string, signal?: AbortSignal): Promise<void> {

@@ -1,30 +1,32 @@
-/** The bounds of what clients may ask for. Every one is a maximum; at it the answer is an error. */
+/** Limits on client requests, shared by all front ends. */
 export interface ServiceLimits {
-  /** Requests under way at one time, reads and writes together. */
+  /** Maximum concurrent requests, reads and writes combined. */
   readonly requestsInFlightMax: number;
-  /** Bytes of commands and large request bodies held at one time. */
+  /** Maximum total size of the commands and large request bodies in flight. */
   readonly bytesInFlightMax: number;
-  /** A command from this size on waits while others of the kind are replicated, … */
+  /** Commands of at least this size are throttled by `largeCommandsBytesMax`. */
   readonly largeCommandBytes: number;
-  /** … as soon as they have this many bytes together. */
+  /** Maximum total size of the large commands being replicated. Further ones queue. */
   readonly largeCommandsBytesMax: number;
-  /** Longest wait a caller may ask for. */
+  /** Maximum timeout that a caller may request. */
   readonly timeoutMsMax: number;
-  /** Change streams open at one time. */
+  /** Maximum concurrent change streams. */
   readonly changeStreamsMax: number;
-  /** Changes read from storage at once for one stream. */
+  /** Batch size of a change stream's storage reads. */
   readonly changesPerRead: number;
-  /** How often waiting streams look for changes that other nodes caused. */
+  /** Interval at which waiting streams poll for changes written through other nodes. */
   readonly changesPollMs: number;
   /** Role, leader and state events kept for `history`. */
   readonly historyEventsMax: number;
-  /** Listeners for events at one time. */
+  /** Maximum concurrent event listeners. */
   readonly eventListenersMax: number;
-  /** How often lag is looked at while someone listens for events. */
+  /** Interval at which lag is polled while there is an event listener. */
   readonly lagPollMs: number;
-  /** A health check that takes longer has failed. */
+  /** Timeout of a health check. */
   readonly checkTimeoutMs: number;
-  /** So long `/metrics` waits for a check; one that takes longer is shown as failing. */
+  /**
+   * Timeout of a health check during a `/metrics` scrape. A slower check is reported as failing.
+   */
   readonly scrapeWaitMs: number;
   /** Free bytes on the data volume below which the `disk` check fails. */
   readonly diskFreeBytesMin: number;

@@ -2,7 +2,7 @@ import type { Health } from "../replication/index.js";
 import type { Gauge, Metrics } from "../runtime/index.js";
 import type { CheckResult } from "./health-checks.js";
 
-/** The gauges that one picture of the node fills; counters are kept where things happen. */
+/** Gauges that are set from a health report. Counters are incremented where their events occur. */
 export class ReplicationGauges {
   readonly #gauges;
   readonly #metrics: Metrics;
@@ -15,21 +15,32 @@ export class ReplicationGauges {
       metrics.gauge(name, help, labels);
     this.#gauges = {
       mode: gauge("nornicdb_replication_mode", "1 for the mode this node runs in", ["mode"]),
-      isLeader: gauge("nornicdb_replication_is_leader", "1 while this node takes writes"),
+      isLeader: gauge("nornicdb_replication_is_leader", "1 while this node accepts writes"),
       commitIndex: gauge("nornicdb_replication_commit_index", "Last committed log index"),
       appliedIndex: gauge("nornicdb_replication_applied_index", "Last applied log index"),
-      lagEntries: gauge("nornicdb_replication_lag_entries", "Entries this node is behind"),
-      lagSeconds: gauge("nornicdb_replication_lag_seconds", "Time this node is behind"),
-      peerHealthy: gauge("nornicdb_replication_peer_healthy", "1 while the peer answers", ["peer"]),
-      peer: gauge("nornicdb_peer_healthy", "1 while the peer answers", ["peer"]),
+      lagEntries: gauge(
+        "nornicdb_replication_lag_entries",
+        "Replication lag of this node in log entries",
+      ),
+      lagSeconds: gauge(
+        "nornicdb_replication_lag_seconds",
+        "Replication lag of this node in seconds",
+      ),
+      peerHealthy: gauge("nornicdb_replication_peer_healthy", "1 while the peer responds", [
+        "peer",
+      ]),
+      peer: gauge("nornicdb_peer_healthy", "1 while the peer responds", ["peer"]),
       term: gauge("nornicdb_raft_term", "Current term"),
       walPosition: gauge("nornicdb_wal_position", "Last index in the write-ahead log"),
-      pending: gauge("nornicdb_proposals_pending", "Writes that wait to be acknowledged"),
-      ready: gauge("nornicdb_ready", "1 while a check of /readyz holds", ["check"]),
+      pending: gauge("nornicdb_proposals_pending", "Writes waiting for acknowledgement"),
+      ready: gauge("nornicdb_ready", "1 while the /readyz check passes", ["check"]),
     };
   }
 
-  /** Without `health`, because the node does not answer, all but the checks stay as they were. */
+  /**
+   * If `health` is undefined because the node did not respond, only the readiness gauges are
+   * updated.
+   */
   set(health: Health | undefined, checks: readonly CheckResult[]): void {
     const gauges = this.#gauges;
     for (const { name, ok } of checks) gauges.ready.set(ok ? 1 : 0, { check: name });
@@ -52,11 +63,13 @@ export class ReplicationGauges {
     if (health.mode === "raft" || health.mode === "multi_region") this.#setLagBytes(health, before);
   }
 
-  /** Only a leader knows it. A pair's primary publishes the same metric with its own. */
+  /**
+   * Only the leader knows this lag. In `ha_standby` mode the primary publishes the metric itself.
+   */
   #setLagBytes({ peers }: Health, before: ReadonlySet<string>): void {
     this.#lagBytes ??= this.#metrics.gauge(
       "nornicdb_replication_lag_bytes",
-      "Bytes of the leader's log that a member has not acknowledged, by the mean entry size",
+      "Bytes of the leader's log that a member has not acknowledged, estimated from the mean entry size",
       ["peer"],
     );
     for (const peer of before) this.#lagBytes.forget({ peer });

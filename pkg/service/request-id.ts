@@ -1,7 +1,7 @@
 import { parseRequestId, type RequestId } from "../base/index.js";
 import { ReplicationError } from "../replication/index.js";
 
-/** @throws ReplicationError `INVALID` for a text that is no request id */
+/** @throws ReplicationError `INVALID` if the string is not a valid request id */
 export function toRequestId(text: string | undefined): RequestId | undefined {
   if (text === undefined) return undefined;
   const id = parseRequestId(text);

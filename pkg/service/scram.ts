@@ -4,7 +4,7 @@ const ITERATIONS = 4096;
 const SALT_BYTES = 16;
 const KEY_BYTES = 32;
 
-/** What proves a secret to its owner and back (RFC 5802), without the secret. */
+/** A SCRAM verifier (RFC 5802). It authenticates both sides without containing the secret. */
 export interface ScramKeys {
   readonly storedKey: Buffer;
   readonly serverKey: Buffer;
@@ -13,11 +13,13 @@ export interface ScramKeys {
 const hmac = (key: Uint8Array, text: string) => createHmac("sha256", key).update(text).digest();
 const sha256 = (bytes: Uint8Array) => createHash("sha256").update(bytes).digest();
 
-/** Makes the keys of secrets while their text is at hand. Names that nobody has get salts all the same. */
+/**
+ * Derives SCRAM salts and verifiers. Unknown users get a salt too, which prevents user enumeration.
+ */
 export class ScramSalts {
   readonly #key: Uint8Array;
 
-  /** @param key - random bytes; another one after each start */
+  /** @param key - random bytes, regenerated at each startup */
   constructor(key: Uint8Array) {
     this.#key = key;
   }
@@ -30,7 +32,10 @@ export class ScramSalts {
     return hmac(this.#key, user).subarray(0, SALT_BYTES);
   }
 
-  /** That nothing proves, for names that nobody has; as quick as to look up others. */
+  /**
+   * A mock verifier for an unknown user. No proof matches it, and it costs about as much as a real
+   * lookup.
+   */
   keysOfNobody(user: string): ScramKeys {
     const key = hmac(this.#key, `nobody ${user}`);
     return { storedKey: key, serverKey: key };
@@ -43,7 +48,10 @@ export class ScramSalts {
   }
 }
 
-/** The key that a client proves to have, hashed: the same for each try with one secret. */
+/**
+ * Recovers the ClientKey from a proof and hashes it. The result is the same for every attempt with
+ * one secret.
+ */
 export function provenKey({ storedKey }: ScramKeys, message: string, proof: Buffer): Buffer {
   const signature = hmac(storedKey, message);
   if (proof.length !== signature.length) return Buffer.alloc(0);

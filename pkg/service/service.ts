@@ -27,33 +27,33 @@ import type { HistoryEntry } from "./history.js";
 import type { ServiceLimits } from "./limits.js";
 
 export interface WriteOptions {
-  /** The same id is applied once; 1-128 printable ASCII characters. */
+  /** The idempotency key: 1 to 128 printable ASCII characters. */
   readonly requestId?: string | undefined;
   /**
-   * The id is that of a query, whose operations differ from run to run: repeated under it, they are
-   * the same request all the same.
+   * The request id belongs to a query. A retry counts as the same request even if it produces
+   * different operations.
    */
   readonly isQuery?: boolean | undefined;
   readonly timeoutMs?: number | undefined;
-  /** Acknowledge not before it is at least there; see `WriteOptions` of the replicator. */
+  /** Minimum durability before acknowledgement. See the replicator's `WriteOptions`. */
   readonly durability?: Durability | undefined;
-  /** Ends the waiting, never the write. */
+  /** Aborts the wait, but not the write. */
   readonly signal?: AbortSignal | undefined;
 }
 
 export type RowWriteOptions = Pick<WriteOptions, "timeoutMs" | "signal">;
 
 export interface WriteAnswer {
-  /** One for each operation, in order. */
+  /** One result per operation, in order. */
   readonly results: readonly OperationResult[];
   readonly receipt: Receipt;
   readonly bookmark: string;
 }
 
 export interface ReadOptions {
-  /** The service's own level if missing. */
+  /** Defaults to the service's read level. */
   readonly level?: ReadLevel | undefined;
-  /** A bookmark: the answer is at or after it. */
+  /** A bookmark. The read is served at or after its position. */
   readonly after?: string | undefined;
   readonly maxLagEntries?: number | undefined;
   readonly timeoutMs?: number | undefined;
@@ -62,20 +62,22 @@ export interface ReadOptions {
 
 export interface ReadAnswer<T> {
   readonly value: T;
-  /** Hand it to a later read, on any node, and that read sees at least this much. */
+  /** Pass it to a later read on any node for monotonic reads. */
   readonly bookmark: string;
 }
 
 export interface ChangesRequest {
-  /** A change, a bookmark's position, or an index, which only stores that were never restored take. */
+  /**
+   * The position to resume after. A plain index is accepted only if the store was never restored.
+   */
   readonly after: LogIndex | Position;
   readonly follow: boolean;
   readonly signal: AbortSignal;
 }
 
 /**
- * What a listener of `onEvent` is told: the node's events, its lag when that has changed, and
- * conflicts between regions as they come up here; of very many at once only the latest.
+ * An event for `onEvent` listeners: a replicator event, a change in lag, or a newly detected
+ * conflict between regions. Of a large burst of conflicts, only the latest are reported.
  */
 export type ServiceEvent =
   | ReplicatorEvent
@@ -83,7 +85,7 @@ export type ServiceEvent =
       readonly kind: "conflict";
       readonly conflict: ConflictNotice["kind"];
       readonly id: string;
-      /** `n:` or `e:` and the id of the thing. */
+      /** `n:` or `e:`, followed by the entity id. */
       readonly key: string;
       readonly field: string;
       readonly at: number;
@@ -95,43 +97,46 @@ export type ServiceEvent =
       readonly at: number;
     };
 
-/** What a comparison of all replicas found; says more than is named here. */
+/** The result of comparing all replicas. It has further, mode-specific fields. */
 export interface ReplicasReport {
   readonly [name: string]: JsonValue;
   readonly equal: boolean;
 }
 
-/** The running digest against one computed afresh from every row, and the replicas' against each other. */
+/**
+ * The result of comparing the incremental digest with a recomputed one, and the replicas with each
+ * other.
+ */
 export interface VerifyReport {
-  /** Both are equal. */
+  /** True if both comparisons matched. */
   readonly equal: boolean;
-  /** `unknown`: the rows here are right, but the replicas could not all be compared. */
+  /** `unknown` if the local rows are valid but not all replicas could be compared. */
   readonly result: "equal" | "different" | "unknown";
   readonly position: Position;
   readonly shards: number;
-  /** Numbers of the shards whose rows here are not what was applied. */
+  /** The shards whose local rows do not match the incremental digest. */
   readonly differing: readonly number[];
-  /** Missing where there is one replica. */
+  /** Absent on a standalone node. */
   readonly replicas?: ReplicasReport;
 }
 
-/** The comparison that runs now, or what the last one came to. */
+/** The progress of the running verification, or the result of the last one. */
 export type VerificationState =
   | {
       readonly running: true;
       readonly startedAt: number;
-      /** Nodes and edges read so far, and how many there are; 0 while other replicas are compared. */
+      /** Nodes and edges read so far, out of `of`. 0 while the replicas are being compared. */
       readonly read: number;
       readonly of: number;
     }
   | {
       readonly running: false;
-      /** Missing: there was none since the start. */
+      /** Absent if no verification has run since startup. */
       readonly report?: VerifyReport | undefined;
       readonly error?: string | undefined;
     };
 
-/** Operator actions that only some modes have. */
+/** Admin commands. Which ones are available depends on the replication mode. */
 const ADMIN_ACTIONS = [
   "promote",
   "switch over",
@@ -168,9 +173,9 @@ export type AdminActions = {
 };
 
 /**
- * What clients may ask of a node, the same on every front end. Calls may overlap. All errors are
- * `ReplicationError`; besides those a method names, any may throw `OVERLOADED` (too much under way)
- * and `SHUTTING_DOWN`.
+ * The operations of a node, shared by all front ends. Calls may be concurrent. All errors are
+ * `ReplicationError`s, and any method may throw `OVERLOADED` or `SHUTTING_DOWN` in addition to the
+ * codes it lists.
  */
 export interface Service {
   readonly admission: Admission;
@@ -179,22 +184,25 @@ export interface Service {
   readonly nodeId: string;
 
   /**
-   * Validates the operations and replicates them as one command: all take effect, or none.
-   * @param operations - as a client sent them; not read after the call returns its promise
-   * @throws ReplicationError `INVALID` naming the field; what `Replicator.apply` throws; and the
-   * state's own refusals: `NOT_FOUND`, `CONFLICT`, `VERSION_MISMATCH`
+   * Validates the operations and replicates them as one atomic command.
+   * @param operations - unvalidated client input; not read after the call returns its promise
+   * @throws ReplicationError `INVALID`, naming the field; the errors of `Replicator.apply`; and the
+   * state machine's rejections: `NOT_FOUND`, `CONFLICT`, `VERSION_MISMATCH`
    */
   write(operations: unknown, options?: WriteOptions): Promise<WriteAnswer>;
 
   /**
-   * Changes rows of SQL tables, all or none. The steps are made by whoever knows the tables: they are
-   * not for clients.
-   * @throws ReplicationError `INVALID` below the format level that has tables; `VERSION_MISMATCH` when
-   * a row is not as a step says; what `Replicator.apply` throws
+   * Atomically changes rows of SQL tables. The command must come from the SQL layer, never directly
+   * from a client.
+   * @throws ReplicationError `INVALID` below the format level that supports tables;
+   * `VERSION_MISMATCH` if a row fails validation; the errors of `Replicator.apply`
    */
   writeRows(command: RowCommand, options?: RowWriteOptions): Promise<Receipt>;
 
-  /** Whether the format level in force allows it; `nornicctl upgrade finish` raises the level. */
+  /**
+   * Whether the current format level allows the feature. `nornicctl upgrade finish` raises the
+   * level.
+   */
   allows(feature: LevelFeature): Promise<boolean>;
 
   getNode(id: string, options?: ReadOptions): Promise<ReadAnswer<GraphNode | undefined>>;
@@ -207,39 +215,45 @@ export interface Service {
   ): Promise<ReadAnswer<readonly { readonly label: string; readonly property: string }[]>>;
 
   /**
-   * Opens the stream of changes, in batches, each change once and in order. To resume, ask again
-   * after the last one received.
-   * @throws ReplicationError `COMPACTED` when changes after that are no longer kept, or it is of another history
+   * Opens a change stream, which yields batches in order and without duplicates. To resume, pass
+   * the last change received as `after`.
+   * @throws ReplicationError `COMPACTED` if later changes are no longer retained, or the position
+   * belongs to another history
    */
   changes(request: ChangesRequest): Promise<AsyncIterable<readonly Change[]>>;
-  /** @returns how to stop listening */
+  /** @returns a function that unsubscribes */
   onEvent(listener: (event: ServiceEvent) => void): () => void;
 
   health(): Promise<Health>;
-  /** The leader's picture, which knows all members; this node's own while the leader is silent. */
+  /**
+   * The leader's health report, which covers all members. Falls back to this node's if the leader
+   * does not respond.
+   */
   clusterHealth(): Promise<Health>;
   checks(names?: readonly CheckName[]): Promise<readonly CheckResult[]>;
-  /** Brings the gauges up to date; call before metrics are read. */
+  /** Updates the gauges. Call before each scrape. */
   refreshMetrics(): Promise<void>;
 
-  /** Since the start. */
+  /** Recent events since startup, oldest first. */
   history(): readonly HistoryEntry[];
-  /** Role changes of this node, also those before its start, oldest first. */
+  /** Role changes of this node, oldest first, including those before the last restart. */
   failovers(): Promise<JsonValue>;
-  /** Last entry applied here, and the last one that a power cut cannot take from the storage. */
+  /** The last entry applied to storage, and the last one that is durable there. */
   walPosition(): Promise<{ readonly applied: Position; readonly durable: Position }>;
   /**
-   * Who asks while a comparison runs gets its report. Replicas that nobody can have compared now count as not equal, with the reason.
-   * @throws ReplicationError `CONFLICT` when the storage cannot, or writes never paused
+   * Verifies the data. Concurrent callers share one run. Replicas that cannot be compared count as
+   * not equal, and the report gives the reason.
+   * @throws ReplicationError `CONFLICT` if the storage cannot recompute its digest, or if writes
+   * interrupted every attempt
    */
   verify(): Promise<VerifyReport>;
-  /** How far the comparison is that runs now, or what the last one came to. */
+  /** The progress of the running verification, or the result of the last one. */
   verification(): Promise<VerificationState>;
-  /** A consistent copy of everything; the caller closes it. */
+  /** Opens a consistent snapshot. The caller must close it. */
   snapshot(): Promise<SnapshotReader>;
-  /** @throws ReplicationError `CONFLICT` when this mode has no such action */
+  /** @throws ReplicationError `CONFLICT` if the replication mode does not support the command */
   administer(action: AdminAction, args: { readonly [name: string]: JsonValue }): Promise<JsonValue>;
 
-  /** Refuses what is new and ends streams; what is under way goes on. Idempotent. */
+  /** Refuses new requests and ends streams. Requests in flight continue. Idempotent. */
   close(): void;
 }

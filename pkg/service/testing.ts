@@ -24,14 +24,15 @@ import type { ServiceStorage } from "./service-storage.js";
 const STAMP = "2026-01-01T00:00:00Z";
 
 /**
- * For tests of the service and the front ends: applies each command at once to a memory storage,
- * as a node of one does, with no log. `hold` keeps writes waiting; `picture` and `refuse` may be set.
+ * A fake replicator for tests of the service and the front ends. It applies each command directly
+ * to memory storage, with no log. Tests can block writes with `hold`, inject errors and override
+ * the health report.
  */
 export class DirectReplicator implements Replicator {
   readonly storage: MemoryStorage;
-  /** What `health` answers beside its own figures. */
+  /** Overrides fields of the `health` report. */
   picture: Partial<Health> = {};
-  /** The next writes are refused with this. */
+  /** While set, writes fail with this error. */
   refuse: ReplicationError | undefined;
   readonly #listeners = new Set<(event: ReplicatorEvent) => void>();
   readonly #term = toTerm(1);
@@ -41,7 +42,7 @@ export class DirectReplicator implements Replicator {
 
   readonly #machine: StateMachine;
 
-  /** @param machine - takes the commands in place of the memory storage */
+  /** @param machine - applies the commands instead of the memory storage */
   constructor(options?: MemoryStorageOptions, machine?: StateMachine) {
     this.storage = createMemoryStorage(options);
     this.#machine = machine ?? this.storage;
@@ -49,7 +50,7 @@ export class DirectReplicator implements Replicator {
 
   async start(): Promise<void> {}
 
-  /** Writes wait for the returned function to be called. */
+  /** Blocks writes until the returned function is called. */
   hold(): () => void {
     let release = () => {};
     this.#held = new Promise((resolve) => {
@@ -127,7 +128,7 @@ export class DirectReplicator implements Replicator {
     return this.shutdown();
   }
 
-  /** The first write of a new node raises the format level, too. */
+  /** The first write on a new node also raises the format level. */
   async #entry(index: LogIndex, payload: Uint8Array): Promise<Entry> {
     const facts = await this.#machine.format?.();
     if (facts === undefined || facts.level === facts.newest) {
@@ -158,7 +159,7 @@ export class DirectReplicator implements Replicator {
 
 function unlessAborted(held: Promise<void>, signal?: AbortSignal): Promise<void> {
   return new Promise((resolve, reject) => {
-    const abort = () => reject(new ReplicationError("COMMIT_UNKNOWN", "the waiting was ended"));
+    const abort = () => reject(new ReplicationError("COMMIT_UNKNOWN", "the wait was aborted"));
     if (signal?.aborted) abort();
     signal?.addEventListener("abort", abort, { once: true });
     held.then(resolve, reject);
@@ -166,8 +167,8 @@ function unlessAborted(held: Promise<void>, signal?: AbortSignal): Promise<void>
 }
 
 /**
- * A service over a direct replicator, for tests; any part may be given.
- * @param machine - a storage to use in place of the memory storage
+ * Creates a service on a `DirectReplicator`, for tests. Any dependency may be overridden.
+ * @param machine - a storage to use instead of the memory storage
  */
 export function createTestService(
   parts: Pick<ServiceParts, "clock" | "timers"> & Partial<ServiceParts>,

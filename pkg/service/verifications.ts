@@ -1,7 +1,7 @@
 import type { Clock } from "../runtime/index.js";
 import type { VerificationState, VerifyReport } from "./service.js";
 
-/** Everything is read once, however many ask for it at one time. */
+/** Runs one verification at a time. Concurrent callers share its result. */
 export class Verifications {
   readonly #clock: Clock;
   readonly #run: (read: Int32Array) => Promise<VerifyReport>;
@@ -11,8 +11,8 @@ export class Verifications {
   #last: VerificationState = { running: false };
 
   /**
-   * @param run - counts what it has read
-   * @param count - how much there is to read
+   * @param run - performs the verification and reports progress in `read`
+   * @param count - returns the total number of entities to read
    */
   constructor(
     clock: Clock,

@@ -2,7 +2,7 @@ import { parseDurationMs } from "../base/index.js";
 import { ReplicationError } from "../replication/index.js";
 
 /**
- * Reads how long a caller would wait.
+ * Parses a timeout such as `250ms`.
  * @returns milliseconds, above 0 and at most `maxMs`
  * @throws ReplicationError `INVALID`, naming `field`
  */
@@ -12,7 +12,7 @@ export function toWaitMs(text: string, options: { field: string; maxMs: number }
   if (ms !== undefined && ms > 0 && ms <= maxMs) return ms;
   throw new ReplicationError(
     "INVALID",
-    `${field}: a duration above 0 and up to ${maxMs / 1_000} s is needed`,
-    { field, hint: "write it with its unit, such as 250ms, 1.5s or 1m" },
+    `${field}: must be a duration above 0 and at most ${maxMs / 1_000} s`,
+    { field, hint: "include the unit, as in 250ms, 1.5s or 1m" },
   );
 }

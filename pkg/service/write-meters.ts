@@ -8,8 +8,8 @@ const OUTCOMES = ["applied", "replayed", "refused", "unknown"] as const;
 type WriteOutcome = (typeof OUTCOMES)[number];
 
 /**
- * How writes end and how long they take, from the call to the answer. Ends are counted in plain
- * numbers and reach the counter when `publish` is called, which is before each scrape.
+ * Write outcomes and latency. Outcomes accumulate in plain numbers, and `publish` adds them to the
+ * counter before each scrape.
  */
 export class WriteMeters {
   readonly #clock: Clock;
@@ -24,12 +24,12 @@ export class WriteMeters {
 
   constructor(metrics: Metrics, clock: Clock) {
     this.#clock = clock;
-    this.#total = metrics.counter("nornicdb_proposals_total", "Writes that ended, and how", [
+    this.#total = metrics.counter("nornicdb_proposals_total", "Completed writes by outcome", [
       "outcome",
     ]);
     this.#seconds = metrics.histogram(
       "nornicdb_commit_duration_seconds",
-      "From the call of a write to its acknowledgement",
+      "Write latency from request to acknowledgement",
       BUCKETS_SECONDS,
     );
     this.publish();

@@ -6,7 +6,9 @@ const REGIONS = "multi_region";
 const CLUSTER = `raft or ${REGIONS}`;
 const SEVERAL_NODES = `${PAIR}, ${CLUSTER}`;
 
-/** The mode that each action needs; every node has the others. */
+/**
+ * The replication mode that each admin command requires. Commands not listed work in every mode.
+ */
 const MODES: Readonly<Partial<Record<AdminAction, string>>> = {
   promote: PAIR,
   "switch over": PAIR,
@@ -32,18 +34,21 @@ const MODES: Readonly<Partial<Record<AdminAction, string>>> = {
   "resolve conflict": REGIONS,
 };
 
-/** Of an action that this node's mode does not have: which mode does, and what does the same here. */
+/**
+ * Builds the error for an admin command that this mode does not support. It names the required mode
+ * and any equivalent command.
+ */
 export function wrongMode(action: AdminAction, mode: string): ReplicationError {
   const needed = MODES[action];
   const message =
     needed === undefined
-      ? `mode ${mode} has no "${action}"`
+      ? `mode ${mode} does not support "${action}"`
       : `"${action}" needs mode ${needed}; this node runs ${mode}`;
   const movesRole = action === "promote" || action === "switch over";
   const isCluster = mode === "raft" || mode === REGIONS;
   const hint =
     movesRole && isCluster
       ? "to move leadership: nornicctl transfer-leader"
-      : "nornicctl status shows a node's mode; --endpoint names another node";
+      : "nornicctl status shows a node's mode; --endpoint selects another node";
   return new ReplicationError("CONFLICT", message, { hint });
 }
