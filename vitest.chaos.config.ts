@@ -1,10 +1,11 @@
 import { defineConfig } from "vitest/config";
 
-/** The long lane: real processes, killed; real file systems, cut off. `npm run chaos`. */
+/** `npm run chaos`: kills, partitions and disk faults against real processes, one file at a time. */
 export default defineConfig({
   test: {
     name: "chaos",
     include: ["test/chaos/**/*.test.ts"],
+    reporters: ["default", "./tools/summary-reporter.mjs"],
     testTimeout: 3_600_000,
     hookTimeout: 120_000,
     fileParallelism: false,

@@ -1,34 +1,45 @@
 import { defineConfig } from "vitest/config";
 
-/** For what hangs, not for what is slow: on a busy machine seconds become minutes. */
-const PATIENT = { testTimeout: 300_000, hookTimeout: 300_000 };
+/** Detects hangs only: on a loaded machine a test can take many times longer than usual. */
+const TIMEOUTS = { testTimeout: 300_000, hookTimeout: 300_000 };
 
-/** What is built runs as it is: to transform it again takes longer than the tests. */
+/** Bundles are loaded natively, because transforming them again takes longer than the tests. */
 const BUILT = { server: { deps: { external: [/\/dist\//] } } };
 
+/**
+ * Files share a worker process and its module cache. Starting a process and importing the sources
+ * for every file costs more than most files take to run. These tests must restore global state.
+ */
+const SHARED_WORKERS = { isolate: false, restoreMocks: true, unstubEnvs: true };
+
 const lane = (name: string, include: string[], extra: Record<string, unknown> = {}) => ({
-  test: { name, include, environment: "node", ...PATIENT, ...BUILT, ...extra },
+  test: { name, include, environment: "node", ...TIMEOUTS, ...BUILT, ...extra },
 });
 
-const units = lane("unit", ["pkg/**/*.test.ts", "cmd/**/*.test.ts", "tools/**/*.test.ts"]);
-const contracts = lane("contract", ["test/contract/**/*.test.ts"]);
+const units = lane(
+  "unit",
+  ["pkg/**/*.test.ts", "cmd/**/*.test.ts", "tools/**/*.test.ts"],
+  SHARED_WORKERS,
+);
+const contracts = lane("contract", ["test/contract/**/*.test.ts"], SHARED_WORKERS);
 const scenarios = lane("scenario", ["test/scenario/**/*.test.ts"]);
-const simulations = lane("simulation", [
-  "test/simulation/**/*.test.ts",
-  "test/support/**/*.test.ts",
-]);
+const simulations = lane(
+  "simulation",
+  ["test/simulation/**/*.test.ts", "test/support/**/*.test.ts"],
+  SHARED_WORKERS,
+);
 const processes = (include: string[], exclude: string[] = []) =>
   lane("process", include, { exclude });
 
-/** One server, its threads and its command line: what needs no cluster. */
+/** Integration tests that need no cluster. */
 const ONE_NODE = ["docs", "monitoring", "nornicctl", "server", "storage-worker", "wiring"].map(
   (name) => `test/integration/${name}.test.ts`,
 );
 const PROCESSES = ["test/{integration,compat}/**/*.test.ts"];
 
 /**
- * `npm test` is the quick lane; `npm run test:slow` has what that leaves out, and all runs of the
- * simulations, of which the quick lane takes a part. Without `LANE` there is everything.
+ * `npm test` runs the quick lane, with an eighth of the simulation seeds. `npm run test:slow` runs
+ * the remaining files and all seeds. Without `LANE`, everything runs.
  */
 const LANES = {
   quick: [units, contracts, simulations, processes(ONE_NODE)],
@@ -38,8 +49,9 @@ const LANES = {
 
 export default defineConfig({
   test: {
-    // Unasked, vitest leaves one core to itself: on two cores that is one file at a time.
+    // By default vitest leaves one core unused, which halves the throughput on two cores.
     maxWorkers: "100%",
+    reporters: ["default", "./tools/summary-reporter.mjs"],
     projects: LANES[(process.env.LANE ?? "all") as keyof typeof LANES],
     coverage: {
       provider: "v8",

@@ -25,6 +25,8 @@ const SIMULATIONS = {
   isBeside: true,
 };
 
+const REPORTERS = ["default", "json", "./tools/summary-reporter.mjs"];
+
 /** @param root - of the checkout @returns the exit code */
 export async function check(root) {
   const results = mkdtempSync(path.join(os.tmpdir(), "nornic-check-"));
@@ -45,7 +47,7 @@ async function runStep({ name, command, flags, isBeside }, { root, results }) {
   const startMs = performance.now();
   const file = path.join(results, name.replaceAll(" ", "-"));
   const report = `${file}.json`;
-  const reporters = ["--reporter=default", "--reporter=json", `--outputFile=${report}`];
+  const reporters = [...REPORTERS.map((name) => `--reporter=${name}`), `--outputFile=${report}`];
   const [program, args] = npmCommand([
     ...command.split(" "),
     ...(flags ? ["--", ...flags, ...reporters] : []),

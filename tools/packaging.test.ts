@@ -80,8 +80,8 @@ it("reports links and hints whose target is not packaged", async () => {
 
 it("counts passed, failed and skipped tests of a vitest run", async () => {
   write({
-    "a.test.js": `it("a", () => {}); it("b", () => { throw 1; }); it.runIf(false)("c", () => {});
-      it("d", (context) => context.skip()); describe.runIf(false)("e", () => { it("f", () => {}); });`,
+    "a.test.js": `it("a", () => {}); it("b", () => { throw 1; }); it("c", { skip: true }, () => {});
+      it("d", (context) => context.skip()); describe("e", { skip: true }, () => { it("f", () => {}); });`,
   });
   const vitest = (await tool("programs")).toolScript(ROOT, "vitest");
   const args = [vitest, "run", "--globals", "--reporter=json"];

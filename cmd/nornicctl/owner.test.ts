@@ -2,11 +2,12 @@ import { chownSync, lstatSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } f
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it } from "vitest";
+import { requires } from "../../test/harness/prerequisites.js";
 import { giveToOwner } from "./owner.js";
 
 const NOBODY = 65_534;
 
-it.runIf(process.getuid?.() === 0)("NC-53 what root made in a node's folder is its owner's", () => {
+it("NC-53 what root made in a node's folder is its owner's", requires("root"), () => {
   const dataDir = mkdtempSync(join(tmpdir(), "owner-"));
   const replicationDir = join(dataDir, "replication");
   mkdirSync(replicationDir);

@@ -34,3 +34,11 @@ export async function isFree(port: number): Promise<boolean> {
   await new Promise((done) => (server === undefined ? done(undefined) : server.close(done)));
   return server !== undefined;
 }
+
+export const loopback = (port: number): string => `127.0.0.1:${port}`;
+
+/** A free loopback address for each id. */
+export async function loopbackAddresses(ids: readonly string[]): Promise<Map<string, string>> {
+  const ports = await freePorts(ids.length);
+  return new Map(ids.map((id, at) => [id, loopback(ports[at] as number)]));
+}

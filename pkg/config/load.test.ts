@@ -105,18 +105,19 @@ describe.each(SETTING_NAMES.map((name) => ({ name })))("$name", ({ name }) => {
   const env = environmentName(name);
   const { good, bad } = examplesOf(name);
 
-  it("CF-1 takes its default, then file, environment, flag and option, the later the stronger", () => {
-    if (SWITCHES.includes(name)) return;
-    const setting = settingOf(name);
-    const preset = setting.default === null ? null : parsed(name, setting.default);
-    if (!Object.values(TLS_FILES).flat().includes(name)) expect(read(name, {})).toEqual(preset);
-    const [one, two] = good;
-    const file = yamlOf(name, one);
-    expect(read(name, { file })).toEqual(parsed(name, one));
-    expect(read(name, { file, env: { [env]: two } })).toEqual(parsed(name, two));
-    const overrides = { [name]: one };
-    expect(read(name, { file, env: { [env]: two }, overrides })).toEqual(parsed(name, one));
-  });
+  if (!SWITCHES.includes(name)) {
+    it("CF-1 takes its default, then file, environment, flag and option, the later the stronger", () => {
+      const setting = settingOf(name);
+      const preset = setting.default === null ? null : parsed(name, setting.default);
+      if (!Object.values(TLS_FILES).flat().includes(name)) expect(read(name, {})).toEqual(preset);
+      const [one, two] = good;
+      const file = yamlOf(name, one);
+      expect(read(name, { file })).toEqual(parsed(name, one));
+      expect(read(name, { file, env: { [env]: two } })).toEqual(parsed(name, two));
+      const overrides = { [name]: one };
+      expect(read(name, { file, env: { [env]: two }, overrides })).toEqual(parsed(name, one));
+    });
+  }
 
   it("CF-2 refuses what it does not understand, naming the variable (FC-159)", () => {
     for (const text of bad) {

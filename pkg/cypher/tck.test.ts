@@ -1,9 +1,6 @@
 import { describe, expect, it } from "vitest";
-import {
-  readScenarios,
-  runScenario,
-  TCK_DIRECTORY,
-} from "../../test/support/cypher/tck-scenarios.js";
+import { requires } from "../../test/harness/prerequisites.js";
+import { readScenarios, runScenario } from "../../test/support/cypher/tck-scenarios.js";
 
 /** Rises with the engine and never falls. */
 const PASSING_MIN = 3_897;
@@ -11,14 +8,9 @@ const PASSING_MIN = 3_897;
 /** Scenarios that fail, by the beginning of their name, each with the reason. */
 const KNOWN_FAILURES: ReadonlyMap<string, string> = new Map([]);
 
-const scenarios = readScenarios();
-
-describe("openCypher's conformance scenarios", () => {
+describe("openCypher's conformance scenarios", requires("tck"), () => {
   it("as many pass as ever did, and who fails is known", async () => {
-    if (scenarios.length === 0) {
-      console.warn(`No conformance scenarios in ${TCK_DIRECTORY}: TCK_DIR names another folder.`);
-      return;
-    }
+    const scenarios = readScenarios();
     const failures: { readonly name: string; readonly reason: string }[] = [];
     for (const scenario of scenarios) {
       const reason = await runScenario(scenario);

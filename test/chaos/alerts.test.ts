@@ -10,21 +10,22 @@ import { freePorts } from "../../cmd/testing/free-ports.js";
 import { ask } from "../harness/ask.js";
 import { makeAuthority } from "../harness/certificates.js";
 import { type NornicdOptions, startNornicd } from "../harness/nornicd.js";
+import { requires } from "../harness/prerequisites.js";
 import { RegionsCluster } from "../harness/regions-cluster.js";
 import { makeStore } from "../harness/rotten.js";
 import { memoryVolume } from "../harness/volumes.js";
 import { Clients } from "./support/clients.js";
 import { HaPair } from "./support/ha-pair.js";
-import { hasPrometheus, Prometheus } from "./support/prometheus.js";
+import { Prometheus } from "./support/prometheus.js";
 import { RaftCluster, type RaftNode } from "./support/raft-cluster.js";
 
 const MINUTES = Number(process.env.CHAOS_MINUTES ?? 10);
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
 
-const missing = hasPrometheus ? "" : " (skipped: Prometheus is not installed here)";
+const OPTIONS = requires("prometheus", "promtool", "strace", "namespaces");
 
-describe.skipIf(!hasPrometheus)(`the alerts of examples/monitoring${missing}`, () => {
+describe("the alerts of examples/monitoring", OPTIONS, () => {
   let folder: string;
   let prometheus: Prometheus;
   const ends: (() => unknown)[] = [];

@@ -7,42 +7,44 @@ import { silentLogger } from "../../pkg/runtime/index.js";
 import { systemClock, systemTimers } from "../../pkg/runtime/node/index.js";
 import { Authenticator } from "../../pkg/service/index.js";
 import { ROOT } from "../harness/nornicd.js";
-import { readScenarios, runScenario, TCK_DIRECTORY } from "../support/cypher/tck-scenarios.js";
+import { requires } from "../harness/prerequisites.js";
+import { readScenarios, runScenario } from "../support/cypher/tck-scenarios.js";
 import { openQueryRoom } from "../support/query-room.js";
 import { graphOf } from "./support/driver-graph.js";
 
 type Testing = typeof import("../../cmd/testing/index.js");
 
-it("openCypher's scenarios pass through Neo4j's driver as they do in process", async () => {
-  const scenarios = readScenarios();
-  if (scenarios.length === 0) {
-    console.warn(`No conformance scenarios in ${TCK_DIRECTORY}: TCK_DIR names another folder.`);
-    return;
-  }
-  const { startTestServer } = (await import(path.join(ROOT, "dist/lib/testing.js"))) as Testing;
-  const server = await startTestServer();
-  const driver = neo4j.driver(server.bolt);
-  const closing = [() => driver.close(), () => server.close()];
-  const failures: string[] = [];
-  let passing = 0;
-  try {
-    for (const scenario of scenarios) {
-      const inProcess = await runScenario(scenario);
-      const reason = await runScenario(scenario, async (procedures) => {
-        if (procedures.length === 0) return graphOf(driver);
-        const other = await serveWith(procedures);
-        closing.unshift(other.close);
-        return graphOf(other.driver);
-      });
-      if (reason === undefined) passing += 1;
-      else if (inProcess === undefined) failures.push(`${scenario.name}: ${reason}`);
+it(
+  "openCypher's scenarios pass through Neo4j's driver as they do in process",
+  requires("tck"),
+  async () => {
+    const scenarios = readScenarios();
+    const { startTestServer } = (await import(path.join(ROOT, "dist/lib/testing.js"))) as Testing;
+    const server = await startTestServer();
+    const driver = neo4j.driver(server.bolt);
+    const closing = [() => driver.close(), () => server.close()];
+    const failures: string[] = [];
+    let passing = 0;
+    try {
+      for (const scenario of scenarios) {
+        const inProcess = await runScenario(scenario);
+        const reason = await runScenario(scenario, async (procedures) => {
+          if (procedures.length === 0) return graphOf(driver);
+          const other = await serveWith(procedures);
+          closing.unshift(other.close);
+          return graphOf(other.driver);
+        });
+        if (reason === undefined) passing += 1;
+        else if (inProcess === undefined) failures.push(`${scenario.name}: ${reason}`);
+      }
+    } finally {
+      for (const close of closing) await close();
     }
-  } finally {
-    for (const close of closing) await close();
-  }
-  console.info(`${passing} of ${scenarios.length} scenarios pass through the driver`);
-  expect(failures).toEqual([]);
-});
+    console.info(`${passing} of ${scenarios.length} scenarios pass through the driver`);
+    expect(failures).toEqual([]);
+    expect(passing).toBeGreaterThan(0);
+  },
+);
 
 /** A released server has no procedures of its users: the same parts, with those of the scenario. */
 async function serveWith(procedures: readonly Procedure[]) {

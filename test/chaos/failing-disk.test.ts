@@ -5,6 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, it } from "vitest";
 import { startNornicd } from "../harness/nornicd.js";
 import { checkPairs, PairWriters, verifyDigest } from "../harness/pair-writers.js";
+import { requires } from "../harness/prerequisites.js";
 import { loopVolume, memoryVolume } from "../harness/volumes.js";
 
 const MIB = 1024 * 1024;
@@ -24,7 +25,7 @@ const stateOf = async (url: string) => {
   return health.replication.state;
 };
 
-describe("a disk that is full", () => {
+describe("a disk that is full", requires("namespaces"), () => {
   it.each([0, 16])(
     "refuses writes, answers reads, and recovers with a reserve of %i MiB (FC-036, FC-047)",
     async (reserve) => {
@@ -64,7 +65,7 @@ describe("a disk that is full", () => {
   );
 });
 
-describe("a disk that hangs", () => {
+describe("a disk that hangs", requires("namespaces", "ext4"), () => {
   it("holds up no scrape, which says so and shows what was known", async () => {
     const volume = loopVolume("ext4", 200);
     const server = await startNornicd({ dataDir: path.join(volume.directory, "data") });
@@ -100,7 +101,7 @@ describe("a disk that hangs", () => {
   });
 });
 
-describe("a sync that fails", () => {
+describe("a sync that fails", requires("strace"), () => {
   it("stops the process with a clear message and loses nothing acknowledged (FC-035)", async () => {
     const dataDir = mkdtempSync(path.join(tmpdir(), "nornic-sync-"));
     const first = await startNornicd({ dataDir });

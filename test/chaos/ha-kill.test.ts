@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { Clients } from "./support/clients.js";
 import { finalCheck } from "./support/final-check.js";
-import { canArbitrate, FAST_PAIR, HaPair } from "./support/ha-pair.js";
+import { FAST_PAIR, HaPair, skipWithoutArbiter } from "./support/ha-pair.js";
 import { percentile } from "./support/leader-kills.js";
 import { losePrimaries, lossesText } from "./support/primary-kills.js";
 
@@ -27,10 +27,10 @@ const FROZEN_MS = 2_000;
 const PAD_BYTES = 64 * 1024;
 
 describe("a pair without its primary", () => {
-  it.each(CASES)(
+  it.for(CASES)(
     `${ROUNDS} x kill -9 of the primary, $syncMode, $arbiter, $timings: nothing is lost that was promised, the old one rejoins by itself`,
-    async ({ syncMode, arbiter, timings, environment, p50, p99 }) => {
-      if (!canArbitrate(arbiter)) return;
+    async ({ syncMode, arbiter, timings, environment, p50, p99 }, context) => {
+      skipWithoutArbiter(context, arbiter);
       await using pair = await HaPair.open({ arbiter, syncMode, environment });
       const clients = new Clients({
         clients: CLIENTS,

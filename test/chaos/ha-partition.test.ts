@@ -1,9 +1,10 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { requires } from "../harness/prerequisites.js";
 import { Acknowledgements } from "./support/acknowledgements.js";
 import { Clients } from "./support/clients.js";
 import { finalCheck } from "./support/final-check.js";
-import { canArbitrate, HaPair, type HaPairOptions } from "./support/ha-pair.js";
+import { HaPair, type HaPairOptions } from "./support/ha-pair.js";
 import { sendRead, sendWrite } from "./support/http-calls.js";
 import { NetworkLab } from "./support/network-lab.js";
 import type { RaftNode } from "./support/raft-cluster.js";
@@ -143,9 +144,16 @@ const CUTS: readonly Cut[] = [
   },
 ];
 
-const RUNS = PAIRS.filter(({ arbiter }) => canArbitrate(arbiter));
+for (const pair of PAIRS) {
+  const options = requires(
+    "namespaces",
+    "ip",
+    ...(pair.arbiter === "etcd" ? ["etcd" as const] : []),
+  );
+  describe(`a pair in a broken network: ${pair.name}`, options, () => partitionTests(pair));
+}
 
-describe.each(RUNS)("a pair in a broken network: $name", (pair) => {
+function partitionTests(pair: (typeof PAIRS)[number]): void {
   let lab: NetworkLab;
   let nodes: HaPair;
   let clients: Clients;
@@ -217,16 +225,15 @@ describe.each(RUNS)("a pair in a broken network: $name", (pair) => {
     expect(acknowledgements.problems()).toEqual([]);
   });
 
-  it.runIf(isCertain)("in the end every acknowledged write is on every node", async () => {
-    const check = await finalCheck(nodes, clients);
-    console.log(`${pair.name}: ${acknowledgements.epochs} epochs; ${check.text}`);
-    expect(check.problems).toEqual([]);
-    expect(nodes.leaderships().doubled).toEqual([]);
-  });
-
-  it.skipIf(isCertain)(
-    "in the end what the losing node had acknowledged is set aside",
-    async () => {
+  if (isCertain) {
+    it("in the end every acknowledged write is on every node", async () => {
+      const check = await finalCheck(nodes, clients);
+      console.log(`${pair.name}: ${acknowledgements.epochs} epochs; ${check.text}`);
+      expect(check.problems).toEqual([]);
+      expect(nodes.leaderships().doubled).toEqual([]);
+    });
+  } else {
+    it("in the end what the losing node had acknowledged is set aside", async () => {
       await clients.stop();
       await nodes.converged();
       const salvaged = salvagedOn(nodes.nodes);
@@ -234,9 +241,9 @@ describe.each(RUNS)("a pair in a broken network: $name", (pair) => {
       console.log(`${pair.name}: ${clients.acks} writes, ${lost.length} only in salvage files`);
       expect(lost.length).toBeGreaterThan(0);
       expect(lost.filter((id) => !salvaged.has(id))).toEqual([]);
-    },
-  );
-});
+    });
+  }
+}
 
 /** Undefined: anybody, but not nobody. */
 function expectedOf(writers: Writers, primary: string, standby: string) {

@@ -3,7 +3,7 @@ import { describe, expect, it } from "vitest";
 import { Acknowledgements } from "./support/acknowledgements.js";
 import { Clients } from "./support/clients.js";
 import { finalCheck } from "./support/final-check.js";
-import { canArbitrate, HaPair, type HaPairOptions } from "./support/ha-pair.js";
+import { HaPair, type HaPairOptions, skipWithoutArbiter } from "./support/ha-pair.js";
 import { type ReadReply, sendRead, sendWrite, type WriteReply } from "./support/http-calls.js";
 import type { RaftNode } from "./support/raft-cluster.js";
 import { salvagedOn } from "./support/salvaged.js";
@@ -35,9 +35,10 @@ const PAIRS: readonly Pair[] = [
 ];
 
 describe("a pair whose primary stands still", () => {
-  it.each(PAIRS.filter(({ arbiter }) => canArbitrate(arbiter)))(
+  it.for(PAIRS)(
     `$name: SIGSTOP for longer than the lease, ${ROUNDS} rounds, with requests queued in its sockets`,
-    async (pair) => {
+    async (pair, context) => {
+      skipWithoutArbiter(context, pair.arbiter);
       const environment = { ...TIMING, NORNICDB_CLUSTER_HA_PARTITION_POLICY: pair.policy };
       await using nodes = await HaPair.open({ ...pair, environment });
       const isCertain = pair.policy === "consistency";

@@ -3,10 +3,11 @@ import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import Database from "better-sqlite3";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { requires } from "../harness/prerequisites.js";
 import { memoryVolume } from "../harness/volumes.js";
 import { Clients } from "./support/clients.js";
 import { finalCheck } from "./support/final-check.js";
-import { FAST_PAIR, HaPair, type HaPairOptions } from "./support/ha-pair.js";
+import { FAST_PAIR, HaPair, type HaPairOptions, skipWithoutArbiter } from "./support/ha-pair.js";
 import { killAtAck, promoted, setAside } from "./support/primary-kills.js";
 import type { RaftNode } from "./support/raft-cluster.js";
 
@@ -166,35 +167,39 @@ describe("a standby in trouble while clients write", () => {
     await expectAllIsWell();
   });
 
-  it("whose disk is full catches up when there is room again (FC-047)", async () => {
-    const volume = memoryVolume(192);
-    try {
-      await open({
-        standbyDir: path.join(volume.directory, "data"),
-        environment: { NORNICDB_DISK_RESERVE_BYTES: "0" },
-      });
-      clients.start();
-      await sleep(LOAD_MS);
-      const [primary, standby] = pair.nodes as [RaftNode, RaftNode];
-      const ballast = path.join(volume.directory, "ballast");
-      const room = statfsSync(volume.directory);
-      writeFileSync(ballast, Buffer.alloc(room.bavail * room.bsize - MIB, 1));
-      const before = clients.acks;
-      await sleep(AWAY_MS);
-      const meanwhile = clients.acks - before;
-      rmSync(ballast);
-      const tookMs = await pair.streams(standby);
-      console.log(`disk full: ${meanwhile} writes meanwhile, in sync after ${tookMs} ms`);
-      await writesGoOn();
-      expect(standby.log()).toContain("wal_full");
-      expect(await pair.leader()).toBe(primary);
-      await expectAllIsWell();
-    } finally {
-      await clients?.stop();
-      await pair[Symbol.asyncDispose]();
-      volume.destroy();
-    }
-  });
+  it(
+    "whose disk is full catches up when there is room again (FC-047)",
+    requires("namespaces"),
+    async () => {
+      const volume = memoryVolume(192);
+      try {
+        await open({
+          standbyDir: path.join(volume.directory, "data"),
+          environment: { NORNICDB_DISK_RESERVE_BYTES: "0" },
+        });
+        clients.start();
+        await sleep(LOAD_MS);
+        const [primary, standby] = pair.nodes as [RaftNode, RaftNode];
+        const ballast = path.join(volume.directory, "ballast");
+        const room = statfsSync(volume.directory);
+        writeFileSync(ballast, Buffer.alloc(room.bavail * room.bsize - MIB, 1));
+        const before = clients.acks;
+        await sleep(AWAY_MS);
+        const meanwhile = clients.acks - before;
+        rmSync(ballast);
+        const tookMs = await pair.streams(standby);
+        console.log(`disk full: ${meanwhile} writes meanwhile, in sync after ${tookMs} ms`);
+        await writesGoOn();
+        expect(standby.log()).toContain("wal_full");
+        expect(await pair.leader()).toBe(primary);
+        await expectAllIsWell();
+      } finally {
+        await clients?.stop();
+        await pair[Symbol.asyncDispose]();
+        volume.destroy();
+      }
+    },
+  );
 
   it("with a changed row in its file is found out and repaired", async () => {
     await open({ environment: { NORNICDB_CLUSTER_VERIFY_INTERVAL: "1s" } });
@@ -276,9 +281,10 @@ async function refusesAlone(node: RaftNode): Promise<void> {
 }
 
 describe("an arbiter that is gone", () => {
-  it.each(["witness", "etcd"] as const)(
+  it.for(["witness", "etcd"] as const)(
     "%s: the healthy pair goes on, and finds it again",
-    async (arbiter) => {
+    async (arbiter, context) => {
+      skipWithoutArbiter(context, arbiter);
       await open({ arbiter });
       const term = await pair.term();
       clients.start();

@@ -1,5 +1,6 @@
 import { expect, it } from "vitest";
 import { KINDS, LiveChanges } from "../harness/live-changes.js";
+import { requires } from "../harness/prerequisites.js";
 
 const ROUNDS = Number(process.env.CHAOS_ROUNDS ?? 3);
 /** To each group of nodes that hold the same data. */
@@ -7,6 +8,7 @@ const CLIENTS = Number(process.env.CHAOS_CLIENTS ?? 8);
 
 it.each(KINDS)(
   `$name: ${ROUNDS} x other secrets, authorities, certificates and tokens under ${CLIENTS} clients; no write fails, or waits as long as for a failover`,
+  requires("curl", "openssl"),
   async (kind) => {
     await using changes = new LiveChanges(kind);
     await changes.open(CLIENTS);

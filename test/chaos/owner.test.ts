@@ -3,12 +3,13 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, describe, expect, it } from "vitest";
 import { twoContainersLoop } from "../harness/containers.js";
+import { requires } from "../harness/prerequisites.js";
 
 const ROUNDS = Number(process.env.CHAOS_ROUNDS ?? 100);
 const dataDir = mkdtempSync(path.join(tmpdir(), "nornic-owner-"));
 afterAll(() => rmSync(dataDir, { recursive: true, force: true }));
 
-describe("two containers on one volume", () => {
+describe("two containers on one volume", requires("namespaces"), () => {
   it(`never both serve, over ${ROUNDS} starts and kills, and the log stays whole (FC-041)`, async () => {
     const report = await twoContainersLoop({ dataDir, rounds: ROUNDS, log: console.log });
     expect(report.wrong).toEqual([]);

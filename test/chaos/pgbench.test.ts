@@ -1,7 +1,8 @@
-import { execFile, spawnSync } from "node:child_process";
+import { execFile } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import { expect, it } from "vitest";
+import { requires } from "../harness/prerequisites.js";
 import { RaftCluster } from "./support/raft-cluster.js";
 
 const run = promisify(execFile);
@@ -16,8 +17,6 @@ const RUN_SECONDS = 10;
 const LEADER_MS_MAX = 30_000;
 const VERIFY_MS_MAX = 300_000;
 const ATTEMPTS_MAX = 5;
-
-const hasPgbench = spawnSync("pgbench", ["--version"]).status === 0;
 
 /** What pgbench has reported over all its runs. */
 interface Report {
@@ -97,8 +96,9 @@ async function compare(cluster: RaftCluster): Promise<unknown> {
   }
 }
 
-it.skipIf(!hasPgbench)(
-  `${ROUNDS} x kill -9 of the leader under pgbench: all sums agree (skipped without pgbench)`,
+it(
+  `${ROUNDS} x kill -9 of the leader under pgbench: all sums agree`,
+  requires("pgbench", "psql"),
   async () => {
     const environment = { NORNICDB_SQL_ENABLED: "true" };
     await using cluster = await RaftCluster.start({ nodes: 3, environment });

@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { requires } from "../harness/prerequisites.js";
 import { Clients } from "./support/clients.js";
 import { finalCheck } from "./support/final-check.js";
 import { sendRead, sendWrite } from "./support/http-calls.js";
@@ -85,7 +86,7 @@ const CUTS: readonly Cut[] = [
   },
 ];
 
-describe("raft in a broken network", () => {
+describe("raft in a broken network", requires("namespaces", "ip"), () => {
   let lab: NetworkLab;
   let cluster: RaftCluster;
   let clients: Clients;

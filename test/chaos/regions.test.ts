@@ -1,6 +1,7 @@
 import { createHash } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, it } from "vitest";
+import { requires } from "../harness/prerequisites.js";
 import {
   type LabRegion,
   LabRegions,
@@ -23,7 +24,7 @@ const DOWN_MS = 3_000;
 
 const hash = (value: unknown) => createHash("sha256").update(JSON.stringify(value)).digest("hex");
 
-describe("two regions in a broken network", () => {
+describe("two regions in a broken network", requires("namespaces", "ip"), () => {
   it(`the link is cut for ${CUT_MS / 1000} s while both sides write, also to the same keys, and lose their leaders: ${BACKLOG} entries later both are equal, and no acknowledged write is missing`, async () => {
     await using both = await LabRegions.open();
     const earlier = writersOf(both, false);

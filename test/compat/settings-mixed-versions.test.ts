@@ -5,6 +5,7 @@ import { expect, it, onTestFinished } from "vitest";
 import { ask } from "../harness/ask.js";
 import { clusterEnvironments, type Environment } from "../harness/embedded-cluster.js";
 import { startNornicd } from "../harness/nornicd.js";
+import { requires } from "../harness/prerequisites.js";
 import { buildReleased } from "../harness/released.js";
 import { WAIT } from "../harness/replicators.js";
 
@@ -17,11 +18,11 @@ async function start(environment: Environment, program?: string) {
 
 it.for(["cd62eb7", "12f5ee3"] as const)(
   "write consistency ALL holds on a follower whose leader runs %s",
-  async (release, { skip }) => {
+  requires("history"),
+  async (release) => {
     const folder = mkdtempSync(path.join(tmpdir(), "released-"));
     onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
     const program = await buildReleased(folder, release);
-    skip(program === undefined, "the history does not reach back to the release");
     const [a, b, c] = (await clusterEnvironments("raft")) as [
       Environment,
       Environment,

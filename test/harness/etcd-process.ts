@@ -18,7 +18,6 @@ interface Member {
 
 /** etcd with one member or more, on loopback, with data that outlives its processes. */
 export class EtcdProcess {
-  readonly #program: string;
   readonly #folder = mkdtempSync(path.join(tmpdir(), "etcd-"));
   readonly #members: readonly Member[];
   readonly #tls: TlsOptions | undefined;
@@ -26,12 +25,10 @@ export class EtcdProcess {
   readonly #tokens: string = "simple";
 
   private constructor(
-    program: string,
     members: readonly Member[],
     tls: TlsOptions | undefined,
     tokens: "simple" | "jwt",
   ) {
-    this.#program = program;
     if (tokens === "jwt") {
       const { privateKey } = generateKeyPairSync("rsa", { modulusLength: 2048 });
       this.#tokens = `jwt,priv-key=${this.#file("tokens")},sign-method=RS256,ttl=10m`;
@@ -47,7 +44,6 @@ export class EtcdProcess {
 
   /** With `tls` clients come over https and show a certificate of its authority. */
   static async start(
-    program: string,
     members = 1,
     tls?: TlsOptions,
     tokens: "simple" | "jwt" = "simple",
@@ -59,7 +55,7 @@ export class EtcdProcess {
       peerPort: ports[2 * n + 1] as number,
       process: undefined,
     }));
-    const etcd = new EtcdProcess(program, made, tls, tokens);
+    const etcd = new EtcdProcess(made, tls, tokens);
     await etcd.startAll();
     return etcd;
   }
@@ -103,7 +99,7 @@ export class EtcdProcess {
     };
     const args = Object.entries(flags).flatMap(([flag, value]) => [`--${flag}`, value]);
     if (this.#tls !== undefined) args.push("--client-cert-auth");
-    member.process = spawn(this.#program, args, { stdio: "ignore" });
+    member.process = spawn("etcd", args, { stdio: "ignore" });
   }
 
   /** Some member answers a linearizable read. */

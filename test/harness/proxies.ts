@@ -1,4 +1,4 @@
-import { type ChildProcess, spawn, spawnSync } from "node:child_process";
+import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { chmodSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
@@ -13,14 +13,7 @@ const PROXIES = {
 } as const;
 export type ProxyName = keyof typeof PROXIES;
 
-/** @returns those that are installed, after a line about each that is not */
-export function installedProxies(): readonly ProxyName[] {
-  return (Object.keys(PROXIES) as ProxyName[]).filter((name) => {
-    if (spawnSync(name, ["-v"]).status === 0) return true;
-    process.stderr.write(`${name} is not installed: the tests that use it are skipped\n`);
-    return false;
-  });
-}
+export const PROXY_NAMES = Object.keys(PROXIES) as readonly ProxyName[];
 
 export interface RunningProxy {
   readonly url: string;

@@ -8,17 +8,14 @@ import { ROOT } from "./nornicd.js";
 type Release = "cd62eb7" | "12f5ee3";
 
 /**
- * The released server, made from the history of this checkout with the packages installed here.
- * @param folder - where its files go
- * @returns its main file; undefined where the history does not reach back, as in a shallow clone
+ * Builds a release from the git history, against the packages installed in this checkout.
+ * Callers declare `requires("history")`.
+ * @returns the path of its `nornicd` entry point
  */
-export async function buildReleased(
-  folder: string,
-  release: Release = "cd62eb7",
-): Promise<string | undefined> {
+export async function buildReleased(folder: string, release: Release = "cd62eb7"): Promise<string> {
   const args = ["-C", ROOT, "archive", release, "pkg", "cmd", "package.json"];
   const archive = spawnSync("git", args, { maxBuffer: 256 * 1024 * 1024 });
-  if (archive.status !== 0) return undefined;
+  if (archive.status !== 0) throw new Error(`git archive: ${archive.stderr}`);
   mkdirSync(folder, { recursive: true });
   const unpacked = spawnSync("tar", ["-x", "-C", folder], { input: archive.stdout });
   if (unpacked.status !== 0) throw new Error(`tar: ${unpacked.stderr}`);

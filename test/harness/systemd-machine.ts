@@ -7,14 +7,6 @@ import { promisify } from "node:util";
 import { ROOT } from "./nornicd.js";
 import { until } from "./raft-cluster.js";
 
-/** What keeps this machine from running another systemd; empty if nothing does. */
-export function missingForSystemd(): string {
-  if (process.getuid?.() !== 0) return "needs root";
-  if (spawnSync("systemctl", ["--version"]).error) return "needs systemd";
-  const hasGroups = /^\S+ \S+ cgroup2 /m.test(readFileSync("/proc/mounts", "utf8"));
-  return hasGroups ? "" : "needs cgroup2";
-}
-
 /** `$1` is a folder for what the machine changes, `$2` the checkout, `$3` Node.js. */
 const BOOT = `
 groups=$(awk '$3 == "cgroup2" {print $2; exit}' /proc/mounts)/$(basename "$1")

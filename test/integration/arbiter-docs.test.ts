@@ -18,8 +18,8 @@ import {
 } from "../../pkg/runtime/node/index.js";
 import { createTransport } from "../../pkg/transport/index.js";
 import { EtcdProcess } from "../harness/etcd-process.js";
-import { etcdProgram } from "../harness/etcd-program.js";
 import type { CodeBlock } from "../harness/markdown.js";
+import { requires } from "../harness/prerequisites.js";
 import { realTime } from "../harness/real-time.js";
 import { installPrograms, Runbook } from "../harness/runbook.js";
 
@@ -28,7 +28,6 @@ const SECRET = "the secret of all pairs";
 const SERVES = "nornicd --witness";
 
 const folder = mkdtempSync(path.join(tmpdir(), "arbiter-docs-"));
-const program = etcdProgram();
 const [A, B] = ["a", "b"].map((name) => parseNodeId(name) as NodeId) as [NodeId, NodeId];
 /** What stands in the page, and what it is here. */
 const swaps = new Map<string, string>();
@@ -116,9 +115,9 @@ describe(PAGE, () => {
     },
   );
 
-  describe.skipIf(program === undefined)("with etcd", () => {
+  describe("with etcd", requires("etcd", "curl"), () => {
     beforeAll(async () => {
-      const etcd = await EtcdProcess.start(program as string);
+      const etcd = await EtcdProcess.start();
       closing.push(() => etcd.close());
       swaps.set("127.0.0.1:2379", etcd.addresses[0] as string);
       const transport = transportOf();

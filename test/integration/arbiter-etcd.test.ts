@@ -9,12 +9,11 @@ import { nodeHttpClient, systemTimers } from "../../pkg/runtime/node/index.js";
 import { type ArbiterUnderTest, arbiterContract } from "../contract/arbiter-contract.js";
 import { certify, makeAuthority } from "../harness/certificates.js";
 import { EtcdProcess } from "../harness/etcd-process.js";
-import { etcdProgram } from "../harness/etcd-program.js";
+import { requires } from "../harness/prerequisites.js";
 import { realTime } from "../harness/real-time.js";
 
 const TTL_MS = 1_000;
 const A = parseNodeId("a") as NodeId;
-const program = etcdProgram();
 
 const noTransport: Transport = {
   listen: () => Promise.reject(new Error("etcd is not asked over our transport")),
@@ -50,11 +49,11 @@ const ask = { candidate: A, epoch: toTerm(0), inSync: [A], ttlMs: TTL_MS };
 
 afterAll(() => Promise.all(open.map((arbiter) => arbiter.close())));
 
-describe.skipIf(program === undefined)("arbiter contract: etcd", () => {
+describe("arbiter contract: etcd", requires("etcd"), () => {
   let etcd: EtcdProcess;
   let worlds = 0;
   beforeAll(async () => {
-    etcd = await EtcdProcess.start(program as string);
+    etcd = await EtcdProcess.start();
   });
   afterAll(() => etcd?.close());
 
@@ -86,9 +85,9 @@ describe.skipIf(program === undefined)("arbiter contract: etcd", () => {
   );
 });
 
-describe.skipIf(program === undefined)("three members of etcd", () => {
+describe("three members of etcd", requires("etcd"), () => {
   it("AR-30 any one of them may be dead or frozen", async () => {
-    const etcd = await EtcdProcess.start(program as string, 3);
+    const etcd = await EtcdProcess.start(3);
     try {
       const arbiter = etcdArbiter("three", etcd.addresses);
       await realTime.until(async () => (await arbiter.acquire(ask).catch(() => null))?.ok === true);
@@ -121,9 +120,9 @@ describe.skipIf(program === undefined)("three members of etcd", () => {
   });
 });
 
-describe.skipIf(program === undefined)("etcd with a login", () => {
+describe("etcd with a login", requires("etcd"), () => {
   it("AR-31 a token is asked for, and again after a restart; a wrong password is refused", async () => {
-    const etcd = await EtcdProcess.start(program as string);
+    const etcd = await EtcdProcess.start();
     try {
       await enableLogin(etcd.addresses[0] as string);
       const login = { user: "pairs", password: "secret" };
@@ -146,10 +145,10 @@ describe.skipIf(program === undefined)("etcd with a login", () => {
   });
 });
 
-describe.skipIf(program === undefined)("etcd over https", () => {
+describe("etcd over https", requires("etcd"), () => {
   it("AR-33 both sides show a certificate of one authority; another one's is not believed", async () => {
     const authority = await makeAuthority("authority of etcd and nodes");
-    const etcd = await EtcdProcess.start(program as string, 1, await certify(authority, "etcd"));
+    const etcd = await EtcdProcess.start(1, await certify(authority, "etcd"));
     try {
       const tls = await certify(authority, "a");
       const arbiter = etcdArbiter("secure", etcd.addresses, { tls });
@@ -170,10 +169,10 @@ describe.skipIf(program === undefined)("etcd over https", () => {
   });
 });
 
-describe.skipIf(program === undefined)("etcd over https with a login", () => {
+describe("etcd over https with a login", requires("etcd"), () => {
   it("AR-34 says what is wrong with a certificate that has a CommonName, and takes one without", async () => {
     const authority = await makeAuthority("authority of etcd and nodes");
-    const etcd = await EtcdProcess.start(program as string, 1, await certify(authority, "etcd"));
+    const etcd = await EtcdProcess.start(1, await certify(authority, "etcd"));
     try {
       const login = { user: "pairs", password: "secret" };
       const named = await certify(authority, "a");
@@ -196,9 +195,9 @@ describe.skipIf(program === undefined)("etcd over https with a login", () => {
   });
 });
 
-describe.skipIf(program === undefined)("etcd with signed tokens", () => {
+describe("etcd with signed tokens", requires("etcd"), () => {
   it("AR-31 a token is asked for anew after any change of users", async () => {
-    const etcd = await EtcdProcess.start(program as string, 1, undefined, "jwt");
+    const etcd = await EtcdProcess.start(1, undefined, "jwt");
     try {
       const address = etcd.addresses[0] as string;
       await enableLogin(address);

@@ -6,6 +6,7 @@ import { ask } from "../harness/ask.js";
 import { Machines } from "../harness/machines.js";
 import type { CodeBlock } from "../harness/markdown.js";
 import type { Nornicd } from "../harness/nornicd.js";
+import { requires } from "../harness/prerequisites.js";
 import { until } from "../harness/raft-cluster.js";
 import { Runbook } from "../harness/runbook.js";
 import { Writer } from "../harness/writer.js";
@@ -170,25 +171,33 @@ const THEN_ALL_HAVE: Readonly<Record<string, string>> = {
 };
 const begun = new Set<string>();
 
-it.each(page.steps())(`${PAGE}: the commands of line %i do what is said there`, async (_, step) => {
-  const title = page.titleOf(step);
-  if (!begun.has(title)) await BEFORE[title]?.();
-  begun.add(title);
-  const output = await page.follow(step);
-  for (const [text, work] of AFTER) if (step.text.includes(text)) await work();
-  if (title === "What happened" && story === "") story = output;
-  const thing = THEN_ALL_HAVE[title];
-  if (thing === undefined || !page.isLastOfSection(step)) return;
-  for (const [, more] of page.steps((one) => page.titleOf(one) === TAKE_IN))
-    await page.follow(more);
-  await holds(FOUNDERS, thing);
-});
+it.each(page.steps())(
+  `${PAGE}: the commands of line %i do what is said there`,
+  requires("curl", "openssl"),
+  async (_, step) => {
+    const title = page.titleOf(step);
+    if (!begun.has(title)) await BEFORE[title]?.();
+    begun.add(title);
+    const output = await page.follow(step);
+    for (const [text, work] of AFTER) if (step.text.includes(text)) await work();
+    if (title === "What happened" && story === "") story = output;
+    const thing = THEN_ALL_HAVE[title];
+    if (thing === undefined || !page.isLastOfSection(step)) return;
+    for (const [, more] of page.steps((one) => page.titleOf(one) === TAKE_IN))
+      await page.follow(more);
+    await holds(FOUNDERS, thing);
+  },
+);
 
-it(`${PAGE}: what happened is told in names and seconds, with the next command`, () => {
-  expect(story).toMatch(/^ {2}n\d leads since \S+, for \d+ (s|min): /m);
-  expect(story).toMatch(/^ {2}\S+: n\d became leader: n\d has been silent for [\d.]+ s\.$/m);
-  expect(story).toMatch(/^ {2}Writes paused for [\d.]+ s\.$/m);
-  expect(story).toContain("  No acknowledged write was lost: ");
-  expect(story).toContain(`  ${lost} does not answer`);
-  expect(story).toContain(`  next: start ${lost}`);
-});
+it(
+  `${PAGE}: what happened is told in names and seconds, with the next command`,
+  requires("curl", "openssl"),
+  () => {
+    expect(story).toMatch(/^ {2}n\d leads since \S+, for \d+ (s|min): /m);
+    expect(story).toMatch(/^ {2}\S+: n\d became leader: n\d has been silent for [\d.]+ s\.$/m);
+    expect(story).toMatch(/^ {2}Writes paused for [\d.]+ s\.$/m);
+    expect(story).toContain("  No acknowledged write was lost: ");
+    expect(story).toContain(`  ${lost} does not answer`);
+    expect(story).toContain(`  next: start ${lost}`);
+  },
+);

@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { NORNICCTL, type Nornicd, startNornicd } from "../harness/nornicd.js";
+import { requires } from "../harness/prerequisites.js";
 
 const folder = mkdtempSync(path.join(tmpdir(), "cypher-shell-"));
 let server: Nornicd;
@@ -59,7 +60,7 @@ const UP = "\u001b[A";
 const CTRL_C = "\u0003";
 const CTRL_D = "\u0004";
 
-it("NC-44 somebody types at a terminal", async () => {
+it("NC-44 somebody types at a terminal", requires("script"), async () => {
   const first = new Typist();
   await first.sees("nornic> ");
   first.types("CREATE (:Person\r");

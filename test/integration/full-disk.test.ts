@@ -4,6 +4,7 @@ import path from "node:path";
 import { afterAll, describe, expect, it } from "vitest";
 import { fullDiskLoop, longestPause, NodeVolumes } from "../harness/full-disk.js";
 import { HaPair } from "../harness/ha-pair.js";
+import { requires } from "../harness/prerequisites.js";
 import { RaftCluster, until } from "../harness/raft-cluster.js";
 
 const folder = mkdtempSync(path.join(tmpdir(), "nornic-full-"));
@@ -13,7 +14,7 @@ afterAll(() => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-describe("a disk that fills up in the middle of writes", () => {
+describe("a disk that fills up in the middle of writes", requires("namespaces"), () => {
   it("DR-12 stops cleanly, starts, and answers reads, deletes and then writes (FC-036)", async () => {
     const report = await fullDiskLoop({ rounds: 2 });
     expect(report.wrong).toEqual([]);
@@ -22,7 +23,7 @@ describe("a disk that fills up in the middle of writes", () => {
   });
 });
 
-describe("one full disk among several", () => {
+describe("one full disk among several", requires("namespaces"), () => {
   it("RA-33 of a leader: another member leads, and writes go on (FC-036)", async () => {
     const ids = ["n1", "n2", "n3"];
     const cluster = await RaftCluster.make(folder, ids);

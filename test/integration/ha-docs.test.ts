@@ -7,6 +7,7 @@ import { runNode } from "../harness/ended.js";
 import { Machines } from "../harness/machines.js";
 import type { CodeBlock } from "../harness/markdown.js";
 import { NORNICCTL } from "../harness/nornicd.js";
+import { requires } from "../harness/prerequisites.js";
 import { until } from "../harness/raft-cluster.js";
 import { Runbook } from "../harness/runbook.js";
 
@@ -136,10 +137,14 @@ async function loseWrites(): Promise<void> {
   });
 }
 
-it.each(page.steps())(`${PAGE}: the commands of line %i do what is said there`, async (_, step) => {
-  for (const [text, work] of BEFORE) if (step.text.includes(text)) await work();
-  await page.follow(step);
-  const thing = page.isLastOfSection(step) && THEN_BOTH_HAVE[page.titleOf(step)];
-  if (!thing) return;
-  for (const id of ["a", "b"]) await until(`${id} has ${thing}`, () => has(id, thing));
-});
+it.each(page.steps())(
+  `${PAGE}: the commands of line %i do what is said there`,
+  requires("curl"),
+  async (_, step) => {
+    for (const [text, work] of BEFORE) if (step.text.includes(text)) await work();
+    await page.follow(step);
+    const thing = page.isLastOfSection(step) && THEN_BOTH_HAVE[page.titleOf(step)];
+    if (!thing) return;
+    for (const id of ["a", "b"]) await until(`${id} has ${thing}`, () => has(id, thing));
+  },
+);

@@ -6,6 +6,7 @@ import { ask } from "../harness/ask.js";
 import { runNode } from "../harness/ended.js";
 import { HaPair } from "../harness/ha-pair.js";
 import { NORNICCTL } from "../harness/nornicd.js";
+import { requires } from "../harness/prerequisites.js";
 import { buildReleased } from "../harness/released.js";
 
 let folder: string;
@@ -21,10 +22,9 @@ afterEach(async () => {
 
 it.for(["cd62eb7", "12f5ee3"] as const)(
   "HA-40 release %s rejoins a primary that has skipped indexes, and takes its role back",
-  { timeout: 180_000 },
-  async (release, { expect, skip }) => {
+  { ...requires("history"), timeout: 180_000 },
+  async (release, { expect }) => {
     const program = await buildReleased(path.join(folder, "released"), release);
-    if (program === undefined) return skip("the history does not reach back to the release");
     const environment = { NORNICDB_CLUSTER_HA_SYNC_MODE: "async" };
     const mixed = await HaPair.make(folder, { witness: true, environment });
     pair = mixed;

@@ -9,6 +9,7 @@ import { parse } from "yaml";
 import { freePorts } from "../../cmd/testing/free-ports.js";
 import { ask } from "../harness/ask.js";
 import { type Nornicd, ROOT, startNornicd } from "../harness/nornicd.js";
+import { requires } from "../harness/prerequisites.js";
 
 const FILES = path.join(ROOT, "examples/monitoring");
 const read = (name: string) => readFileSync(path.join(FILES, name), "utf8");
@@ -96,9 +97,7 @@ describe("examples/monitoring", () => {
     expect(told).toEqual(alerts.map(({ alert }) => alert));
   });
 
-  const isInstalled = promtool("--version").error === undefined;
-  const missing = isInstalled ? "" : " (skipped: promtool is not installed here)";
-  it.skipIf(!isInstalled)(`promtool takes the rules and sees each alert fire${missing}`, () => {
+  it("promtool takes the rules and sees each alert fire", requires("promtool"), () => {
     const fired = read("nornicdb.rules.test.yml").matchAll(/alertname="(\w+)"/g);
     expect([...fired].map(([, name]) => name)).toEqual(alerts.map(({ alert }) => alert));
     for (const args of [

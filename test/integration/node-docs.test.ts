@@ -1,4 +1,4 @@
-import { spawn, spawnSync } from "node:child_process";
+import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, readdirSync, renameSync, rmdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -8,13 +8,13 @@ import { ask } from "../harness/ask.js";
 import { NodeVolumes } from "../harness/full-disk.js";
 import { Machines } from "../harness/machines.js";
 import type { CodeBlock } from "../harness/markdown.js";
+import { requires } from "../harness/prerequisites.js";
 import { until } from "../harness/raft-cluster.js";
 import { Runbook } from "../harness/runbook.js";
 
 const PAGE = "docs/operations/troubleshooting.md";
 const SLOW_SYNC = ["-e", "trace=fdatasync", "-e", "inject=fdatasync:delay_enter=300000"];
 
-const hasStrace = spawnSync("strace", ["--version"]).status === 0;
 const folder = mkdtempSync(path.join(tmpdir(), "node-docs-"));
 const volumes = new NodeVolumes();
 let machines: Machines;
@@ -96,13 +96,14 @@ const isAboutSlowness = (step: CodeBlock) => running.titleOf(step) === "Slow";
 
 it.each(running.steps((step) => !isAboutSlowness(step)))(
   `${PAGE}: the commands of line %i do what is said there`,
+  requires("curl"),
   (_, step) => follow(step),
 );
 
-it.skipIf(!hasStrace)(`${PAGE}: a slow disk is named as such (needs strace)`, async () => {
+it(`${PAGE}: a slow disk is named as such`, requires("curl", "strace"), async () => {
   for (const [, step] of running.steps(isAboutSlowness)) await follow(step);
 });
 
-it("docs/operations/upgrade.md: its commands work on a single node", async () => {
+it("docs/operations/upgrade.md: its commands work on a single node", requires("curl"), async () => {
   for (const [, step] of upgrading.steps()) await upgrading.follow(step);
 });

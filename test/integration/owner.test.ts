@@ -16,13 +16,14 @@ import { ask } from "../harness/ask.js";
 import { startContained, twoContainersLoop } from "../harness/containers.js";
 import { runNornicd } from "../harness/ended.js";
 import { ROOT, startNornicd } from "../harness/nornicd.js";
+import { requires } from "../harness/prerequisites.js";
 import { memoryVolume } from "../harness/volumes.js";
 
 const folder = mkdtempSync(path.join(tmpdir(), "nornic-owner-"));
 const at = (name: string) => path.join(folder, name);
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
-describe("two containers on one volume", () => {
+describe("two containers on one volume", requires("namespaces"), () => {
   it("RT-5 one serves, the other is refused, and a killed one leaves it free (FC-041)", async () => {
     const report = await twoContainersLoop({ dataDir: at("shared"), rounds: 2 });
     expect(report.wrong).toEqual([]);
@@ -31,20 +32,24 @@ describe("two containers on one volume", () => {
   });
 });
 
-it("examples/deploy: it serves as process 1 and the image's user, with a read-only root, and stops with 0", async () => {
-  const image = readFileSync(path.join(ROOT, "examples/deploy/Dockerfile"), "utf8");
-  const [, user = ""] = /^USER (\d+):\1$/m.exec(image) ?? [];
-  const dataDir = at("volume");
-  mkdirSync(dataDir);
-  chownSync(dataDir, Number(user), Number(user));
-  chmodSync(folder, 0o755);
-  for (const status of [201, 200]) {
-    const server = await startContained({ dataDir }, user);
-    expect((await ask(`${server.url}/nodes/a`, "PUT", {})).status).toBe(status);
-    expect(await server.kill("SIGTERM")).toEqual({ code: 0, signal: null });
-  }
-  expect(statSync(path.join(dataDir, "graph.db")).uid).toBe(Number(user));
-});
+it(
+  "examples/deploy: it serves as process 1 and the image's user, with a read-only root, and stops with 0",
+  requires("namespaces"),
+  async () => {
+    const image = readFileSync(path.join(ROOT, "examples/deploy/Dockerfile"), "utf8");
+    const [, user = ""] = /^USER (\d+):\1$/m.exec(image) ?? [];
+    const dataDir = at("volume");
+    mkdirSync(dataDir);
+    chownSync(dataDir, Number(user), Number(user));
+    chmodSync(folder, 0o755);
+    for (const status of [201, 200]) {
+      const server = await startContained({ dataDir }, user);
+      expect((await ask(`${server.url}/nodes/a`, "PUT", {})).status).toBe(status);
+      expect(await server.kill("SIGTERM")).toEqual({ code: 0, signal: null });
+    }
+    expect(statSync(path.join(dataDir, "graph.db")).uid).toBe(Number(user));
+  },
+);
 
 describe("the data folder", () => {
   it("RT-46 whatever is made in a folder that others may read is for its owner alone", async () => {
@@ -61,24 +66,28 @@ describe("the data folder", () => {
     expect((await server.kill("SIGTERM")).code).toBe(0);
   });
 
-  it("RT-45 a link that leads nowhere and a read-only volume are named, with the setting", async () => {
-    const start = (dataDir: string) =>
-      runNornicd([], { NORNICDB_DATA_DIR: dataDir, NORNICDB_HTTP_ADDR: "127.0.0.1:0" });
-    symlinkSync("/nowhere/volume", at("link"));
-    const nowhere = await start(at("link/data"));
-    expect(nowhere.code).toBe(1);
-    expect(nowhere.err).toContain("NORNICDB_DATA_DIR: ");
-    expect(nowhere.err).toContain("is a link to /nowhere/volume, which does not exist");
+  it(
+    "RT-45 a link that leads nowhere and a read-only volume are named, with the setting",
+    requires("namespaces"),
+    async () => {
+      const start = (dataDir: string) =>
+        runNornicd([], { NORNICDB_DATA_DIR: dataDir, NORNICDB_HTTP_ADDR: "127.0.0.1:0" });
+      symlinkSync("/nowhere/volume", at("link"));
+      const nowhere = await start(at("link/data"));
+      expect(nowhere.code).toBe(1);
+      expect(nowhere.err).toContain("NORNICDB_DATA_DIR: ");
+      expect(nowhere.err).toContain("is a link to /nowhere/volume, which does not exist");
 
-    const volume = memoryVolume(16);
-    try {
-      volume.makeReadOnly();
-      for (const name of [".", "data"]) {
-        const readOnly = await start(path.join(volume.directory, name));
-        expect(readOnly.err).toMatch(/NORNICDB_DATA_DIR: EROFS: read-only file system/);
+      const volume = memoryVolume(16);
+      try {
+        volume.makeReadOnly();
+        for (const name of [".", "data"]) {
+          const readOnly = await start(path.join(volume.directory, name));
+          expect(readOnly.err).toMatch(/NORNICDB_DATA_DIR: EROFS: read-only file system/);
+        }
+      } finally {
+        volume.destroy();
       }
-    } finally {
-      volume.destroy();
-    }
-  });
+    },
+  );
 });

@@ -8,8 +8,8 @@ import pg from "pg";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { freePorts } from "../../cmd/testing/free-ports.js";
 import { certify, makeAuthority } from "../harness/certificates.js";
-import { isInstalled } from "../harness/installed.js";
 import { type Nornicd, startNornicd } from "../harness/nornicd.js";
+import { PYTHON, requires } from "../harness/prerequisites.js";
 import { RaftCluster, until } from "../harness/raft-cluster.js";
 
 const run = promisify(execFile);
@@ -217,8 +217,7 @@ describe("a cluster", () => {
 });
 
 describe("programs of PostgreSQL", () => {
-  it("SQ-11 psql describes what there is", async (context) => {
-    if (!(await isInstalled("psql", "--version"))) return context.skip();
+  it("SQ-11 psql describes what there is", requires("psql"), async () => {
     const commands = [
       "\\d",
       "\\d nodes",
@@ -236,9 +235,7 @@ describe("programs of PostgreSQL", () => {
     expect(stdout).toMatch(/properties \| jsonb/);
   });
 
-  it("PW-1 psycopg reads, copies and goes on in a pipeline", async (context) => {
-    const python = "/usr/bin/python3";
-    if (!(await isInstalled(python, "-c", "import psycopg, psycopg2"))) return context.skip();
+  it("PW-1 psycopg reads, copies and goes on in a pipeline", requires("psycopg"), async () => {
     const program = `
 import psycopg, psycopg2
 old = psycopg2.connect("").cursor()
@@ -251,7 +248,7 @@ with new.cursor().copy("copy (select 1, 'a') to stdout") as lines:
 with new.pipeline():
     print(new.execute("select 1").fetchone(), new.execute("select 2").fetchone())
 `;
-    const { stdout } = await run(python, ["-c", program], { env: environment() });
+    const { stdout } = await run(PYTHON, ["-c", program], { env: environment() });
     expect(stdout.split("\n").slice(0, 4)).toEqual([
       "[(5, True)]",
       "[(7, Decimal('2.5'), [1, 2])]",

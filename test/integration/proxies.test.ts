@@ -4,17 +4,12 @@ import path from "node:path";
 import { createInterface } from "node:readline";
 import { Readable } from "node:stream";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import {
-  installedProxies,
-  type ProxyName,
-  type RunningProxy,
-  startProxy,
-} from "../harness/proxies.js";
+import { requires } from "../harness/prerequisites.js";
+import { PROXY_NAMES, type ProxyName, type RunningProxy, startProxy } from "../harness/proxies.js";
 import { RaftCluster, until } from "../harness/raft-cluster.js";
 
 const IDS = ["n1", "n2", "n3"];
 const STEPS = 40;
-const installed = installedProxies();
 const LONG = "A text that is long enough to be compressed. ".repeat(50);
 
 interface Seen {
@@ -41,7 +36,7 @@ async function ask(method: string, url: string, body?: unknown, headers = {}): P
   };
 }
 
-describe.skipIf(installed.length === 0)("docs: examples/proxies before three nodes", () => {
+describe("docs: examples/proxies before three nodes", requires(...PROXY_NAMES), () => {
   const folder = mkdtempSync(path.join(tmpdir(), "nornic-proxies-"));
   const proxies = new Map<ProxyName, RunningProxy>();
   let cluster: RaftCluster;
@@ -50,7 +45,7 @@ describe.skipIf(installed.length === 0)("docs: examples/proxies before three nod
     await Promise.all(IDS.map((id) => cluster.start(id, IDS)));
     await cluster.leader();
     const nodes = IDS.map((id) => cluster.node(id).url);
-    for (const name of installed) proxies.set(name, await startProxy(name, folder, nodes));
+    for (const name of PROXY_NAMES) proxies.set(name, await startProxy(name, folder, nodes));
   });
   afterAll(async () => {
     await Promise.all([...proxies.values()].map((proxy) => proxy.close()));
@@ -59,7 +54,7 @@ describe.skipIf(installed.length === 0)("docs: examples/proxies before three nod
   });
   const urlOf = (name: ProxyName) => (proxies.get(name) as RunningProxy).url;
 
-  it.each(installed)("%s: a compressed answer's ETag guards a write", async (name) => {
+  it.each(PROXY_NAMES)("%s: a compressed answer's ETag guards a write", async (name) => {
     const node = `${urlOf(name)}/nodes/${name}-a%2Fb`;
     expect((await ask("PUT", node, { properties: { text: LONG } })).status).toBe(201);
     const read = await ask("GET", node);
@@ -73,7 +68,7 @@ describe.skipIf(installed.length === 0)("docs: examples/proxies before three nod
     expect((await ask("PATCH", node, patch, { "if-match": etag })).status).toBe(412);
   });
 
-  it.each(installed)("%s: a write may be sent to the leader with 307", async (name) => {
+  it.each(PROXY_NAMES)("%s: a write may be sent to the leader with 307", async (name) => {
     for (const at of IDS.keys()) {
       const url = `${urlOf(name)}/nodes/${name}-led-${at}?redirect=true`;
       expect((await ask("PUT", url, {})).status).toBe(201);
@@ -82,7 +77,7 @@ describe.skipIf(installed.length === 0)("docs: examples/proxies before three nod
 
   it("when the leader dies, writes go on and streams miss nothing", async () => {
     const end = new AbortController();
-    const runs = installed.map((name) => {
+    const runs = PROXY_NAMES.map((name) => {
       const node = `${urlOf(name)}/nodes/${name}-steps`;
       return { writing: writeSteps(node), seen: follow(urlOf(name), `${name}-steps`, end.signal) };
     });

@@ -5,6 +5,7 @@ import { afterAll, beforeAll, expect, it } from "vitest";
 import { loadConfig } from "../../pkg/config/index.js";
 import { runNode } from "../harness/ended.js";
 import { NORNICCTL } from "../harness/nornicd.js";
+import { requires } from "../harness/prerequisites.js";
 import { RegionsCluster } from "../harness/regions-cluster.js";
 import { installPrograms, Runbook } from "../harness/runbook.js";
 
@@ -90,6 +91,7 @@ it(`${PAGE}: every example of settings is one`, () => {
 
 it.each(page.steps())(
   `${PAGE}: the commands of line %i print what stands below`,
+  requires("curl"),
   async (_, step) => {
     const title = page.titleOf(step);
     if (!happened.has(title)) await EVENTS[title]?.();
@@ -101,24 +103,32 @@ it.each(page.steps())(
   },
 );
 
-it(`${PAGE}: an added region has the data, and its writes reach the others`, async () => {
-  await regions.put("asia1", "from-asia");
-  await regions.sees("eu1", "from-asia", {});
-  await regions.converged();
-});
+it(
+  `${PAGE}: an added region has the data, and its writes reach the others`,
+  requires("curl"),
+  async () => {
+    await regions.put("asia1", "from-asia");
+    await regions.sees("eu1", "from-asia", {});
+    await regions.converged();
+  },
+);
 
-it.each([OLDER, NAMESAKE])(`${PAGE}: a copy is refused with what stands there: %s`, async (why) => {
-  if (why === NAMESAKE) await copyOfEu(why);
-  await regions.kill("asia1");
-  regions.wipe("asia1");
-  const restore = [NORNICCTL, "snapshot", "restore", path.join(folder, why)];
-  expect(await runNode(restore, regions.environment("asia1"))).toMatchObject({ code: 0 });
-  await regions.start("asia1");
-  await regions.leader("asia");
-  const row = page.text.split("\n").find((line) => line.includes(why));
-  const [, text] = /^\| `(.+?)` \|/.exec(row ?? "") ?? [];
-  expect(await regions.ctl("asia1", "region", "adopt")).toMatchObject({
-    code: 1,
-    err: expect.stringContaining(text ?? "the page says nothing of it"),
-  });
-});
+it.each([OLDER, NAMESAKE])(
+  `${PAGE}: a copy is refused with what stands there: %s`,
+  requires("curl"),
+  async (why) => {
+    if (why === NAMESAKE) await copyOfEu(why);
+    await regions.kill("asia1");
+    regions.wipe("asia1");
+    const restore = [NORNICCTL, "snapshot", "restore", path.join(folder, why)];
+    expect(await runNode(restore, regions.environment("asia1"))).toMatchObject({ code: 0 });
+    await regions.start("asia1");
+    await regions.leader("asia");
+    const row = page.text.split("\n").find((line) => line.includes(why));
+    const [, text] = /^\| `(.+?)` \|/.exec(row ?? "") ?? [];
+    expect(await regions.ctl("asia1", "region", "adopt")).toMatchObject({
+      code: 1,
+      err: expect.stringContaining(text ?? "the page says nothing of it"),
+    });
+  },
+);

@@ -3,16 +3,17 @@ import path from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { codeBlocks } from "../harness/markdown.js";
 import { ROOT } from "../harness/nornicd.js";
+import { requires } from "../harness/prerequisites.js";
 import { until } from "../harness/raft-cluster.js";
-import { missingForSystemd, SystemdMachine } from "../harness/systemd-machine.js";
+import { SystemdMachine } from "../harness/systemd-machine.js";
 
 const PAGE = "docs/operations/deploy.md";
-const missing = missingForSystemd();
+const OPTIONS = requires("namespaces", "cgroup2", "systemd", "ip", "curl", "openssl");
 const NODE = "https://127.0.0.1:7474";
 /** In tenths of what `systemd-analyze security` says: 0 is closed, 100 wide open. */
 const EXPOSURE_MAX = 15;
 
-describe.skipIf(missing !== "")(`${PAGE}: the unit under a systemd ${missing}`, () => {
+describe(`${PAGE}: the unit under systemd`, OPTIONS, () => {
   let machine: SystemdMachine;
   const run = (commands: string) => machine.run(commands);
   const call = (route: string, body?: object) => {

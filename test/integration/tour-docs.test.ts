@@ -6,6 +6,7 @@ import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { type CodeBlock, codeBlocks } from "../harness/markdown.js";
 import { type Nornicd, ROOT, startNornicd } from "../harness/nornicd.js";
+import { requires } from "../harness/prerequisites.js";
 import { until } from "../harness/raft-cluster.js";
 import { Runbook } from "../harness/runbook.js";
 
@@ -29,9 +30,13 @@ afterAll(async () => {
 });
 
 describe("the tour", () => {
-  it.each(tour.steps())("the commands of line %i print what stands below them", async (_, step) => {
-    expect(await tour.follow(step)).not.toBe("");
-  });
+  it.each(tour.steps())(
+    "the commands of line %i print what stands below them",
+    requires("curl"),
+    async (_, step) => {
+      expect(await tour.follow(step)).not.toBe("");
+    },
+  );
 
   it("shows something of everything: each step that a reader would try has its output", () => {
     const steps = tour.steps();

@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, describe, expect, it } from "vitest";
 import { ROOT } from "../harness/nornicd.js";
+import { requires } from "../harness/prerequisites.js";
 
 const folder = mkdtempSync(path.join(tmpdir(), "windows-"));
 const at = (name: string) => path.join(folder, name);
@@ -32,7 +33,7 @@ const INSTALL = `import("nornic-replication/storage").then(async ({ openSqliteSt
   console.log("installed");
 })`;
 
-describe.runIf(process.platform === "linux")("with the file rules of Windows imitated", () => {
+describe("with the file rules of Windows imitated", requires("linux"), () => {
   it("a graph is created, reopened, saved and restored", () => {
     const start = (DATA: string, count: number) => {
       const { stdout, stderr } = runImitated(["-e", APP], { DATA });

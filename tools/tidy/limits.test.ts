@@ -55,10 +55,11 @@ describe("the injected world", () => {
     expect(hits.map(({ where }) => where)).toEqual([]);
   });
 
-  it("no test is skipped, focused or left to do", () => {
+  it("no test is focused, left to do, or skipped without a reason", () => {
     const hits = code.filter(
       ({ path, text }) =>
-        /\.test\.ts$/.test(path) && /\b(it|test|describe)\.(skip|only|todo)\b\(/.test(text),
+        /\.test\.ts$/.test(path) &&
+        /\b(it|test|describe)\.(skip|skipIf|runIf|only|todo)\b\(/.test(text),
     );
     expect(hits.map(({ path }) => path)).toEqual([]);
   });

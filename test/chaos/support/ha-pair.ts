@@ -2,9 +2,10 @@ import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import type { TestContext } from "vitest";
 import { freePorts } from "../../../cmd/testing/free-ports.js";
 import { EtcdProcess } from "../../harness/etcd-process.js";
-import { etcdProgram } from "../../harness/etcd-program.js";
+import { skipUnless } from "../../harness/prerequisites.js";
 import { WitnessProcess } from "../../harness/witness-process.js";
 import { LabArbiter } from "./lab-arbiter.js";
 import type { NetworkLab } from "./network-lab.js";
@@ -40,8 +41,9 @@ const POLL_MS = 20;
 const WHOLE_LOOK_MS = 2_000;
 const STREAMS_MS_MAX = 60_000;
 
-/** False after a line that says why: etcd is not here and cannot be had. */
-export const canArbitrate = (kind: ArbiterKind) => kind !== "etcd" || etcdProgram() !== undefined;
+export function skipWithoutArbiter(context: TestContext, kind: ArbiterKind): void {
+  if (kind === "etcd") skipUnless(context, "etcd");
+}
 
 /** Who decides which node is primary: a process that comes and goes, with a disk that stays. */
 export interface ArbiterProcess {
@@ -179,7 +181,7 @@ async function startArbiter({
       close: () => witness.close(),
     };
   }
-  const etcd = await EtcdProcess.start(etcdProgram() ?? "etcd");
+  const etcd = await EtcdProcess.start();
   return {
     addresses: etcd.addresses,
     start: () => etcd.startAll(),

@@ -4,7 +4,6 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { Pool } from "undici";
-import { etcdProgram } from "../../harness/etcd-program.js";
 import { type Nornicd, startNornicd } from "../../harness/nornicd.js";
 import { realTime } from "../../harness/real-time.js";
 import type { ArbiterProcess } from "./ha-pair.js";
@@ -88,7 +87,7 @@ export class LabArbiter implements ArbiterProcess {
       "log-level": "error",
     };
     const args = Object.entries(flags).flatMap(([flag, value]) => [`--${flag}`, value]);
-    const [program, ...before] = [...wrapper, etcdProgram() ?? "etcd"];
+    const [program, ...before] = [...wrapper, "etcd"];
     const child = spawn(program as string, [...before, ...args], { stdio: "ignore" });
     const pool = new Pool(`http://${this.#httpAddress}`, { connect: { socketPath } });
     await realTime.until(async () => {

@@ -18,10 +18,6 @@ const OF_MACHINE = /^Nornic(SlowDisk|SlowWrites|BusyThread|UnknownOutcomes)\b/;
 /** Programs that want to run, for each processor, from which on a machine counts as such a one. */
 const BUSY_LOAD = 1.5;
 
-export const hasPrometheus = ["prometheus", "promtool"].every(
-  (program) => spawnSync(program, ["--version"]).error === undefined,
-);
-
 interface Alert {
   readonly state: "pending" | "firing";
   readonly labels: Readonly<Record<string, string>>;

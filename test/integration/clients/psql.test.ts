@@ -4,12 +4,11 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { isInstalled } from "../../harness/installed.js";
+import { requires } from "../../harness/prerequisites.js";
 import { arrived, type Database, startDatabase } from "../../harness/sql-database.js";
 
 const run = promisify(execFile);
 const folder = mkdtempSync(path.join(tmpdir(), "psql-"));
-const isThere = await isInstalled("psql", "--version");
 let database: Database;
 
 /** Runs a script as a person types it. @returns what psql shows, with what went wrong */
@@ -40,7 +39,6 @@ INSERT INTO books (title, author_id, year) VALUES ('Notes', 1, 1843), ('More', 1
 `;
 
 beforeAll(async () => {
-  if (!isThere) return;
   database = await startDatabase();
   expect(await psql(SCHEMA)).toBe("");
 });
@@ -49,7 +47,7 @@ afterAll(async () => {
   rmSync(folder, { recursive: true });
 });
 
-describe.skipIf(!isThere)("psql", () => {
+describe("psql", requires("psql"), () => {
   it("SQ-11 describes tables with keys, checks, indexes and references", async () => {
     expect(await psql("\\d books")).toMatchInlineSnapshot(`
       "Table "public.books"

@@ -1,17 +1,14 @@
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { isInstalled } from "../../harness/installed.js";
+import { PYTHON, requires } from "../../harness/prerequisites.js";
 import { type Database, startDatabase } from "../../harness/sql-database.js";
 
 const run = promisify(execFile);
-/** Debian's packages belong to this one. */
-const PYTHON = "/usr/bin/python3";
-const isThere = await isInstalled(PYTHON, "-c", "import psycopg, psycopg2");
 let database: Database;
 
 beforeAll(async () => {
-  if (isThere) database = await startDatabase();
+  database = await startDatabase();
 });
 afterAll(async () => database?.close());
 
@@ -128,7 +125,7 @@ with psycopg.connect(sys.argv[2], autocommit=True) as other:
     print(count)
 `;
 
-describe.skipIf(!isThere)("psycopg", () => {
+describe("psycopg", requires("psycopg"), () => {
   it("PW-1 version 2 writes, copies and reads", async () => {
     expect(await python(OLD)).toEqual([
       "('ada', datetime.date(1815, 12, 10), Decimal('4.50')) True {'a': [1, None]} True True True True",

@@ -259,8 +259,8 @@ describe("typeorm", () => {
     await other.destroy();
   });
 
-  it("PW-1 drops all tables, and leaves the graph", async () => {
-    if (!database.isOurs) return;
+  it("PW-1 drops all tables, and leaves the graph", async ({ skip }) => {
+    skip(!database.isOurs, "PostgreSQL has no graph");
     await db.dropDatabase();
     expect(await db.query(`SELECT count(*)::int AS people FROM "Person"`)).toEqual([{ people: 2 }]);
   });

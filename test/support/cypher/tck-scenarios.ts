@@ -1,4 +1,4 @@
-import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import path from "node:path";
 import { AstBuilder, compile, GherkinClassicTokenMatcher, Parser } from "@cucumber/gherkin";
 import { IdGenerator, type PickleStep } from "@cucumber/messages";
@@ -10,11 +10,9 @@ import {
   type Procedure,
 } from "../../../pkg/cypher/index.js";
 import { equals, type Value, type ValueMap } from "../../../pkg/values/index.js";
+import { TCK_DIRECTORY } from "../../harness/prerequisites.js";
 import { type QueryResult, Session } from "./session.js";
 import { canonical, readValue } from "./tck-values.js";
-
-/** openCypher's conformance scenarios, where a copy of them lies; the project carries none. */
-export const TCK_DIRECTORY = process.env.TCK_DIR ?? path.resolve("../shared/tck");
 
 export interface Scenario {
   /** `List12 [7] Fail when …`, with the row of an outline's examples. */
@@ -24,7 +22,6 @@ export interface Scenario {
 
 export function readScenarios(directory = TCK_DIRECTORY): readonly Scenario[] {
   const features = path.join(directory, "features");
-  if (!existsSync(features)) return [];
   const files = readdirSync(features, { recursive: true, encoding: "utf8" });
   return files
     .filter((file) => file.endsWith(".feature"))

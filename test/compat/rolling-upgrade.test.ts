@@ -1,0 +1,59 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import path from "node:path";
+import { expect, it, onTestFinished } from "vitest";
+import { LEVEL_NEWEST } from "../../pkg/storage/index.js";
+import { ask } from "../harness/ask.js";
+import { Counting } from "../harness/counting.js";
+import { runNode } from "../harness/ended.js";
+import { NORNICCTL } from "../harness/nornicd.js";
+import { requires } from "../harness/prerequisites.js";
+import { RaftCluster } from "../harness/raft-cluster.js";
+import { buildReleased } from "../harness/released.js";
+import { replicasConverge, writeEveryKind } from "../harness/upgrade-workload.js";
+
+const IDS = ["n1", "n2", "n3"];
+
+it(
+  "UP-1 a rolling upgrade from 12f5ee3 applies every acknowledged write exactly once",
+  requires("history"),
+  async () => {
+    const folder = mkdtempSync(path.join(tmpdir(), "rolling-upgrade-"));
+    const cluster = await RaftCluster.make(folder, IDS);
+    onTestFinished(async () => {
+      await cluster.close();
+      rmSync(folder, { recursive: true, force: true });
+    });
+    const released = await buildReleased(path.join(folder, "released"), "12f5ee3");
+    for (const id of IDS) cluster.programs.set(id, released);
+    await Promise.all(IDS.map((id) => cluster.start(id, IDS)));
+    const url = (id: string) => cluster.node(id).url;
+    const urls = () => cluster.running().map(url);
+    let round = 1;
+    await writeEveryKind(url(await cluster.leader()), round);
+    const counter = { properties: { n: 0 } };
+    expect((await ask(`${url("n1")}/nodes/counter`, "PUT", counter)).status).toBe(201);
+
+    const counting = new Counting(urls, "counter", 2);
+    try {
+      for (const id of IDS) {
+        expect(await cluster.kill(id, "SIGTERM")).toBe(0);
+        cluster.programs.delete(id);
+        await cluster.start(id, IDS);
+        await counting.reach(10);
+        for (const one of urls()) await writeEveryKind(one, ++round);
+      }
+    } finally {
+      await counting.stop();
+    }
+    await replicasConverge(urls(), url("n1"));
+
+    const finish = await runNode([NORNICCTL, "--endpoint", url("n1"), "upgrade", "finish"]);
+    expect(finish).toMatchObject({ code: 0 });
+    await writeEveryKind(url("n1"), ++round);
+    await replicasConverge(urls(), url("n1"));
+    expect((await ask(`${url("n1")}/admin/upgrade`)).body.level).toBe(LEVEL_NEWEST);
+    const { body } = await ask(`${url("n1")}/nodes/counter?consistency=QUORUM`);
+    expect(body.properties.n).toBe(counting.total());
+  },
+);

@@ -1,0 +1,122 @@
+/**
+ * Everything that a test needs and `npm ci` does not install. A test whose prerequisite is missing
+ * is skipped, and the run ends with a list of such tests.
+ *
+ * `TEST_REQUIRE` turns these skips into failures. It lists prerequisites by name, or is `all`,
+ * optionally followed by exceptions such as `-history`. `.ci/run` sets it and installs the packages.
+ */
+
+import { spawnSync } from "node:child_process";
+import { existsSync, readFileSync } from "node:fs";
+import path from "node:path";
+import type { TestContext, TestOptions } from "vitest";
+import { ROOT } from "./nornicd.js";
+
+/** The openCypher TCK is a third-party suite and is not part of the repository. */
+export const TCK_DIRECTORY = process.env.TCK_DIR ?? path.resolve(ROOT, "../shared/tck");
+
+/** Debian installs Python modules for this interpreter only. */
+export const PYTHON = "/usr/bin/python3";
+
+interface Prerequisite {
+  /** Completes "needs …". */
+  readonly description: string;
+  isMet(): boolean;
+}
+
+const succeeds = (command: string, ...args: string[]) =>
+  spawnSync(command, args, { cwd: ROOT, stdio: "ignore" }).status === 0;
+
+const program = (debianPackage: string, command: string, flag = "--version"): Prerequisite => ({
+  description: `${command} (Debian package ${debianPackage})`,
+  isMet: () => succeeds(command, flag),
+});
+
+const PREREQUISITES = {
+  curl: program("curl", "curl"),
+  etcd: program("etcd-server", "etcd"),
+  ext4: program("e2fsprogs", "mkfs.ext4", "-V"),
+  haproxy: program("haproxy", "haproxy", "-v"),
+  ip: program("iproute2", "ip", "-V"),
+  nginx: program("nginx", "nginx", "-v"),
+  openssl: program("openssl", "openssl", "version"),
+  pgbench: program("postgresql", "pgbench"),
+  prometheus: program("prometheus", "prometheus"),
+  promtool: program("prometheus", "promtool"),
+  psql: program("postgresql-client", "psql"),
+  python: program("python3", "python3"),
+  script: program("bsdutils", "script"),
+  strace: program("strace", "strace"),
+  systemd: program("systemd", "systemctl"),
+  xfs: program("xfsprogs", "mkfs.xfs", "-V"),
+  psycopg: {
+    description: "psycopg 2 and 3 (Debian packages python3-psycopg2 and python3-psycopg)",
+    isMet: () => succeeds(PYTHON, "-c", "import psycopg, psycopg2"),
+  },
+  linux: { description: "Linux", isMet: () => process.platform === "linux" },
+  root: { description: "root", isMet: () => process.getuid?.() === 0 },
+  // Root in an unprivileged container has neither.
+  namespaces: {
+    description: "permission to mount file systems and create namespaces (Linux, root)",
+    isMet: () => succeeds("unshare", "--mount", "--net", "--pid", "--fork", "true"),
+  },
+  cgroup2: {
+    description: "a mounted cgroup2 file system",
+    isMet: () =>
+      existsSync("/proc/mounts") && /^\S+ \S+ cgroup2 /m.test(readFileSync("/proc/mounts", "utf8")),
+  },
+  history: {
+    description: "the releases cd62eb7 and 12f5ee3 in the git history (git fetch --unshallow)",
+    isMet: () => ["cd62eb7", "12f5ee3"].every((id) => succeeds("git", "cat-file", "-e", id)),
+  },
+  tck: {
+    description: `the openCypher TCK in ${TCK_DIRECTORY} (or set TCK_DIR)`,
+    isMet: () => existsSync(path.join(TCK_DIRECTORY, "features")),
+  },
+} satisfies Record<string, Prerequisite>;
+
+export type PrerequisiteName = keyof typeof PREREQUISITES;
+
+declare module "vitest" {
+  interface TaskMeta {
+    /** Printed by tools/summary-reporter.mjs. */
+    skipReason?: string;
+  }
+}
+
+const probed = new Map<PrerequisiteName, boolean>();
+
+function isMet(name: PrerequisiteName): boolean {
+  const met = probed.get(name) ?? PREREQUISITES[name].isMet();
+  probed.set(name, met);
+  return met;
+}
+
+function isRequired(name: PrerequisiteName): boolean {
+  const words = (process.env.TEST_REQUIRE ?? "").split(/[\s,]+/);
+  return words.includes(name) || (words.includes("all") && !words.includes(`-${name}`));
+}
+
+/** @throws Error if `TEST_REQUIRE` covers a missing prerequisite */
+function skipReason(names: readonly PrerequisiteName[]): string | undefined {
+  const missing = names.filter((name) => !isMet(name));
+  if (missing.length === 0) return undefined;
+  const reason = `needs ${missing.map((name) => PREREQUISITES[name].description).join(" and ")}`;
+  if (missing.some(isRequired))
+    throw new Error(`TEST_REQUIRE forbids skipping a test that ${reason}`);
+  return reason;
+}
+
+/** Options for `it` and `describe`: `it("title", requires("psql"), …)`. */
+export function requires(
+  ...names: readonly PrerequisiteName[]
+): Pick<TestOptions, "skip" | "meta"> {
+  const reason = skipReason(names);
+  return reason === undefined ? {} : { skip: true, meta: { skipReason: reason } };
+}
+
+/** Skips the running test. For prerequisites that depend on the parameters of `it.for`. */
+export function skipUnless(context: TestContext, ...names: readonly PrerequisiteName[]): void {
+  const reason = skipReason(names);
+  if (reason !== undefined) context.skip(reason);
+}
