@@ -3,8 +3,8 @@ import { setTimeout as pause } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { VERSION } from "../../pkg/base/version.js";
 import { EXIT } from "../exit-codes.js";
-import { freePorts, isFree } from "./free-ports.js";
 import { startTestServer, type TestServer } from "./index.js";
+import { freePorts, isFree } from "./launcher/free-ports.js";
 
 const HELP = `usage: nornic-replication [options]
 

@@ -2,9 +2,9 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { ChildNode } from "./child-node.js";
-import { type Door, openDoor } from "./door.js";
 import { fill } from "./fill.js";
-import { freePorts } from "./free-ports.js";
+import { type Door, openDoor } from "./gateway.js";
+import { freePorts } from "./launcher/free-ports.js";
 import type { WantedNode } from "./serve-node.js";
 import type { Disturbance, StartTestClusterOptions, TestCluster } from "./test-server.js";
 

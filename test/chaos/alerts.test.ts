@@ -6,7 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import Database from "better-sqlite3";
 import { generate } from "selfsigned";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { freePorts } from "../../cmd/testing/free-ports.js";
+import { freePorts } from "../../cmd/testing/launcher/free-ports.js";
 import { ask } from "../harness/ask.js";
 import { makeAuthority } from "../harness/certificates.js";
 import { type NornicdOptions, startNornicd } from "../harness/nornicd.js";

@@ -1,6 +1,6 @@
 import { rmSync } from "node:fs";
 import path from "node:path";
-import { freePorts } from "../../cmd/testing/free-ports.js";
+import { freePorts } from "../../cmd/testing/launcher/free-ports.js";
 import { ask } from "./ask.js";
 import { type Nornicd, startNornicd } from "./nornicd.js";
 import { until } from "./raft-cluster.js";

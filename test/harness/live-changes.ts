@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { Agent, request } from "undici";
 import { expect } from "vitest";
-import { freePorts } from "../../cmd/testing/free-ports.js";
+import { freePorts } from "../../cmd/testing/launcher/free-ports.js";
 import { ask } from "./ask.js";
 import { type Authority, certify, makeAuthority } from "./certificates.js";
 import { runNode } from "./ended.js";

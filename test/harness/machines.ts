@@ -2,7 +2,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { createServer, type IncomingMessage, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import path from "node:path";
-import { freePorts } from "../../cmd/testing/free-ports.js";
+import { freePorts } from "../../cmd/testing/launcher/free-ports.js";
 import type { CodeBlock } from "./markdown.js";
 import { type Nornicd, startNornicd } from "./nornicd.js";
 import { installPrograms, type Place } from "./runbook.js";

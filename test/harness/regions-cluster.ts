@@ -1,7 +1,7 @@
 import { rmSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { fileURLToPath } from "node:url";
-import { freePorts } from "../../cmd/testing/free-ports.js";
+import { freePorts } from "../../cmd/testing/launcher/free-ports.js";
 import { type Answer, ask } from "./ask.js";
 import { type Ended, runNode } from "./ended.js";
 import { NORNICCTL, type Nornicd, startNornicd } from "./nornicd.js";

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { expect, onTestFinished } from "vitest";
-import { freePorts } from "../../cmd/testing/free-ports.js";
+import { freePorts } from "../../cmd/testing/launcher/free-ports.js";
 import type { AnyReplicator, Mode } from "../../pkg/api/index.js";
 import type { SqliteStorage } from "../../pkg/storage/index.js";
 import { type Environment, type LogLine, recordingLogger } from "./embedded-cluster.js";

@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
-import { freePorts } from "../../cmd/testing/free-ports.js";
+import { freePorts } from "../../cmd/testing/launcher/free-ports.js";
 import { type NodeId, parseNodeId } from "../../pkg/base/index.js";
 import { openArbiter } from "../../pkg/replication/arbiter/index.js";
 import type { Arbiter } from "../../pkg/replication/ports/index.js";

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { freePorts } from "../../cmd/testing/free-ports.js";
+import { freePorts } from "../../cmd/testing/launcher/free-ports.js";
 import { type NodeId, parseNodeId, toTerm } from "../../pkg/base/index.js";
 import { loadConfig } from "../../pkg/config/index.js";
 import { openArbiter } from "../../pkg/replication/arbiter/index.js";

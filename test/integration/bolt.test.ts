@@ -5,7 +5,7 @@ import path from "node:path";
 import { connect } from "node:tls";
 import neo4j, { type Driver } from "neo4j-driver";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { freePorts } from "../../cmd/testing/free-ports.js";
+import { freePorts } from "../../cmd/testing/launcher/free-ports.js";
 import { certify, makeAuthority } from "../harness/certificates.js";
 import { startNornicd } from "../harness/nornicd.js";
 import { RaftCluster, until } from "../harness/raft-cluster.js";

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import neo4j, { type Driver } from "neo4j-driver";
 import { afterAll, expect, it } from "vitest";
-import { freePorts } from "../../cmd/testing/free-ports.js";
+import { freePorts } from "../../cmd/testing/launcher/free-ports.js";
 import { ask } from "../harness/ask.js";
 import { rowsOf } from "../harness/cypher-server.js";
 import { NORNICD, ROOT } from "../harness/nornicd.js";

@@ -4,7 +4,7 @@ import path from "node:path";
 import neo4j from "neo4j-driver";
 import pg from "pg";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { freePorts } from "../../cmd/testing/free-ports.js";
+import { freePorts } from "../../cmd/testing/launcher/free-ports.js";
 import { type Answer, ask } from "../harness/ask.js";
 import { runNode } from "../harness/ended.js";
 import { HaPair } from "../harness/ha-pair.js";

@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { parse } from "yaml";
-import { freePorts } from "../../cmd/testing/free-ports.js";
+import { freePorts } from "../../cmd/testing/launcher/free-ports.js";
 import { ask } from "../harness/ask.js";
 import { type Nornicd, ROOT, startNornicd } from "../harness/nornicd.js";
 import { requires } from "../harness/prerequisites.js";

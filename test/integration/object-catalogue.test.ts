@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, describe, expect, it } from "vitest";
-import { freePorts } from "../../cmd/testing/free-ports.js";
+import { freePorts } from "../../cmd/testing/launcher/free-ports.js";
 import type { Replicator } from "../../pkg/api/index.js";
 import type { ObjectOperation, SqliteObjectCatalogue } from "../../pkg/storage/index.js";
 import { runNode } from "../harness/ended.js";

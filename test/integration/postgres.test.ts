@@ -6,7 +6,7 @@ import path from "node:path";
 import { promisify } from "node:util";
 import pg from "pg";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { freePorts } from "../../cmd/testing/free-ports.js";
+import { freePorts } from "../../cmd/testing/launcher/free-ports.js";
 import { certify, makeAuthority } from "../harness/certificates.js";
 import { type Nornicd, startNornicd } from "../harness/nornicd.js";
 import { PYTHON, requires } from "../harness/prerequisites.js";

@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { pathToFileURL } from "node:url";
 import { expect, it, onTestFinished, vi } from "vitest";
-import { freePorts } from "../../cmd/testing/free-ports.js";
+import { freePorts } from "../../cmd/testing/launcher/free-ports.js";
 import type { RaftReplicator } from "../../pkg/api/index.js";
 import { clusterEnvironments } from "../harness/embedded-cluster.js";
 import { runNode } from "../harness/ended.js";

@@ -1,6 +1,6 @@
 import path from "node:path";
 import { startWitness } from "../../cmd/nornicd/witness.js";
-import { freePorts } from "../../cmd/testing/free-ports.js";
+import { freePorts } from "../../cmd/testing/launcher/free-ports.js";
 import { loadConfig } from "../../pkg/config/index.js";
 import type { LogFields, Logger, LogLevel } from "../../pkg/runtime/index.js";
 import { type RunningServer, startServer } from "../../pkg/server/index.js";

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { TestContext } from "vitest";
-import { freePorts } from "../../../cmd/testing/free-ports.js";
+import { freePorts } from "../../../cmd/testing/launcher/free-ports.js";
 import { EtcdProcess } from "../../harness/etcd-process.js";
 import { skipUnless } from "../../harness/prerequisites.js";
 import { WitnessProcess } from "../../harness/witness-process.js";

@@ -4,7 +4,7 @@ import { copyFileSync, mkdirSync, renameSync, writeFileSync } from "node:fs";
 import { availableParallelism, loadavg } from "node:os";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { freePorts } from "../../../cmd/testing/free-ports.js";
+import { freePorts } from "../../../cmd/testing/launcher/free-ports.js";
 import { ask } from "../../harness/ask.js";
 import { ROOT } from "../../harness/nornicd.js";
 

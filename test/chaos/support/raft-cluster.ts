@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Pool } from "undici";
-import { freePorts } from "../../../cmd/testing/free-ports.js";
+import { freePorts } from "../../../cmd/testing/launcher/free-ports.js";
 import { type Exit, type Nornicd, startNornicd } from "../../harness/nornicd.js";
 import type { NetworkLab } from "./network-lab.js";
 
