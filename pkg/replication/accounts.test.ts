@@ -3,7 +3,7 @@ import type { NodeId } from "../base/index.js";
 import { type Account, toAccounts } from "./accounts.js";
 import { ReplicationError } from "./errors.js";
 
-it("a member that gives no account is silent, or of an older version", () => {
+it("reports a member without diagnostics as unreachable or as an older version", () => {
   const account = { failovers: [] } as unknown as Account;
   const refused = new ReplicationError("CONFLICT", 'mode raft has no "account"');
   const silent = new ReplicationError("COMMIT_UNKNOWN", "n3 did not answer: it is away");

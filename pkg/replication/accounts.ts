@@ -4,17 +4,20 @@ import { ReplicationError } from "./errors.js";
 import type { FailoverEvent } from "./failover-log.js";
 import type { Health } from "./replicator.js";
 
-/** Asks one node for its account. */
+/** The admin action that requests one node's diagnostics. */
 export const ACCOUNT = "account";
-/** Asks a node for the accounts of all members. */
+/** The admin action that requests the diagnostics of all members. */
 export const ACCOUNTS = "accounts";
 
-/** What a node tells of itself, so that somebody can find out what happened. */
+/** A node's self-report for troubleshooting. */
 export interface Account {
-  /** Its wall clock when it told this, in milliseconds; a node alone has nobody to compare it with. */
+  /**
+   * Wall clock time of the report in milliseconds, for detecting clock skew. Omitted when
+   * standalone.
+   */
   readonly at?: number;
   readonly health: Health;
-  /** Changes of its role, also of before its last start; oldest first. */
+  /** Role changes, including those before the last restart, oldest first. */
   readonly failovers: readonly FailoverEvent[];
   readonly pace: readonly PaceMinute[];
 }
@@ -24,12 +27,12 @@ export interface AccountAnswer {
   readonly answer: JsonValue | ReplicationError;
 }
 
-/** A version before this one answers, but knows no such question. */
+/** An older version responds, but rejects the action as unknown. */
 function withoutAccount({ code, message }: ReplicationError) {
   return code === "CONFLICT" || code === "INVALID" ? { older: true } : { silent: message };
 }
 
-/** By node: its account, or why there is none. */
+/** Maps each node id to its diagnostics, or to the reason why they are unavailable. */
 export function toAccounts(own: NodeId, account: Account, others: readonly AccountAnswer[]) {
   const told = others.map(({ node, answer }) => [
     node,

@@ -1,8 +1,8 @@
 import type { NodeId } from "../base/index.js";
 
 /**
- * Every code this system answers with, on all front ends. What each means, and what to do about
- * it, is in `docs/reference/errors.md`; a test keeps the two equal.
+ * The error codes of all front ends. The error reference in the manual documents each one, and a
+ * test checks that it is complete.
  */
 export const ERROR_CODES = [
   "INVALID",
@@ -32,8 +32,8 @@ export const ERROR_CODES = [
 export type ErrorCode = (typeof ERROR_CODES)[number];
 
 /**
- * What is known about the write. `applied` and `partial` occur only for queries: the statement failed
- * after its commit, or after some of its batches were committed.
+ * Whether the failed write took effect. `applied` and `partial` occur only for queries: the
+ * statement failed after its commit, or after some of its batches were committed.
  */
 export type Outcome = "not_applied" | "unknown" | "applied" | "partial";
 
@@ -42,24 +42,29 @@ export interface ErrorDetails {
   readonly retryAfterMs?: number | undefined;
   /** Set when the error follows a commit. */
   readonly outcome?: "applied" | "partial" | undefined;
-  /** What to type or change next. */
+  /** The suggested next command or setting. */
   readonly hint?: string | undefined;
-  /** `COMMIT_UNKNOWN` alone: it has taken effect there; what is unknown is whether others have it. */
+  /**
+   * `COMMIT_UNKNOWN` only: the write was applied at this position, but its replication is
+   * unconfirmed.
+   */
   readonly committed?: { readonly index: number; readonly term: number } | undefined;
   /**
-   * Of a refusal by the state: the log entry at which it was refused. Who reads what it was refused
-   * for must read at or after it.
+   * The log index at which the state machine rejected the write. To see the conflicting state, read
+   * at or after this index.
    */
   readonly index?: number | undefined;
-  /** `STORAGE_FAILED` alone: the stack of an exception in the application's state machine. */
+  /** `STORAGE_FAILED` only: the stack trace of an exception in the application's state machine. */
   readonly stack?: string | undefined;
-  /** The field of the request that is wrong. */
+  /** The invalid request field. */
   readonly field?: string | undefined;
-  /** The refusal of an earlier request under the same id, remembered; this one was not looked at. */
+  /**
+   * This is the cached error of an earlier request with the same id. The retry was not evaluated.
+   */
   readonly replayed?: true | undefined;
 }
 
-/** Match on `code`, never on the text. */
+/** Match on `code`, never on the message. */
 export class ReplicationError extends Error {
   override readonly name = "ReplicationError";
   constructor(
@@ -71,14 +76,14 @@ export class ReplicationError extends Error {
     super(message, options);
   }
 
-  /** Decide on a retry by this, not by the code. */
+  /** Use this, not the code, to decide whether a retry is safe. */
   get outcome(): Outcome {
     if (this.details.outcome !== undefined) return this.details.outcome;
     return this.code === "COMMIT_UNKNOWN" ? "unknown" : "not_applied";
   }
 }
 
-/** The same error as plain data, to cross a thread or the wire. */
+/** A `ReplicationError` as plain data, for sending between threads or nodes. */
 export interface ErrorData {
   readonly code: ErrorCode;
   readonly message: string;

@@ -18,8 +18,8 @@ const promoted = (epoch: number) => ({ event: "became_primary", epoch: toTerm(ep
 
 const epochs = (log: FailoverLog) => log.list().map(({ epoch }) => epoch);
 
-describe("the history of a pair's roles", () => {
-  it("HB-60 is there after a power cut, in order, with time, epoch, cause and what was set aside", async () => {
+describe("FailoverLog", () => {
+  it("HB-60 keeps events in order across a power loss, with time, epoch, cause and salvage", async () => {
     const { disk, open } = world();
     const log = open();
     log.record(promoted(2));
@@ -37,7 +37,7 @@ describe("the history of a pair's roles", () => {
     expect(epochs(open())).toEqual([2, 3, 4]);
   });
 
-  it("HB-60 a start says whether the process before was stopped, failed, or could say nothing", async () => {
+  it("HB-60 records at startup whether the previous process stopped, failed or crashed", async () => {
     const { open } = world();
     const start = () => {
       const log = open();
@@ -60,7 +60,7 @@ describe("the history of a pair's roles", () => {
     expect(start().cause).toContain("because of a failure");
   });
 
-  it("HB-60 keeps the newest 1,000, in a file that does not grow beyond twice that", async () => {
+  it("HB-60 keeps the newest 1,000 events in a file of at most 2,000 lines", async () => {
     const { disk, open } = world();
     const log = open();
     for (let epoch = 1; epoch <= 2_500; epoch += 1) {
@@ -75,7 +75,7 @@ describe("the history of a pair's roles", () => {
     expect(Buffer.from(bytes).toString().split("\n").length).toBeLessThanOrEqual(2_001);
   });
 
-  it("HB-60 a torn or damaged line is left out, and the next event makes the file whole", async () => {
+  it("HB-60 skips a torn or corrupt line, and rewrites the file on the next event", async () => {
     const { disk, open } = world();
     const log = open();
     for (const epoch of [2, 3, 4]) log.record(promoted(epoch));
@@ -90,7 +90,7 @@ describe("the history of a pair's roles", () => {
     expect(epochs(open())).toEqual([3, 5]);
   });
 
-  it("HB-60 what a full disk refused is written with the next event", async () => {
+  it("HB-60 retries a write refused by a full disk on the next event", async () => {
     const { disk, open } = world();
     const log = open();
     log.record(promoted(2));

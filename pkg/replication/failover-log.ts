@@ -2,29 +2,29 @@ import { isSafeCount, type Term, toTerm } from "../base/index.js";
 import type { Clock, File, FileSystem, Logger } from "../runtime/index.js";
 
 const NAME = "failovers.jsonl";
-/** Events kept; the oldest go first. */
+/** Maximum number of events kept. The oldest are dropped first. */
 const FAILOVER_EVENTS_MAX = 1_000;
-/** The file is written anew when it has this many lines. */
+/** The file is rewritten when it reaches this many lines. */
 const LINES_MAX = 2 * FAILOVER_EVENTS_MAX;
 const CAUSE_CHARACTERS_MAX = 500;
 
-/** By the last event that tells of the process before. */
+/** The cause recorded at startup, keyed by the previous process's last lifecycle event. */
 const STARTED_AFTER: Readonly<Record<string, string>> = {
-  started: "the process before was killed or crashed, or its machine went down",
-  stopping: "the process before was stopped",
-  node_failed: "the process before ended because of a failure",
+  started: "the previous process was killed or crashed, or its machine went down",
+  stopping: "the previous process was stopped",
+  node_failed: "the previous process exited because of a failure",
 };
 
-/** A change of roles in a pair or a cluster, as this node saw it. */
+/** A role change in an HA pair or a cluster, as observed by this node. */
 export interface FailoverEvent {
-  /** Wall clock in milliseconds. */
+  /** Wall clock time in milliseconds. */
   readonly at: number;
   readonly event: string;
   readonly epoch: Term;
   readonly cause: string;
-  /** Entries of the log that were set aside. */
+  /** Number of log entries moved to a salvage file. */
   readonly entries?: number | undefined;
-  /** The salvage file that has them. */
+  /** Name of that salvage file. */
   readonly salvage?: string | undefined;
 }
 
@@ -36,8 +36,8 @@ export interface FailoverLogParts {
 }
 
 /**
- * HB-60: role changes, kept over restarts. Nothing waits for it, and a disk that refuses it
- * stops nothing: what is not there yet is written with the next event.
+ * HB-60: the persistent history of role changes. Writes are asynchronous and best effort: a failed
+ * write is retried with the next event.
  */
 export class FailoverLog {
   readonly #parts: FailoverLogParts;
@@ -45,7 +45,7 @@ export class FailoverLog {
   #unwritten: readonly FailoverEvent[] = [];
   #lines = 0;
   #sizeBytes = 0;
-  /** The file is not known to hold what it should: it is replaced as a whole. */
+  /** The file may be incomplete or corrupt, so the next write replaces it. */
   #isBroken = true;
   #writing: Promise<void> | undefined;
 
@@ -53,7 +53,7 @@ export class FailoverLog {
     this.#parts = parts;
   }
 
-  /** Reads what there is; lines that cannot be understood, as a torn last one, are left out. */
+  /** Loads the history, skipping lines that cannot be parsed, such as a torn last line. */
   static open(parts: FailoverLogParts): FailoverLog {
     const log = new FailoverLog(parts);
     if (parts.fileSystem.exists(log.#path)) log.#read();
@@ -73,14 +73,14 @@ export class FailoverLog {
     this.#flush();
   }
 
-  /** Why this process had to start: one that is killed cannot say so itself. */
+  /** Records how the previous process ended, since a killed process cannot record that itself. */
   recordStart(epoch: Term): void {
     const last = this.#events.findLast(({ event }) => event in STARTED_AFTER)?.event;
     const cause = last === undefined ? "this node started" : STARTED_AFTER[last];
     this.record({ event: "started", epoch, cause: cause as string });
   }
 
-  /** What was recorded is durable, or was refused by the disk. */
+  /** Waits until all recorded events are durable or their write has failed. */
   async close(): Promise<void> {
     while (this.#writing !== undefined) await this.#writing;
   }
@@ -121,7 +121,8 @@ export class FailoverLog {
         this.#isBroken = false;
       } catch (error) {
         const reason = error instanceof Error ? error.message : String(error);
-        const text = "[failover] An event could not be kept; it is written with the next one";
+        const text =
+          "[failover] Could not save an event to the history; retrying with the next event";
         this.#parts.logger.log("warn", "history_unwritten", text, { reason });
       }
     }

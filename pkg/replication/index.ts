@@ -1,3 +1,16 @@
+/**
+ * State machine replication over a write-ahead log, in four modes: standalone, HA standby, Raft and
+ * multi-region.
+ *
+ * Each mode is a pure core, `step(state, input)`, whose effects the shared driver executes. Entries
+ * are applied in log order, only after they are committed and durable locally. Every write gets
+ * exactly one result: a receipt, a refusal that had no effect, or `COMMIT_UNKNOWN`.
+ *
+ * A write passes from the client (`client/`) over a channel to the node (`driver/`), is forwarded
+ * to the leader (`forwarding/`), appended and replicated by the mode's core, applied by the WAL
+ * applier, and then acknowledged.
+ */
+
 export type {
   AnswerData,
   FromNode,

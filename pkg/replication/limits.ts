@@ -1,58 +1,60 @@
 import { invariant } from "../base/index.js";
 
-/** Every bound of the replication loop, in one place; relations are checked at start-up. */
+/** The limits of the replication loop. `checkLimits` validates them at startup. */
 export interface ReplicationLimits {
-  /** Writes accepted and not yet answered; one more is `OVERLOADED`. */
+  /** Maximum number of pending writes. Further ones fail with `OVERLOADED`. */
   readonly pendingProposalsMax: number;
-  /** Their payloads, in bytes. */
+  /** Maximum total payload of pending writes, in bytes. */
   readonly pendingBytesMax: number;
-  /** Messages with writes that the node has not answered; from then on writes gather for the next. */
+  /** Write messages in flight to the node at which further writes start to be batched. */
   readonly messagesUnderWayMax: number;
-  /** Longest that a write gathers, in milliseconds. */
+  /** Maximum time that a write waits in a batch, in milliseconds. */
   readonly gatherMsMax: number;
-  /** Writes gathered; so many are sent at once. */
+  /** A batch is sent when it reaches this many writes. */
   readonly gatheredWritesMax: number;
-  /** Their payloads, in bytes. */
+  /** A batch is sent when its payload reaches this many bytes. */
   readonly gatheredBytesMax: number;
-  /** Reads that wait until this node has caught up; one more is `OVERLOADED`. */
+  /**
+   * Maximum number of reads waiting for this node to catch up. Further ones fail with `OVERLOADED`.
+   */
   readonly pendingReadsMax: number;
-  /** One command, in bytes. */
+  /** Maximum size of one command, in bytes. */
   readonly commandBytesMax: number;
   /**
-   * Entries handed to the state machine in one call: few enough that the first callers of a large
-   * commit have their answer, and their next write in the log, while the rest is applied; enough
-   * that crossing to the writer's thread costs little.
+   * Maximum entries per state machine call. Small enough that the first writes of a large commit
+   * are acknowledged while the rest is applied, and large enough to amortize the hop to the writer
+   * thread.
    */
   readonly applyBatchEntriesMax: number;
-  /** Payload handed to the state machine in one call, in bytes. */
+  /** Maximum payload per state machine call, in bytes. */
   readonly applyBatchBytesMax: number;
   /**
-   * Longest that a follower's entries wait to be applied together with others, in milliseconds, while
-   * nobody waits for them.
+   * How long a follower may delay applying entries to batch them, in milliseconds. Applies only
+   * while no request waits for them.
    */
   readonly applyGatherMs: number;
-  /** Entries kept on disk behind the durable applied position. */
+  /** Entries retained in the log behind the durable applied position. */
   readonly trailingEntries: number;
-  /** Entries that must be droppable before the log is cut. */
+  /** Minimum number of removable entries that triggers log compaction. */
   readonly compactionThresholdEntries: number;
   /**
    * Entries after which the log starts a new segment; 0: by size only. The log is truncated in whole
    * segments, so this decides how closely compaction follows a snapshot.
    */
   readonly segmentEntries: number;
-  /** Free space on the log's volume under which writes are refused before the disk is full. */
+  /** Writes are refused when the log's volume has fewer free bytes than this. */
   readonly freeBytesMin: number;
-  /** How often free space and compaction are looked at, in milliseconds. */
+  /** Interval of the free space and compaction checks, in milliseconds. */
   readonly housekeepingIntervalMs: number;
-  /** Between two checks of everything stored, in milliseconds. */
+  /** Interval between scrubs of all stored data, in milliseconds. */
   readonly scrubIntervalMs: number;
-  /** Wait before a state machine that was out of space is tried again, in milliseconds. */
+  /** Delay before retrying an apply that ran out of disk space, in milliseconds. */
   readonly applyRetryMs: number;
-  /** Longest time without progress of the state machine, in milliseconds; 0: unlimited. */
+  /** Maximum time without state machine progress, in milliseconds. 0 disables the limit. */
   readonly applyTimeoutMs: number;
-  /** Default of a caller that gives no time limit, in milliseconds. */
+  /** Default timeout of a write, in milliseconds. */
   readonly commitTimeoutMs: number;
-  /** Longest wait for writes under way at shutdown, in milliseconds. */
+  /** How long shutdown waits for in-flight writes, in milliseconds. */
   readonly drainTimeoutMs: number;
 }
 
@@ -84,11 +86,14 @@ export const DEFAULT_LIMITS: ReplicationLimits = {
 
 export function checkLimits(limits: ReplicationLimits): void {
   for (const [name, value] of Object.entries(limits)) {
-    invariant(Number.isSafeInteger(value) && value >= 0, `${name} is a whole number from 0`);
+    invariant(Number.isSafeInteger(value) && value >= 0, `${name} must be a non-negative integer`);
   }
-  invariant(limits.pendingProposalsMax > 0, "at least one write may be pending");
-  invariant(limits.messagesUnderWayMax > 0, "at least one message may be under way");
-  invariant(limits.commandBytesMax <= limits.pendingBytesMax, "the largest command can be pending");
-  invariant(limits.applyBatchEntriesMax > 0, "a batch has entries");
-  invariant(limits.commitTimeoutMs > 0, "a commit may take some time");
+  invariant(limits.pendingProposalsMax > 0, "pendingProposalsMax must be positive");
+  invariant(limits.messagesUnderWayMax > 0, "the limit of in-flight messages must be positive");
+  invariant(
+    limits.commandBytesMax <= limits.pendingBytesMax,
+    "commandBytesMax must not exceed pendingBytesMax",
+  );
+  invariant(limits.applyBatchEntriesMax > 0, "applyBatchEntriesMax must be positive");
+  invariant(limits.commitTimeoutMs > 0, "commitTimeoutMs must be positive");
 }

@@ -4,14 +4,19 @@ import { TransportError } from "./ports/index.js";
 const RETRY_AFTER_MS = 1_000;
 
 /**
- * What becomes of work that the leader was asked for, and no answer came: unknown, unless it was never sent.
- * @param name - what people call that node
+ * Maps a failed call to the leader to an error: the outcome is unknown unless the request was never
+ * sent.
+ * @param name - the node's display name
  */
 export function noAnswer(name: string, error: unknown): ReplicationError {
   const reason = error instanceof Error ? error.message : String(error);
   if (!(error instanceof TransportError && error.isUnsent))
     return new ReplicationError("COMMIT_UNKNOWN", `${name} did not answer: ${reason}`);
-  return new ReplicationError("NO_LEADER", `${name}, the last known leader, is away: ${reason}`, {
-    retryAfterMs: RETRY_AFTER_MS,
-  });
+  return new ReplicationError(
+    "NO_LEADER",
+    `${name}, the last known leader, is unreachable: ${reason}`,
+    {
+      retryAfterMs: RETRY_AFTER_MS,
+    },
+  );
 }

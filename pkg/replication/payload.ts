@@ -2,7 +2,7 @@ import type { RequestId } from "../base/index.js";
 import type { CommandTypeCode } from "./command.js";
 import type { Durability } from "./replicator.js";
 
-/** What JSON must escape, and what NornicDB's encoder escapes beyond it. */
+/** The characters that JSON must escape, plus those that NornicDB's encoder escapes. */
 const NEEDS_ESCAPE = /["\\<>&]/;
 const ESCAPES: Readonly<Record<string, string>> = {
   '"': '\\"',
@@ -13,29 +13,29 @@ const ESCAPES: Readonly<Record<string, string>> = {
 };
 
 /**
- * RFC 3339 in milliseconds as frames spell it, without trailing zeros. Any other spelling would be
- * put right on the way, and the entry of a follower would have other bytes than the leader's.
+ * Formats RFC 3339 with milliseconds and no trailing zeros, as frames do. Any other format would be
+ * normalized in transit, and a follower's entry would differ from the leader's.
  */
 export function toTimestamp(wallMs: number): string {
   return new Date(wallMs).toISOString().replace(/\.?0+Z$/, "Z");
 }
 
 const KEPT_BYTES_MAX = 1024 * 1024;
-/** Larger data is encoded in such pieces, so that it is never in memory as one text. A multiple of 3. */
+/** Chunk size for base64, so that large data never becomes one string. Must be a multiple of 3. */
 const PIECE_BYTES = 48 * 1024;
 
-/** Several payloads in one piece of memory: payload `i` ends before `ends[i]`. */
+/** Several payloads in one buffer. Payload `i` ends at offset `ends[i]`, exclusive. */
 export interface PackedPayloads {
   readonly bytes: Uint8Array;
   readonly ends: Uint32Array;
-  /** Places of those that ask for a durability, and which. */
+  /** `[payload index, durability]` for each write that requests a durability. */
   readonly wants?: readonly (readonly [number, Durability])[];
 }
 
 /**
- * Encodes commands as they stand in the log and on the wire:
- * `{"Type":7,"Data":"<base64>","Timestamp":"<RFC 3339>","RequestID":"<id>"}`. Encoding happens once,
- * where the command enters; the same bytes go into every log and frame.
+ * Encodes commands in their log and wire format: `{"Type":7,"Data":"<base64>","Timestamp":"<RFC
+ * 3339>","RequestID":"<id>"}`. A command is encoded once, on the node that receives it, and the
+ * same bytes go into every log and frame.
  */
 export class PayloadPacker {
   #buffer = Buffer.allocUnsafeSlow(64 * 1024);
@@ -51,7 +51,7 @@ export class PayloadPacker {
     return this.#used;
   }
 
-  /** @param timestamp - RFC 3339, fixed by the node where the command enters */
+  /** @param timestamp - RFC 3339, assigned by the node that receives the command */
   add(
     type: CommandTypeCode,
     data: Uint8Array,
@@ -93,7 +93,7 @@ export class PayloadPacker {
     this.#buffer = grown;
   }
 
-  /** Of large commands the memory itself goes; it would be too much to copy, and to keep. */
+  /** Transfers a large buffer instead of copying it, which also avoids retaining it. */
   #takeBytes(): Uint8Array {
     if (this.#buffer.length > KEPT_BYTES_MAX) {
       const { buffer, byteOffset } = this.#buffer;
@@ -105,7 +105,7 @@ export class PayloadPacker {
     return bytes;
   }
 
-  /** Hands out what was added, in memory of its own, and starts again. */
+  /** Returns the batch in a buffer that the caller owns, and resets the packer. */
   take(): PackedPayloads {
     const bytes = this.#takeBytes();
     const ends = Uint32Array.from(this.#ends);

@@ -1,9 +1,9 @@
 import type { TlsOptions } from "../runtime/index.js";
 
-/** By what a node proves to its peers that it belongs to them. */
+/** The credentials with which a node authenticates to its peers. */
 export interface PeerProof {
   readonly secret: Uint8Array | undefined;
-  /** Counts beside `secret` while the nodes change it one after the other. */
+  /** Also accepted during a rolling rotation of the secret. */
   readonly previousSecret?: Uint8Array | undefined;
   readonly tls: TlsOptions | undefined;
 }

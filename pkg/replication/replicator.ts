@@ -5,31 +5,32 @@ export const MODES = ["standalone", "ha_standby", "raft", "multi_region"] as con
 export type Mode = (typeof MODES)[number];
 
 export const DURABILITIES = ["local", "received", "persisted", "quorum", "region"] as const;
-/** Where an acknowledged write is. */
+/** How far a write has been replicated when it is acknowledged. */
 export type Durability = (typeof DURABILITIES)[number];
 
 export interface Receipt {
   readonly index: LogIndex;
   readonly term: Term;
   readonly durability: Durability;
-  /** The same request id had been applied before; nothing was done now. */
+  /** True if the request id had already been applied and this is the cached result. */
   readonly replayed: boolean;
-  /** What the state machine answered. */
+  /** The state machine's result. */
   readonly result: JsonValue;
 }
 
 export interface ApplyOptions {
-  /** Longest wait in monotonic milliseconds from this call; the mode's commit timeout if missing. */
+  /** Timeout in milliseconds from this call. Defaults to the mode's commit timeout. */
   readonly timeoutMs?: number | undefined;
-  /** Ends the waiting, never the write: the call rejects with `COMMIT_UNKNOWN`. */
+  /** Aborts the wait but not the write. The call then rejects with `COMMIT_UNKNOWN`. */
   readonly signal?: AbortSignal | undefined;
 }
 
 export interface WriteOptions extends ApplyOptions {
   /**
-   * Acknowledge not before the write is at least there; less than the mode asks changes nothing.
-   * `standalone` gives `local`, `ha_standby` up to `persisted`, `raft` up to `quorum`,
-   * `multi_region` up to `region`: another region has it, too. More is refused with `INVALID`. Where no standby is there to give it: `NO_STANDBY`.
+   * Minimum durability before the write is acknowledged. A level below the mode's own has no
+   * effect. The highest level is `local` for `standalone`, `persisted` for `ha_standby`, `quorum`
+   * for `raft`, and `region` (stored in a second region) for `multi_region`. A higher one fails
+   * with `INVALID`, and one that needs an absent standby fails with `NO_STANDBY`.
    */
   readonly durability?: Durability | undefined;
 }
@@ -38,13 +39,13 @@ export const READ_LEVELS = ["ONE", "LEADER", "QUORUM", "LOCAL_ONE", "LOCAL_QUORU
 export type ReadLevel = (typeof READ_LEVELS)[number];
 
 export interface ReadOptions extends ApplyOptions {
-  /** The state must have reached this position (a bookmark). */
+  /** A bookmark: the read waits until this position is applied. */
   readonly after?: Position | undefined;
-  /** `ONE` only: refuse with `LAGGING` when this node is further behind. */
+  /** Level `ONE` only: fail with `LAGGING` if this node lags by more entries. */
   readonly maxLagEntries?: number | undefined;
   /**
-   * The one thing that is looked at, as `ComparableContent` names it: a leader's read of it waits
-   * for writes of it that are under way.
+   * The key of a single-record read, in the format of `ComparableContent`. On the leader, the read
+   * waits for uncommitted writes of that key.
    */
   readonly key?: string | undefined;
 }
@@ -54,23 +55,27 @@ export interface PeerHealth {
   readonly address: string;
   readonly role: string;
   readonly healthy: boolean;
-  /** Entries behind; null where this node cannot know. */
+  /** Replication lag in entries; null if unknown on this node. */
   readonly lag: number | null;
-  /** How long it has been without something committed; null or missing where nobody can know. */
+  /** Age of the oldest commit that the peer lacks; null or absent if unknown. */
   readonly lagMs?: number | null;
-  /** Bytes of the log that it lacks, about; missing where no node says so. */
+  /** Estimated replication lag in bytes; null or absent if unknown. */
   readonly lagBytes?: number | null;
   readonly state: string;
-  /** null where this node cannot know. */
+  /** Time since the last contact; null if unknown on this node. */
   readonly lastContactMs: number | null;
 }
 
-/** Another region, as a node of this one sees it. */
+/** The replication status of a remote region. */
 export interface RegionHealth {
   readonly region: string;
   /**
-   * `streaming`; `waiting` for what a third region has to send it first; `asking`: it does not
-   * answer; `refused`, `needs_copy`: see `reason`; `given_up`; `unknown` where this node does not lead.
+   * - `streaming`: changes are being sent.
+   * - `waiting`: it first needs changes from a third region.
+   * - `asking`: it is not responding.
+   * - `refused`, `needs_copy`: see `reason`.
+   * - `given_up`: an operator declared it lost.
+   * - `unknown`: this node is not the leader.
    */
   readonly state:
     | "streaming"
@@ -81,24 +86,24 @@ export interface RegionHealth {
     | "given_up"
     | "unknown";
   readonly reason: string | null;
-  /** Where it is reached, or was tried last; null where this node does not lead. */
+  /** Its current or last tried address; null unless this node is the leader. */
   readonly address: string | null;
-  /** Changes of this region that it is not known to contain. */
+  /** Number of local changes that it has not acknowledged. */
   readonly lagEntries: number;
-  /** Their size, by the mean of what was sent; null while nothing was. */
+  /** Estimated size of those changes, from the mean size sent; null before any was sent. */
   readonly lagBytes: number | null;
-  /** For how long the oldest of them has been there. */
+  /** Age of the oldest unacknowledged change. */
   readonly lagMs: number;
-  /** How far its clock was ahead of what is allowed for, when it was last heard. */
+  /** How far its clock exceeded the allowed skew at the last contact. */
   readonly clockAheadMs: number;
 }
 
-/** One picture of the node for HTTP, the command line and metrics. */
+/** The node status shared by the HTTP API, the command line and metrics. */
 export interface Health {
   readonly mode: Mode;
   readonly nodeId: NodeId;
   readonly clusterId: string;
-  /** Where peers reach this node; null for a node that has none. */
+  /** The advertised peer address; null if the node has none. */
   readonly address: string | null;
   readonly role: string;
   readonly isLeader: boolean;
@@ -110,11 +115,11 @@ export interface Health {
    */
   readonly state: "starting" | "ready" | "read_only" | "unavailable" | "stopping" | "failed";
   readonly reason: string | null;
-  /** It is ready, a leader is known, and it is not catching up. */
+  /** True if the node is ready, knows a leader, and is not catching up. */
   readonly healthy: boolean;
   /**
-   * Why clients should not be sent here yet: the node has not applied what the leader had committed
-   * at first contact, is stalled, or its state is being replaced. null or missing: none of these.
+   * Why clients should not be routed here yet: the node has not applied what the leader had
+   * committed at first contact, is stalled, or is installing a snapshot. Null or absent otherwise.
    */
   readonly catchingUp?: string | null | undefined;
   readonly term: Term;
@@ -127,21 +132,20 @@ export interface Health {
   readonly pendingProposals: number;
   /** Entries that the leader is known to have committed and this node has not applied. */
   readonly lagEntries: number;
-  /**
-   * For how long something has been committed that is not applied here, or, where that is longer,
-   * since this node has heard of no leader.
-   */
+  /** Age of the oldest commit not applied here, or the time without a leader if that is longer. */
   readonly lagMs: number;
   readonly region: string | null;
-  /** The other regions, as far as this node knows; only the region's leader knows their states. */
+  /** The remote regions. Only this region's leader knows their states. */
   readonly regions?: readonly RegionHealth[] | undefined;
-  /** Of a node of a pair: how far it is in its life, such as `streaming` or `full_sync`. */
+  /** HA standby only: the node's replication stage, such as `streaming` or `full_sync`. */
   readonly stage?: string | undefined;
-  /** Of a standby: every write that its primary acknowledges is here, so that it may be promoted. */
+  /** Standby only: it has every write that the primary acknowledged, so it can be promoted. */
   readonly inSync?: boolean | undefined;
-  /** Of a pair without arbiter that goes on when it is cut: both nodes may take writes. */
+  /** HA pair without an arbiter only: both nodes may accept writes during a partition. */
   readonly splitBrainPossible?: boolean | undefined;
-  /** Of a pair: until when an operator holds automatic failover, by the wall clock; null: not held. */
+  /**
+   * HA standby only: wall clock time until which automatic failover is paused; null if it is not.
+   */
   readonly failoverPausedUntilMs?: number | null | undefined;
   readonly peers: readonly PeerHealth[];
 }
@@ -154,7 +158,7 @@ export type ReplicatorEvent =
       readonly term: Term;
       readonly at: number;
     }
-  /** The membership in force here is another one; `outgoing` while both lists of voters count. */
+  /** The membership changed on this node. `outgoing` is not empty during joint consensus. */
   | {
       readonly kind: "members";
       readonly voters: readonly string[];
@@ -171,30 +175,30 @@ export type ReplicatorEvent =
     };
 
 /**
- * A replicated state machine, whichever mode stands behind it. Calls may overlap; writes of one
- * caller are ordered by call.
+ * A replicated state machine in any replication mode. Calls may be concurrent, and one caller's
+ * writes are applied in call order.
  */
 export interface Replicator extends AsyncDisposable {
-  /** Recovers the log, brings the state machine up to it, and serves. Call once. */
+  /** Recovers the log, replays it into the state machine, and starts serving. Call once. */
   start(): Promise<void>;
   /**
-   * Replicates one command and waits until the mode's rule for an acknowledgement is met.
-   * @returns where the write is
-   * @throws ReplicationError with `outcome` `not_applied` (nothing happened; the code says why)
-   * or `unknown` (`COMMIT_UNKNOWN`: it may still take effect; retry only with the same request id)
+   * Replicates one command and waits until the mode acknowledges it.
+   * @returns the write's log position, durability and result
+   * @throws ReplicationError with `outcome` `not_applied` (the write had no effect), or `unknown`
+   * (`COMMIT_UNKNOWN`: it may still take effect, so retry only with the same request id)
    */
   apply(command: Command, options?: WriteOptions): Promise<Receipt>;
   /**
-   * Replicates several commands in order, each its own entry with its own fate: the array holds a
-   * receipt or the error for each. For all-or-nothing use one `batchWrite` command.
+   * Replicates several commands in order. Each is a separate entry that succeeds or fails
+   * independently. For atomicity, use one `batchWrite` command.
    */
   applyBatch(
     commands: readonly Command[],
     options?: WriteOptions,
   ): Promise<readonly PromiseSettledResult<Receipt>[]>;
   /**
-   * Resolves when this node may answer a read at that level.
-   * @returns the position that the read must see at least
+   * Read barrier: resolves when this node may serve a read at `level`.
+   * @returns the minimum position that the read must see
    */
   read(level: ReadLevel, options?: ReadOptions): Promise<Position>;
   isLeader(): boolean;
@@ -204,8 +208,8 @@ export interface Replicator extends AsyncDisposable {
   waitForLeader(timeoutMs: number): Promise<NodeId>;
   mode(): Mode;
   nodeId(): NodeId;
-  /** @returns how to stop listening */
+  /** @returns a function that removes the listener */
   onEvent(listener: (event: ReplicatorEvent) => void): () => void;
-  /** Refuses new writes, finishes those under way, makes all durable, closes. Idempotent. */
+  /** Refuses new writes, drains in-flight ones, flushes and closes. Idempotent. */
   shutdown(): Promise<void>;
 }

@@ -3,7 +3,7 @@ import { type Obstacles, obstacleOf } from "../driver/obstacles.js";
 import type { Waiting } from "./state.js";
 import { type LogTurn, note } from "./turn.js";
 
-/** One apply is under way at a time; the next takes all up to `upTo`: committed and durable. */
+/** Requests an apply up to `upTo`, which must be committed and durable, unless one is in flight. */
 export function applyUpTo({ s, effects }: LogTurn, upTo: LogIndex): void {
   if (s.applying !== s.applied || s.obstacles.storageFull || upTo <= s.applied) return;
   s.applying = upTo;
@@ -11,8 +11,8 @@ export function applyUpTo({ s, effects }: LogTurn, upTo: LogIndex): void {
 }
 
 /**
- * The state has come as far as `applied`.
- * @param end - called once for each write that waited for that; it is entry `batch.first + offset`
+ * Advances the applied index and completes the writes that waited for it.
+ * @param end - called once per completed write, whose entry is `batch.first + offset`
  */
 export function takeApplied(
   turn: LogTurn,
@@ -43,7 +43,7 @@ function withoutFirst({ first, term, tickets, wants }: Waiting, count: number): 
   };
 }
 
-/** Answers the reads whose index the state has reached, by `hasReached`. */
+/** Releases the reads whose read index is applied, as decided by `hasReached`. */
 export function releaseReads(
   { s, effects }: LogTurn,
   hasReached: (applied: LogIndex, index: LogIndex) => boolean,
@@ -56,7 +56,9 @@ export function releaseReads(
   if (left.length < s.readyReads.length) s.readyReads = left;
 }
 
-/** The state machine fell back for want of space; the log brings it forward later. */
+/**
+ * The state machine ran out of space and rolled back. The entries are replayed from the log later.
+ */
 export function onApplyRefused(turn: LogTurn, { position }: { readonly position: Position }): void {
   const { s } = turn;
   s.applied = position.index;
@@ -64,7 +66,7 @@ export function onApplyRefused(turn: LogTurn, { position }: { readonly position:
   setObstacles(turn, { ...s.obstacles, storageFull: true });
 }
 
-/** Time to try again what the state machine had no room for. */
+/** Retries an apply that failed for lack of disk space. */
 export function retryApply({ s, effects }: LogTurn, upTo: LogIndex): void {
   if (!s.obstacles.storageFull || s.applying !== s.applied) return;
   s.applying = upTo;

@@ -1,39 +1,45 @@
 import { invariant } from "../../base/index.js";
 import type { LogState } from "./state.js";
 
-/** @throws InvariantViolation when the log of a core, or what waits for it, cannot be right */
+/** @throws InvariantViolation if the log state or its pending writes are inconsistent */
 export function assertLogInvariants(s: LogState): void {
-  invariant(s.applied <= s.applying, "nothing is applied that was not asked for");
+  invariant(s.applied <= s.applying, "the applied index must not exceed the requested one");
   invariant(s.applying <= s.hard.commit, "only committed entries are applied");
   invariant(s.applying <= s.durable, "only durable entries are applied");
-  invariant(s.durable <= s.log.last, "what is durable is in the log");
-  invariant(s.hard.commit <= s.log.last, "what is committed is in the log");
-  invariant(s.log.base.index <= s.applied, "the log is cut only below what was applied");
+  invariant(s.durable <= s.log.last, "the durable index must be within the log");
+  invariant(s.hard.commit <= s.log.last, "the commit index must be within the log");
+  invariant(s.log.base.index <= s.applied, "only applied entries may be compacted");
   assertTerms(s);
   assertWaiting(s);
 }
 
 function assertTerms({ log, hard }: LogState): void {
   const { base, runs, last } = log;
-  invariant((runs[0]?.first ?? last + 1) === base.index + 1, "the terms begin after the base");
+  invariant(
+    (runs[0]?.first ?? last + 1) === base.index + 1,
+    "the first term run must start right after the log base",
+  );
   let term: number = base.term;
   let first: number = base.index;
   for (const run of runs) {
-    invariant(run.first > first || run === runs[0], "runs of terms ascend");
-    invariant(run.term > term || run === runs[0], "terms in a log grow");
-    invariant(run.first <= last, "a run has entries");
+    invariant(run.first > first || run === runs[0], "term runs must ascend by index");
+    invariant(run.term > term || run === runs[0], "term runs must ascend by term");
+    invariant(run.first <= last, "a term run must not be empty");
     first = run.first;
     term = run.term;
   }
-  invariant(term <= hard.term, "no entry is of a later term than the node");
+  invariant(term <= hard.term, "no entry may have a term above the current term");
 }
 
 function assertWaiting(s: LogState): void {
   let previous: number = s.answered;
   for (const batch of s.waiting) {
-    invariant(batch.tickets.length > 0, "a waiting batch has writes");
-    invariant(batch.first > previous, "waiting writes are above the answered position, in order");
+    invariant(batch.tickets.length > 0, "a pending batch must not be empty");
+    invariant(
+      batch.first > previous,
+      "pending writes must be in order and above the acknowledged index",
+    );
     previous = batch.first + batch.tickets.length - 1;
   }
-  invariant(previous <= Math.max(s.log.last, s.answered), "waiting writes are in the log");
+  invariant(previous <= Math.max(s.log.last, s.answered), "pending writes must be within the log");
 }

@@ -7,7 +7,7 @@ import { setObstacles } from "./applying.js";
 import type { Waiting } from "./state.js";
 import { type LogTurn, refuse } from "./turn.js";
 
-/** What the disk held at start; `terms`: runs of equal term from `base` on. */
+/** The log state found on disk at startup. `terms` lists the runs of equal term from `base` on. */
 export interface RecoveredLog {
   readonly hard: HardState;
   readonly base: Position;
@@ -17,15 +17,15 @@ export interface RecoveredLog {
 }
 
 /**
- * What the disk held is made durable before the node says anything.
- * @returns whether all is there that this node knew to be committed
+ * Loads the recovered state, and requests a sync so that it is durable before any message is sent.
+ * @returns false if the log ends before the persisted commit index
  */
 export function recoverLog(turn: LogTurn, input: RecoveredLog): boolean {
   const { s } = turn;
-  invariant(s.phase === "starting" && s.persistSeq === 0, "a node recovers once");
+  invariant(s.phase === "starting" && s.persistSeq === 0, "recovery must run exactly once");
   const { hard, base, last, applied } = input;
   s.log = { base, runs: input.terms, last: last.index };
-  invariant(lastPosition(s.log).term === last.term, "the terms are those of the log");
+  invariant(lastPosition(s.log).term === last.term, "the term runs must match the log");
   const term = Math.max(hard.term, last.term) as Term;
   const commit = Math.max(Math.min(hard.commit, last.index), applied.index, base.index);
   const votedFor = term > hard.term ? null : hard.votedFor;
@@ -39,7 +39,7 @@ export function recoverLog(turn: LogTurn, input: RecoveredLog): boolean {
   return !s.lost;
 }
 
-/** New entries of who leads, all of its own term. @returns the index of the first */
+/** Appends entries in the leader's current term and returns the index of the first. */
 export function appendOwn(
   turn: LogTurn,
   items: readonly { readonly kind: EntryKind; readonly payload: Uint8Array }[],
@@ -56,11 +56,10 @@ export function appendOwn(
   return first as LogIndex;
 }
 
-/** Adds entries to the end of the log. */
 export function appendEntries({ s, persist }: LogTurn, entries: readonly Entry[]): void {
   let from = 0;
   entries.forEach(({ index, term }, at) => {
-    invariant(index === s.log.last + at - from + 1, "entries follow each other");
+    invariant(index === s.log.last + at - from + 1, "entry indexes must be consecutive");
     if (term === entries[at + 1]?.term) return;
     s.log = appended(s.log, term, at + 1 - from);
     from = at + 1;
@@ -68,7 +67,7 @@ export function appendEntries({ s, persist }: LogTurn, entries: readonly Entry[]
   persist.entries = persist.entries.length === 0 ? entries : [...persist.entries, ...entries];
 }
 
-/** The log ends before `from` now, whatever was under way. */
+/** Truncates the in-memory log state from `from` on, including pending persists. */
 export function forgetFrom({ s }: Pick<LogTurn, "s">, from: LogIndex): void {
   const end = (from - 1) as LogIndex;
   s.log = truncated(s.log, from);
@@ -76,18 +75,18 @@ export function forgetFrom({ s }: Pick<LogTurn, "s">, from: LogIndex): void {
   s.persists = s.persists.map((one) => (one.last > end ? { ...one, last: end } : one));
 }
 
-/** Forgets the log from `from` on, and has the disk do so. */
+/** Truncates the log from `from` on, in memory and on disk. */
 export function cutLog(turn: LogTurn, from: LogIndex): void {
   const { s, persist } = turn;
-  invariant(from > s.hard.commit, "what is committed is never cut");
+  invariant(from > s.hard.commit, "committed entries must not be truncated");
   forgetFrom(turn, from);
   persist.cutFrom = persist.cutFrom === null || from < persist.cutFrom ? from : persist.cutFrom;
 }
 
-/** Promises and entries up to `seq` are durable. @returns false when that is no news */
+/** Marks the persists up to `seq` as durable. Returns false for a stale `seq`. */
 export function takePersisted({ s }: Pick<LogTurn, "s">, seq: number): boolean {
   if (seq <= s.persistedSeq) return false;
-  invariant(seq <= s.persistSeq, "only what was asked for is durable");
+  invariant(seq <= s.persistSeq, "only a requested persist can complete");
   s.persistedSeq = seq;
   const done = s.persists.findLast((one) => one.seq <= seq);
   s.persists = s.persists.filter((one) => one.seq > seq);
@@ -95,7 +94,7 @@ export function takePersisted({ s }: Pick<LogTurn, "s">, seq: number): boolean {
   return true;
 }
 
-/** No room in the log: the entries from `from` on never were, and who waits for them is told. */
+/** The log is full: rolls back the entries from `from` on and refuses their writes. */
 export function refuseTail(turn: LogTurn, from: LogIndex): void {
   const { s } = turn;
   invariant(from > s.durable && from > s.hard.commit, "durable entries are never refused");
@@ -107,7 +106,7 @@ export function refuseTail(turn: LogTurn, from: LogIndex): void {
   setObstacles(turn, { ...s.obstacles, logFull: true });
 }
 
-/** Writes get the next indexes, and their callers wait. */
+/** Appends writes to the log and registers them as pending. */
 export function logWrites(
   turn: LogTurn,
   proposals: readonly Proposal[],

@@ -10,14 +10,14 @@ import {
 import { type LogTurn, setPeer } from "./turn.js";
 
 /**
- * Read entries `from` to `upTo` out of the log, as many as fit `bytesMax` and `entriesMax` (at least
- * one), send them, and answer with `sent`.
+ * Tells the driver to read and send entries `from` to `upTo`, as many as fit `bytesMax` and
+ * `entriesMax` but at least one, and then to report `sent`.
  */
 export interface SendEntries {
   readonly kind: "send_entries";
   readonly to: NodeId;
   readonly term: Term;
-  /** Of the entry before them. */
+  /** Position of the entry before `from`. */
   readonly prev: Position;
   readonly from: LogIndex;
   readonly upTo: LogIndex;
@@ -26,7 +26,7 @@ export interface SendEntries {
   readonly commit: LogIndex;
 }
 
-/** Answer to `send_entries`, at once; `upTo` below `from`: nothing was sent. */
+/** The synchronous result of `send_entries`. Nothing was sent if `upTo` is below `from`. */
 export interface EntriesSent {
   readonly kind: "sent";
   readonly to: NodeId;
@@ -36,10 +36,10 @@ export interface EntriesSent {
   readonly compacted: boolean;
 }
 
-/** What one message with entries may hold, and what may be under way. */
+/** Limits on the size of one append message and on the in-flight window. */
 export interface SendingLimits extends WindowLimits {
   readonly appendBytesMax: number;
-  /** Missing: any number. */
+  /** Unlimited if undefined. */
   readonly batchEntriesMax?: number;
 }
 
@@ -52,8 +52,8 @@ interface SendingTurn {
 }
 
 /**
- * Asks for what comes next for `to`, which `maySend`.
- * @returns false when the log no longer knows the entry before it
+ * Requests the next entries for `to`. The caller must have checked `maySend`.
+ * @returns false if the preceding entry was compacted
  */
 export function askEntries(turn: SendingTurn, to: NodeId, progress: Progress): boolean {
   const { s, options } = turn;
@@ -76,13 +76,13 @@ export function askEntries(turn: SendingTurn, to: NodeId, progress: Progress): b
   return true;
 }
 
-/** @returns whether something left, so that more may follow at once */
+/** @returns true if entries were sent, so that more may follow immediately */
 export function takeSent(turn: SendingTurn, input: EntriesSent): boolean {
   const { s } = turn;
   const progress = s.lead?.peers.get(input.to)?.progress;
   if (progress === undefined || input.term !== s.hard.term) return false;
   if (input.compacted) {
-    // The log was cut a moment ago; `compacted` follows, and the next round goes on from there.
+    // The log was just compacted. A `compacted` input follows, and the next round resumes from it.
     setPeer(turn, input.to, { progress: { ...toProbe(progress), paused: true } });
     return false;
   }

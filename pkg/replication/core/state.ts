@@ -4,17 +4,17 @@ import { NO_OBSTACLES, type Obstacles } from "../driver/obstacles.js";
 import type { HardState } from "../ports/index.js";
 import type { LogTerms } from "../progress/index.js";
 
-/** Where a write is when its caller is answered. */
+/** How far a write has been replicated when it is acknowledged. */
 export type Durability = Extract<Effect, { kind: "answer" }>["durability"];
 
-/** What the disk was asked to keep and has not reported yet. */
+/** A persist request that is not yet durable. */
 export interface PendingPersist {
   readonly seq: number;
-  /** Last entry of the log as it was asked to be, less what was cut since. */
+  /** The last log index at the time of the request, lowered by later truncations. */
   readonly last: LogIndex;
-  /** It holds a new term or vote: promises wait for it. */
+  /** It changes the term or vote, so outgoing messages are held until it is durable. */
   readonly promise: boolean;
-  /** Tick at which it was asked for. */
+  /** Tick of the request. */
   readonly at: number;
 }
 
@@ -24,28 +24,30 @@ export interface HeldMessage<Message> {
   readonly body: Message;
 }
 
-/** Writes of one batch: `tickets[i]` waits for entry `first + i`, all of `term`. */
+/** A batch of pending writes in one term. `tickets[i]` waits for entry `first + i`. */
 export interface Waiting {
   readonly first: LogIndex;
   readonly term: Term;
   readonly tickets: readonly number[];
-  /** What each asked for beyond the mode; null: nothing. Missing: nobody may ask. */
+  /**
+   * The durability that each write requested, or null. Undefined if the mode has no such option.
+   */
   readonly wants?: readonly (Durability | null)[] | undefined;
 }
 
-/** A read that waits until the state has reached its index. */
+/** A confirmed read that waits for its read index to be applied. */
 export interface ReadyRead {
   readonly ticket: number;
   readonly index: LogIndex;
 }
 
 /**
- * What every core with peers keeps of its log and of who waits for it.
- * `applied <= applying <= min(commit, durable)`, `durable <= log.last`, `commit <= log.last`.
+ * The log state and pending requests shared by the Raft and HA standby cores. Invariants: `applied
+ * <= applying <= min(commit, durable)`, `durable <= log.last`, `commit <= log.last`.
  */
 export interface LogState<Message = unknown> {
   readonly phase: "starting" | "ready" | "stopping";
-  /** Ticks since the start. */
+  /** Ticks since startup. */
   readonly now: number;
   readonly hard: HardState;
   readonly log: LogTerms;
@@ -56,18 +58,18 @@ export interface LogState<Message = unknown> {
   readonly held: readonly HeldMessage<Message>[];
   readonly applying: LogIndex;
   readonly applied: LogIndex;
-  /** Highest index ever applied: writes up to it have been answered. */
+  /** The highest index ever applied. Writes up to it have been acknowledged. */
   readonly answered: LogIndex;
   readonly waiting: readonly Waiting[];
   readonly readyReads: readonly ReadyRead[];
   readonly obstacles: Obstacles;
-  /** It lacks what it once acknowledged or committed. */
+  /** This node lost entries that it had acknowledged or committed. */
   readonly lost: boolean;
 }
 
 const ZERO = 0 as LogIndex;
 
-/** Of a node that has not read its disk yet. */
+/** The state before recovery. */
 export const EMPTY_LOG_STATE: LogState<never> = {
   phase: "starting",
   now: 0,

@@ -3,7 +3,7 @@ import type { Effect, Step } from "../driver/effects.js";
 import type { Entry } from "../ports/index.js";
 import type { HeldMessage, LogState } from "./state.js";
 
-/** What one mode's core is made of. */
+/** The type parameters of one mode's core. */
 export interface Kind {
   readonly state: LogState;
   readonly message: unknown;
@@ -14,20 +14,21 @@ export interface Kind {
 }
 
 export interface CoreOptions {
-  /** Milliseconds of a tick, for what people read; missing: those of the defaults. */
+  /** Tick length in milliseconds, used only in messages. Defaults to `DEFAULT_TICK_MS`. */
   readonly tickMs?: number;
   readonly limits: {
-    /** Messages waiting for the disk; further ones are lost, as on a network. */
+    /**
+     * Maximum number of messages waiting for a sync. Further ones are dropped, as a network may do.
+     */
     readonly heldMessagesMax: number;
   };
 }
 
 export interface CoreRules {
-  /** A message that makes or repeats a promise waits until the promise is durable. */
+  /** Messages are held while a change of term or vote is not yet durable. */
   mustHold(promiseUnderWay: boolean): boolean;
 }
 
-/** What one core is created with. */
 export type CoreParts<K extends Kind> = Pick<K, "options" | "rules">;
 
 type Draft<State> = { -readonly [Key in keyof State]: State[Key] };
@@ -51,14 +52,14 @@ interface Note<Name extends string> {
   readonly reason: string;
 }
 
-/** A list that takes this and may take more. */
+/** A write-only list, so that an array of a wider type is assignable to it. */
 interface Taker<Item> {
   push(item: Item): unknown;
 }
 
 /**
- * One step under way: a private copy of the state, and what the step asks for. Handlers change
- * `s` field by field (never what a field holds) and the step ends with `finishTurn`.
+ * The working state of one step: a shallow copy of the core's state, and the effects collected so
+ * far. Handlers assign the fields of `s` but never mutate their values. `finishTurn` ends the step.
  */
 export interface Turn<K extends Kind> extends CoreParts<K> {
   readonly s: Draft<K["state"]>;
@@ -71,7 +72,7 @@ export interface Turn<K extends Kind> extends CoreParts<K> {
 type SharedEffect = Extract<Effect, { kind: "persist" | "apply" | "answer" | "refuse" }>;
 type LogNote = "writes_refused" | "writes_resumed";
 
-/** A step of any mode, as far as its log goes. */
+/** The part of a `Turn` that the shared log functions use. */
 export interface LogTurn {
   readonly s: Draft<LogState>;
   readonly persist: Persisting;
@@ -79,7 +80,7 @@ export interface LogTurn {
   readonly notes: Taker<Note<LogNote>>;
 }
 
-/** @param s - the step's own copy, or a state that is only looked at */
+/** @param s - the step's own copy of the state, or a state that is only read */
 export function beginTurn<K extends Kind>(parts: CoreParts<K>, s: K["state"]): Turn<K> {
   return {
     options: parts.options,
@@ -121,19 +122,19 @@ export function refuse(
 
 export const DEFAULT_TICK_MS = 10;
 
-/** A stretch of time as people read it. */
+/** Formats a number of ticks as seconds, for messages. */
 export function inSeconds({ options }: { readonly options: CoreOptions }, ticks: number): string {
   const seconds = (ticks * (options.tickMs ?? DEFAULT_TICK_MS)) / 1000;
   return `${Number(seconds.toFixed(seconds < 10 ? 1 : 0))} s`;
 }
 
-/** What a state holds exactly while its node leads. */
+/** A turn whose state has `lead` set exactly while the node is the leader. */
 interface Leading<Leadership> {
   readonly s: { lead: Leadership | null };
 }
 
 export function leadershipOf<Leadership>(turn: Leading<Leadership>): Leadership {
-  invariant(turn.s.lead !== null, "who leads knows its followers");
+  invariant(turn.s.lead !== null, "leader state must exist on the leader");
   return turn.s.lead;
 }
 
@@ -158,7 +159,7 @@ export function setPeer<Peer>(
   turn.s.lead = { ...lead, peers };
 }
 
-/** Ends the step: persist first, then messages, then the rest, then notes. */
+/** Ends the step and orders its effects: persist, messages, other effects, notes. */
 export function finishTurn<K extends Kind>(
   turn: Turn<K>,
 ): Step<K["state"], SharedEffect | Send<K["message"]> | K["effect"] | Note<K["note"]>> {
@@ -195,7 +196,7 @@ function takePersist(turn: {
   return cutFrom === null ? effect : { ...effect, truncateFrom: cutFrom };
 }
 
-/** Messages whose promise is durable now. */
+/** Sends the held messages whose term and vote are now durable. */
 export function releaseHeld<Message>(turn: {
   readonly s: { held: readonly HeldMessage<Message>[]; readonly persistedSeq: number };
   readonly effects: Taker<Send<Message>>;

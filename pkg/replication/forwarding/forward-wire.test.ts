@@ -14,8 +14,8 @@ const write = fc.record(
   { requiredKeys: ["payload"] },
 );
 
-describe("writes on the wire", () => {
-  it("FW-1 arrive as they were sent, with what they ask for", () => {
+describe("forwarded write encoding", () => {
+  it("FW-1 round-trips payloads and requested durabilities", () => {
     fc.assert(
       fc.property(fc.array(write, { maxLength: 40 }), (writes) => {
         const message = forwardMessage(writes);
@@ -28,12 +28,12 @@ describe("writes on the wire", () => {
     );
   });
 
-  it("FW-1 carry nothing for writes that ask for nothing", () => {
+  it("FW-1 omits the durability list if no write requests one", () => {
     const { payload } = forwardMessage([{ payload: new Uint8Array([1]) }]);
     expect(payload).not.toHaveProperty("wants");
   });
 
-  it("FW-1 their answers arrive as they were given", () => {
+  it("FW-1 round-trips results and errors", () => {
     const index = 7 as LogIndex;
     const answers = [
       {
@@ -57,7 +57,7 @@ describe("writes on the wire", () => {
     ["wants of no durability", { ...good, wants: [[0, "everywhere"]] }, /wants/],
     ["wants that are no pairs", { ...good, wants: ["local"] }, /wants/],
     ["more wants than writes", { ...good, wants: Array(3).fill([0, "local"]) }, /wants/],
-  ])("FW-2 %s are refused by field", (_, payload, field) => {
+  ])("FW-2 rejects %s and names the field", (_, payload, field) => {
     expect(() => forwardedWrites(payload)).toThrow(field);
     expect(() => forwardedWrites(payload)).toThrow(ReplicationError);
   });

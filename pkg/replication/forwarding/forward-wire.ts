@@ -12,10 +12,12 @@ import { DURABILITIES, type Durability } from "../replicator.js";
 import { badField, PayloadFields } from "../wire/index.js";
 import type { ForwardedWrite } from "./forwarder.js";
 
-/** Writes of one forwarded message; a larger one is refused. */
+/** Maximum number of writes in one forwarded message. */
 export const FORWARDED_WRITES_MAX = 16_384;
 
-/** Writes of another node's clients, for the leader. `wants`: `[place, durability]` of who asks. */
+/**
+ * Encodes writes for the leader. The wire field `wants` lists `[write index, durability]` pairs.
+ */
 export function forwardMessage(writes: readonly ForwardedWrite[]): PeerMessage {
   const ends: number[] = [];
   const wants: [number, Durability][] = [];
@@ -39,11 +41,11 @@ export function forwardedWrites(payload: PeerPayload): ForwardedWrite[] {
   let before = 0;
   for (const end of ends) {
     if (!Number.isSafeInteger(end) || end <= before || end > bytes.length) {
-      throw fields.bad("ends", "ascending ends of payloads within data");
+      throw fields.bad("ends", "ascending payload end offsets within data");
     }
     before = end;
   }
-  if (before !== bytes.length) throw fields.bad("ends", "the length of data, at the last");
+  if (before !== bytes.length) throw fields.bad("ends", "a list that ends with the length of data");
   const packed: PackedPayloads = { bytes, ends: Uint32Array.from(ends) };
   const writes: ForwardedWrite[] = unpackPayloads(packed).map((bytes) => ({ payload: bytes }));
   if (fields.value("wants") !== undefined) {
@@ -59,7 +61,7 @@ function wantsOf(fields: PayloadFields, count: number): (readonly [number, Durab
     const [at, asked] = Array.isArray(item) ? (item as readonly PeerPayload[]) : [];
     const durability = DURABILITIES.find((one) => one === asked);
     if (durability === undefined || !isSafeCount(at) || at >= count) {
-      throw fields.bad("wants", "pairs of a write's place and a durability");
+      throw fields.bad("wants", "pairs of a write index and a durability");
     }
     return [at, durability];
   });

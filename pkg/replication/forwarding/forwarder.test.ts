@@ -8,7 +8,9 @@ import { Forwarder } from "./forwarder.js";
 
 const PATIENCE_MS = 1_000;
 
-/** A follower of n2 whose attempts are answered in turn by these refusals. */
+/**
+ * Returns the final error code of a write whose forwarding attempts fail with these errors in turn.
+ */
 async function outcomeOf(...refusals: readonly (ErrorCode | TransportError)[]): Promise<string> {
   const time = new VirtualTime();
   const answers: Answer[] = [];
@@ -39,7 +41,7 @@ async function outcomeOf(...refusals: readonly (ErrorCode | TransportError)[]): 
 }
 
 describe("forwarded writes", () => {
-  it("RB-3 a refusal after an attempt of unknown fate is unknown", async () => {
+  it("RB-3 a refusal after an indeterminate attempt is reported as COMMIT_UNKNOWN", async () => {
     expect(await outcomeOf("COMMIT_UNKNOWN", "READ_ONLY")).toBe("COMMIT_UNKNOWN");
     expect(await outcomeOf("COMMIT_UNKNOWN", "OVERLOADED")).toBe("COMMIT_UNKNOWN");
     expect(await outcomeOf("NOT_LEADER", "COMMIT_UNKNOWN", "NOT_LEADER", "READ_ONLY")).toBe(
@@ -47,29 +49,29 @@ describe("forwarded writes", () => {
     );
   });
 
-  it("RB-3 so is the end of patience after a link that broke", async () => {
+  it("RB-3 a timeout after a broken connection is reported as COMMIT_UNKNOWN", async () => {
     const refusals = new Array<ErrorCode>(20).fill("NO_LEADER");
     expect(await outcomeOf("COMMIT_UNKNOWN", ...refusals)).toBe("COMMIT_UNKNOWN");
     expect(await outcomeOf()).toBe("COMMIT_UNKNOWN");
   });
 
-  it("RB-3 a refusal of every attempt means that nothing happened", async () => {
+  it("RB-3 reports a definite failure if every attempt was refused", async () => {
     expect(await outcomeOf("TOO_LARGE")).toBe("TOO_LARGE");
     expect(await outcomeOf(...new Array<ErrorCode>(20).fill("NOT_LEADER"))).toBe("NOT_LEADER");
   });
 
-  it("RB-3 nothing has happened either when no attempt was ever sent", async () => {
+  it("RB-3 reports a definite failure if no attempt was sent", async () => {
     const unsent = new TransportError("DISCONNECTED", "connection refused", { isUnsent: true });
     const cut = new TransportError("DISCONNECTED", "the link broke");
     expect(await outcomeOf(...new Array(20).fill(unsent))).toBe("NO_LEADER");
     expect(await outcomeOf(unsent, cut, ...new Array(20).fill(unsent))).toBe("COMMIT_UNKNOWN");
   });
 
-  it("RB-9 a leader that stops ends no write of another node's client", async () => {
+  it("RB-9 retries a write that a stopping leader refused", async () => {
     expect(await outcomeOf("SHUTTING_DOWN", "NOT_LEADER", "TOO_LARGE")).toBe("TOO_LARGE");
   });
 
-  it("RB-7 a key blocked by an attempt of unknown fate is waited for", async () => {
+  it("RB-7 retries KEY_BLOCKED after an indeterminate attempt", async () => {
     expect(await outcomeOf("KEY_BLOCKED")).toBe("KEY_BLOCKED");
     const blocked = new Array<ErrorCode>(20).fill("KEY_BLOCKED");
     expect(await outcomeOf("COMMIT_UNKNOWN", ...blocked)).toBe("COMMIT_UNKNOWN");

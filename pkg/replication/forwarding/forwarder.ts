@@ -6,38 +6,38 @@ import { noAnswer } from "../no-answer.js";
 
 export interface ForwarderParts {
   readonly clock: Clock;
-  /** Longest that a write looks for a leader before it is refused, in milliseconds. */
+  /** How long a write waits for a leader before it is refused, in milliseconds. */
   readonly patienceMs: number;
-  /** Longest that a write whose fate is unknown is tried again under its request id. */
+  /** How long a write with an unknown outcome is retried under its request id, in milliseconds. */
   readonly retryMs: number;
   readonly self: NodeId;
-  /** Who leads, as far as this node knows. */
+  /** The leader known to this node. */
   leader(): NodeId | null;
-  /** Into this node's own core. */
+  /** Proposes writes to the local core. */
   append(writes: readonly Write[]): void;
-  /** To another node; rejects when no answer came, whatever became of the writes. */
+  /** Sends writes to the leader. Rejects if no response arrives; their outcome is then unknown. */
   forward(leader: NodeId, writes: readonly ForwardedWrite[]): Promise<readonly Answer[]>;
-  /** What the writes are told that nobody has taken. */
+  /** Builds the error for writes that timed out waiting for a leader. */
   noLeader(): ReplicationError;
 }
 
-/** What another node is told of a write. */
+/** The fields of a write that are sent to the leader. */
 export type ForwardedWrite = Pick<Write, "payload" | "durability">;
 
-/** A write until its last attempt. Its own `onAnswer` takes the answer to each attempt. */
+/** A write across its retries. `onAnswer` receives the result of each attempt. */
 interface Attempted extends Write {
   readonly onLastAnswer: Write["onAnswer"];
   readonly sinceMs: number;
-  /** Some attempt may have been logged: only an answer or the end of patience settles it. */
+  /** An earlier attempt may have been appended, so a later refusal no longer proves failure. */
   maybe: boolean;
 }
 
-/** Refusals that say nothing about the write, only that this was not the place or the moment. */
+/** Errors that concern routing, not the write itself, and are therefore retried. */
 const ELSEWHERE: ReadonlySet<string> = new Set(["NOT_LEADER", "NO_LEADER"]);
 
 /**
- * Finds the leader for this node's writes. A write is tried again while leaders change: its request
- * id makes sure that it takes effect once, however often it was logged (D9).
+ * Routes this node's writes to the leader and retries them across leader changes. The request id
+ * makes a write take effect once, even if it is appended several times.
  */
 export class Forwarder {
   readonly #parts: ForwarderParts;
@@ -70,14 +70,14 @@ export class Forwarder {
     else refuse(write, answer.refused);
   }
 
-  /** Tries again what waits for a leader; called at every tick and when the leader changes. */
+  /** Retries the writes that wait for a leader. Called on every tick and on leader change. */
   retry(): void {
     if (this.#parked.length === 0) return;
     if (this.#parts.leader() !== null) this.#send(this.#parked.splice(0));
     else this.#expire();
   }
 
-  /** Writes that nobody has taken are refused: this node is leaving. */
+  /** Refuses the writes that still wait for a leader. */
   close(): void {
     const error = new ReplicationError("SHUTTING_DOWN", "this node is stopping");
     for (const write of this.#parked.splice(0)) refuse(write, error);
@@ -87,7 +87,8 @@ export class Forwarder {
     if (error.details.committed !== undefined) return false;
     const unknown = error.code === "COMMIT_UNKNOWN";
     if (unknown) write.maybe = true;
-    // An earlier attempt may be what is in the way, or have been cut: only time tells.
+    // The key may be blocked by this write's own earlier attempt, which will commit or be
+    // truncated.
     const inTheWay = write.maybe && error.code === "KEY_BLOCKED";
     if (!unknown && !inTheWay && !ELSEWHERE.has(error.code)) return false;
     return !this.#isLate(write);
@@ -131,10 +132,17 @@ function refuse(write: Attempted, error: ReplicationError): void {
   write.onLastAnswer({ refused: isTrue ? error : new ReplicationError("COMMIT_UNKNOWN", message) });
 }
 
-/** A leader that stops hands over: that is its end, not that of the write. */
+/**
+ * Maps the leader's `SHUTTING_DOWN` to `NO_LEADER`, so that the write is retried on its successor.
+ */
 function fromLeader(answer: Answer | undefined): Answer {
   if (answer === undefined) {
-    return { refused: new ReplicationError("COMMIT_UNKNOWN", "an answer is missing") };
+    return {
+      refused: new ReplicationError(
+        "COMMIT_UNKNOWN",
+        "the leader's response has no result for this write",
+      ),
+    };
   }
   if (!("refused" in answer) || answer.refused.code !== "SHUTTING_DOWN") return answer;
   return { refused: new ReplicationError("NO_LEADER", answer.refused.message) };

@@ -5,14 +5,14 @@ import type { PeerMessage } from "../ports/index.js";
 import { answersMessage, answersOf, forwardedWrites, forwardMessage } from "./forward-wire.js";
 import { type ForwardedWrite, Forwarder, type ForwarderParts } from "./forwarder.js";
 
-/** Writes of other nodes' clients under way here; further ones are refused. */
+/** Maximum number of in-flight writes forwarded by other nodes. Further ones are refused. */
 const REMOTE_WRITES_MAX = 50_000;
 
 export interface WritesParts extends Omit<ForwarderParts, "forward"> {
   call(to: NodeId, message: PeerMessage, timeoutMs: number): Promise<PeerMessage>;
 }
 
-/** The ways of a write: from this node's clients to the leader, and from every node to the core. */
+/** Forwards local writes to the leader, and proposes the writes that other nodes forward here. */
 export class Writes {
   readonly #parts: WritesParts;
   readonly #forwarder: Forwarder;
@@ -30,14 +30,17 @@ export class Writes {
     this.#forwarder.submit(writes);
   }
 
-  /** Writes of another node's clients. @throws ReplicationError `INVALID` naming the field */
+  /**
+   * Handles writes forwarded by another node.
+   * @throws ReplicationError `INVALID` naming the field
+   */
   async take({ payload }: PeerMessage): Promise<PeerMessage> {
     return answersMessage(await this.#appendOnce(forwardedWrites(payload)));
   }
 
   /**
-   * Hands writes once to who leads; nothing is tried again. Rejects when nobody does, or when no
-   * answer came, whatever became of them.
+   * Sends writes to the leader once, without retries. Rejects if no leader is known, or if no
+   * response arrives and the outcome is unknown.
    */
   async offer(writes: readonly ForwardedWrite[]): Promise<readonly Answer[]> {
     const leader = this.#parts.leader();
@@ -50,7 +53,7 @@ export class Writes {
     return answersOf(await call(leader, forwardMessage(writes), retryMs));
   }
 
-  /** Resolves when every write has its answer; refusals are answers, too. */
+  /** Resolves when every write has a result or an error. */
   #appendOnce(writes: readonly ForwardedWrite[]): Promise<readonly Answer[]> {
     if (writes.length === 0) return Promise.resolve([]);
     if (this.#remoteCount + writes.length > REMOTE_WRITES_MAX) {
@@ -76,12 +79,12 @@ export class Writes {
     });
   }
 
-  /** Tries again what waits for a leader; called at every tick and when the leader changes. */
+  /** Retries the writes that wait for a leader. Called on every tick and on leader change. */
   retry(): void {
     this.#forwarder.retry();
   }
 
-  /** Writes that nobody has taken are refused: this node is leaving. */
+  /** Refuses the writes that still wait for a leader. */
   close(): void {
     this.#forwarder.close();
   }

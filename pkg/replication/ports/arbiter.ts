@@ -1,18 +1,23 @@
 import type { NodeId, Term } from "../../base/index.js";
 
-/** What the arbiter holds for one cluster. */
+/** The arbiter's lease record for one cluster. */
 export interface LeaseRecord {
-  /** Of the newest lease ever granted; only grows; 0 before the first. */
+  /** Epoch of the newest lease granted. Increases monotonically from 0. */
   readonly epoch: Term;
-  /** Who was granted it, also when it no longer runs; null before the first. */
+  /** Holder of the newest lease, even if it has expired; null before the first grant. */
   readonly holder: NodeId | null;
-  /** Who may be promoted without an operator; the holder is always among them. */
+  /** The nodes eligible for automatic promotion. Always includes the holder. */
   readonly inSync: readonly NodeId[];
-  /** The lease runs: whoever else asks is refused. False after its TTL and after a release. */
+  /**
+   * True while the lease is active and other candidates are refused. False after expiry or release.
+   */
   readonly held: boolean;
 }
 
-/** `ok` false: the arbiter decided against it and nothing changed; `record` says what holds instead. */
+/**
+ * If `ok` is false, the arbiter refused the request without a change. `record` is the current
+ * state.
+ */
 export interface LeaseAnswer {
   readonly ok: boolean;
   readonly record: LeaseRecord;
@@ -20,22 +25,22 @@ export interface LeaseAnswer {
 
 export interface AcquireRequest {
   readonly candidate: NodeId;
-  /** The least epoch to be granted; the candidate's own must be below it. */
+  /** The minimum epoch to grant. Must exceed the candidate's current epoch. */
   readonly epoch: Term;
-  /** Who may be promoted from now on; the candidate is added. */
+  /** The new in-sync set. The candidate is added to it. */
   readonly inSync: readonly NodeId[];
   readonly ttlMs: number;
-  /** An operator's word: waives the set, never a lease of another node that runs. */
+  /** Operator override: skips the in-sync check, but never takes another node's active lease. */
   readonly force?: boolean | undefined;
   /**
-   * Granted only while the record still has this epoch. Without it a request that is late replaces
-   * what a primary recorded that came after the candidate looked.
+   * Compare-and-set on the epoch. Without it, a delayed request could overwrite the record of a
+   * primary that took over after the candidate's read.
    */
   readonly ifEpoch?: Term | undefined;
   /**
-   * Granted only while the record still names exactly these, in whatever order. Without it a standby
-   * that was added after the candidate looked, and that alone has what was acknowledged since, is
-   * passed over.
+   * Compare-and-set on the in-sync set, in any order. Without it, the candidate could bypass a
+   * standby that joined the set after the candidate's read and is the only one with the latest
+   * acknowledged writes.
    */
   readonly ifInSync?: readonly NodeId[] | undefined;
 }
@@ -49,7 +54,7 @@ export interface RenewRequest {
 export interface InSyncRequest {
   readonly holder: NodeId;
   readonly epoch: Term;
-  /** The holder is added. */
+  /** The new in-sync set. The holder is added to it. */
   readonly inSync: readonly NodeId[];
 }
 
@@ -59,41 +64,44 @@ export interface ReleaseRequest {
 }
 
 /**
- * Decides which node of a cluster is its primary: one linearizable record, durable before each
- * answer. The arbiter counts a TTL on its own monotonic clock from when it took the request; a
- * holder counts it from the moment it SENT the request, so that it always stops first.
+ * A lease service that decides which node is primary. It keeps one linearizable record, which is
+ * durable before each response. The arbiter measures the TTL on its monotonic clock from when it
+ * receives the request. The holder measures it from when it sent the request, so the holder's lease
+ * always expires first.
  *
- * Calls may overlap; a caller that needs an order awaits. Each rejects with an `ArbiterError`.
+ * Concurrent calls are unordered. Every method rejects with an `ArbiterError`.
  */
 export interface Arbiter {
   /**
-   * Takes the lease under a new epoch, greater than the record's and not below the wanted one. Not
-   * granted while another node's lease runs, nor, without `force`, to a candidate outside the
-   * record's in-sync set (any candidate passes before the first grant), nor, forced or not, when
-   * the record's epoch is not `ifEpoch` or its set not `ifInSync`. A holder that asks again gets a
-   * newer epoch.
+   * Acquires the lease under a new epoch, greater than the record's and at least the requested one.
+   * The current holder may reacquire it and gets a newer epoch. The request is refused if:
+   * - another node's lease is active;
+   * - the candidate is not in the in-sync set, unless `force` is set or this is the first grant;
+   * - `ifEpoch` or `ifInSync` does not match, even with `force`.
    */
   acquire(request: AcquireRequest): Promise<LeaseAnswer>;
   /**
-   * Prolongs the lease of that very epoch. One that ran out is taken up again as long as nobody
-   * took another and it was not released.
+   * Extends the lease of exactly this epoch. An expired lease can be renewed unless it was released
+   * or another node has acquired one.
    */
   renew(request: RenewRequest): Promise<LeaseAnswer>;
   /**
-   * Who may be promoted from now on. The holder of the newest epoch may say so, whether its lease
-   * still runs or ran out, until it released it. Does not prolong the lease.
+   * Replaces the in-sync set. The holder of the newest epoch may do so until it releases the lease,
+   * even after expiry. Does not extend the lease.
    */
   recordInSync(request: InSyncRequest): Promise<LeaseAnswer>;
-  /** Ends the lease now; ok too when it has run out, or was released before under this epoch. */
+  /**
+   * Ends the lease. Also succeeds if the lease of this epoch has expired or was already released.
+   */
   release(request: ReleaseRequest): Promise<LeaseAnswer>;
   read(): Promise<LeaseRecord>;
   /**
-   * Calls back when epoch, holder, set or `held` changed, and once with what is there at first. Best
-   * effort: changes may be skipped or seen late, polling stays necessary.
-   * @returns ends the watch; idempotent
+   * Calls back with the initial record and then on each change. Best effort: changes may be skipped
+   * or delayed, so callers must still poll.
+   * @returns an idempotent function that ends the watch
    */
   watch(onChange: (record: LeaseRecord) => void): () => void;
-  /** Ends watches and connections; the lease stays as it is. Idempotent. */
+  /** Closes watches and connections without releasing the lease. Idempotent. */
   close(): Promise<void>;
 }
 
@@ -101,10 +109,11 @@ export const ARBITER_ERROR_CODES = ["UNREACHABLE", "REFUSED", "INVALID", "CLOSED
 export type ArbiterErrorCode = (typeof ARBITER_ERROR_CODES)[number];
 
 /**
- * `UNREACHABLE`: no answer came; whether the request took effect is unknown. `REFUSED`: the arbiter
- * does not serve this caller (password, secret, its limit of clusters); nothing happened. `INVALID`:
- * the request or the answer has not the form it must have. `CLOSED`: after `close`. `NONE`: there is no
- * arbiter to ask.
+ * - `UNREACHABLE`: no response; the request may or may not have taken effect.
+ * - `REFUSED`: the arbiter rejected the caller (password, secret or cluster limit); no effect.
+ * - `INVALID`: the request or the response is malformed.
+ * - `CLOSED`: called after `close`.
+ * - `NONE`: no arbiter is configured.
  */
 export class ArbiterError extends Error {
   override readonly name = "ArbiterError";

@@ -1,71 +1,76 @@
 import type { Awaitable, JsonValue, Position } from "../../base/index.js";
 
 /**
- * The content of a state machine, so that replicas can be compared down to the single thing and one
- * that differs can be put right. Optional: see `StateMachine.content`. A thing's key is its kind,
- * a colon and its id; its shard is `crc32(key) % 1024`, its bucket `(crc32(key) >>> 10) % 1024`.
+ * Record-level access to a state machine, for comparing replicas and repairing a divergent one.
+ * Optional: see `StateMachine.content`. A record's key is its kind, a colon and its id. Its shard
+ * is `crc32(key) % 1024` and its bucket is `(crc32(key) >>> 10) % 1024`.
  */
 export interface ComparableContent {
   /**
-   * Fixes what is applied now for `inspect`, instead of what was fixed before. Only between two
-   * batches; what is applied later does not show.
+   * Pins a read snapshot of the applied state for `inspect`, replacing any earlier one. Call only
+   * between batches.
    */
   fix(): Awaitable<Position>;
   /**
-   * Reads what was fixed, in slices that hold nothing up. Hashes are made from the stored bytes;
-   * no stored hash or sum is trusted.
-   * @throws Error when nothing is fixed (any more) or it cannot be read
+   * Queries the pinned snapshot in slices, without blocking applies. Hashes are recomputed from the
+   * stored bytes; stored hashes and sums are not trusted.
+   * @throws Error if no snapshot is pinned or it cannot be read
    */
   inspect<Kind extends keyof ContentAnswers>(
     query: ContentQuery & { readonly kind: Kind },
   ): Promise<ContentAnswers[Kind]>;
-  /** Lets go of what was fixed. Idempotent. */
+  /** Releases the pinned snapshot. Idempotent. */
   release(): Awaitable<void>;
   /**
-   * Puts things as they are on other replicas, and takes sums, counts and stored hashes anew from
-   * the content. All of it in one step, durable on return; the position stays. Only between two
-   * batches.
-   * @param proof - the sums that the content must have then, or else nothing is changed. Missing: an
-   * operator gives up what is damaged, remembered requests and changes too
-   * @throws StateMachineError `STORAGE_DAMAGED`: the sums are others
+   * Overwrites records with the values of other replicas, and recomputes sums, counts and stored
+   * hashes. Atomic and durable on return; the position does not change. Call only between batches.
+   * @param proof - the shard sums expected afterwards; on a mismatch nothing is changed. If
+   * omitted, an operator accepts the loss of corrupt data, including cached request results and
+   * changes.
+   * @throws StateMachineError `STORAGE_DAMAGED` if the sums do not match
    */
   repair(records: readonly ContentRecord[], proof?: readonly number[]): Awaitable<Position>;
   /**
-   * Reads everything that is committed, from a view of its own, and compares it with the hashes and
-   * sums that were kept while applying. Slow on purpose: it rests after every slice. Missing: this
-   * state machine cannot tell.
+   * Scrubs all committed data from its own read snapshot, against the hashes and sums maintained
+   * while applying. Throttled by a pause after every slice. Undefined if the state machine cannot
+   * scrub.
    */
   check?(): Promise<ContentCheck>;
   /**
-   * Puts right what this node can prove how it was: a single changed bit, things whose last write is
-   * still remembered, look-ups that follow from the things. All that it changes is as it was written;
-   * what it cannot prove it leaves. Only between two batches; durable on return.
-   * @param found - by a check; what it does not name is not looked at
-   * @returns what it put right, as people call it
+   * Repairs corruption whose original value can be proven locally: a single flipped bit, a record
+   * whose last write is still retained, or a secondary index entry. Anything else is left
+   * unchanged. Call only between batches. Durable on return.
+   * @param found - the result of `check`; only the records it names are examined
+   * @returns a description of each repair
    */
   mend?(found: ContentCheck): Promise<readonly string[]>;
 }
 
-/** What a check of everything stored has found. Nothing in the lists: the content is sound. */
+/**
+ * The result of a scrub. The content is valid if all lists are empty and all corruption counts are
+ * 0.
+ */
 export interface ContentCheck {
   readonly position: Position;
-  /** Things that were read. */
+  /** Number of records read. */
   readonly things: number;
-  /** Keys of things that are not what was written, the first of them. */
+  /** The keys of the first corrupt records found. */
   readonly damaged: readonly string[];
-  /** How many there are. */
+  /** Total number of corrupt records. */
   readonly damagedCount: number;
-  /** Shards whose things are each sound and together not what was applied: some are missing, or old. */
+  /**
+   * Shards whose records are all valid but whose sum is wrong: some records are missing or stale.
+   */
   readonly shards: readonly number[];
-  /** Things that are sound, and not found by what they are looked up by. */
+  /** Number of valid records that are missing from a secondary index. */
   readonly lookUps: number;
-  /** What else is damaged, in words: remembered requests, or the file itself. */
+  /** Descriptions of other corruption, in the idempotency cache or the file itself. */
   readonly other: readonly string[];
 }
 
 export type ContentQuery =
   | { readonly kind: "sums" }
-  /** The `keysMax` keys of each shard that come first in an order which `seed` decides. */
+  /** The first `keysMax` keys of each shard, in a pseudo-random order determined by `seed`. */
   | {
       readonly kind: "sample";
       readonly shards: readonly number[];
@@ -73,7 +78,7 @@ export type ContentQuery =
       readonly seed: number;
     }
   | { readonly kind: "buckets"; readonly shards: readonly number[] }
-  /** `places`: shard and bucket in one, `bucket * 1024 + shard`. */
+  /** Each of `places` identifies a bucket within a shard, as `bucket * 1024 + shard`. */
   | { readonly kind: "keys"; readonly places: readonly number[]; readonly keysMax: number }
   | { readonly kind: "records"; readonly keys: readonly string[] }
   | { readonly kind: "commands"; readonly indexes: readonly number[] };
@@ -81,48 +86,52 @@ export type ContentQuery =
 export interface ContentAnswers {
   readonly sums: ContentSums;
   readonly sample: readonly ShardSample[];
-  /** For each shard that was asked for, in that order, the sum of each of its 1,024 buckets. */
+  /** The 1,024 bucket sums of each requested shard, in request order. */
   readonly buckets: readonly (readonly number[])[];
-  /** Ascending; null: there are more than `keysMax`. */
+  /** In ascending order; null if there are more than `keysMax`. */
   readonly keys: readonly ContentKey[] | null;
   readonly records: readonly ContentRecord[];
-  /** What the command at each index did, such as `node_put,edge_put`; null: not kept any more. */
+  /**
+   * The operations of the command at each index, such as `node_put,edge_put`; null if not retained.
+   */
   readonly commands: readonly (string | null)[];
 }
 
-/** Sums modulo 2^48 and numbers of things, by shard. */
+/** Hash sums modulo 2^48 and record counts, by shard. */
 export interface ContentSums {
   readonly sums: readonly number[];
   readonly counts: readonly number[];
 }
 
-/** The three lists belong together, item by item, in the order that the seed decides. */
+/** The three lists are parallel arrays, in the order determined by the seed. */
 export interface ShardSample {
   readonly shard: number;
-  /** Things of the shard, those that are not in the sample included. */
+  /** Number of records in the shard, sampled or not. */
   readonly count: number;
-  /** 48 bits that stand for the key. */
+  /** 48-bit hashes of the keys. */
   readonly keys: readonly number[];
   /** CRC32 of the first 8 bytes of the id. */
   readonly prefixHashes: readonly number[];
-  /** 48 bits of the hash of the whole content. */
+  /** 48-bit hashes of the whole records. */
   readonly checksums: readonly number[];
 }
 
 export interface ContentKey {
   readonly key: string;
   readonly hash: number;
-  /** Index of the last write to it. */
+  /** Log index of the record's last write. */
   readonly version: number;
 }
 
-/** One thing as it is stored; `value` null: it is not there. */
+/** One stored record. `value` is null if the record does not exist. */
 export interface ContentRecord {
   readonly key: string;
   readonly value: JsonValue;
 }
 
-/** How many things are damaged. Of missing ones only the shard is known, which counts as one. */
+/**
+ * Counts corrupt records. A shard with missing records counts as one, as their number is unknown.
+ */
 export function damageCount({ damagedCount, shards, lookUps, other }: ContentCheck): number {
   return damagedCount + shards.length + lookUps + other.length;
 }
@@ -139,17 +148,17 @@ const KINDS: Readonly<Record<string, string>> = {
   t: "table row",
 };
 
-/** A key as people know it: `node "ada"`. */
+/** Formats a key for messages, such as `node "ada"`. */
 export function nameOfKey(key: string): string {
   const kind = KINDS[key[0] as string];
   const id = JSON.stringify(key.slice(2).replace("\0", "."));
   return kind === undefined || key[1] !== ":" ? JSON.stringify(key) : `${kind} ${id}`;
 }
 
-/** Things that a sentence names. */
+/** Maximum number of records named in one message. */
 const NAMED_MAX = 10;
 
-/** What a check has found, as one sentence for people. */
+/** Summarizes a scrub result in one sentence. */
 export function damageText({
   damaged,
   damagedCount,
@@ -163,7 +172,9 @@ export function damageText({
     const more = damagedCount > NAMED_MAX ? ` and ${damagedCount - NAMED_MAX} more` : "";
     parts.push(`damaged: ${names}${more}`);
   }
-  if (shards.length > 0) parts.push(`things are missing or old in ${shards.length} of 1024 shards`);
-  if (lookUps > 0) parts.push(`${lookUps} things are not found by label, property or end`);
+  if (shards.length > 0)
+    parts.push(`records are missing or stale in ${shards.length} of 1024 shards`);
+  if (lookUps > 0)
+    parts.push(`${lookUps} records are missing from a label, property or edge index`);
   return [...parts, ...other].join("; ");
 }

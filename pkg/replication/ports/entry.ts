@@ -1,19 +1,22 @@
 import type { LogIndex, Term } from "../../base/index.js";
 
 /**
- * What an entry is for. `command`: for the state machine. `noop`: the first entry of a leader's
- * term. `config`: membership. `marker`: a position at which all nodes note their digests. `level`:
- * raises the format level; programs from before there were levels refuse logs and messages with it.
+ * The kind of a log entry:
+ * - `command`: a write for the state machine.
+ * - `noop`: the first entry of a leader's term.
+ * - `config`: a membership.
+ * - `marker`: a position at which all nodes record their digests.
+ * - `level`: raises the format level. Versions without format levels reject it.
  */
 export type EntryKind = "command" | "noop" | "config" | "marker" | "level";
 
-/** Kinds that travel by name; an entry without one is a command. */
+/** The kinds that are named on the wire. An entry without a kind is a command. */
 export const NAMED_KINDS: readonly EntryKind[] = ["noop", "config", "marker", "level"];
 
 /**
- * One entry of the log. `payload` is the UTF-8 JSON of the command as it travels in frames
+ * An immutable log entry. For a command, `payload` is its UTF-8 JSON in wire format
  * (`{"Type":…,"Data":…,"Timestamp":…,"RequestID":…}`, see `docs/architecture/wire-protocols.md`),
- * encoded once where the command entered; empty for a `noop`. It is never changed after creation.
+ * encoded once by the node that received it. It is empty for a `noop`.
  */
 export interface Entry {
   readonly index: LogIndex;

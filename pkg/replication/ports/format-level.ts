@@ -1,18 +1,19 @@
 /**
- * How a state machine applies commands. What its program learns to apply differently waits for a
- * higher level; an entry of kind `level` raises it, at the same place on every node.
+ * A state machine's format level, which versions how it applies commands. A change in apply
+ * behavior is gated on a higher level. An entry of kind `level` raises it at the same log index on
+ * every node.
  */
 export interface FormatFacts {
-  /** In force where the state machine is now. */
+  /** The level in effect at the applied position. */
   readonly level: number;
-  /** The highest that this program can apply. */
+  /** The highest level that this version supports. */
   readonly newest: number;
 }
 
-/** What nodes from before there were levels apply. */
+/** The format of versions that predate format levels. */
 export const FIRST_FORMAT: FormatFacts = { level: 1, newest: 1 };
 
-/** @returns what a node said of its format; one that says nothing is from before there were levels */
+/** Parses a peer's reported format. A peer that reports none predates format levels. */
 export function toFormat(said: unknown): FormatFacts {
   const { level, newest } = (said ?? {}) as Partial<FormatFacts>;
   const isSaid = Number.isSafeInteger(level) && Number.isSafeInteger(newest);
@@ -20,8 +21,8 @@ export function toFormat(said: unknown): FormatFacts {
 }
 
 /**
- * The payload of an entry of kind `level`.
- * @param command - the payload of a command that is the first to be applied at that level
+ * Encodes the payload of a `level` entry.
+ * @param command - the payload of the first command to apply at that level
  */
 export function encodeLevel(level: number, command?: Uint8Array): Uint8Array {
   if (command === undefined) return new Uint8Array(Buffer.from(JSON.stringify({ level })));
@@ -34,7 +35,7 @@ export interface RaisedLevel {
   readonly command?: Uint8Array;
 }
 
-/** @returns undefined for a payload that names no level */
+/** @returns undefined if the payload has no valid level */
 export function decodeLevel(payload: Uint8Array): RaisedLevel | undefined {
   try {
     const { level, command } = JSON.parse(Buffer.from(payload).toString("utf8"));

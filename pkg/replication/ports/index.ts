@@ -1,3 +1,9 @@
+/**
+ * The interfaces between replication and its environment: log store, state machine, transport and
+ * arbiter. Each documents its durability and ordering contract. Production code and the simulations
+ * provide separate implementations.
+ */
+
 export {
   type AcquireRequest,
   ARBITER_ERROR_CODES,

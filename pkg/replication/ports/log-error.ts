@@ -9,7 +9,7 @@ export const LOG_ERROR_CODES = [
 ] as const;
 export type LogErrorCode = (typeof LOG_ERROR_CODES)[number];
 
-/** Where the damage is, and what to type next. */
+/** The location of the corruption, and the suggested next command. */
 export interface LogErrorDetails {
   readonly segment?: string;
   readonly offset?: number;
@@ -17,10 +17,12 @@ export interface LogErrorDetails {
 }
 
 /**
- * `LOG_FULL`: no space, nothing was written, go on when there is some. `LOG_DAMAGED`: bytes before
- * the durable end are not what was written. `LOG_LOCKED`: another process has the directory.
- * `LOG_FOREIGN`: the directory is of another cluster or a newer format. `LOG_FAILED`: a write or a
- * sync failed; the process must end. `COMPACTED`: the range was dropped.
+ * - `LOG_FULL`: the disk is full and nothing was written; retry when there is space.
+ * - `LOG_DAMAGED`: data before the durable end is corrupt.
+ * - `LOG_LOCKED`: another process holds the directory lock.
+ * - `LOG_FOREIGN`: the directory belongs to another cluster or has a newer format.
+ * - `LOG_FAILED`: a write or sync failed; the process must exit.
+ * - `COMPACTED`: the range was compacted.
  */
 export class LogError extends Error {
   override readonly name = "LogError";

@@ -2,8 +2,8 @@ import type { LogIndex, NodeId, Position, Term } from "../../base/index.js";
 import type { Entry } from "./entry.js";
 
 /**
- * What a node must not forget. `epoch` is the fencing epoch of `ha_standby`; `votedFor` is cleared
- * only when `term` grows; none of the numbers ever goes back.
+ * The state that a node must persist. `epoch` is the fencing epoch of `ha_standby`. `votedFor` is
+ * cleared only when `term` increases. None of the numbers ever decreases.
  */
 export interface HardState {
   readonly term: Term;
@@ -12,75 +12,77 @@ export interface HardState {
   readonly epoch: number;
 }
 
-/** A log without its entries. */
+/** The term runs and configuration indexes of a log, without the entries. */
 export interface LogOutline {
-  /** From where on entries have which term; the first at `firstIndex`, ascending in both. */
+  /** The first index of each term, starting at `firstIndex`, in ascending order. */
   readonly terms: readonly { readonly first: LogIndex; readonly term: Term }[];
-  /** The entries of kind `config`, ascending. */
+  /** The indexes of the `config` entries, in ascending order. */
   readonly configs: readonly LogIndex[];
 }
 
 /**
- * The durable log and hard state of one node. One caller, one thread. `append`, `saveHardState`
- * and `truncateSuffix` take effect at once for readers and become durable together with the next
- * `sync`, in the order they were called.
+ * The write-ahead log and hard state of one node, for a single caller on one thread. `append`,
+ * `saveHardState` and `truncateSuffix` are visible to readers immediately and become durable, in
+ * call order, with the next `sync`.
  *
- * After any method but a read has failed with anything but `LOG_FULL` the log is broken: nothing
- * more is accepted, and the process must end (a failed sync is never retried as if it could
- * succeed).
+ * Any write failure other than `LOG_FULL` is fatal: the log accepts nothing more and the process
+ * must exit. A failed sync is never retried.
  */
 export interface LogStore {
-  /** Index of the oldest entry kept, or `lastIndex + 1` when none is. */
+  /** Index of the oldest retained entry, or `last.index + 1` if the log is empty. */
   readonly firstIndex: LogIndex;
-  /** The entry before `firstIndex`: where the prefix was cut; 0/0 for a log from the beginning. */
+  /**
+   * Position of the last compacted entry, just before `firstIndex`; 0/0 if nothing was compacted.
+   */
   readonly base: Position;
   readonly last: Position;
-  /** Entries up to here survive a power cut. */
+  /** Entries up to this index survive a power loss. */
   readonly durableIndex: LogIndex;
   readonly hardState: HardState;
   /** Bytes of all segments on disk. */
   readonly sizeBytes: number;
 
   /**
-   * Adds entries; the first index must be `last.index + 1`, terms must not fall.
-   * @throws LogError `LOG_FULL`: the disk is full, nothing was added, the log stays usable
+   * Appends entries. The first index must be `last.index + 1`, and terms must not decrease.
+   * @throws LogError `LOG_FULL` if the disk is full; nothing was appended and the log stays usable
    */
   append(entries: readonly Entry[]): void;
   saveHardState(state: HardState): void;
   /**
-   * `saveHardState` and `append`, in one write unless term, vote or epoch are new. Where it is
-   * missing, call one after the other. What `state` commits is in the log before `entries` are.
-   * @throws LogError `LOG_FULL`: no entry was added; `hardState` tells whether `state` was saved. A
-   *   new committed index may be found after a restart all the same
+   * Optional optimization: `saveHardState` and `append` in one write, unless the term, vote or
+   * epoch changed. `state.commit` must not extend into `entries`.
+   * @throws LogError `LOG_FULL` if no entry was appended. `hardState` then shows whether `state`
+   * was saved, although a restart may recover the new commit index either way.
    */
   extend?(state: HardState, entries: readonly Entry[]): void;
   /**
-   * Resolves when everything called before it is durable; many calls share one `fdatasync`.
+   * Resolves when all earlier calls are durable. Concurrent calls share one `fdatasync` (group
+   * commit).
    * @returns the last durable index
    */
   sync(): Promise<LogIndex>;
-  /** Forgets entries from `from` on. Never at or below the committed index (asserted). */
+  /** Removes the entries from `from` on. Asserts that `from` is above the commit index. */
   truncateSuffix(from: LogIndex): void;
   /**
-   * Allows entries up to `upTo` to be dropped; keeps what shares a segment with later ones.
-   * Only call with an index that the state machine has made durable.
+   * Removes whole segments up to `upTo`; entries that share a segment with later ones stay. `upTo`
+   * must be durable in the state machine.
    */
   truncatePrefix(upTo: LogIndex): Promise<void>;
-  /** From here on entries share no segment with those before, so that these can be dropped. */
+  /** Starts a new segment, so that all earlier entries can be compacted. */
   beginSegment?(): Promise<void>;
   /**
-   * Starts afresh after a snapshot was installed: no entries, base at its position.
-   * @param commit - committed from then on, where the history itself was replaced; otherwise what
-   *   was committed stays so, even beyond the snapshot
+   * Empties the log and sets its base, after a snapshot install.
+   * @param commit - the new commit index, if the history itself was replaced. By default the commit
+   * index is kept, even if it is beyond the snapshot.
    */
   reset(base: Position, commit?: LogIndex): Promise<void>;
   /** @returns the term of the entry, also for `base.index`; undefined outside the log */
   termAt(index: LogIndex): Term | undefined;
   outline(): LogOutline;
   /**
-   * Reads from `from` until `to` (inclusive), the end, or `bytesMax` of payload; at least one
-   * entry if there is any.
-   * @throws LogError `COMPACTED` when `from` is below `firstIndex`, `LOG_DAMAGED` when bytes changed
+   * Reads from `from` through `to`, stopping at the end of the log or at `bytesMax` of payload.
+   * Returns at least one entry if any exists.
+   * @throws LogError `COMPACTED` if `from` is below `firstIndex`, `LOG_DAMAGED` on corruption
    */
   read(from: LogIndex, to: LogIndex, bytesMax: number): Entry[];
   /** Syncs and closes. Idempotent. */

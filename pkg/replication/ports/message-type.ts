@@ -1,4 +1,4 @@
-/** What `PeerMessage.type` says. 1-18 are NornicDB's; from 19 on they are ours. */
+/** The values of `PeerMessage.type`. Codes 1 to 18 are NornicDB's; the rest are extensions. */
 export const MessageType = {
   voteRequest: 1,
   voteResponse: 2,
@@ -47,7 +47,7 @@ export const MessageType = {
   caughtUpResponse: 45,
   order: 46,
   orderResponse: 47,
-  /** The answer to a message that asks for none. */
+  /** The empty acknowledgement of a one-way message. */
   taken: 48,
   positionQuery: 49,
   positionAnswer: 50,

@@ -1,65 +1,67 @@
 import type { Awaitable, RegionId } from "../../base/index.js";
 
-/** For each region how many of its changes, from the first on; a missing region is 0. */
+/** A version vector: the number of contiguous changes from each region. An absent region is 0. */
 export type Vector = ReadonlyMap<RegionId, number>;
 
-/** Which region was promoted last; of two with the same number the later name counts. */
+/** The most recent region promotion. On equal epochs, the greater region name wins. */
 export interface Promotion {
   readonly region: RegionId;
-  /** From 1; each promotion is one more than those that its region knew of. */
+  /** Starts at 1. Each promotion uses the highest epoch known to its region, plus one. */
   readonly epoch: number;
 }
 
-/** What a region's state says of itself, as of what is applied. */
+/** A region's replication metadata at the applied position. */
 export interface RegionFacts {
   readonly self: RegionId;
-  /** All regions but this one, ascending. */
+  /** The remote regions, in ascending order. */
   readonly others: readonly RegionId[];
   readonly strategy: string;
-  /** How far another region's clock may be ahead, in milliseconds. */
+  /** Maximum tolerated clock skew of a remote region, in milliseconds. */
   readonly driftMsMax: number;
-  /** Changes of each region that are contained, its own too. */
+  /** The changes applied from each region, including this one. */
   readonly have: Vector;
-  /** Changes up to there are not kept any more. */
+  /** Changes up to this vector have been compacted. */
   readonly floor: Vector;
-  /** What each other region is known to contain. */
+  /** The changes that each remote region is known to have applied. */
   readonly known: ReadonlyMap<RegionId, Vector>;
-  /** Regions that were given up. */
+  /** Regions that an operator has declared lost. */
   readonly lost: ReadonlySet<RegionId>;
-  /** Missing: none ever was. */
+  /** Undefined if no region was ever promoted. */
   readonly promotion?: Promotion | undefined;
-  /** Of the region's hybrid clock, milliseconds since 1970. */
+  /** The physical part of the region's hybrid logical clock, in Unix milliseconds. */
   readonly clockMs: number;
   /** Some indexes or constraints predate schema replication; `publish_schema` announces them. */
   readonly hasUnpublishedSchema?: boolean | undefined;
 }
 
-/** Both from 1; at least one change comes if there is any. */
+/** Both limits must be at least 1. At least one change is returned if any exists. */
 export interface ChangeLimits {
   readonly countMax: number;
   readonly charsMax: number;
 }
 
-/** Changes of one region, one after the other, each as its text. */
+/** Consecutive serialized changes from one origin region. */
 export interface KeptChanges {
-  /** The seq of the first; each one behind it is one more. */
+  /** Sequence number of the first change. */
   readonly firstSeq: number;
-  /** Not all that are kept; none when there is nothing behind what was asked for. */
+  /**
+   * May be a prefix of the retained changes. Empty if there are none after the requested position.
+   */
   readonly texts: readonly string[];
 }
 
 /**
- * A region as its state machine has it. Optional: see `StateMachine.regions`. Calls may overlap
- * with everything, and see what is applied when they are taken up.
+ * The multi-region change log of a state machine. Optional: see `StateMachine.regions`. Calls may
+ * be concurrent with any other call, and see the state applied when they run.
  */
 export interface RegionLog {
-  /** A function of the user's makes one value of several: the strategy is `resolver`. */
+  /** True if a user-supplied function resolves conflicts (strategy `resolver`). */
   readonly resolves?: boolean | undefined;
-  /** undefined: not founded yet. */
+  /** Returns undefined until the region is bootstrapped. */
   facts(): Awaitable<RegionFacts | undefined>;
   /**
-   * Changes of a region behind `after`, its own or another's, as they are kept.
-   * @throws ReplicationError `COMPACTED` when the next one is not kept
+   * Reads the retained changes of `origin`, local or remote, after sequence number `after`.
+   * @throws ReplicationError `COMPACTED` if the next change is no longer retained
    */
   changes(origin: RegionId, after: number, limits: ChangeLimits): Awaitable<KeptChanges>;
 }

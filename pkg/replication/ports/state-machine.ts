@@ -5,10 +5,10 @@ import type { Entry } from "./entry.js";
 import type { FormatFacts } from "./format-level.js";
 import type { RegionLog } from "./regions.js";
 
-/** What came of one command. A refusal is a result too: the same on every node. */
+/** The result of one command. A rejection is also a result, and is identical on every node. */
 export type ApplyResult = {
   readonly index: LogIndex;
-  /** The command's id was known: nothing was done, `value` is the first answer. */
+  /** The request id was already applied, and this is its cached result. */
   readonly replayed: boolean;
 } & (
   | { readonly ok: true; readonly value: JsonValue }
@@ -21,14 +21,14 @@ export type ApplyResult = {
     }
 );
 
-/** 1,024 shard sums over everything replicated, at exactly `position`. */
+/** The 1,024 shard checksums of all replicated data at exactly `position`. */
 export interface Digest {
   readonly position: Position;
-  /** One sum a shard, each a whole number from 0 to 2^48 - 1. */
+  /** One sum per shard, each an integer from 0 to 2^48 - 1. */
   readonly shards: readonly number[];
 }
 
-/** A consistent copy at `position`, read as bytes; whoever opened it must close it. */
+/** A consistent snapshot at `position` as a byte stream. The caller must close it. */
 export interface SnapshotReader {
   readonly position: Position;
   readonly sizeBytes: number;
@@ -38,55 +38,57 @@ export interface SnapshotReader {
 }
 
 /**
- * The state that the log drives. Calls do not overlap, but for `snapshot` and `digest`, which may
- * come while `applyBatch` goes on, and for `applyBatch` itself as far as `applyAheadMax` allows. Applying is deterministic: it reads no clock, no randomness, no
- * environment, and ends in the same state and result on every node.
+ * The replicated state machine. Applying must be deterministic: it reads no clock, randomness or
+ * environment, and produces the same state and results on every node.
+ *
+ * Calls are serialized, except that `snapshot` and `digest` may run during `applyBatch`, and up to
+ * `applyAheadMax` calls of `applyBatch` may be in flight.
  */
 export interface StateMachine {
   /**
-   * How many `applyBatch` calls may be under way at once; missing: 1. They take effect in the order
-   * of the calls, and once one has thrown `STORAGE_FULL` so do those that were sent behind it.
+   * Maximum number of pipelined `applyBatch` calls; defaults to 1. They take effect in call order.
+   * Once one throws `STORAGE_FULL`, so do those queued behind it.
    */
   readonly applyAheadMax?: number;
-  /** Missing: replicas of this state machine are compared by their digests alone. */
+  /** If undefined, replicas are compared only by digest. */
   readonly content?: ComparableContent | undefined;
-  /** Why nothing can be read here, until `restore` has brought a copy of another node. */
+  /** If set, the reason why the state is unreadable until `restore` installs a snapshot. */
   readonly lost?: string | undefined;
-  /** Missing: this state machine holds nothing that several regions write. */
+  /** Undefined if the state machine does not support multi-region replication. */
   readonly regions?: RegionLog | undefined;
   /**
-   * Missing, or without an answer: commands are applied alike for ever, and entries of kind `level`
-   * only move the position.
+   * Reports the format level. If the method or its result is undefined, the state machine is
+   * unversioned and `level` entries only advance the position.
    */
   format?(): Awaitable<FormatFacts | undefined>;
   /**
-   * Applies committed entries in order; the first index is the applied index + 1 and kinds other
-   * than `command` and `level` only move the position. Entries and position change together. On return the
-   * effects are readable at the new position, though not yet safe from a power cut.
+   * Applies committed entries in order, starting at the applied index + 1. Kinds other than
+   * `command` and `level` only advance the position. Effects and position change atomically. On
+   * return the effects are readable but not yet durable.
    * @param reportProgress - call it during a long operation, or the node counts as stalled after
    * `NORNICDB_CLUSTER_APPLY_TIMEOUT`. A replicator always passes it.
-   * @returns one result for each entry that is a command or brings one along, in order
-   * @throws StateMachineError `STORAGE_FULL`: nothing of this batch is applied (and maybe the
-   * position fell back, see `getWALPosition`); the caller waits, reads the position, and resumes
-   * from there. Any other error is fatal.
+   * @returns one result for each entry that carries a command, in order
+   * @throws StateMachineError `STORAGE_FULL` if none of the batch was applied. The position may
+   * have rolled back, so the caller waits and resumes from `getWALPosition`. Any other error is
+   * fatal.
    */
   applyBatch(
     entries: readonly Entry[],
     reportProgress?: () => void,
   ): Awaitable<readonly ApplyResult[]>;
-  /** The last entry applied. After a crash: the last that survived. */
+  /** The position of the last applied entry; after a crash, of the last one that survived. */
   getWALPosition(): Awaitable<Position>;
-  /** The last entry whose effects survive a power cut; the log may be cut up to it. */
+  /** The last entry whose effects survive a power loss. The log may be compacted up to it. */
   durablePosition(): Awaitable<Position>;
-  /** Makes everything applied durable now. */
+  /** Makes all applied entries durable. */
   flush(): Awaitable<Position>;
-  /** Room that deletes left inside its files: new data goes there first. Missing: none. */
+  /** Free space inside the state machine's files, which new data uses first. Defaults to 0. */
   reusableBytes?(): Awaitable<number>;
   digest(): Awaitable<Digest>;
   snapshot(): Promise<SnapshotReader>;
   /**
-   * Replaces everything by the copy, in one step: after a crash it is either the old state or the
-   * new one. `chunks` is what `SnapshotReader.chunks` gave.
+   * Atomically replaces the state with a snapshot: after a crash it is either the old state or the
+   * new one. `chunks` is the output of `SnapshotReader.chunks`.
    * @param expected - `SnapshotReader.position` of the sender. The snapshot is rejected if the
    * returned position differs.
    */
@@ -98,7 +100,7 @@ export interface StateMachine {
 export class StateMachineError extends Error {
   override readonly name = "StateMachineError";
   constructor(
-    /** `STORAGE_DAMAGED`: what is stored is not what was written. */
+    /** `STORAGE_DAMAGED` means that stored data is corrupt. */
     readonly code: "STORAGE_FULL" | "STORAGE_FAILED" | "STORAGE_DAMAGED" | "SNAPSHOT_INVALID",
     message: string,
     options?: ErrorOptions,

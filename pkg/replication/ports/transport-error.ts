@@ -10,21 +10,22 @@ export const TRANSPORT_ERROR_CODES = [
 export type TransportErrorCode = (typeof TRANSPORT_ERROR_CODES)[number];
 
 export interface TransportErrorDetails {
-  /** Why a handshake or a frame was refused, such as `wrong_cluster`; the metric's label. */
+  /** Why a handshake or frame was refused, such as `wrong_cluster`. Also used as a metric label. */
   readonly reason?: string;
-  /** The code the peer's handler failed with, for `REMOTE`. */
+  /** For `REMOTE`: the error code of the peer's handler. */
   readonly remoteCode?: string;
-  /** No byte of the call was sent, whatever the code says. */
+  /** No byte of the request was sent, regardless of the error code. */
   readonly isUnsent?: true;
-  /** When the dial failed, by the monotonic clock. Until the next dial each call gets this error. */
+  /** Monotonic time of the failed dial. Every call gets this error until the next dial. */
   readonly dialFailedMs?: number;
 }
 
 const NEVER_SENT: ReadonlySet<TransportErrorCode> = new Set(["BACKPRESSURE", "REFUSED", "INVALID"]);
 
 /**
- * `DISCONNECTED`, `TIMEOUT` and `ABORTED`: the peer may or may not have handled the call, unless it is unsent.
- * `BACKPRESSURE`, `REFUSED` and `INVALID`: it never left. `REMOTE`: the peer answered that it failed.
+ * - `DISCONNECTED`, `TIMEOUT`, `ABORTED`: the peer may have handled the call, unless `isUnsent`.
+ * - `BACKPRESSURE`, `REFUSED`, `INVALID`: the request was never sent.
+ * - `REMOTE`: the peer responded with an error.
  */
 export class TransportError extends Error {
   override readonly name = "TransportError";
@@ -37,7 +38,7 @@ export class TransportError extends Error {
     super(message, options);
   }
 
-  /** The peer has not got the call, and never will. */
+  /** True if the peer has not received the request and never will. */
   get isUnsent(): boolean {
     return this.details.isUnsent === true || NEVER_SENT.has(this.code);
   }

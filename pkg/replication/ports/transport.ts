@@ -1,8 +1,8 @@
 import type { NodeId } from "../../base/index.js";
 
 /**
- * JSON, where the `command` of an AppendEntries or WALBatch entry is its UTF-8 JSON as bytes: they
- * go into the frame, and come out of it, without being encoded again.
+ * JSON extended with bytes. The `command` of an AppendEntries or WALBatch entry is pre-encoded
+ * UTF-8 JSON, which is copied into and out of the frame without re-encoding.
  */
 export type PeerPayload =
   | null
@@ -13,23 +13,24 @@ export type PeerPayload =
   | readonly PeerPayload[]
   | { readonly [key: string]: PeerPayload | undefined };
 
-/** One message as it crosses the wire: NornicDB's type code and its payload. */
+/** One wire message: a `MessageType` code and its payload. */
 export interface PeerMessage {
   readonly type: number;
   readonly payload: PeerPayload;
 }
 
 export interface CallOptions {
-  /** Longest wait for the answer, monotonic milliseconds. */
+  /** Response timeout in milliseconds. */
   readonly timeoutMs: number;
-  /** `bulk` frames are cut in and yield to others; heartbeats and votes are `urgent`. */
+  /** `bulk` frames are chunked and yield to other traffic. Heartbeats and votes are `urgent`. */
   readonly priority?: "urgent" | "normal" | "bulk" | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
 /**
- * Answers one call. A rejection becomes an error reply, so that no caller ever waits in vain.
- * `cluster` is the caller's: this node's own, unless the transport serves several.
+ * Handles one request. A rejection is sent as an error response, so the caller need not time out.
+ * `cluster` is the caller's cluster id, which differs from this node's only if the transport serves
+ * several clusters.
  */
 export type RequestHandler = (
   from: NodeId,
@@ -37,19 +38,21 @@ export type RequestHandler = (
   cluster: string,
 ) => Promise<PeerMessage>;
 
-/** How nodes talk. One object a node; groups share it (`group` is 0 until there are several). */
+/** The peer-to-peer RPC layer. Each node has one instance. */
 export interface Transport {
   listen(handler: RequestHandler): Promise<{ readonly host: string; readonly port: number }>;
-  /** One managed link to that address: it dials, authenticates, and dials again. Idempotent. */
+  /**
+   * Returns the managed connection to a peer, which dials, authenticates and redials. Idempotent.
+   */
   connect(peer: PeerAddress): PeerConnection;
-  /** Links first, then the listener; pending calls fail. Idempotent. */
+  /** Closes the connections, then the listener. Pending calls fail. Idempotent. */
   close(): Promise<void>;
 }
 
 export interface PeerAddress {
   readonly id?: NodeId | undefined;
   readonly address: string;
-  /** It applies no entries, as a witness: its program may be older than the format level. */
+  /** The peer applies no entries (a witness), so it need not support the current format level. */
   readonly appliesNothing?: true | undefined;
 }
 

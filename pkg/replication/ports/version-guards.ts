@@ -7,10 +7,15 @@ export interface VersionGuard {
   readonly key: string | null;
 }
 
-/** What salvage replay must know of a state machine's commands to move them to other log indexes. */
+/** The hooks that salvage replay needs to move a state machine's commands to other log indexes. */
 export interface VersionGuards {
-  /** @returns the entry's payload with each guard's version replaced; the same object if none differs */
+  /**
+   * @returns the entry's payload with each guard's version replaced; the same object if none
+   * differs
+   */
   rewrite(payload: Uint8Array, versionOf: (guard: VersionGuard) => number): Uint8Array;
-  /** @returns by key, the versions of records that a command with this result left as they were */
+  /**
+   * @returns the versions, by key, of the records that a command with this result did not modify
+   */
   unchanged(result: JsonValue): Readonly<Record<string, number>>;
 }

@@ -21,7 +21,7 @@ export interface ReplicaPosition {
  */
 export class CatchUp {
   #position: ReplicaPosition | undefined;
-  /** Term of the current contact; null: there is none. */
+  /** Term of the current leader contact; null if there is none. */
   #contactTerm: Term | null = null;
   #target: LogIndex | null = null;
   #progressMs = 0;
@@ -37,7 +37,7 @@ export class CatchUp {
     this.#position = position;
   }
 
-  /** What the leader had committed at first contact. Entries up to here are replayed history. */
+  /** The leader's commit index at first contact. Entries up to it are replayed history. */
   get target(): LogIndex | null {
     return this.#target;
   }

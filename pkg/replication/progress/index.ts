@@ -1,3 +1,11 @@
+/**
+ * Per-follower replication progress (probe, replicate, snapshot) with an in-flight window, as in
+ * etcd, and the run-length encoded terms of a log. Shared by the Raft and HA standby cores.
+ *
+ * An append is requested, reported as sent, and then acknowledged or rejected. `match < next`
+ * always holds.
+ */
+
 export { CatchUp, type ReplicaPosition } from "./catch-up.js";
 export { lagBytes } from "./lag-bytes.js";
 export {

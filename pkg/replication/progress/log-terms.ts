@@ -1,14 +1,14 @@
 import { invariant, type LogIndex, type Position, type Term } from "../../base/index.js";
 
-/** Entries from `first` on have this term, until the next run begins. */
+/** A run of consecutive entries with the same term, from `first` to the start of the next run. */
 export interface TermRun {
   readonly first: LogIndex;
   readonly term: Term;
 }
 
 /**
- * The terms of the log without its entries. `runs` are ascending in both fields, the first begins
- * at `base.index + 1`; no two neighbours have the same term.
+ * The run-length encoded terms of a log. `runs` ascend strictly in both fields, and the first
+ * starts at `base.index + 1`.
  */
 export interface LogTerms {
   readonly base: Position;
@@ -27,7 +27,9 @@ export function lastPosition(log: LogTerms): Position {
   return run === undefined ? log.base : { index: log.last, term: run.term };
 }
 
-/** First kept index that has the term of `index`; never at or below the base. */
+/**
+ * The first retained index with the same term as `index`, or `index` itself if it was compacted.
+ */
 export function firstOfTerm(log: LogTerms, index: LogIndex): LogIndex {
   return index <= log.base.index ? index : runAt(log, index).first;
 }
@@ -44,9 +46,9 @@ export function lastUpToTerm(log: LogTerms, term: Term): LogIndex {
 }
 
 export function appended(log: LogTerms, term: Term, count: number): LogTerms {
-  invariant(count > 0, "something is appended");
+  invariant(count > 0, "an append must not be empty");
   const tail = log.runs.at(-1);
-  invariant(term >= (tail?.term ?? log.base.term), "terms in a log never fall");
+  invariant(term >= (tail?.term ?? log.base.term), "terms in a log must not decrease");
   const last = (log.last + count) as LogIndex;
   if (tail?.term === term) return { base: log.base, runs: log.runs, last };
   const run = { first: (log.last + 1) as LogIndex, term };
@@ -54,7 +56,7 @@ export function appended(log: LogTerms, term: Term, count: number): LogTerms {
 }
 
 export function truncated(log: LogTerms, from: LogIndex): LogTerms {
-  invariant(from > log.base.index, "what was compacted is not cut");
+  invariant(from > log.base.index, "compacted entries cannot be truncated");
   if (from > log.last) return log;
   const runs = log.runs.filter((run) => run.first < from);
   return { ...log, runs, last: (from - 1) as LogIndex };

@@ -25,7 +25,7 @@ const answered = (progress: Progress, tick: number, verified: number) =>
   onRoundAnswered(progress, { at: tick, verified: at(verified) }, LOSS_TICKS);
 
 describe("progress", () => {
-  it("RA-24 a probe sends one message until it is answered", () => {
+  it("RA-24 a probe allows one message in flight", () => {
     const probe = createProgress(at(6));
     expect(maySend(probe, limits)).toBe(true);
     expect(maySend(onAsked(probe, 1), limits)).toBe(false);
@@ -36,7 +36,7 @@ describe("progress", () => {
     expect(streaming).toMatchObject({ phase: "replicate", match: 5, next: 6 });
   });
 
-  it("RA-24 a stream fills its window and no more", () => {
+  it("RA-24 replication stops at the in-flight window", () => {
     const full = sent(sent(streaming, 7), 9);
     expect(maySend(full, limits)).toBe(false);
     expect(maySend(onAcknowledged(full, at(7)), limits)).toBe(true);
@@ -44,14 +44,14 @@ describe("progress", () => {
     expect(maySend(heavy, limits)).toBe(false);
   });
 
-  it("RA-24 what brings nothing new for too long was lost", () => {
+  it("RA-24 treats in-flight entries as lost after a period without progress", () => {
     const progress = sent(answered(streaming, 1, 5), 7, 3);
     expect(answered(progress, 6, 5)).toBe(progress);
     expect(answered(progress, 7, 5)).toMatchObject({ phase: "probe", next: 6, inflight: [] });
     expect(answered(progress, 99, 7)).toMatchObject({ phase: "replicate", next: 8 });
   });
 
-  it("RA-24 a receiver that works off a full window has lost nothing, however long it takes", () => {
+  it("RA-24 does not resend to a slow receiver that is making progress", () => {
     let progress = sent(sent(sent(streaming, 7, 1), 8, 1), 9, 1);
     for (const [tick, verified] of [
       [4, 6],
@@ -64,7 +64,7 @@ describe("progress", () => {
     expect(answered(progress, 14, 8)).toMatchObject({ phase: "probe", next: 6 });
   });
 
-  it("RA-24 what is missing under a refusal was lost, as the next round shows", () => {
+  it("RA-24 treats entries as lost if they are still missing one round after a rejection", () => {
     const refused = onRejected(sent(sent(streaming, 7, 3), 8, 3), {
       prevIndex: at(7),
       retryAt: at(6),
@@ -75,21 +75,21 @@ describe("progress", () => {
     expect(answered(refused, 4, 8)).toMatchObject({ phase: "replicate", next: 9 });
   });
 
-  it("RA-24 late and doubled words change nothing", () => {
+  it("RA-24 ignores stale and duplicate responses", () => {
     expect(onAcknowledged(streaming, at(3))).toBe(streaming);
     expect(onRejected(streaming, { prevIndex: at(9), retryAt: at(2) })).toBe(streaming);
     const probe = createProgress(at(6));
     expect(onRejected(probe, { prevIndex: at(2), retryAt: at(1) })).toBe(probe);
   });
 
-  it("RA-21 while a snapshot is under way nothing else is sent", () => {
+  it("RA-21 sends no entries while a snapshot is in flight", () => {
     const waiting = toSnapshot(streaming, at(50));
     expect(maySend(waiting, limits)).toBe(false);
     expect(onAcknowledged(waiting, at(20))).toMatchObject({ phase: "snapshot", match: 20 });
     expect(onAcknowledged(waiting, at(50))).toMatchObject({ phase: "replicate", next: 51 });
   });
 
-  it("RA-24 holds its invariants, and the match never falls, whatever comes", () => {
+  it("RA-24 keeps its invariants and a monotonic match index for any event sequence", () => {
     const index = fc.nat(30).map(at);
     const event = fc.oneof(
       index.map((match) => (p: Progress) => onAcknowledged(p, match)),

@@ -1,35 +1,36 @@
 import { invariant, type LogIndex } from "../../base/index.js";
 
-/** One message under way to the peer: its last entry, its size, and when it left. */
+/** An unacknowledged append: its last index, its size and its send time. */
 export interface Inflight {
   readonly upTo: LogIndex;
   readonly bytes: number;
-  /** The sender's tick when it left. */
+  /** The sender's tick when it was sent. */
   readonly at: number;
 }
 
 /**
- * What a sender of entries knows of one receiver. `probe`: where the logs meet is being searched,
- * one message at a time. `replicate`: entries stream ahead of their acknowledgement, within the
- * window. `snapshot`: the receiver needs what the log no longer holds; nothing else is sent.
+ * The sender's replication state for one receiver, like etcd's `Progress`. The phases are:
+ * - `probe`: searches for the match point, one message at a time.
+ * - `replicate`: pipelines entries within the in-flight window.
+ * - `snapshot`: the receiver needs compacted entries; nothing else is sent.
  *
- * `match < next`; in flight are the entries `match < upTo < next`, ascending.
+ * Invariants: `match < next`, and in-flight messages ascend with `match < upTo < next`.
  */
 export interface Progress {
   readonly phase: "probe" | "replicate" | "snapshot";
-  /** Everything up to here is known to be durable at the receiver. */
+  /** The highest index known to be durable on the receiver. */
   readonly match: LogIndex;
   /** The next entry to send. */
   readonly next: LogIndex;
   readonly inflight: readonly Inflight[];
   readonly inflightBytes: number;
-  /** A probe is under way, or the driver was asked to send and has not said what it sent. */
+  /** A probe is in flight, or the driver has not yet reported the result of `send_entries`. */
   readonly paused: boolean;
-  /** The sender's tick when the driver was asked last. */
+  /** The sender's tick at the last `send_entries`. */
   readonly askedAt: number;
-  /** What the receiver had at its last answer that had more, and the tick of that question. */
+  /** The receiver's matched index when it last advanced, and the tick of that heartbeat. */
   readonly heard: { readonly verified: LogIndex; readonly at: number };
-  /** The receiver refused a message of this stream: one before it was lost, or overtaken. */
+  /** The receiver rejected a pipelined append, so an earlier one was lost or reordered. */
   readonly refused: boolean;
 }
 
@@ -54,7 +55,7 @@ export function createProgress(next: LogIndex): Progress {
   };
 }
 
-/** For the changes of every message: V8 takes a slow way to spread what a spread has made. */
+/** Copies field by field on the hot path, because V8 is slow to spread the result of a spread. */
 function changed(progress: Progress, change: Partial<Progress>): Progress {
   return {
     phase: change.phase ?? progress.phase,
@@ -79,12 +80,12 @@ export function maySend(progress: Progress, limits: WindowLimits): boolean {
   );
 }
 
-/** The driver was asked to send; until it says what it sent, it is not asked again. */
+/** Pauses sending until the driver reports the result of `send_entries`. */
 export function onAsked(progress: Progress, at: number): Progress {
   return changed(progress, { paused: true, askedAt: at });
 }
 
-/** Entries up to `upTo` left; `upTo` below `next`: nothing did. */
+/** Records that entries up to `upTo` were sent. None were if `upTo` is below `next`. */
 export function onSent(progress: Progress, sent: Inflight): Progress {
   if (progress.phase !== "replicate") return progress;
   if (sent.upTo < progress.next) return { ...progress, paused: false };
@@ -96,7 +97,9 @@ export function onSent(progress: Progress, sent: Inflight): Progress {
   });
 }
 
-/** The receiver holds everything up to `match` durably. A late or doubled word changes nothing. */
+/**
+ * Records that the receiver is durable up to `match`. Ignores stale and duplicate acknowledgements.
+ */
 export function onAcknowledged(progress: Progress, match: LogIndex): Progress {
   if (match < progress.match) return progress;
   if (progress.phase === "replicate") {
@@ -119,10 +122,10 @@ export function onAcknowledged(progress: Progress, match: LogIndex): Progress {
 }
 
 /**
- * The receiver refused entries after `prevIndex`; they may fit after `retryAt - 1`. Only the answer
- * to the probe under way counts at once: a stream is refused when its messages overtake each other,
- * and what was really lost of it shows in the next answered round. Searching anew for each refusal
- * would send the whole window again each time.
+ * Handles a rejected append after `prevIndex`; `retryAt` is the next index to try. Only the
+ * rejection of the current probe backtracks immediately. A pipelined append is also rejected when
+ * messages are merely reordered, so loss is decided by the next heartbeat response. Probing after
+ * every rejection would resend the whole window each time.
  */
 export function onRejected(
   progress: Progress,
@@ -138,11 +141,11 @@ export function onRejected(
 }
 
 /**
- * The receiver answered the round of tick `at` and had `verified` by then. What left before the
- * round and is not in it was lost if the receiver has refused what came after it. Without that sign
- * it counts as lost only when the receiver has got nothing new for more than `lossTicks`: entries
- * travel beside the rounds, one that works off a full window is far behind them, and the window sent
- * anew would bury it. That long after a probe left without an answer it may go again.
+ * Detects lost appends from the response to the heartbeat sent at tick `at`. An append sent before
+ * that heartbeat and not covered by `verified` is lost if the receiver has rejected a later one.
+ * Otherwise it counts as lost only after `lossTicks` without progress: heartbeats overtake entries,
+ * and resending the window to a slow receiver would overload it. An unanswered probe is also
+ * retried after `lossTicks`.
  */
 export function onRoundAnswered(
   progress: Progress,
@@ -161,7 +164,7 @@ export function onRoundAnswered(
   return answer.at - Math.max(oldest.at, heard.at) > lossTicks ? toProbe(progress) : progress;
 }
 
-/** Forgets what is under way and searches again from what is known. */
+/** Discards the in-flight window and probes again from the match index. */
 export function toProbe(progress: Progress): Progress {
   return {
     ...progress,
@@ -176,12 +179,12 @@ export function toProbe(progress: Progress): Progress {
   };
 }
 
-/** Entries at `next` are gone; the receiver needs a snapshot at or above `minIndex`. */
+/** The entry at `next` was compacted, so the receiver needs a snapshot at or above `minIndex`. */
 export function toSnapshot(progress: Progress, minIndex: LogIndex): Progress {
   return { ...toProbe(progress), phase: "snapshot", next: (minIndex + 1) as LogIndex };
 }
 
-/** The sender cut its own log from `from` on: what was sent of it never was. */
+/** Resets the progress after the sender truncated its own log from `from` on. */
 export function onTruncated(progress: Progress, from: LogIndex): Progress {
   if (progress.next <= from) return progress;
   return { ...toProbe(progress), match: Math.min(progress.match, from - 1) as LogIndex };
@@ -189,18 +192,21 @@ export function onTruncated(progress: Progress, from: LogIndex): Progress {
 
 /** @throws InvariantViolation */
 export function assertProgress(progress: Progress): void {
-  invariant(progress.match < progress.next, "what matches is not sent again");
+  invariant(progress.match < progress.next, "match must be below next");
   invariant(
     progress.phase === "replicate" || progress.inflight.length === 0,
-    "only a stream has messages in flight",
+    "only the replicate phase may have messages in flight",
   );
   let previous: number = progress.match;
   let bytes = 0;
   for (const message of progress.inflight) {
-    invariant(message.upTo > previous, "messages in flight ascend above the match");
-    invariant(message.upTo < progress.next, "what is in flight lies below next");
+    invariant(message.upTo > previous, "in-flight messages must ascend above match");
+    invariant(message.upTo < progress.next, "in-flight messages must be below next");
     previous = message.upTo;
     bytes += message.bytes;
   }
-  invariant(bytes === progress.inflightBytes, "bytes in flight are counted");
+  invariant(
+    bytes === progress.inflightBytes,
+    "inflightBytes must equal the sum of the in-flight messages",
+  );
 }

@@ -7,7 +7,7 @@ const members = fc.uniqueArray(fc.nat(9), { minLength: 1, maxLength: 7 });
 const chosen = fc.uniqueArray(fc.nat(9), { maxLength: 10 });
 
 describe("quorum", () => {
-  it("RA-17 a value is reached when a majority has it, and none above", () => {
+  it("RA-17 returns the highest value that a majority has reached", () => {
     fc.assert(
       fc.property(values, (list) => {
         const electorate = { voters: list.map((_, at) => at), outgoing: [] };
@@ -19,7 +19,7 @@ describe("quorum", () => {
     );
   });
 
-  it("RA-17 two quorums of one electorate, joint or not, share a member", () => {
+  it("RA-17 any two quorums of a configuration intersect, joint or not", () => {
     fc.assert(
       fc.property(members, members, chosen, chosen, (voters, outgoing, a, b) => {
         const electorate = { voters, outgoing };
@@ -29,7 +29,7 @@ describe("quorum", () => {
     );
   });
 
-  it("RA-17 a joint quorum meets every quorum of the old and of the new list", () => {
+  it("RA-17 a joint quorum intersects every quorum of the old and the new voters", () => {
     fc.assert(
       fc.property(members, members, chosen, chosen, (voters, outgoing, a, b) => {
         if (!hasQuorum({ voters, outgoing }, (one) => a.includes(one))) return;
@@ -41,7 +41,7 @@ describe("quorum", () => {
     );
   });
 
-  it("RA-17 an election is won, lost or open, and open ones can still be won", () => {
+  it("RA-17 an election is pending exactly while it can still be won", () => {
     const vote = fc.constantFrom(true, false, undefined);
     fc.assert(
       fc.property(members, fc.array(vote, { minLength: 10, maxLength: 10 }), (voters, votes) => {
@@ -55,7 +55,7 @@ describe("quorum", () => {
     );
   });
 
-  it("RA-17 nobody decides nothing", () => {
+  it("RA-17 an empty voter set has no quorum", () => {
     expect(hasQuorum({ voters: [], outgoing: [] }, () => true)).toBe(false);
     expect(countVotes({ voters: [], outgoing: [] }, () => true)).toBe("lost");
   });

@@ -1,6 +1,6 @@
 /**
- * Those who decide together. While `outgoing` is not empty a decision needs a majority of each of
- * the two lists. A member is whatever the caller counts by.
+ * The voters of a configuration. While `outgoing` is not empty (joint consensus), a decision needs
+ * a majority of each list.
  */
 export interface Electorate<Member> {
   readonly voters: readonly Member[];
@@ -20,7 +20,7 @@ export function reachedBy<Member>(
 ): number {
   const values = members.map(reached);
   const needed = majority(values.length);
-  // Members are few, and counting costs less than a sort.
+  // Quadratic, but faster than sorting for a few members.
   let highest = Number.NEGATIVE_INFINITY;
   for (const value of values) {
     let count = 0;
@@ -31,8 +31,8 @@ export function reachedBy<Member>(
 }
 
 /**
- * The highest value that a quorum has reached: of a joint electorate, both majorities. An
- * electorate without voters reaches nothing.
+ * The highest value that a quorum has reached; in joint consensus, both majorities. Returns
+ * -Infinity if there are no voters.
  */
 export function quorumReached<Member>(
   electorate: Electorate<Member>,
@@ -43,7 +43,7 @@ export function quorumReached<Member>(
   return Math.min(incoming, reachedBy(electorate.outgoing, reached));
 }
 
-/** True when those for whom `has` holds are a quorum. */
+/** True if the members that satisfy `has` form a quorum. */
 export function hasQuorum<Member>(
   electorate: Electorate<Member>,
   has: (member: Member) => boolean,
@@ -51,7 +51,7 @@ export function hasQuorum<Member>(
   return quorumReached(electorate, (member) => (has(member) ? 1 : 0)) === 1;
 }
 
-/** Counts votes: true for, false against, undefined not heard. */
+/** Tallies an election. `voteOf` returns undefined for a member that has not responded. */
 export function countVotes<Member>(
   electorate: Electorate<Member>,
   voteOf: (member: Member) => boolean | undefined,

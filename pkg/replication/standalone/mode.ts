@@ -20,11 +20,11 @@ const NOTES: Readonly<Record<string, string>> = {
 export interface StandaloneParts {
   readonly nodeId: NodeId;
   readonly log: LogStore;
-  /** Of the state machine; missing: it has none. */
+  /** The state machine's format level, if it has one. */
   readonly level?: LevelInForce | undefined;
 }
 
-/** One node: it has nobody to ask and nobody to tell. */
+/** The mode of a single node without peers. */
 export class StandaloneMode implements Mode<StandaloneState, StandaloneInput, never> {
   readonly core = standaloneCore;
   readonly #parts: StandaloneParts;
@@ -51,7 +51,7 @@ export class StandaloneMode implements Mode<StandaloneState, StandaloneInput, ne
     return { kind: "recovered", hard: hardState, last, applied, newest };
   }
 
-  /** A new store is at the newest level although its first entry, which says so, is yet to come. */
+  /** Reports a new store at the newest level, which its first entry will set. */
   get facts(): FormatFacts | undefined {
     const facts = this.#parts.level?.facts;
     const isNew = this.#parts.log.last.index === 0;
@@ -68,7 +68,7 @@ export class StandaloneMode implements Mode<StandaloneState, StandaloneInput, ne
     this.#host?.append(writes);
   }
 
-  /** What is applied here is all that there is, at any level. */
+  /** With one node, the applied state satisfies every read level. */
   read(_level: ReadLevel, _key: string | undefined, settle: SettleRead): void {
     if (this.#host !== undefined) settle(this.#host.applied());
   }

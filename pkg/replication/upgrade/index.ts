@@ -1,2 +1,8 @@
+/**
+ * Rolling upgrades by format level. On `finish upgrade`, the receiving node checks that every
+ * member supports the new level, and the leader appends a `level` entry. All nodes therefore change
+ * their apply behavior at the same log index.
+ */
+
 export { LevelInForce } from "./level-in-force.js";
 export { type MemberAnswer, type Neighbours, Upgrade, type UpgradeParts } from "./upgrade.js";

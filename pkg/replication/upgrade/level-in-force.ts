@@ -1,6 +1,6 @@
 import type { FormatFacts, StateMachine } from "../ports/index.js";
 
-/** The format level of this node's state machine, for whoever cannot wait for its answer. */
+/** Caches the state machine's format level for synchronous access. */
 export class LevelInForce {
   readonly #machine: Pick<StateMachine, "format">;
   #facts: FormatFacts | undefined;
@@ -15,12 +15,12 @@ export class LevelInForce {
     return level;
   }
 
-  /** undefined: this state machine applies everything alike for ever. */
+  /** Undefined if the state machine has no format levels. */
   get facts(): FormatFacts | undefined {
     return this.#facts;
   }
 
-  /** To be called when an entry of kind `level` was applied, or the state was replaced. */
+  /** Call after a `level` entry is applied or a snapshot is installed. */
   async look(): Promise<void> {
     this.#facts = await this.#machine.format?.();
   }

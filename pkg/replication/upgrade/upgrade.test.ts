@@ -11,7 +11,7 @@ const NEW = { level: 1, newest: 2 };
 const OLD = new ReplicationError("CONFLICT", 'mode raft has no "format"');
 const SILENT = new ReplicationError("COMMIT_UNKNOWN", "b did not answer");
 
-/** A leader with one other member; what it proposes is applied at once. */
+/** Builds a leader with one other member. Its proposals are applied immediately. */
 async function lab(
   answer: () => JsonValue | ReplicationError,
   neighbour?: () => FormatFacts | ReplicationError,
@@ -37,7 +37,7 @@ async function lab(
   return { upgrade, proposed };
 }
 
-it("UP-1 the level is raised once every member can apply it", async () => {
+it("UP-1 raises the level once every member supports it", async () => {
   const { upgrade, proposed } = await lab(() => NEW);
   expect(await upgrade.work("finish upgrade")?.()).toMatchObject({ level: 2, raised: true });
   expect(proposed).toMatchObject([{ kind: "level" }]);
@@ -49,7 +49,7 @@ it.each([
   ["is older", OLD, "old", "b runs an older version, which applies up to level 1"],
   ["is silent", SILENT, "silent", "b does not answer"],
 ])(
-  "UP-1 UP-2 nothing is raised while a member %s, and it is named",
+  "UP-1 UP-2 refuses to raise the level while a member %s, and names it",
   async (_, answer, state, text) => {
     const { upgrade, proposed } = await lab(() => answer);
     await expect(upgrade.work("finish upgrade")?.()).rejects.toMatchObject({
@@ -63,7 +63,7 @@ it.each([
   },
 );
 
-it("UP-4 a founder waits for silent members, and leaves it to the operator once one is older", async () => {
+it("UP-4 the first leader waits for silent members, and defers to the operator if one is older", async () => {
   let answer: JsonValue | ReplicationError = SILENT;
   const { upgrade, proposed } = await lab(() => answer);
   const tick = async (atMs: number, readyIndex: number | null = 2) => {
@@ -89,7 +89,7 @@ it("UP-4 a founder waits for silent members, and leaves it to the operator once 
   expect(mixed.proposed).toEqual([]);
 });
 
-it("UP-5 a region waits for the others, and follows one that has raised the level", async () => {
+it("UP-5 a region waits for the other regions, and follows one that has raised the level", async () => {
   let other: FormatFacts | ReplicationError = SILENT;
   const { upgrade, proposed } = await lab(
     () => NEW,

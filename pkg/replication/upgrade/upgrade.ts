@@ -10,34 +10,37 @@ export interface MemberAnswer {
   readonly answer: JsonValue | ReplicationError;
 }
 
-/** Other clusters that are told what this one writes, and what all members of each can apply. */
+/**
+ * Queries the linked clusters, which receive this one's writes, for the format all their members
+ * support.
+ */
 export type Neighbours = (
   patienceMs: number,
 ) => Promise<readonly { readonly name: string; readonly answer: FormatFacts | ReplicationError }[]>;
 
 export interface UpgradeParts {
-  /** This node as operators call it. */
+  /** This node's display name. */
   readonly self: string;
-  /** Missing: the state machine has no format levels. */
+  /** Undefined if the state machine has no format levels. */
   readonly level: Pick<LevelInForce, "facts"> | undefined;
-  /** What each other member answers to an order for itself. */
+  /** Runs an admin command on every other member and collects the responses. */
   others(order: Order): Promise<readonly MemberAnswer[]>;
   readonly neighbours?: Neighbours | undefined;
   append(write: Write): void;
 }
 
-/** What nodes ask each other; a program from before there were levels knows no such order. */
+/** The action that queries a node's format. Versions without format levels reject it. */
 const FORMAT = "format";
-/** Between two attempts to raise the level without an order, in milliseconds. */
+/** Interval between automatic attempts to raise the level, in milliseconds. */
 const PAUSE_MS = 1_000;
-/** Longest that neighbours are waited for, in milliseconds. */
+/** Timeout for querying the linked clusters, in milliseconds. */
 const NEIGHBOURS_MS = 5_000;
-/** A founder's first entry of its own is at most here; see RA-9 and HA-4. */
+/** The first leader of a new cluster starts its term at or below this index; see RA-9 and HA-4. */
 const FOUNDING_INDEX_MAX = 2;
 
 interface MemberFormat {
   readonly node: string;
-  /** `silent`: it did not answer, so nobody knows. */
+  /** `silent`: the member did not respond, so its version is unknown. */
   readonly state: "ready" | "old" | "silent";
   readonly level: number | null;
   readonly newest: number | null;
@@ -45,37 +48,38 @@ interface MemberFormat {
 }
 
 /**
- * UP-1 to UP-5: the format level, which the leader raises by a log entry once every member can apply
- * what comes after it.
+ * UP-1 to UP-5: coordinates rolling upgrades. The leader raises the format level with a log entry
+ * once every member supports the new level.
  */
 export class Upgrade {
   readonly #parts: UpgradeParts;
   #askedMs = Number.NEGATIVE_INFINITY;
   #isDeclined = false;
   #isRaising = false;
-  /** Of a neighbour that has raised it. */
+  /** The highest level that a linked cluster has raised. */
   #followed = 0;
 
   constructor(parts: UpgradeParts) {
     this.#parts = parts;
   }
 
-  /** This node's own answer to the others; undefined for an action that is none of these. */
+  /** Answers a peer's format query. Returns undefined for other actions. */
   tell(action: string): JsonValue | undefined {
     const facts = this.#parts.level?.facts;
     return action === FORMAT && facts !== undefined ? { ...facts } : undefined;
   }
 
-  /** What a leader is ordered; undefined for an action that is none of these. */
+  /** Resolves an upgrade command on the leader. Returns undefined for other actions. */
   work(action: string, args?: Order["args"]): (() => Promise<JsonValue>) | undefined {
     return this.begin(action, undefined, args);
   }
 
   /**
-   * UP-2: every node asks the members itself, for the leader may be one that knows no such order.
-   * @param toLeader - has another node, which leads, carry it out
-   * @param args - `brief`: the level alone, for which nobody is asked
-   * @returns undefined for an action that is none of these
+   * UP-2: resolves an upgrade command. The receiving node queries the members itself, because the
+   * leader may be too old to know the command.
+   * @param toLeader - forwards the command, if another node is the leader
+   * @param args - with `brief`, returns only the local level without querying members
+   * @returns undefined for other actions
    */
   begin(
     action: string,
@@ -91,21 +95,25 @@ export class Upgrade {
     return undefined;
   }
 
-  /** UP-5: what all members of this cluster can apply. */
+  /** UP-5: returns the highest level that all members of this cluster support. */
   async survey(): Promise<FormatFacts> {
     const { facts, members } = await this.#look(0);
     const newest = Math.min(...members.map((member) => member.newest ?? facts.level));
     return { level: facts.level, newest };
   }
 
-  /** UP-5: a neighbour is at that level, which it was raised to once all here could apply it. */
+  /**
+   * UP-5: records the level of a linked cluster, which checked this one's members before raising
+   * it.
+   */
   follow(level: number): void {
     this.#followed = Math.max(this.#followed, level);
   }
 
   /**
-   * UP-4: who founds a cluster raises it by itself, as far as the oldest member allows.
-   * @param readyIndex - of this node's leadership; null: it does not lead
+   * UP-4: the first leader of a new cluster raises the level automatically, as far as the oldest
+   * member allows.
+   * @param readyIndex - the first index of this node's term as leader; null if it is not the leader
    */
   tick(readyIndex: number | null, nowMs: number): void {
     const isFounder = readyIndex !== null && readyIndex <= FOUNDING_INDEX_MAX;
@@ -124,7 +132,7 @@ export class Upgrade {
       });
   }
 
-  /** UP-1: everybody applies differently from that entry on. */
+  /** UP-1: appends the entry from which all nodes apply at the new level. */
   async raise(level: number): Promise<void> {
     const answer = await new Promise<Answer>((onAnswer) =>
       this.#parts.append({ kind: "level", payload: encodeLevel(level), onAnswer }),
@@ -132,14 +140,14 @@ export class Upgrade {
     if ("refused" in answer) throw answer.refused;
   }
 
-  /** Raises no further than the neighbour did: it may run a version that cannot apply more. */
+  /** Raises no further than the linked cluster did, since its version may not support more. */
   async #follow(): Promise<void> {
     const level = this.#followed;
     const { members } = await this.#look(0);
     if (members.every(({ newest }) => newest !== null && newest >= level)) await this.raise(level);
   }
 
-  /** Raises a new cluster to the highest level that all members and neighbours can apply. */
+  /** Raises a new cluster to the highest level that all members and linked clusters support. */
   async #raiseNewCluster(): Promise<void> {
     const { facts, members, neighbours } = await this.#look();
     const all = [...members, ...neighbours];

@@ -12,15 +12,15 @@ import {
 import { ReplicationError } from "../errors.js";
 import type { PeerPayload } from "../ports/index.js";
 
-/** @returns the error for a message of another node that is not what we understand */
+/** Builds the error for an invalid field in a peer's message. */
 export function badField(field: string, mustBe: string): ReplicationError {
   return new ReplicationError("INVALID", `${field} must be ${mustBe}`, { field });
 }
 
-/** The keys of a payload; those of its prototype are none of them. */
+/** A payload object. Only its own properties count as fields. */
 export type PayloadRecord = { readonly [key: string]: PeerPayload | undefined };
 
-/** @throws ReplicationError `INVALID` when the value is no object */
+/** @throws ReplicationError `INVALID` if the value is not an object */
 export function toRecord(value: PeerPayload | undefined, where: string): PayloadRecord {
   const isRecord =
     typeof value === "object" &&
@@ -32,8 +32,8 @@ export function toRecord(value: PeerPayload | undefined, where: string): Payload
 }
 
 /**
- * The fields of a payload that another node sent, each checked where it is read.
- * Every method throws ReplicationError `INVALID` naming the field, such as `vote_request.term`.
+ * Validating accessors for a peer's payload. Every method throws ReplicationError `INVALID` naming
+ * the field, such as `vote_request.term`.
  */
 export class PayloadFields {
   readonly #where: string;
@@ -55,11 +55,11 @@ export class PayloadFields {
 
   count(name: string): number {
     const value = this.value(name);
-    if (!isSafeCount(value)) throw this.bad(name, "a whole number from 0 to 2^53 - 1");
+    if (!isSafeCount(value)) throw this.bad(name, "an integer from 0 to 2^53 - 1");
     return value;
   }
 
-  /** A missing field counts as 0: NornicDB leaves some out. */
+  /** Reads an absent field as 0, because NornicDB omits some zero values. */
   countOr0(name: string): number {
     return this.value(name) === undefined ? 0 : this.count(name);
   }
@@ -83,7 +83,7 @@ export class PayloadFields {
     return value;
   }
 
-  /** Text of `lengthMax` characters at most, all of them printable ASCII; may be empty. */
+  /** Reads a possibly empty string of at most `lengthMax` printable ASCII characters. */
   text(name: string, lengthMax: number): string {
     const value = this.value(name);
     if (typeof value !== "string") throw this.bad(name, "a text");
@@ -124,7 +124,7 @@ export class PayloadFields {
     return value as readonly PeerPayload[];
   }
 
-  /** Any JSON; a missing field is refused, and so are bytes. */
+  /** Reads any JSON value. Rejects an absent field and bytes. */
   json(name: string): JsonValue {
     const value = this.value(name);
     if (value === undefined || value instanceof Uint8Array) throw this.bad(name, "JSON");

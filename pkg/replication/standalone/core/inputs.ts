@@ -1,12 +1,12 @@
 import type { Position } from "../../../base/index.js";
 import type { HardState } from "../../ports/index.js";
 
-/** What only this mode is told. */
+/** The input specific to standalone mode. */
 export interface StandaloneInput {
   readonly kind: "recovered";
   readonly hard: HardState;
   readonly last: Position;
   readonly applied: Position;
-  /** The format level at which a new log begins; missing: there are no levels. */
+  /** The format level at which a new log starts; undefined if the state machine has no levels. */
   readonly newest?: number | undefined;
 }

@@ -1,7 +1,7 @@
 import { invariant, type LogIndex, type Term } from "../../../base/index.js";
 import { NO_OBSTACLES, type Obstacles } from "../../driver/obstacles.js";
 
-/** Writes of one proposal batch: `tickets[i]` waits for entry `first + i`. */
+/** A batch of pending writes. `tickets[i]` waits for entry `first + i`. */
 export interface Waiting {
   readonly first: LogIndex;
   readonly tickets: readonly number[];
@@ -13,14 +13,14 @@ export interface StandaloneState {
   readonly term: Term;
   readonly last: LogIndex;
   readonly durable: LogIndex;
-  /** Asked of the state machine and not yet reported back, or equal to `applied`. */
+  /** The index requested from the state machine; equal to `applied` when no apply is in flight. */
   readonly applying: LogIndex;
   readonly applied: LogIndex;
-  /** Highest applied index ever reported; entries up to it have been answered. */
+  /** The highest index ever applied. Writes up to it have been acknowledged. */
   readonly answered: LogIndex;
   readonly waiting: readonly Waiting[];
   readonly obstacles: Obstacles;
-  /** The format level at which a new log begins; missing: there are no levels. */
+  /** The format level at which a new log starts; undefined if the state machine has no levels. */
   readonly newest?: number | undefined;
 }
 
@@ -39,15 +39,24 @@ export const INITIAL_STATE: StandaloneState = {
 };
 
 export function assertStandaloneInvariants(state: StandaloneState): void {
-  invariant(state.applied <= state.applying, "nothing is applied that was not asked for");
+  invariant(state.applied <= state.applying, "the applied index must not exceed the requested one");
   invariant(state.applying <= state.durable, "only durable entries are applied");
-  invariant(state.durable <= state.last, "what is durable is in the log");
-  invariant(state.applied <= state.answered, "the answered position never goes back");
+  invariant(state.durable <= state.last, "the durable index must be within the log");
+  invariant(
+    state.applied <= state.answered,
+    "the applied index must not exceed the acknowledged one",
+  );
   let previous: number = state.answered;
   for (const batch of state.waiting) {
-    invariant(batch.tickets.length > 0, "a waiting batch has writes");
-    invariant(batch.first > previous, "waiting writes are above the answered position, in order");
+    invariant(batch.tickets.length > 0, "a pending batch must not be empty");
+    invariant(
+      batch.first > previous,
+      "pending writes must be in order and above the acknowledged index",
+    );
     previous = batch.first + batch.tickets.length - 1;
   }
-  invariant(previous <= Math.max(state.last, state.answered), "waiting writes are in the log");
+  invariant(
+    previous <= Math.max(state.last, state.answered),
+    "pending writes must be within the log",
+  );
 }

@@ -49,7 +49,7 @@ describe("standalone core", () => {
     expect(standaloneCore.view(ready)).toMatchObject({ state: "ready", isLeader: true, term: 1 });
   });
 
-  it("SA-11 the first write of a new log brings the newest format level along", () => {
+  it("SA-11 the first write of a new log sets the newest format level", () => {
     const wrote = (from: StandaloneState) =>
       run([propose(1, 2)], from).effects.flatMap((effect) =>
         effect.kind === "persist" ? effect.entries.map(({ kind }) => kind) : [],
@@ -61,7 +61,7 @@ describe("standalone core", () => {
     expect(wrote(ready)).toEqual(["command", "command"]);
   });
 
-  it("SA-2 what survived in the log is durable, then applied, then the node is ready (FC-008)", () => {
+  it("SA-2 syncs and applies the recovered log before becoming ready (FC-008)", () => {
     const { state, effects } = run([recovered(7, 3), persisted(7)]);
     expect(effects.at(-1)).toEqual({ kind: "apply", upTo: 7 });
     expect(standaloneCore.view(state).isLeader).toBe(false);
@@ -89,7 +89,7 @@ describe("standalone core", () => {
     expect(run([persisted(1)], proposed.state).effects).toEqual([{ kind: "apply", upTo: 1 }]);
   });
 
-  it("SA-5 what becomes durable while the state machine works is asked for at once", () => {
+  it("SA-5 pipelines newly durable entries while an apply is in flight", () => {
     const { state, effects } = run([propose(1), persisted(1), propose(2, 3), persisted(3)], ready);
     expect(effects.filter((effect) => effect.kind === "apply")).toEqual([
       { kind: "apply", upTo: 1 },
@@ -98,7 +98,7 @@ describe("standalone core", () => {
     expect(kinds(run([applied(1), applied(3)], state).effects)).not.toContain("apply");
   });
 
-  it("SA-6 a log without room gives the indexes of the newest batch back (FC-036)", () => {
+  it("SA-6 a full log rolls back the newest batch (FC-036)", () => {
     const refused: Input = { kind: "persist_refused", seq: 0, from: at(3) };
     const { state, effects } = run([propose(1, 2), propose(3), refused], ready);
     expect(effects).toContainEqual({
@@ -115,7 +115,7 @@ describe("standalone core", () => {
     ]);
   });
 
-  it("SA-7 a partly applied batch is answered as far as it was applied", () => {
+  it("SA-7 acknowledges only the applied prefix of a batch", () => {
     const { state } = run([propose(1, 2, 3), persisted(3)], ready);
     const first = run([applied(2)], state);
     const tickets = (effects: readonly Effect[]) =>
@@ -124,7 +124,7 @@ describe("standalone core", () => {
     expect(tickets(run([applied(3)], first.state).effects)).toEqual([3]);
   });
 
-  it("SA-8 a state machine that fell back is brought forward by the log, answering nobody twice", () => {
+  it("SA-8 replays the log after a state machine rollback, without duplicate acknowledgements", () => {
     const full = run(
       [propose(1, 2), persisted(2), applied(2), propose(3), persisted(3), applyRefused(1)],
       ready,
@@ -142,11 +142,11 @@ describe("standalone core", () => {
     expect(standaloneCore.view(done.state).state).toBe("ready");
   });
 
-  it("SA-8 a retry with nothing to retry does nothing", () => {
+  it("SA-8 ignores a retry when no apply has failed", () => {
     expect(run([{ kind: "apply_retry" }], ready).effects).toEqual([]);
   });
 
-  it("SA-9 short space is told, what the node lets through is taken, and room ends it", () => {
+  it("SA-9 reports low disk space, accepts writes that the node admits, and recovers", () => {
     const low = run([{ kind: "disk", low: true }], ready);
     expect(low.effects).toMatchObject([{ kind: "note", event: "writes_refused" }]);
     expect(standaloneCore.view(low.state).state).toBe("read_only");
@@ -157,7 +157,7 @@ describe("standalone core", () => {
   });
 });
 
-describe("standalone core: which phase takes writes", () => {
+describe("standalone core: write admission by phase", () => {
   const phases = {
     starting: INITIAL_STATE,
     ready,
@@ -176,12 +176,12 @@ describe("standalone core: which phase takes writes", () => {
     expect(effects.some((effect) => effect.kind === "persist")).toBe(expected[phase] === undefined);
   });
 
-  it("SA-4 stopping twice says so once", () => {
+  it("SA-4 a repeated stop emits one event", () => {
     expect(kinds(run([{ kind: "stop" }, { kind: "stop" }], ready).effects)).toEqual(["note"]);
   });
 });
 
-/** A world that carries effects out in any lawful order. */
+/** A model driver that executes effects in any legal order. */
 class World {
   state = ready;
   inLog = 0;
@@ -240,7 +240,7 @@ class World {
 }
 
 describe("standalone core: any order of events", () => {
-  it("SA-1 SA-7 invariants hold and every write is answered exactly once", () => {
+  it("SA-1 SA-7 invariants hold and every write gets exactly one response", () => {
     fc.assert(
       fc.property(fc.array(fc.integer({ min: 0, max: 8 }), { maxLength: 80 }), (actions) => {
         const world = new World();

@@ -19,10 +19,13 @@ import {
 type Of<Kind extends Input["kind"]> = Extract<Input, { kind: Kind }>;
 type StandaloneStep = Step<StandaloneState>;
 
-/** SA-2: the surviving log is the truth; everything in it is durable first, then applied. */
+/** SA-2: treats the whole recovered log as committed. It is synced first, then applied. */
 function onRecovered(state: StandaloneState, input: StandaloneInput): StandaloneStep {
-  invariant(state.phase === "starting", "a node recovers once");
-  invariant(input.applied.index <= input.last.index, "the state is not ahead of the log");
+  invariant(state.phase === "starting", "recovery must run exactly once");
+  invariant(
+    input.applied.index <= input.last.index,
+    "the state machine must not be ahead of the log",
+  );
   const term = Math.max(1, input.hard.term, input.last.term) as Term;
   const hard = { ...input.hard, term, commit: input.last.index };
   const next: StandaloneState = {
@@ -38,7 +41,7 @@ function onRecovered(state: StandaloneState, input: StandaloneInput): Standalone
   return { state: next, effects: [{ kind: "persist", seq: 0, hard, entries: [] }] };
 }
 
-/** SA-3, SA-4: writes get the next indexes, or are refused before anything happened. */
+/** SA-3, SA-4: appends writes at the next indexes, or refuses them with no effect. */
 function onPropose(state: StandaloneState, input: Of<"propose">): StandaloneStep {
   const refusal = refusalOf(state);
   if (refusal !== undefined) {
@@ -70,7 +73,7 @@ function refusalOf(
   return reason === null ? undefined : { code: "OVERLOADED", reason };
 }
 
-/** SA-11: the first write of a new log brings the newest format level, and is applied at it. */
+/** SA-11: the first write of a new log also sets the newest format level, and is applied at it. */
 function toEntries(state: StandaloneState, proposals: readonly Proposal[]): Entry[] {
   const { newest, last, term } = state;
   return proposals.map(({ kind: named, payload }, offset): Entry => {
@@ -82,9 +85,11 @@ function toEntries(state: StandaloneState, proposals: readonly Proposal[]): Entr
   });
 }
 
-/** SA-5: durable is committed; committed is applied, in order. The index says it all, no `seq` is kept. */
+/**
+ * SA-5: durable entries are committed and applied in order. The index suffices, so `seq` is unused.
+ */
 function onPersisted(state: StandaloneState, input: Of<"persisted">): StandaloneStep {
-  // A sync may cover entries that were cut off again because the disk was full.
+  // A sync may cover entries that were rolled back because the disk was full.
   const durable = Math.min(state.last, Math.max(state.durable, input.upTo)) as LogIndex;
   return applyMore({ ...state, durable });
 }
@@ -121,9 +126,12 @@ function onPersistRefused(state: StandaloneState, input: Of<"persist_refused">):
   return { state: next.state, effects: [refusal, ...next.effects] };
 }
 
-/** SA-7: an answer goes out once its effects are readable. */
+/** SA-7: acknowledges a write once its effects are readable. */
 function onApplied(state: StandaloneState, input: Of<"applied">): StandaloneStep {
-  invariant(input.upTo.index <= state.applying, "only what was asked for is applied");
+  invariant(
+    input.upTo.index <= state.applying,
+    "the applied index must not exceed the requested one",
+  );
   const applied = input.upTo.index;
   const answered = Math.max(state.answered, applied) as LogIndex;
   const effects: Effect[] = [];
@@ -154,7 +162,7 @@ function onApplied(state: StandaloneState, input: Of<"applied">): StandaloneStep
   return { state: more.state, effects: [...effects, ...caughtUp.effects, ...more.effects] };
 }
 
-/** SA-8: the state machine fell back; the log brings it forward once there is room. */
+/** SA-8: the state machine rolled back. The log is replayed once there is free space. */
 function onApplyRefused(state: StandaloneState, input: Of<"apply_refused">): StandaloneStep {
   const applied = input.position.index;
   return withObstacles(
@@ -236,7 +244,9 @@ function view(state: StandaloneState): CoreView {
   };
 }
 
-/** One node, one writer: durable is committed. Rules SA-1 to SA-11 in `SPEC.md`. */
+/**
+ * The single-node core, in which an entry is committed once it is durable (rules SA-1 to SA-11).
+ */
 export const standaloneCore: Core<StandaloneState, StandaloneInput, never> = {
   initial: INITIAL_STATE,
   step,
