@@ -28,10 +28,13 @@ export interface EngineOptions {
   readonly procedures?: Iterable<Procedure>;
 }
 
-/** Prepares queries and keeps the most recent ones. Pure: everything else comes with the context. */
+/**
+ * Prepares queries and keeps them in an LRU cache. Performs no I/O: the graph, clock and randomness
+ * come from the query context.
+ */
 export class CypherEngine {
   readonly #compiler: Compiler;
-  /** The longest unused one first. */
+  /** In LRU order, least recently used first. */
   readonly #prepared = new Map<string, PreparedQuery>();
 
   constructor(options: EngineOptions = {}) {
@@ -42,8 +45,8 @@ export class CypherEngine {
   }
 
   /**
-   * Parses and checks a statement; cheap when it was prepared before.
-   * @throws CypherError with the place in the text
+   * Parses and compiles a statement, or returns it from the cache.
+   * @throws CypherError with its position in the query
    */
   prepare(text: string): PreparedQuery {
     const known = this.#prepared.get(text);
@@ -77,21 +80,27 @@ function createCompiler(procedures: ReadonlyMap<string, Procedure>): Compiler {
   return compiler;
 }
 
-/** A statement that is ready to run as often as wanted. */
+/** A compiled statement that can be executed any number of times. */
 export class PreparedQuery {
   readonly mode: Statement["mode"];
   /** Names of the result's columns. */
   readonly columns: readonly string[];
   /** Whether running it can change the graph. */
   readonly writes: boolean;
-  /** Commits by itself with `CALL { … } IN TRANSACTIONS`; not possible inside a transaction. */
+  /**
+   * True for `CALL { … } IN TRANSACTIONS`, which commits in batches and cannot run in an explicit
+   * transaction.
+   */
   readonly commitsItself: boolean;
-  /** An index or constraint to create or drop, which the caller does; nothing is run. */
+  /** Set for an index or constraint command, which the caller executes instead of the engine. */
   readonly command: SchemaCommand | undefined;
   readonly #compiled: CompiledQuery | undefined;
   readonly #frame = new Frame();
   readonly #query: Query | undefined;
-  /** Those of names go once something has had the name. */
+  /**
+   * Candidate notifications. One about an unknown name is dropped once the graph contains that
+   * name.
+   */
   #notices: readonly Notice[] | undefined;
 
   constructor(
@@ -109,14 +118,14 @@ export class PreparedQuery {
     this.commitsItself = query?.parts.some(({ clauses }) => hasTransactions(clauses)) ?? false;
   }
 
-  /** Begins to run it; nothing happens before the first `advance`. */
+  /** Creates an execution. No work is done before the first `advance`. */
   start(context: QueryContext): Execution {
     const running = new Running(context, this.mode === "profile");
     const compiled = this.mode === "explain" ? undefined : this.#compiled;
     return new Execution(this.text, compiled, this.#frame, running, () => this.plan(running));
   }
 
-  /** What its author may not have meant, over the graph that it has been run on. */
+  /** Returns warnings about likely mistakes in the query, given the graph it ran on. */
   notices({ source, isClean }: Draft): readonly Notice[] {
     this.#notices ??= this.#query === undefined ? [] : noticesOf(this.#query, this.text);
     if (this.#notices.length === 0) return this.#notices;
@@ -124,7 +133,7 @@ export class PreparedQuery {
     const told: Notice[] = [];
     this.#notices = this.#notices.filter((notice) => {
       const has = names.has(notice);
-      // What the transaction has written may have the name.
+      // The transaction's own writes may contain the name, so warn only if there are none.
       if (has === false && (isClean || notice.kind === "CartesianProduct"))
         told.push({ ...notice, nearest: names.nearest(notice) });
       return has !== true;
@@ -132,7 +141,7 @@ export class PreparedQuery {
     return told;
   }
 
-  /** @param running chooses the indexes; without it, only the clauses are told */
+  /** @param running supplies the indexes that determine the access paths */
   private plan(running: Running): readonly PlanStep[] {
     return this.#compiled?.operators.flatMap((one) => one.describe(running)) ?? [];
   }

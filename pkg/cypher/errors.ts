@@ -1,4 +1,4 @@
-/** The classes of failure that openCypher's conformance scenarios name. */
+/** The error classes of the openCypher TCK. */
 export type ErrorKind =
   | "SyntaxError"
   | "SemanticError"
@@ -16,7 +16,7 @@ export type ErrorKind =
 
 export type ErrorPhase = "compile time" | "runtime";
 
-/** A place in the query; line and column count from 1. */
+/** A position in the query text. Line and column are 1-based. */
 export interface QueryPlace {
   readonly offset: number;
   readonly line: number;
@@ -39,7 +39,7 @@ const STATUS_CODES: Record<ErrorKind, string> = {
   Cancelled: "Neo.ClientError.Transaction.TransactionTerminated",
 };
 
-/** Where one kind covers several of Neo4j's codes, the detail decides. */
+/** Neo4j status codes by error detail. They override the code of the error kind. */
 const DETAIL_CODES: Readonly<Record<string, string>> = {
   SchemaExists: "Neo.ClientError.Schema.EquivalentSchemaRuleAlreadyExists",
   ConstraintExists: "Neo.ClientError.Schema.ConstraintAlreadyExists",
@@ -61,14 +61,14 @@ interface CypherErrorOptions {
 }
 
 /**
- * Everything that a query can be refused for. `code` is Neo4j's status code; `kind`, `detail` and
- * `phase` are openCypher's. The message ends with the line of the query and a caret below the place.
+ * A query error. `code` is Neo4j's status code; `kind`, `detail` and `phase` follow the openCypher
+ * TCK. The message ends with the offending line of the query and a caret under the position.
  */
 export class CypherError extends Error {
   override readonly name = "CypherError";
   readonly code: string;
   readonly phase: ErrorPhase;
-  /** The message without the place. */
+  /** The message without the position. */
   readonly reason: string;
   readonly at: number | undefined;
   place: QueryPlace | undefined;
@@ -86,7 +86,7 @@ export class CypherError extends Error {
     this.at = options.at;
   }
 
-  /** Adds line, column and the line itself to the message; the first text given stays. */
+  /** Appends the position and the offending line to the message. Later calls have no effect. */
   locate(text: string): this {
     if (this.at === undefined || this.place !== undefined) return this;
     this.place = placeOf(text, this.at);
@@ -110,12 +110,12 @@ function describePlace(text: string, place: QueryPlace): string {
   return `line ${place.line}, column ${place.column} (offset: ${place.offset}))\n"${shown}"\n ${caret}`;
 }
 
-/** A refusal found before anything ran. */
+/** Creates a compile-time error. */
 export function syntaxError(detail: string, message: string, at?: number): CypherError {
   return new CypherError("SyntaxError", detail, message, { at });
 }
 
-/** A failure that only the data or the parameters show. */
+/** Creates a runtime error, which depends on the data or the parameters. */
 export function runtimeError(
   kind: ErrorKind,
   detail: string,

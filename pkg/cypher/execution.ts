@@ -11,17 +11,18 @@ import { settled } from "./run/things.js";
 import { refuseDangling } from "./run/writes.js";
 
 /**
- * What `advance` found.
+ * The result of `advance`.
  * - `row`: `row` holds the next record
- * - `pause`: nothing yet; stop here or go on
- * - `commit`: commit the draft's changes and reset it, then go on; tell a failure with `commitFailed`
- * - `end`: no more; `counters` and `plan` are complete
+ * - `pause`: no row yet; the caller may cancel, yield or continue
+ * - `commit`: the caller must commit and reset the write set, or report a failure with
+ *   `commitFailed`
+ * - `end`: no more rows; `counters` and `plan` are final
  */
 export type Progress = "row" | "pause" | "commit" | "end";
 
-/** One run of a prepared query. Not to be used from two places at once. */
+/** One execution of a prepared query. Not reentrant. */
 export class Execution {
-  /** The record that `advance` found last, by column. */
+  /** The latest record from `advance`, in column order. */
   row: readonly Value[] = [];
   readonly #text: string;
   readonly #rows: Rows;
@@ -49,12 +50,15 @@ export class Execution {
     return this.#running.counters;
   }
 
-  /** The steps as chosen for this graph; with rows after PROFILE. */
+  /** The plan chosen for this graph. Under PROFILE it includes row counts. */
   get plan(): readonly PlanStep[] {
     return this.#plan();
   }
 
-  /** @throws CypherError; what the statement wrote is in the draft still: undo it to its mark */
+  /**
+   * @throws CypherError; the statement's writes remain in the write set, so the caller must undo to
+   * its mark
+   */
   advance(): Progress {
     try {
       for (;;) {
@@ -75,12 +79,12 @@ export class Execution {
     }
   }
 
-  /** Reports that the batch was not committed. Call `Draft.abandonBatch` first. */
+  /** Reports that the batch was not committed. Call `abandonBatch` on the write set first. */
   commitFailed(failure: CommitFailure): void {
     this.#running.commitFailure = failure;
   }
 
-  /** Stops it; safe at any time. */
+  /** Stops the execution. Safe to call at any time. */
   close(): void {
     this.#rows.return();
   }
@@ -97,7 +101,7 @@ export class Execution {
     const known = located(error, undefined);
     if (known instanceof CypherError) return known.locate(this.#text);
     if (!(error instanceof RangeError)) return error;
-    const message = "The query needs more stack than there is: it nests or recurses too deeply";
+    const message = "Stack overflow: the query nests or recurses too deeply";
     return new CypherError("ArgumentError", "NumberOutOfRange", message, { phase: "runtime" });
   }
 }

@@ -1,23 +1,23 @@
-/** The bounds of the engine. None can be set: a query that meets one is told what to do instead. */
+/** Limits of the Cypher engine. None is configurable; each error suggests a workaround. */
 export const CYPHER_LIMITS = {
-  /** How deep brackets and subqueries of a query may nest. */
+  /** Maximum nesting depth of brackets and subqueries. */
   syntaxDepthMax: 200,
-  /** Items of a list that a function makes, such as `range`. */
+  /** Maximum length of a list that a function such as `range` creates. */
   listItemsMax: 10_000_000,
-  /** Steps that a match of a regular expression may take unwatched. */
+  /** Maximum estimated steps of a regular expression match that runs without a timeout. */
   matchStepsMax: 10_000_000,
-  /** Longest that a watched match takes, twice, in milliseconds. */
+  /** Timeout in milliseconds for a more expensive match, which gets two attempts. */
   matchMs: 500,
-  /** Prepared queries that an engine keeps by their text. */
+  /** Capacity of the prepared query cache. */
   preparedQueriesMax: 500,
-  /** Steps of work between two pauses of a running query. */
+  /** Units of work between two yield points of a running query. */
   stepsPerPause: 1_000,
-  /** The first page of a scan: a query that stops early has not asked for much. */
+  /** Size of a scan's first page. It is small, so that a query that stops early reads little. */
   firstPageThings: 16,
-  /** Things that are asked from the graph at once. */
+  /** Maximum entities fetched per page of a scan. */
   pageThings: 256,
-  /** Things whose first version a draft remembers one by one. */
+  /** Maximum size of a transaction's read set. */
   seenThingsMax: 100_000,
-  /** In a graph of more things nobody looks whether a type or property of a query is in use. */
+  /** In a graph with more entities, unknown relationship types and properties are not reported. */
   noticedThingsMax: 10_000,
 } as const;

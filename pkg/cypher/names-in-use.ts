@@ -3,10 +3,16 @@ import { CYPHER_LIMITS } from "./limits.js";
 import { nearest } from "./nearest.js";
 import type { Notice } from "./notices.js";
 
-/** Whether the graph has the names of a query, and which ones are near those that it lacks. */
+/**
+ * Checks whether the names in a query exist in the graph, and suggests corrections for those that
+ * do not.
+ */
 export class NamesInUse {
   readonly #source: GraphSource;
-  /** Labels have an index; types and properties do not, and are looked for in small graphs alone. */
+  /**
+   * Only labels are indexed. Checking a type or property needs a scan, so it is done only in small
+   * graphs.
+   */
   readonly #isSmall: boolean;
 
   constructor(source: GraphSource) {
@@ -15,7 +21,7 @@ export class NamesInUse {
     this.#isSmall = things <= CYPHER_LIMITS.noticedThingsMax;
   }
 
-  /** @returns undefined where that is not looked for */
+  /** @returns undefined if the graph is too large to check */
   has({ kind, subject }: Notice): boolean | undefined {
     const source = this.#source;
     if (kind === "UnknownLabel") return source.nodesByLabel(subject, { limit: 1 }).length > 0;

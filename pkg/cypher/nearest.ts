@@ -1,7 +1,7 @@
-/** Names farther away than this are no misspelling. */
+/** Maximum edit distance for a name to count as a misspelling. */
 const DISTANCE_MAX = 2;
 
-/** The candidate that a misspelled name most likely meant, without regard to case. */
+/** Returns the candidate closest to a misspelled name, ignoring case. */
 export function nearest(name: string, candidates: Iterable<string>): string | undefined {
   const wanted = name.toLowerCase();
   let best: string | undefined;
@@ -17,7 +17,7 @@ export function nearest(name: string, candidates: Iterable<string>): string | un
   return best;
 }
 
-/** `; did you mean X?`, or nothing when no candidate is near. */
+/** Returns `; did you mean X?`, or an empty string if no candidate is close. */
 export function suggest(name: string, candidates: Iterable<string>): string {
   const candidate = nearest(name, candidates);
   return candidate === undefined ? "" : `; did you mean ${candidate}?`;

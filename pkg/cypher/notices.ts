@@ -9,17 +9,20 @@ import type {
   SingleQuery,
 } from "./parser/ast.js";
 
-/** Something that the author of a query may not have meant; it runs all the same. */
+/** A warning about a likely mistake in a query. The query still runs. */
 export interface Notice {
   readonly kind: "UnknownLabel" | "UnknownType" | "UnknownProperty" | "CartesianProduct";
-  /** The name that nothing in the graph has, or the variables that no pattern connects. */
+  /** The unknown name, or the variables of the disconnected patterns. */
   readonly subject: string;
-  /** A name in use that is almost the same. */
+  /** A similar name that exists in the graph. */
   readonly nearest?: string | undefined;
   readonly place: QueryPlace;
 }
 
-/** Names that a query looks for, and patterns of one MATCH that have nothing in common. */
+/**
+ * Collects candidate warnings: each label, type and property that the query reads, and each
+ * Cartesian product in a MATCH.
+ */
 export function noticesOf(query: Query, text: string): readonly Notice[] {
   const notices = new Map<string, Notice>();
   const add = (kind: Notice["kind"], subject: string, at: number) => {
@@ -46,7 +49,7 @@ export function noticesOf(query: Query, text: string): readonly Notice[] {
   return [...notices.values()];
 }
 
-/** Everything in a query that only looks: not what CREATE and MERGE make. */
+/** Walks the AST, skipping CREATE and MERGE, which may introduce new names. */
 function* partsOf(part: unknown): Generator<object> {
   if (typeof part !== "object" || part === null) return;
   if ("kind" in part && (part.kind === "create" || part.kind === "merge")) return;
@@ -58,7 +61,7 @@ const isPath = (part: object): part is PathPattern => "nodes" in part && "edges"
 
 type Property = Extract<Expression, { readonly kind: "property" }>;
 
-/** Those read of nodes and relationships; maps have whatever their maker gave them. */
+/** The properties read from nodes and relationships. Map keys are not checked. */
 function propertiesIn(parts: readonly object[]): readonly Property[] {
   const paths = parts.filter(isPath);
   const things = new Set(
@@ -88,7 +91,7 @@ const isVariableOf = (target: Expression, names: ReadonlySet<string>) =>
 
 type NamedLabel = Extract<LabelExpression, { readonly kind: "name" }>;
 
-/** Labels or types that a thing must have, or may. */
+/** The labels or types that an expression requires or allows, excluding negated ones. */
 function wantedIn(labels: LabelExpression | undefined): readonly NamedLabel[] {
   if (labels?.kind === "name") return [labels];
   return labels !== undefined && "operands" in labels ? labels.operands.flatMap(wantedIn) : [];
@@ -96,7 +99,7 @@ function wantedIn(labels: LabelExpression | undefined): readonly NamedLabel[] {
 
 interface Found {
   readonly clause: ClauseOf<"match">;
-  /** Variables from before it. */
+  /** Variables bound before the clause. */
   readonly known: ReadonlySet<string>;
 }
 
@@ -113,7 +116,7 @@ function* matchesInPart({ clauses }: SingleQuery, outer: ReadonlySet<string>): G
   }
 }
 
-/** Variables that a clause leaves to the next. */
+/** The variables that a clause binds. */
 function namesFrom(clause: Clause): readonly string[] {
   switch (clause.kind) {
     case "match":
@@ -146,7 +149,10 @@ function variablesOf(pattern: PathPattern): readonly string[] {
   return all.filter((name) => name !== undefined);
 }
 
-/** The variables of patterns that share none, neither with each other nor with what was known. */
+/**
+ * Groups the patterns' variables into connected components, and drops those connected to a bound
+ * variable.
+ */
 function separate(
   patterns: readonly PathPattern[],
   known: ReadonlySet<string>,

@@ -2,7 +2,7 @@ import type { PlanStep } from "./compile/compiler.js";
 
 const DETAILS_MAX = 100;
 
-/** A plan as a table for people: the first step at the top, what belongs to a step indented. */
+/** Renders a plan as a text table in execution order, with child operators indented. */
 export function renderPlan(plan: readonly PlanStep[]): string {
   const lines = plan.flatMap((step) => linesOf(step, 0));
   const isProfiled = plan.some(({ rows }) => rows !== undefined);

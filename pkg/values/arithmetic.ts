@@ -5,8 +5,8 @@ import { shift } from "./temporal/shift.js";
 import { isList, kindOf, typeName, type Value } from "./value.js";
 
 /**
- * The operators `+ - * / % ^`. A null on either side gives null. Two INTEGERs give an INTEGER, which
- * must fit into 64 bits; with a FLOAT among them the result is a FLOAT, which may be infinite or NaN.
+ * The operators `+ - * / % ^`. A null operand gives null. Two INTEGERs give an INTEGER, which must
+ * fit in 64 bits. If either operand is a FLOAT, so is the result, which may be infinite or NaN.
  * @throws ValueError `ARITHMETIC` for an overflow or a division by zero, `TYPE` for other operands
  */
 
@@ -19,7 +19,7 @@ function noOperation(sign: string, a: Value, b: Value): ValueError {
   return new ValueError("TYPE", `${typeName(a)} ${sign} ${typeName(b)} is not defined`);
 }
 
-/** Numbers, durations, instants with durations; text and lists with anything. */
+/** Adds numbers, durations, or a duration and a temporal value. Concatenates strings and lists. */
 export function add(a: Value, b: Value): Value {
   if (typeof a === "number" && typeof b === "number") {
     const sum = a + b;
@@ -113,7 +113,7 @@ export function modulo(a: Value, b: Value): Value {
   return integer(BigInt(a) % BigInt(b));
 }
 
-/** Always a FLOAT. */
+/** The result is always a FLOAT. */
 export function power(a: Value, b: Value): Value {
   if (a === null || b === null) return null;
   if (!isNumeric(a) || !isNumeric(b)) throw noOperation("^", a, b);
@@ -127,7 +127,10 @@ export function negate(a: Value): Value {
   return isInteger(a) ? integer(-BigInt(a)) : float(-toNumber(a));
 }
 
-/** As `toString()` writes it; null for what has no text: lists, maps and things of the graph. */
+/**
+ * Formats a value as Cypher's `toString()` does. Returns null for null, lists, maps, bytes and
+ * graph entities.
+ */
 export function scalarText(value: Value): string | null {
   switch (kindOf(value)) {
     case "string":

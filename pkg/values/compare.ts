@@ -6,7 +6,7 @@ import { type DurationValue, SECONDS_PER_MONTH } from "./temporal/duration.js";
 import type { DateTimeValue, TimeValue } from "./temporal/instants.js";
 import { isList, isMap, kindOf, type Value, type ValueKind, type ValueMap } from "./value.js";
 
-/** Where each type stands in ORDER BY, ascending. Both kinds of numbers share a place. */
+/** The rank of each type in ascending ORDER BY. INTEGER and FLOAT share a rank. */
 export const PLACES: Readonly<Record<ValueKind, number>> = {
   map: 0,
   node: 1,
@@ -33,7 +33,7 @@ type Numeric = number | bigint | Float;
 const isNumeric = (value: Value): value is Numeric =>
   typeof value === "number" || typeof value === "bigint" || value instanceof Float;
 
-/** Exact between INTEGER and FLOAT of any size; NaN if one of them is. */
+/** Compares INTEGERs and FLOATs of any size exactly. Returns NaN if either is NaN. */
 function compareNumbers(a: Numeric, b: Numeric): number {
   const left = a instanceof Float ? a.value : a;
   const right = b instanceof Float ? b.value : b;
@@ -44,8 +44,9 @@ function compareNumbers(a: Numeric, b: Numeric): number {
 }
 
 /**
- * `=` of the query language: null where the answer is unknown because of a null, also one inside a
- * list or map. Values of different types are not equal; 1 and 1.0 are; NaN equals nothing.
+ * Cypher's `=`, with three-valued logic: returns null if a null, even a nested one, makes the
+ * result unknown. Values of different types are unequal, except that 1 equals 1.0. NaN equals
+ * nothing.
  */
 export function equals(a: Value, b: Value): boolean | null {
   if (a === null || b === null) return null;
@@ -80,9 +81,9 @@ function equalMaps(a: ValueMap, b: ValueMap): boolean | null {
 }
 
 /**
- * How `<`, `<=`, `>` and `>=` see two values: negative, 0 or positive; null where they have no order
- * (different types, nulls, durations, points, maps, things of the graph); NaN if one is NaN beside a
- * number, which makes all four false.
+ * Compares for `<`, `<=`, `>` and `>=`. Returns negative, 0 or positive; null for incomparable
+ * values (different types, nulls, durations, points, maps, graph entities); or NaN if a number is
+ * compared with NaN, which makes all four operators false.
  */
 export function compare(a: Value, b: Value): number | null {
   if (a === null || b === null) return null;
@@ -103,7 +104,7 @@ const COMPARABLE: ReadonlySet<ValueKind> = new Set([
   "localdatetime",
 ]);
 
-/** The first items that differ decide, else the shorter list is less. */
+/** Lexicographic order: the first differing element decides, and a prefix is less. */
 function compareLists(a: readonly Value[], b: readonly Value[]): number | null {
   const shared = Math.min(a.length, b.length);
   for (let at = 0; at < shared; at += 1) {
@@ -116,7 +117,7 @@ function compareLists(a: readonly Value[], b: readonly Value[]): number | null {
   return a.length - b.length;
 }
 
-/** The order of ORDER BY: total, ascending, with null last and NaN after all other numbers. */
+/** The total order of ORDER BY, ascending. Null sorts last, and NaN after all other numbers. */
 export function order(a: Value, b: Value): number {
   if (typeof a === "string" && typeof b === "string") return compareUtf8(a, b);
   const kind = kindOf(a);
@@ -156,7 +157,7 @@ function orderMaps(a: ValueMap, b: ValueMap): number {
   return 0;
 }
 
-/** Two values of one kind that is neither number, list nor map. */
+/** Compares two values of the same kind, other than numbers, lists and maps. */
 function compareAlike(a: Value, b: Value): number {
   if (a === null || typeof a !== "object") return Number(a) - Number(b); // null or boolean
   if (a instanceof Uint8Array) return Buffer.compare(a, b as Uint8Array);
@@ -190,7 +191,7 @@ function compareAlike(a: Value, b: Value): number {
   }
 }
 
-/** The same moment at two offsets is two values: west before east. */
+/** The same instant at two offsets gives two distinct values, ordered west before east. */
 function compareTimes(a: TimeValue, b: TimeValue): number {
   const offset = a.offsetSeconds - b.offsetSeconds;
   return a.nanoOfDay - b.nanoOfDay - offset * NANOS_PER_SECOND || offset;
@@ -198,13 +199,13 @@ function compareTimes(a: TimeValue, b: TimeValue): number {
 
 function compareDateTimes(a: DateTimeValue, b: DateTimeValue): number {
   const days = a.epochDays - b.epochDays;
-  if (Math.abs(days) > 3) return days; // offsets never make up for that
+  if (Math.abs(days) > 3) return days; // more than any offset difference
   const offset = a.offsetSeconds - b.offsetSeconds;
   const nanos = days * NANOS_PER_DAY + (a.nanoOfDay - b.nanoOfDay) - offset * NANOS_PER_SECOND;
   return nanos || offset || compareUtf8(a.zone ?? "", b.zone ?? "");
 }
 
-/** By length, taking each month and day as long as it is on average. */
+/** Orders by length, using the average lengths of a month and a day. */
 function orderDurations(a: DurationValue, b: DurationValue): number {
   const length = averageSeconds(a) - averageSeconds(b);
   if (length !== 0n) return length < 0n ? -1 : 1;

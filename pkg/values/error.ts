@@ -1,9 +1,10 @@
 /**
- * What a value could not do. Callers translate the code, never the text.
- * - `TYPE`: a value of this type has no such operation, component or conversion
- * - `ARGUMENT`: the type is right, the value is not: a month 13, an unknown time zone
- * - `ARITHMETIC`: the result does not fit, or a division by zero
- * - `DATA`: bytes or text that do not encode a value
+ * The class of a `ValueError`. Callers match on the code, never on the message.
+ * - `TYPE`: the type does not support the operation, component or conversion
+ * - `ARGUMENT`: the type is right but the value is invalid, such as month 13 or an unknown time
+ *   zone
+ * - `ARITHMETIC`: overflow or division by zero
+ * - `DATA`: the bytes or string do not encode a value
  */
 export type ValueErrorCode = "TYPE" | "ARGUMENT" | "ARITHMETIC" | "DATA";
 

@@ -3,7 +3,9 @@ import { Float, float, toNumber } from "./numbers.js";
 import { PointValue, REFERENCE_SYSTEMS } from "./point.js";
 import { isMap, typeName, type Value, type ValueMap } from "./value.js";
 
-/** Names of the coordinates; the second ones mean degrees and metres. */
+/**
+ * The Cartesian and geographic name of each coordinate. Geographic ones are in degrees and metres.
+ */
 const COORDINATES = [
   ["x", "longitude"],
   ["y", "latitude"],
@@ -11,8 +13,9 @@ const COORDINATES = [
 ] as const;
 
 /**
- * What `point({…})` makes of its fields: `x` and `y`, or `longitude` and `latitude`, with `z` or
- * `height`, and the system by `crs` or `srid` where the names leave it open. null gives null.
+ * Implements `point({…})`. Takes `x` and `y`, or `longitude` and `latitude`, and optionally `z` or
+ * `height`. `crs` or `srid` selects the reference system; by default the field names do. Returns
+ * null for null.
  * @throws ValueError
  */
 export function constructPoint(fields: Value): PointValue | null {
@@ -21,7 +24,7 @@ export function constructPoint(fields: Value): PointValue | null {
   for (const [name, item] of fields) {
     if (item === null) return null;
     if (!["crs", "srid", ...COORDINATES.flat()].includes(name))
-      throw new ValueError("ARGUMENT", `point has no '${name}'`);
+      throw new ValueError("ARGUMENT", `point has no field '${name}'`);
   }
   const [x, y, z] = COORDINATES.map(([plain, degrees]) => coordinate(fields, plain, degrees));
   if (x === undefined || y === undefined)
@@ -49,10 +52,10 @@ function sridOf(fields: ValueMap, byDegrees: boolean, dimensions: 2 | 3): number
     } else if (system.dimensions === dimensions && system.geographic === byDegrees) return known;
   }
   const names = [...REFERENCE_SYSTEMS].map(([known, { name }]) => `${name} (${known})`);
-  throw new ValueError("ARGUMENT", `unknown reference system; there are ${names.join(", ")}`);
+  throw new ValueError("ARGUMENT", `unknown reference system; use ${names.join(", ")}`);
 }
 
-/** `point.name`; undefined where a point has no such component. */
+/** Evaluates `point.name`. Returns undefined if the point has no such component. */
 export function pointComponent(point: PointValue, name: string): Value | undefined {
   const { geographic, name: crs } = point.system;
   const at = COORDINATES.findIndex(([plain, degrees]) => name === plain || name === degrees);
@@ -68,7 +71,10 @@ export function pointComponent(point: PointValue, name: string): Value | undefin
 const EARTH_RADIUS_METRES = 6_378_140;
 const radians = (degrees: number) => (degrees * Math.PI) / 180;
 
-/** In the unit of the coordinates, or in metres; null between points of different systems. */
+/**
+ * The distance in coordinate units, or in metres for geographic points. Null if the reference
+ * systems differ.
+ */
 export function pointDistance(a: Value, b: Value): Value {
   if (!(a instanceof PointValue) || !(b instanceof PointValue) || a.srid !== b.srid) return null;
   const up = (a.z ?? 0) - (b.z ?? 0);

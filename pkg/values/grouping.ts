@@ -1,12 +1,12 @@
 import { Float } from "./numbers.js";
 import { isList, isMap, type Value } from "./value.js";
 
-/** Begins the keys of everything that is no plain text, number or boolean. */
+/** Prefix of the keys of all values other than plain strings, numbers and booleans. */
 const MARK = "\u0001";
 
 /**
- * A key for a `Map` or `Set`: the same for values that DISTINCT and grouping take as one (null and
- * null, NaN and NaN, 1 and 1.0), different for all others. For several columns, pass them as a list.
+ * A `Map` or `Set` key that is equal exactly for values that DISTINCT and grouping treat as
+ * equivalent (null and null, NaN and NaN, 1 and 1.0). For several columns, pass a list.
  */
 export function groupingKey(value: Value): string | number | bigint | boolean | null {
   switch (typeof value) {
@@ -22,7 +22,7 @@ export function groupingKey(value: Value): string | number | bigint | boolean | 
   }
 }
 
-/** A FLOAT may equal an INTEGER beyond 2^53 - 1; then both have the FLOAT's key. */
+/** An INTEGER above 2^53 - 1 may equal a FLOAT, and then gets that FLOAT's key. */
 function exactNumber(value: bigint): number | bigint {
   const number = Number(value);
   return BigInt(number) === value ? number : value;
@@ -30,7 +30,7 @@ function exactNumber(value: bigint): number | bigint {
 
 const sized = (tag: string, text: string) => `${tag}${text.length}:${text}`;
 
-/** Every part says where it ends, so no two sequences of values share a text. */
+/** The encoding is self-delimiting, so distinct values never share a key. */
 function keyText(value: Value): string {
   if (value === null) return "0";
   if (typeof value === "string") return sized("s", value);

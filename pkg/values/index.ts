@@ -1,3 +1,15 @@
+/**
+ * The Cypher value model: types, arithmetic, comparison, temporal and spatial values, and their
+ * encodings (stored JSON, HTTP JSON, PackStream, index sort keys and native JavaScript).
+ *
+ * Invariants:
+ * - Values are immutable, and no function reads a clock.
+ * - INTEGER is exact to 64 bits and stays distinct from FLOAT: 1.0 is boxed as `Float`.
+ * - The stored form round-trips every storable value.
+ * - `sortKey` orders bytewise as `order` does, and `groupingKey` is equal exactly for equivalent
+ *   values.
+ */
+
 export {
   add,
   divide,

@@ -12,9 +12,9 @@ import {
 } from "./value.js";
 
 /**
- * The two faces of a value in HTTP. `readable` is what people and simple scripts expect: a date is
- * its text, an INTEGER beyond 2^53 - 1 its digits, 1.0 is 1. `exact` keeps every type by the tags of
- * the stored form.
+ * The two JSON formats of values over HTTP. `readable` is plain JSON: a date or an INTEGER above
+ * 2^53 - 1 becomes a string, and 1.0 becomes 1. `exact` preserves every type with the tags of the
+ * stored form.
  */
 export type JsonFace = "readable" | "exact";
 
@@ -56,7 +56,7 @@ function pathToJson({ nodes, edges }: PathValue, face: JsonFace): JsonObject {
   };
 }
 
-/** Numbers, bytes, points and times. */
+/** Converts a number, byte array, point or temporal value to plain JSON. */
 function readable(value: Exclude<Value, null | boolean | string>): JsonValue {
   if (typeof value === "bigint") return String(value);
   if (typeof value === "number" || value instanceof Float) {
@@ -72,9 +72,10 @@ function readable(value: Exclude<Value, null | boolean | string>): JsonValue {
 }
 
 /**
- * Reads what a client sends. As `readable` it is plain data: a text stays a text, whatever it looks
- * like, and a key may begin with `$`. As `exact` tags are types.
- * @param before the value that this one replaces: if it is put back as it was shown, it keeps its type
+ * Parses a value from client JSON. In `readable` format, strings are never reinterpreted and keys
+ * may begin with `$`. In `exact` format, tags denote types.
+ * @param before the value being replaced; if the JSON equals its readable form, it is kept with its
+ * type
  * @throws ValueError `DATA` for an unknown tag
  */
 export function fromJson(json: JsonValue, face: JsonFace, before: Value = null): Value {
@@ -93,7 +94,7 @@ export function fromJson(json: JsonValue, face: JsonFace, before: Value = null):
 }
 
 function isShownAs(value: Value, json: JsonValue): boolean {
-  if (isList(value) || isMap(value)) return false; // each item for itself
+  if (isList(value) || isMap(value)) return false; // compared element by element
   const shown = toJson(value, "readable");
   if (shown === null || typeof shown !== "object") return shown === json;
   if (json === null || typeof json !== "object" || Array.isArray(json)) return false;

@@ -1,11 +1,11 @@
 import { ValueError } from "./error.js";
 
-/** A whole number of 64 bits: a `number` up to 2^53 - 1 (never -0), a `bigint` beyond. */
+/** A 64-bit integer: a `number` up to 2^53 - 1 (never -0), and a `bigint` beyond. */
 export type Integer = number | bigint;
 
 /**
- * A FLOAT that a plain `number` cannot tell from an INTEGER: a whole one up to 2^53 - 1, or -0.
- * Every other FLOAT is the `number` itself. `float` decides which.
+ * Boxes a FLOAT that a plain `number` could not distinguish from an INTEGER: an integral value up
+ * to 2^53 - 1, or -0. Every other FLOAT is a plain `number`. `float` picks the representation.
  */
 export class Float {
   constructor(readonly value: number) {}
@@ -26,7 +26,7 @@ export function float(value: number): number | Float {
 const INTEGER_MIN = -(2n ** 63n);
 const INTEGER_MAX = 2n ** 63n - 1n;
 
-/** @throws ValueError `ARITHMETIC` beyond 64 bits */
+/** @throws ValueError `ARITHMETIC` if the value does not fit in 64 bits */
 export function integer(value: bigint): Integer {
   const small = Number(value);
   if (Number.isSafeInteger(small)) return small;
@@ -35,13 +35,15 @@ export function integer(value: bigint): Integer {
   return value;
 }
 
-/** The number behind an INTEGER or a FLOAT; an INTEGER beyond 2^53 - 1 is rounded. */
+/** Converts an INTEGER or FLOAT to a `number`. An INTEGER above 2^53 - 1 is rounded. */
 export function toNumber(value: number | bigint | Float): number {
   if (typeof value === "number") return value;
   return typeof value === "bigint" ? Number(value) : value.value;
 }
 
-/** As `toString` and string concatenation write a FLOAT: always with a point or an exponent. */
+/**
+ * Formats a FLOAT as `toString` and concatenation do: always with a decimal point or an exponent.
+ */
 export function floatText(value: number): string {
   if (Object.is(value, -0)) return "-0.0";
   if (!Number.isFinite(value)) return String(value);
@@ -59,8 +61,8 @@ export const isInteger = (value: Integer | Float): value is Integer =>
   typeof value === "bigint" || Number.isSafeInteger(value);
 
 /**
- * A number as the exact fraction that its shortest decimal text says: 0.1 is one tenth, not the
- * binary number next to it.
+ * Converts a number to the exact fraction of its shortest decimal form: 0.1 is 1/10, not the
+ * nearest binary value.
  */
 export function fraction(value: Integer | Float): {
   readonly numerator: bigint;
@@ -69,7 +71,7 @@ export function fraction(value: Integer | Float): {
   if (isInteger(value)) return { numerator: BigInt(value), denominator: 1n };
   const number = toNumber(value);
   if (!Number.isFinite(number))
-    throw new ValueError("ARITHMETIC", `a duration has no part of ${number}`);
+    throw new ValueError("ARITHMETIC", `a duration requires a finite number, not ${number}`);
   const [digits = "", exponent = "0"] = number.toExponential().split("e");
   const [whole = "", decimals = ""] = digits.split(".");
   const power = Number(exponent) - decimals.length;

@@ -13,7 +13,7 @@ import {
 } from "./temporal/instants.js";
 import { isList, isMap, type Temporal, type Value } from "./value.js";
 
-/** What a program gets from a query: everything that JavaScript has a type for is of that type. */
+/** A query result value as the library returns it, in native JavaScript types where they exist. */
 export type Plain =
   | null
   | boolean
@@ -26,7 +26,7 @@ export type Plain =
   | readonly Plain[]
   | { readonly [key: string]: Plain };
 
-/** Maps become objects, 1.0 becomes 1; an INTEGER beyond 2^53 - 1 is a `bigint`. */
+/** Maps become objects and 1.0 becomes 1. An INTEGER above 2^53 - 1 stays a `bigint`. */
 export function toPlain(value: Value): Plain {
   if (value === null || typeof value !== "object" || value instanceof Uint8Array) return value;
   if (isList(value)) return value.map(toPlain);
@@ -66,10 +66,10 @@ const CLASSES = [
 const NESTED_MAX = 128;
 
 /**
- * Reads what a program passes as a parameter: a `Date` is a datetime, `undefined` is null, a plain
- * object is a map. A whole `number` is an INTEGER; `new Float(1)` is the FLOAT 1.0.
- * @param place names the value in errors
- * @throws ValueError `TYPE` for what no query can hold
+ * Converts a JavaScript query parameter. A `Date` is a datetime, `undefined` is null, and a plain
+ * object is a map. An integral `number` is an INTEGER; use `new Float(1)` for the FLOAT 1.0.
+ * @param place the value's path, for error messages
+ * @throws ValueError `TYPE` for an unsupported type
  */
 export function fromPlain(plain: unknown, place = "the parameter", depth = 0): Value {
   switch (typeof plain) {
@@ -85,13 +85,13 @@ export function fromPlain(plain: unknown, place = "the parameter", depth = 0): V
     case "object":
       return plain === null ? null : fromObject(plain, place, depth + 1);
     default:
-      throw new ValueError("TYPE", `${place} is a ${typeof plain}, which no query can hold`);
+      throw new ValueError("TYPE", `${place} is a ${typeof plain}, which is not a supported type`);
   }
 }
 
 function fromObject(plain: object, place: string, depth: number): Value {
   if (depth > NESTED_MAX)
-    throw new ValueError("TYPE", `${place} is nested deeper than ${NESTED_MAX}, or in a circle`);
+    throw new ValueError("TYPE", `${place} is nested deeper than ${NESTED_MAX}, or has a cycle`);
   if (Array.isArray(plain))
     return plain.map((item, at) => fromPlain(item, `${place}[${at}]`, depth));
   if (CLASSES.some((known) => plain instanceof known)) return plain as Value;
@@ -100,7 +100,7 @@ function fromObject(plain: object, place: string, depth: number): Value {
   if (!isObject && !(plain instanceof Map))
     throw new ValueError(
       "TYPE",
-      `${place} is a ${plain.constructor.name}, which no query can hold`,
+      `${place} is a ${plain.constructor.name}, which is not a supported type`,
     );
   const entries: Iterable<readonly [unknown, unknown]> =
     plain instanceof Map ? plain : Object.entries(plain);

@@ -14,13 +14,16 @@ export const REFERENCE_SYSTEMS: ReadonlyMap<number, ReferenceSystem> = new Map([
   [4979, { name: "wgs-84-3d", dimensions: 3, geographic: true }],
 ]);
 
-/** A place in one of four reference systems; for geographic ones x is the longitude in degrees. */
+/**
+ * A point in one of four coordinate reference systems. In geographic systems, x is the longitude in
+ * degrees.
+ */
 export class PointValue {
   readonly x: number;
   readonly y: number;
   readonly z: number | null;
 
-  /** @throws ValueError `ARGUMENT` for an unknown system or coordinates it does not have */
+  /** @throws ValueError `ARGUMENT` for an unknown SRID or invalid coordinates */
   constructor(
     readonly srid: number,
     x: number,
@@ -36,7 +39,7 @@ export class PointValue {
     if ((system.dimensions === 3) !== (z !== null))
       throw new ValueError("ARGUMENT", `${system.name} has ${system.dimensions} coordinates`);
     if (![x, y, z ?? 0].every(Number.isFinite))
-      throw new ValueError("ARGUMENT", "the coordinates of a point are finite numbers");
+      throw new ValueError("ARGUMENT", "the coordinates of a point must be finite numbers");
     if (system.geographic && Math.abs(y) > 90)
       throw new ValueError("ARGUMENT", `latitude ${y} is not between -90 and 90`);
     this.x = (system.geographic ? wrapped(x) : x) + 0; // never -0
@@ -63,7 +66,7 @@ export class PointValue {
   }
 }
 
-/** A longitude between -180 and 180; going once round the earth changes nothing. */
+/** Normalizes a longitude to the range -180 to 180. */
 function wrapped(longitude: number): number {
   if (Math.abs(longitude) <= 180) return longitude;
   return ((((longitude + 180) % 360) + 360) % 360) - 180;

@@ -6,8 +6,8 @@ import { utcOf } from "./temporal/zoned.js";
 import { isList, isMap, kindOf, type Value } from "./value.js";
 
 /**
- * Bytes that sort, compared one by one, as `order` sorts the values, and are equal where it answers
- * 0. For range indexes. Begins with one byte for the type, so a type is a range too.
+ * An order-preserving encoding for range indexes: keys compare bytewise as `order` compares the
+ * values. The first byte is the type, so each type occupies one key range.
  */
 export function sortKey(value: Value): Buffer {
   const parts: Buffer[] = [];
@@ -15,10 +15,10 @@ export function sortKey(value: Value): Buffer {
   return parts.length === 1 ? (parts[0] as Buffer) : Buffer.concat(parts);
 }
 
-/** Indexes keep no longer ones: what they find has to be compared again. */
+/** Indexes truncate keys to this length, so their matches must be rechecked. */
 export const SORT_KEY_BYTES_KEPT = 128;
 
-/** Ends a text or list; less than anything that could follow in a longer one. */
+/** Terminates a string or list. It sorts before any byte that could continue one. */
 const END = Buffer.of(0);
 
 function write(value: Value, parts: Buffer[]): void {
@@ -73,7 +73,10 @@ function structured(value: Exclude<Extract<Value, { kind: string }>, Float>, par
   }
 }
 
-/** The sign bit flipped, all bits for negative ones: then bytes sort like numbers, NaN last. */
+/**
+ * Flips the sign bit, or all bits of a negative number, so that the bytes sort numerically with NaN
+ * last.
+ */
 function double(value: number): Buffer {
   const bytes = Buffer.allocUnsafe(8);
   bytes.writeDoubleBE(value === 0 ? 0 : value);
@@ -82,7 +85,10 @@ function double(value: number): Buffer {
   return bytes;
 }
 
-/** The largest FLOAT that is not above the number, and what an INTEGER has beyond it. */
+/**
+ * Encodes the largest double not above the value, then the remainder, so that large INTEGERs sort
+ * exactly.
+ */
 function number(value: Integer, parts: Buffer[]): void {
   let base = Number(value);
   if (typeof value === "bigint" && BigInt(base) > value) base = below(base);
@@ -92,7 +98,7 @@ function number(value: Integer, parts: Buffer[]): void {
   parts.push(double(base), tail);
 }
 
-/** The next smaller FLOAT. */
+/** Returns the next smaller double. */
 function below(value: number): number {
   const bits = new BigInt64Array(new Float64Array([value]).buffer);
   bits[0] = (bits[0] as bigint) + (value > 0 ? -1n : 1n);
@@ -109,7 +115,7 @@ function text(value: string, parts: Buffer[]): void {
   parts.push(escaped(/[\ud800-\udfff]/.test(value) ? units(value) : Buffer.from(value)), END, END);
 }
 
-/** A zero byte within a text is followed by 0xff, so that it is not taken for the end. */
+/** Escapes each zero byte as 0x00 0xff, to distinguish it from the terminator. */
 function escaped(bytes: Buffer): Buffer {
   if (!bytes.includes(0)) return bytes;
   const found: number[] = [];
@@ -121,8 +127,8 @@ function escaped(bytes: Buffer): Buffer {
 }
 
 /**
- * Text with surrogates, each of them on its own and above all other characters: as `compareUtf8`
- * sees them, also where one has lost its partner.
+ * Encodes each UTF-16 surrogate separately and above all other characters. This matches
+ * `compareUtf8`, even for unpaired surrogates.
  */
 function units(value: string): Buffer {
   const parts: Buffer[] = [];

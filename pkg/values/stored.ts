@@ -22,8 +22,9 @@ import {
 } from "./value.js";
 
 /**
- * The stored form. What JSON can hold is plain JSON; the rest is a map of one key that begins with a
- * single `$`. People's own keys that begin with `$` get one more, so the two never meet.
+ * Type tags of the stored form. Values that JSON can represent are stored as plain JSON, and all
+ * others as a map with one key that starts with a single `$`. User keys that start with `$` are
+ * escaped with a second one, so they never collide with a tag.
  */
 type Tag =
   | "$float"
@@ -37,7 +38,10 @@ type Tag =
   | "$point"
   | "$bytes";
 
-/** @throws ValueError `TYPE` for nodes, relationships and paths, which no property can hold */
+/**
+ * @throws ValueError `TYPE` for nodes, relationships and paths, which cannot be stored in a
+ * property
+ */
 export function toStored(value: Value): JsonValue {
   if (value === null || typeof value === "string" || typeof value === "boolean") return value;
   if (typeof value === "number" && Number.isFinite(value)) return value;
@@ -53,7 +57,7 @@ export function toStoredMap(map: ValueMap): JsonObject {
   return stored;
 }
 
-/** Assigning to `__proto__` would set the prototype instead. */
+/** Sets an own property. A plain assignment to `__proto__` would set the prototype instead. */
 export function setOwn<T>(target: Record<string, T>, key: string, value: T): void {
   if (key !== "__proto__") target[key] = value;
   else
@@ -102,7 +106,7 @@ function notStorable(value: Value): ValueError {
   return new ValueError("TYPE", `a property cannot hold a ${typeName(value)}`);
 }
 
-/** Canonical text: equal stored forms, whatever the order of their keys, give the same text. */
+/** Serializes the stored form as canonical JSON, with sorted keys. */
 export function storedText(value: Value): string {
   if (isList(value)) return `[${value.map(storedText).join(",")}]`;
   if (!isMap(value)) return JSON.stringify(toStored(value));
@@ -113,7 +117,7 @@ export function storedText(value: Value): string {
   return `{${parts.join(",")}}`;
 }
 
-/** @throws ValueError `DATA` for a tag or content that no version of this program writes */
+/** @throws ValueError `DATA` for an unknown tag or invalid tagged content */
 export function fromStored(stored: JsonValue): Value {
   if (stored === null || typeof stored === "string" || typeof stored === "boolean") return stored;
   if (typeof stored === "number") return stored === 0 ? 0 : stored;
@@ -156,8 +160,8 @@ function fromTagged(tag: string, content: JsonValue): Value {
 }
 
 /**
- * The stored form with one shape for equal numbers: 1, not `{"$float":1}`. Its canonical text is the
- * key of an index that finds a value by `=`. Unchanged, and the same object, where nothing is tagged.
+ * Normalizes equal numbers to one representation: 1, not `{"$float":1}`. The canonical JSON of the
+ * result is the key of an equality index. Returns the same object if nothing changes.
  */
 export function withEqualNumbers(stored: JsonValue): JsonValue {
   if (stored === null || typeof stored !== "object") return stored;
@@ -185,7 +189,7 @@ function plainNumber(map: JsonObject, key: "$float" | "$int"): JsonValue {
   return BigInt(number) === BigInt(map[key] as string) ? number : map;
 }
 
-/** Reads the stored text of a thing's properties. */
+/** Parses the stored JSON of an entity's properties. */
 export function parseStoredMap(text: string): ValueMap {
   const map = JSON.parse(text) as JsonObject;
   return mapFrom(map, Object.keys(map));
@@ -199,7 +203,7 @@ class StoredProperties implements PropertySource {
   }
 }
 
-/** A node whose properties are parsed when the first of them is looked at. */
+/** Creates a node whose properties are parsed lazily. */
 export function nodeFromStored(node: {
   readonly id: string;
   readonly labels: readonly string[];
@@ -208,7 +212,7 @@ export function nodeFromStored(node: {
   return new NodeValue(node.id, node.labels, new StoredProperties(node.properties));
 }
 
-/** A relationship whose properties are parsed when the first of them is looked at. */
+/** Creates a relationship whose properties are parsed lazily. */
 export function edgeFromStored(edge: {
   readonly id: string;
   readonly type: string;

@@ -13,7 +13,7 @@ import {
 import { atZone } from "./temporal/zoned.js";
 import type { Value } from "./value.js";
 
-/** Any 64-bit whole number, and those where the representation changes. */
+/** Generates 64-bit integers, including those at the boundary between `number` and `bigint`. */
 export const anyInteger = fc.oneof(
   fc.maxSafeInteger().map((value) => value + 0),
   fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n }).map(integer),
@@ -74,7 +74,7 @@ const text = fc.oneof(
   fc.constantFrom("$date", "$$", "__proto__", "\u0000", "a\u0000b", "\u0001s", "\ue000", "😀"),
 );
 
-/** Everything that a property can hold. */
+/** Generates any value that can be stored in a property. */
 export const anyStorable: fc.Arbitrary<Value> = fc.letrec<{ value: Value }>((tie) => ({
   value: fc.oneof(
     { depthSize: "small", withCrossShrink: true },

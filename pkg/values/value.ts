@@ -3,7 +3,7 @@ import type { PointValue } from "./point.js";
 import type { DurationValue } from "./temporal/duration.js";
 import type { Instant } from "./temporal/instants.js";
 
-/** Everything a query can hold. Values are never changed once they are made. */
+/** A Cypher value. Values are immutable. */
 export type Value =
   | null
   | boolean
@@ -24,7 +24,7 @@ export type ValueMap = ReadonlyMap<string, Value>;
 
 export type Temporal = Instant | DurationValue;
 
-/** Properties that are read when the first of them is looked at. */
+/** Supplies an entity's properties lazily, on first access. */
 export interface PropertySource {
   read(): ValueMap;
 }
@@ -50,7 +50,7 @@ export class NodeValue {
   }
 }
 
-/** A relationship, as stored: it leads from `from` to `to`, whichever way a path runs over it. */
+/** A relationship. `from` and `to` give its stored direction, however a path traverses it. */
 export class EdgeValue {
   #properties: ValueMap | PropertySource;
 
@@ -154,7 +154,7 @@ const TYPE_NAMES: Readonly<Record<ValueKind, string>> = {
   path: "PATH",
 };
 
-/** The name of a value's type as people write it in queries and read it in errors. */
+/** The Cypher name of a value's type, as used in queries and error messages. */
 export function typeName(value: Value): string {
   return TYPE_NAMES[kindOf(value)];
 }
@@ -163,8 +163,8 @@ const OWN_IDS = 2 ** 52;
 const DECIMAL = /^(0|[1-9]\d{0,15})$/;
 
 /**
- * The whole number that `id()` and older drivers see. Decimal ids below 2^52 are that number; any
- * other id is hashed into 2^52 to 2^53 - 1, so the two never meet.
+ * The integer id for `id()` and older drivers. A decimal id below 2^52 maps to itself. Any other id
+ * is hashed into the range 2^52 to 2^53 - 1, so the two kinds never collide.
  */
 export function numericId(id: string): number {
   if (DECIMAL.test(id)) {

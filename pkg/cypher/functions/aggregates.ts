@@ -12,7 +12,7 @@ import type { FunctionDefinition } from "../compile/compiler.js";
 import { ANY, FLOAT, INTEGER, LIST, type StaticType } from "../compile/types.js";
 import { runtimeError } from "../errors.js";
 
-/** Takes the values of one group, nulls left out, and tells the result. */
+/** The state of an aggregate function for one group. It receives only non-null values. */
 export interface Aggregate {
   add(value: Value): void;
   result(): Value;
@@ -76,7 +76,7 @@ class Collect implements Aggregate {
   }
 }
 
-/** Welford's way: stable for large numbers that lie close together. */
+/** Welford's algorithm, which is numerically stable for large values with a small variance. */
 class Deviation implements Aggregate {
   #count = 0;
   #mean = 0;
@@ -102,7 +102,7 @@ class Percentile implements Aggregate {
     readonly isContinuous: boolean,
   ) {
     if (share >= 0 && share <= 1) return;
-    const message = `The percentile is a number from 0.0 to 1.0, not ${share}`;
+    const message = `The percentile must be between 0.0 and 1.0, not ${share}`;
     throw runtimeError("ArgumentError", "NumberOutOfRange", message);
   }
   add(value: Value): void {
@@ -135,7 +135,7 @@ const AGGREGATES: Readonly<Record<string, (parameter: Value) => Aggregate>> = {
   percentiledisc: (share) => new Percentile(toNumber(share as Numeric), false),
 };
 
-/** @param parameter the second argument, which is the same for a whole group */
+/** @param parameter the function's second argument, which is constant within a group */
 export function createAggregate(name: string, parameter: Value): Aggregate {
   return (AGGREGATES[name.toLowerCase()] as (parameter: Value) => Aggregate)(parameter);
 }

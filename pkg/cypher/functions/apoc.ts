@@ -5,13 +5,13 @@ import { CypherError, runtimeError } from "../errors.js";
 import type { Procedure } from "../run/context.js";
 
 /**
- * The few parts of Neo4j's APOC library that `@neo4j/graphql` calls. It tells a refused permission from
- * another failure by the words before the message.
+ * The subset of Neo4j's APOC library that `@neo4j/graphql` calls. That library recognizes an
+ * authorization failure by this exact message prefix.
  */
 const failed = (message: Value, values: Value) =>
   `Caused by: java.lang.RuntimeException: ${filledIn(String(message), isList(values) ? values : [])}`;
 
-/** `%s` and `%d` stand for the values, one after the other. */
+/** Substitutes the values for `%s` and `%d` in order. */
 function filledIn(message: string, values: readonly Value[]): string {
   let next = 0;
   return message.replace(/%[sd%]/g, (mark) => {
@@ -28,7 +28,9 @@ const withSeconds: Format = (text) => text.replace(/(T\d\d:\d\d)(?=$|[Z+-])/, "$
 const withoutZone: Format = (text) => text.replace(/\[.*\]$/, "");
 const withoutOffset: Format = (text) => withoutZone(text).replace(/(T.*?)(Z|[+-][\d:]+)$/, "$1");
 
-/** How a moment is written; `toString` writes it as `2026-05-01T10:00+02:00[Europe/Paris]`. */
+/**
+ * Converters from the `toString` form (`2026-05-01T10:00+02:00[Europe/Paris]`) to each ISO format.
+ */
 const FORMATS: ReadonlyMap<string, Format> = new Map([
   ["iso_zoned_date_time", withSeconds],
   ["iso_date_time", withSeconds],
@@ -41,7 +43,7 @@ function formatOf(name: Value): Format {
   const format = FORMATS.get(String(name).toLowerCase());
   if (format !== undefined) return format;
   const known = [...FORMATS.keys()].join(", ");
-  const message = `There is no format ${JSON.stringify(name)} here: there are ${known}`;
+  const message = `Unsupported format ${JSON.stringify(name)}: use ${known}`;
   throw runtimeError("ArgumentError", "InvalidArgumentValue", message);
 }
 
@@ -49,7 +51,7 @@ export const APOC_FUNCTIONS: readonly FunctionDefinition[] = [
   {
     name: "apoc.util.validatePredicate",
     category: "APOC",
-    description: "True, unless the predicate holds: then the query fails with the message.",
+    description: "Fails with the message if the predicate is true; otherwise returns true.",
     parameters: [
       { name: "predicate", kinds: ["boolean"] },
       { name: "message", kinds: ["string"] },
@@ -66,7 +68,7 @@ export const APOC_FUNCTIONS: readonly FunctionDefinition[] = [
   {
     name: "apoc.date.convertFormat",
     category: "APOC",
-    description: "The text of a moment in another of the ISO formats.",
+    description: "Converts a datetime string to another ISO format.",
     parameters: [
       { name: "temporal", kinds: ["string"] },
       { name: "currentFormat", kinds: ["string"] },

@@ -19,8 +19,8 @@ const TEMPORAL: ReadonlySet<string> = new Set([
 ]);
 
 /**
- * A part of a date, time, duration or point, such as `year`; undefined for values without parts.
- * @throws CypherError for a part that there is not
+ * Returns a component of a temporal value or point, such as `year`, or undefined for other types.
+ * @throws CypherError for an unknown component
  */
 export function componentOf(value: Value, name: string): Value | undefined {
   if (value instanceof PointValue) return pointComponent(value, name);

@@ -12,7 +12,7 @@ import type { FunctionDefinition } from "../compile/compiler.js";
 import { BOOLEAN, FLOAT, INTEGER, listOf, STRING, type StaticType } from "../compile/types.js";
 import { runtimeError } from "../errors.js";
 
-/** Undefined for a value of a type that has no such conversion, null for text that does not fit. */
+/** Returns undefined if the type cannot be converted, and null for a string that does not parse. */
 type Convert = (value: Value) => Value | undefined;
 
 const INTEGER_TEXT = /^\s*[+-]?\d+\s*$/;
@@ -69,20 +69,20 @@ function conversion(
     {
       name,
       category: "Scalar",
-      description: `A value as ${target}; null for text that is none.`,
+      description: `Converts a value to ${target}; null for a string that does not parse.`,
       parameters: [{ name: "value" }],
       returns,
       call: ([value = null]) => {
         const converted = convert(value);
         if (converted !== undefined) return converted;
-        const message = `Invalid input for ${name}(): a ${kindOf(value)} cannot be made ${target}`;
+        const message = `Invalid input for ${name}(): a ${kindOf(value)} cannot be converted to ${target}`;
         throw runtimeError("TypeError", "InvalidArgumentValue", message);
       },
     },
     {
       name: `${name}OrNull`,
       category: "Scalar",
-      description: `A value as ${target}; null for all that is none.`,
+      description: `Converts a value to ${target}; null if that is not possible.`,
       parameters: [{ name: "value" }],
       returns,
       call: ([value = null]) => lenient(value),
@@ -90,7 +90,7 @@ function conversion(
     {
       name: `${name}List`,
       category: "List",
-      description: `Each item of a list as ${target}; null for those that are none.`,
+      description: `Converts each item of a list to ${target}; null where that is not possible.`,
       parameters: [{ name: "list", kinds: ["list"] }],
       returns: listOf(returns),
       call: ([value = null]) => (isList(value) ? value.map(lenient) : null),

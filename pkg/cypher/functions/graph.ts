@@ -62,7 +62,7 @@ export const GRAPH_FUNCTIONS: readonly FunctionDefinition[] = [
   {
     name: "startNode",
     category: "Scalar",
-    description: "The node that a relationship leaves.",
+    description: "The start node of a relationship.",
     parameters: [relationship],
     returns: NODE,
     call: ([value], run) => endOf(value as Value, "from", run),
@@ -70,7 +70,7 @@ export const GRAPH_FUNCTIONS: readonly FunctionDefinition[] = [
   {
     name: "endNode",
     category: "Scalar",
-    description: "The node that a relationship leads to.",
+    description: "The end node of a relationship.",
     parameters: [relationship],
     returns: NODE,
     call: ([value], run) => endOf(value as Value, "to", run),
@@ -118,7 +118,7 @@ export const GRAPH_FUNCTIONS: readonly FunctionDefinition[] = [
   {
     name: "exists",
     category: "Predicate",
-    description: "Whether a property is there; IS NOT NULL says the same.",
+    description: "Whether a property exists; equivalent to IS NOT NULL.",
     parameters: [{ name: "property" }],
     returns: ANY,
     takesNull: true,

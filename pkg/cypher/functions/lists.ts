@@ -19,7 +19,7 @@ function range(values: readonly Value[]): Value {
   }
   const length = Math.max(0, Math.floor((end - start) / step) + 1);
   if (length > CYPHER_LIMITS.listItemsMax) {
-    const message = `range() would have ${length} items: ${CYPHER_LIMITS.listItemsMax} at most`;
+    const message = `range() would have ${length} items; the limit is ${CYPHER_LIMITS.listItemsMax}`;
     throw runtimeError("ArgumentError", "NumberOutOfRange", message);
   }
   return Array.from({ length }, (_, at) => start + at * step);
@@ -50,7 +50,7 @@ export const LIST_FUNCTIONS: readonly FunctionDefinition[] = [
   {
     name: "isEmpty",
     category: "Predicate",
-    description: "Whether a list, map or string has nothing in it.",
+    description: "Whether a list, map or string is empty.",
     parameters: [{ name: "value", kinds: ["list", "string", "map"] }],
     returns: BOOLEAN,
     call: ([value]) => sizeOf(value as Value) === 0,
@@ -82,7 +82,7 @@ export const LIST_FUNCTIONS: readonly FunctionDefinition[] = [
   {
     name: "reverse",
     category: "List",
-    description: "A list or string from its end to its start.",
+    description: "A list or string in reverse order.",
     parameters: [{ name: "value", kinds: ["list", "string"] }],
     returns: ANY,
     call: ([value]) =>

@@ -22,7 +22,7 @@ const define = (
   call,
 });
 
-/** A function of floats. */
+/** Defines a function from FLOAT to FLOAT. */
 const real = (name: string, description: string, compute: (value: number) => number) =>
   define(name, description, [number], FLOAT, ([value]) =>
     float(compute(toNumber(value as Numeric))),
@@ -51,7 +51,10 @@ const ROUNDINGS: Readonly<Record<string, (value: number) => number>> = {
   },
 };
 
-/** Without places halves go up, as Math.round has it; with places away from zero. */
+/**
+ * Without a precision, ties round up as in `Math.round`. With one, they round away from zero by
+ * default.
+ */
 function round([value, places = 0, mode]: readonly Value[]): Value {
   const given = toNumber(value as Numeric);
   const digits = toNumber(places as Numeric);
@@ -61,7 +64,7 @@ function round([value, places = 0, mode]: readonly Value[]): Value {
     const message = `Unknown rounding mode '${String(mode)}': use ${Object.keys(ROUNDINGS).join(", ")}`;
     throw runtimeError("ArgumentError", "InvalidArgumentValue", message);
   }
-  // Moving the point in the text avoids 1.005 * 100 = 100.49999999999999.
+  // Shift the decimal point in the string form, because 1.005 * 100 = 100.49999999999999.
   const moved = Number(`${given}e${digits}`);
   const scaled = Number.isFinite(moved) ? moved : given * 10 ** digits;
   const rounded = Number(`${rounding(scaled)}e${-digits}`);
@@ -69,7 +72,7 @@ function round([value, places = 0, mode]: readonly Value[]): Value {
 }
 
 export const MATHEMATICAL_FUNCTIONS: readonly FunctionDefinition[] = [
-  define("abs", "A number without its sign.", [number], NUMBER, absolute),
+  define("abs", "The absolute value.", [number], NUMBER, absolute),
   define(
     "sign",
     "-1, 0 or 1.",
@@ -79,7 +82,7 @@ export const MATHEMATICAL_FUNCTIONS: readonly FunctionDefinition[] = [
   ),
   define(
     "round",
-    "The nearest whole number, or as many places behind the point as asked for.",
+    "Rounds to the nearest integer, or to a number of decimal places.",
     [
       number,
       { name: "places", kinds: ["integer"], optional: true },
@@ -88,8 +91,8 @@ export const MATHEMATICAL_FUNCTIONS: readonly FunctionDefinition[] = [
     FLOAT,
     round,
   ),
-  real("ceil", "The smallest whole number that is not less.", Math.ceil),
-  real("floor", "The largest whole number that is not greater.", Math.floor),
+  real("ceil", "Rounds up to an integer.", Math.ceil),
+  real("floor", "Rounds down to an integer.", Math.floor),
   real("sqrt", "The square root.", Math.sqrt),
   real("exp", "e to the power of a number.", Math.exp),
   real("log", "The natural logarithm.", Math.log),
@@ -110,7 +113,7 @@ export const MATHEMATICAL_FUNCTIONS: readonly FunctionDefinition[] = [
   real("haversin", "Half the versine.", (value) => (1 - Math.cos(value)) / 2),
   define(
     "atan2",
-    "The arctangent of a point.",
+    "The arctangent of y / x, in the quadrant of the point (x, y).",
     [number, { ...number, name: "x" }],
     FLOAT,
     (values) => float(Math.atan2(toNumber(values[0] as Numeric), toNumber(values[1] as Numeric))),

@@ -16,7 +16,7 @@ function listing(
   };
 }
 
-/** What tools ask every database for. The caller's own procedures can take their place. */
+/** Procedures that client tools expect. A caller's procedure of the same name overrides one. */
 export const BUILT_IN_PROCEDURES: readonly Procedure[] = [
   listing("db.labels", "label", "All labels in use.", ({ draft }) => draft.labels()),
   listing(
@@ -25,7 +25,7 @@ export const BUILT_IN_PROCEDURES: readonly Procedure[] = [
     "All relationship types in use.",
     ({ draft }) => draft.edgeTypes(),
   ),
-  listing("db.propertyKeys", "propertyKey", "All names of properties in use.", ({ draft }) =>
+  listing("db.propertyKeys", "propertyKey", "All property keys in use.", ({ draft }) =>
     draft.propertyKeys(),
   ),
   ...APOC_PROCEDURES,

@@ -18,7 +18,7 @@ const SYSTEMS: Readonly<Record<string, number>> = {
   "wgs-84-3d": 4979,
 };
 
-/** Metres, as Neo4j takes it. */
+/** In metres; the value that Neo4j uses. */
 const EARTH_RADIUS = 6_378_140;
 
 const isNumber = (value: Value | undefined): value is number | bigint | Float =>
@@ -34,7 +34,7 @@ function pointOf(map: ValueMap): PointValue | null {
   const [x, y] = [map.get("x") ?? map.get("longitude"), map.get("y") ?? map.get("latitude")];
   const z = map.get("z") ?? map.get("height");
   if (!isNumber(x) || !isNumber(y) || (z !== undefined && !isNumber(z))) {
-    throw refuse("A point takes numbers for x and y, or longitude and latitude, and perhaps z");
+    throw refuse("A point takes numbers for x and y, or longitude and latitude, and optionally z");
   }
   const name = map.get("crs");
   const given = typeof name === "string" ? SYSTEMS[name.toLowerCase()] : map.get("srid");
@@ -78,7 +78,7 @@ const point = (name: string) => ({ name, kinds: ["point"] }) as const;
 const distanceBetween = (name: string): FunctionDefinition => ({
   name,
   category: "Spatial",
-  description: "The distance of two points, in metres for geographic ones.",
+  description: "The distance between two points, in metres for geographic ones.",
   parameters: [point("from"), point("to")],
   returns: FLOAT,
   call: ([from, to]) => distance(from as PointValue, to as PointValue),

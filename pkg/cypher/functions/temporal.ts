@@ -19,7 +19,7 @@ type Clock = "statement" | "transaction" | "realtime";
 
 const NANOS = 1_000_000_000n;
 
-/** A moment of the query's clock, in its zone unless another is asked for. */
+/** The current time of the given clock, in `zone` or the query's default zone. */
 function moment(run: Running, clock: Clock, zone?: Value): DateTimeValue {
   const { clock: times } = run.context;
   const nanos = clock === "realtime" ? (times.realtime?.() ?? times.statement) : times[clock];
@@ -32,7 +32,7 @@ function moment(run: Running, clock: Clock, zone?: Value): DateTimeValue {
   return constructTemporal("datetime", fields, utc) as DateTimeValue;
 }
 
-/** What `date({timezone: …})` names is a zone, not a date. */
+/** `date({timezone: …})` means the current date in that zone. */
 function isZoneOnly(value: Value): value is ReadonlyMap<string, Value> {
   return isMap(value) && value.size === 1 && value.has("timezone");
 }
@@ -59,7 +59,7 @@ function functionsOf(kind: Kind): readonly FunctionDefinition[] {
   const clocks = (["transaction", "statement", "realtime"] as const).map((clock) =>
     define(
       `${kind}.${clock}`,
-      `The present ${kind} by the clock of the ${clock === "realtime" ? "machine" : clock}.`,
+      `The current ${kind} by the ${clock === "realtime" ? "system" : clock} clock.`,
       [zone],
       type,
       ([at], run) => now(run, clock, at),
@@ -68,7 +68,7 @@ function functionsOf(kind: Kind): readonly FunctionDefinition[] {
   return [
     define(
       kind,
-      `A ${kind} from text, fields or another value; without one, now.`,
+      `A ${kind} from a string, a map or a temporal value; the current one by default.`,
       [given],
       type,
       ([value], run) => {
@@ -113,14 +113,14 @@ export const TEMPORAL_FUNCTIONS: readonly FunctionDefinition[] = [
   ...KINDS.flatMap(functionsOf),
   define(
     "datetime.fromepoch",
-    "The moment so many seconds and nanoseconds after 1970 began.",
+    "A datetime from seconds and nanoseconds since the Unix epoch.",
     [seconds, { ...seconds, name: "nanoseconds", optional: true }],
     { kind: "datetime" },
     ([whole, nanos = 0]) => datetimeOfEpoch(Number(whole), Number(nanos)),
   ),
   define(
     "datetime.fromepochmillis",
-    "The moment so many milliseconds after 1970 began.",
+    "A datetime from milliseconds since the Unix epoch.",
     [{ ...seconds, name: "milliseconds" }],
     { kind: "datetime" },
     ([millis]) => {
@@ -130,18 +130,18 @@ export const TEMPORAL_FUNCTIONS: readonly FunctionDefinition[] = [
   ),
   define(
     "duration",
-    "A duration from text or fields.",
+    "A duration from a string or a map.",
     [{ name: "value" }],
     DURATION,
     ([value = null], run) => constructTemporal("duration", value, moment(run, "statement")),
   ),
-  between("between", "From one value in time to another, in months, days and seconds."),
-  between("inMonths", "The whole months from one value in time to another."),
-  between("inDays", "The whole days from one value in time to another."),
-  between("inSeconds", "The seconds from one value in time to another."),
+  between("between", "The duration between two temporal values, in months, days and seconds."),
+  between("inMonths", "The whole months between two temporal values."),
+  between("inDays", "The whole days between two temporal values."),
+  between("inSeconds", "The seconds between two temporal values."),
   define(
     "timestamp",
-    "Milliseconds since 1970, the same all through a statement.",
+    "Milliseconds since the Unix epoch; constant within a statement.",
     [],
     INTEGER,
     (_values, run) => Number(run.context.clock.statement / 1_000_000n),

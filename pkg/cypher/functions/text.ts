@@ -41,7 +41,7 @@ function split([value, separators]: readonly Value[]): Value {
   return (value as string).split(new RegExp(escaped.join("|")));
 }
 
-/** Removes all characters of a set, white space by default, from one or both ends. */
+/** Trims the characters of a set, whitespace by default, from one or both ends. */
 function trim(start: boolean, end: boolean) {
   return ([value, set]: readonly Value[]): Value => {
     const characters = [...(value as string)];
@@ -63,17 +63,27 @@ const lower = onText((value) => value.toLowerCase());
 const length = ([value]: readonly Value[]) => [...(value as string)].length;
 
 export const TEXT_FUNCTIONS: readonly FunctionDefinition[] = [
-  define("toUpper", "Text in capital letters.", [text], upper),
-  define("upper", "Text in capital letters.", [text], upper),
-  define("toLower", "Text in small letters.", [text], lower),
-  define("lower", "Text in small letters.", [text], lower),
-  define("trim", "Text without white space at both ends.", [text, cut], trim(true, true)),
-  define("btrim", "Text without white space at both ends.", [text, cut], trim(true, true)),
-  define("ltrim", "Text without white space at its start.", [text, cut], trim(true, false)),
-  define("rtrim", "Text without white space at its end.", [text, cut], trim(false, true)),
+  define("toUpper", "A string in upper case.", [text], upper),
+  define("upper", "A string in upper case.", [text], upper),
+  define("toLower", "A string in lower case.", [text], lower),
+  define("lower", "A string in lower case.", [text], lower),
+  define(
+    "trim",
+    "A string without leading and trailing whitespace.",
+    [text, cut],
+    trim(true, true),
+  ),
+  define(
+    "btrim",
+    "A string without leading and trailing whitespace.",
+    [text, cut],
+    trim(true, true),
+  ),
+  define("ltrim", "A string without leading whitespace.", [text, cut], trim(true, false)),
+  define("rtrim", "A string without trailing whitespace.", [text, cut], trim(false, true)),
   define(
     "replace",
-    "Text with each occurrence of one part replaced by another.",
+    "A string with every occurrence of a substring replaced.",
     [text, { name: "search", kinds: ["string"] }, { name: "replacement", kinds: ["string"] }],
     ([value, search, by]) =>
       search === ""
@@ -82,31 +92,31 @@ export const TEXT_FUNCTIONS: readonly FunctionDefinition[] = [
   ),
   define(
     "substring",
-    "Part of a text, counted from 0.",
+    "A substring; positions count from 0.",
     [text, count("start"), { ...count("length"), optional: true }],
     substring,
   ),
-  define("left", "The first characters of a text.", [text, count("length")], ([value, size]) =>
+  define("left", "The first characters of a string.", [text, count("length")], ([value, size]) =>
     [...(value as string)].slice(0, natural(size, "The length of left()")).join(""),
   ),
-  define("right", "The last characters of a text.", [text, count("length")], ([value, size]) => {
+  define("right", "The last characters of a string.", [text, count("length")], ([value, size]) => {
     const characters = [...(value as string)];
     const wanted = natural(size, "The length of right()");
     return characters.slice(Math.max(0, characters.length - wanted)).join("");
   }),
   define(
     "split",
-    "The parts of a text between separators.",
+    "Splits a string at separators.",
     [text, { name: "separator", kinds: ["string", "list"] }],
     split,
     listOf(STRING),
   ),
   define(
     "normalize",
-    "Text in a Unicode normal form, NFC by default.",
+    "A string in a Unicode normal form, NFC by default.",
     [text, { name: "form", kinds: ["string"], optional: true }],
     ([value, form]) => (value as string).normalize((form as string | undefined) ?? "NFC"),
   ),
-  define("char_length", "The number of characters in a text.", [text], length, INTEGER),
-  define("character_length", "The number of characters in a text.", [text], length, INTEGER),
+  define("char_length", "The number of characters in a string.", [text], length, INTEGER),
+  define("character_length", "The number of characters in a string.", [text], length, INTEGER),
 ];

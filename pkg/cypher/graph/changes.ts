@@ -8,7 +8,7 @@ import {
 } from "../../values/index.js";
 import type { EdgeEntry, NodeEntry } from "./entries.js";
 
-/** How one thing that existed differs from the snapshot. */
+/** The net change to a node that exists in the snapshot. */
 export interface NodeChange {
   readonly id: string;
   /** Null removes a property. */
@@ -22,13 +22,16 @@ export interface EdgeChange {
   readonly properties: ValueMap;
 }
 
-/** A transaction's effect. What was created and deleted again is not in it. */
+/** The net effect of a transaction. Entities that it both created and deleted are omitted. */
 export interface DraftChanges {
   readonly nodes: {
     readonly created: readonly NodeValue[];
     readonly changed: readonly NodeChange[];
     readonly deleted: readonly string[];
-    /** Written, but as before in the end: a lock that was taken and released. */
+    /**
+     * Entities that were written but ended up unchanged, such as a lock property that was set and
+     * removed.
+     */
     readonly touched: readonly string[];
   };
   readonly edges: {
@@ -92,7 +95,7 @@ function edgeChanges(entries: ReadonlyMap<string, EdgeEntry>): DraftChanges["edg
   return { created, changed, deleted, touched };
 }
 
-/** Written values that are stored differently from before. */
+/** Keeps only the patch entries that differ from the stored value. */
 function netPatch(before: ValueMap, patch: ValueMap): ValueMap {
   const net = [...patch].filter(([key, value]) => {
     const old = before.get(key) ?? null;

@@ -23,17 +23,17 @@ import { type DraftChanges, netChanges } from "./changes.js";
 import type { EdgeEntry, NodeEntry } from "./entries.js";
 import { IdSet } from "./id-set.js";
 
-/** Part of an answer; the next part lies behind `after`, which is undefined at the end. */
+/** One page of a scan. `after` is the cursor of the next page, or undefined at the end. */
 export interface Page<T, Cursor = string> {
   readonly things: readonly T[];
   readonly after: Cursor | undefined;
 }
 
-/** What was known of a thing when it was first met; a commit is guarded by it. */
+/** A read set entry: the state of an entity at its first access, which the commit validates. */
 export interface Seen {
-  /** Log index of its last write then; 0 if it did not exist. */
+  /** The log index of the entity's last write, or 0 if it did not exist. */
   readonly version: number;
-  /** False while no more than the id was used: what else it holds made no difference. */
+  /** False if only the id was used, so that the result does not depend on the entity's content. */
   read: boolean;
 }
 
@@ -51,13 +51,14 @@ const NOTHING: ValueMap = new Map();
 const NO_LABELS: ReadonlyMap<string, boolean> = new Map();
 
 export interface DraftOptions {
-  /** Remember what is read, for guards. Off for statements that can only read. */
+  /** Track the read set for validation at commit. Off for read-only statements. */
   readonly tracking?: boolean;
 }
 
 /**
- * A transaction's own writes in front of a snapshot: reads are merged, the snapshot stays as it is.
- * A value found earlier is not changed by later writes; `current…` gives its present state.
+ * A transaction's uncommitted writes, layered over an immutable snapshot, and its read set. Reads
+ * merge the two layers. Returned values are immutable, so use `currentNode` and `currentEdge` to
+ * see later writes.
  */
 export class Draft {
   #source: GraphSource;
@@ -67,15 +68,15 @@ export class Draft {
   readonly #nodeIds = new IdSet();
   readonly #edgeIds = new IdSet();
   readonly #byLabel = new Map<string, IdSet>();
-  /** Written relationships by each of their ends. */
+  /** Written relationships, by start node and by end node. */
   readonly #byEnd = new Map<string, IdSet>();
-  /** Written nodes by the values of indexed properties, made at the first seek. */
+  /** Written nodes by indexed property value. Each index is built on its first seek. */
   readonly #byValue = new Map<string, ValueIndex>();
   readonly #journal: Undo[] = [];
   readonly #seen = new Map<string, Seen>();
   #seenOverflow = false;
   #commits = 0;
-  /** Where the batch that is being committed starts in the journal. */
+  /** The undo log position at which the batch being committed starts. */
   #batchMark = 0;
   /**
    * Set from the first batch boundary on. Rows may then hold copies from an earlier snapshot, so an
@@ -92,30 +93,30 @@ export class Draft {
     return this.#source;
   }
 
-  /** Whether anything was written; as long as not, reads are the snapshot's own. */
+  /** True if nothing was written, so reads come straight from the snapshot. */
   get isClean(): boolean {
     return this.#nodes.size === 0 && this.#edges.size === 0;
   }
 
-  /** By `n:` or `e:` and the id. */
+  /** The read set, keyed by `n:` or `e:` plus the entity id. */
   get seen(): ReadonlyMap<string, Seen> {
     return this.#seen;
   }
 
   /**
-   * More was read than `seen` holds. What this statement writes is guarded all the same; what an
-   * earlier statement has read and a later one writes may have changed in between.
+   * True if the read set exceeded its limit. The current statement's writes are still validated,
+   * but an entity that one statement read and a later one writes may have changed in between.
    */
   get seenOverflow(): boolean {
     return this.#seenOverflow;
   }
 
-  /** What the log needs to know: only what differs from the snapshot. */
+  /** The net changes against the snapshot, which are all that the commit logs. */
   changes(): DraftChanges {
     return netChanges(this.#nodes, this.#edges);
   }
 
-  /** The same writes in front of a newer snapshot, for the transaction's next statement. */
+  /** Rebases the writes onto a newer snapshot, for the transaction's next statement. */
   moveTo(source: GraphSource): void {
     this.#source = source;
     this.#journal.length = 0;
@@ -137,7 +138,7 @@ export class Draft {
     }
   }
 
-  /** How many batches have been committed. */
+  /** The number of batches committed so far. */
   get commits(): number {
     return this.#commits;
   }
@@ -154,7 +155,7 @@ export class Draft {
 
   /**
    * Undoes the batch and its reads, and moves to a newer snapshot. Uncommitted writes of earlier
-   * clauses stay, with their guards.
+   * clauses stay, with their read set entries.
    */
   abandonBatch(source: GraphSource): void {
     this.undoTo(this.#batchMark);
@@ -167,7 +168,7 @@ export class Draft {
     this.moveTo(source);
   }
 
-  /** Forgets all writes and reads after a commit. */
+  /** Clears the write set and the read set after a commit. */
   reset(source: GraphSource): void {
     this.#source = source;
     this.#commits += 1;
@@ -181,7 +182,7 @@ export class Draft {
     this.#journal.length = 0;
   }
 
-  /** A place to come back to with `undoTo`; valid until `moveTo`. */
+  /** Returns a savepoint for `undoTo`. It is valid until the next `rebase`. */
   mark(): number {
     return this.#journal.length;
   }
@@ -212,7 +213,7 @@ export class Draft {
     return found === undefined ? undefined : edgeFromStored(found);
   }
 
-  /** Whether a thing has or had this id, here or in the snapshot. */
+  /** Whether the id is used by an entity in the snapshot or the write set, even a deleted one. */
   isTaken(kind: "node" | "edge", id: string): boolean {
     if (kind === "node") return this.#nodes.has(id) || this.node(id) !== undefined;
     return this.#edges.has(id) || this.edge(id) !== undefined;
@@ -242,7 +243,10 @@ export class Draft {
     return this.#nodePage(found, after, limit, own, true);
   }
 
-  /** Own ones come last, whatever their values: who asked looks at them again. */
+  /**
+   * The last page appends all written nodes with the label, whatever their values, so the caller
+   * must recheck the predicate.
+   */
   nodesByRange(
     label: string,
     seek: RangeSeek,
@@ -289,7 +293,7 @@ export class Draft {
     return { things: this.#mergeEdges(found, mine, inIdOrder), after: last };
   }
 
-  /** Names in use, those of own writes among them; what only deleted things had may be there too. */
+  /** Labels in use, including those in the write set. May include labels of deleted nodes. */
   labels(): readonly string[] {
     const own = [...this.#byLabel].flatMap(([label, ids]) => (ids.size > 0 ? [label] : []));
     return namesOf(this.#source.labels(), own);
@@ -308,19 +312,21 @@ export class Draft {
     return namesOf(this.#source.propertyKeys(), own);
   }
 
-  /** Whether reads are remembered for guards. */
+  /** Whether the read set is tracked. */
   get isTracking(): boolean {
     return this.#tracking;
   }
 
-  /** The node as it is now, or undefined if it was deleted. What it holds counts as read. */
+  /**
+   * Returns the node's current state, or undefined if it was deleted. Marks its content as read.
+   */
   currentNode(node: NodeValue): NodeValue | undefined {
     const current = this.peekNode(node);
     if (this.#tracking) this.#read(`n:${node.id}`);
     return current;
   }
 
-  /** The same for who writes without looking: it does not count as read. */
+  /** Like `currentNode`, but for blind writes: does not mark the content as read. */
   peekNode(node: NodeValue): NodeValue | undefined {
     const entry = this.#nodes.size === 0 ? undefined : this.#nodes.get(node.id);
     if (entry === undefined) return this.#reread === undefined ? node : this.#readAgain(node);
@@ -354,7 +360,7 @@ export class Draft {
     return value;
   }
 
-  /** Null removes a property. Does nothing to what was deleted. */
+  /** A null value removes the property. Has no effect on a deleted node. */
   patchNode(node: NodeValue, patch: ValueMap, labels = NO_LABELS): void {
     const entry = this.#nodeEntry(node);
     if (entry.deleted) return;
@@ -378,7 +384,7 @@ export class Draft {
     this.#writeEdge(id, { ...entry, value, patch: new Map([...entry.patch, ...patch]) });
   }
 
-  /** Relationships stay; whoever deletes makes sure that none is left. */
+  /** Does not delete the node's relationships. The caller must ensure that none remain. */
   deleteNode(node: NodeValue): void {
     this.#writeNode(node.id, { ...this.#nodeEntry(node), deleted: true });
   }
@@ -387,7 +393,7 @@ export class Draft {
     this.#writeEdge(edge.id, { ...this.#edgeEntry(edge), deleted: true });
   }
 
-  // ---- inside ----
+  // ---- internals ----
 
   #readAgain<T extends NodeValue | EdgeValue>(copy: T): T | undefined {
     const cache = this.#reread as Map<string, NodeValue | EdgeValue | null>;
@@ -431,7 +437,7 @@ export class Draft {
     this.#replaceEdge(id, entry);
   }
 
-  /** The one place that changes nodes, so that all look-ups stay equal to them. */
+  /** All node changes go through here, which keeps the in-memory indexes consistent. */
   #replaceNode(id: string, next: NodeEntry | undefined): void {
     const before = this.#nodes.get(id);
     if (before !== undefined && !before.deleted) this.#indexNode(before.value, false);
@@ -511,7 +517,10 @@ export class Draft {
     return merged(things, own, inOrder);
   }
 
-  /** What is written is always remembered; beyond the limit, as if all of it had been read. */
+  /**
+   * Adds an entity to the read set. Written entities are added even beyond the limit, and are then
+   * marked as read.
+   */
   #see(key: string, version: number, read: boolean, isWritten = false): void {
     const known = this.#seen.get(key);
     const isFull = this.#seen.size >= CYPHER_LIMITS.seenThingsMax;
@@ -561,7 +570,7 @@ function matches(edge: EdgeValue, nodeId: string, filter: EdgeFilter): boolean {
 const inIdOrder = (one: { readonly id: string }, other: { readonly id: string }): number =>
   compareUtf8(one.id, other.id);
 
-/** As a GraphSource orders the edges of a node. */
+/** The order in which a `GraphSource` returns the edges of a node. */
 function edgeOrder(nodeId: string, { direction, type }: EdgeFilter) {
   type Edge = Pick<EdgeValue, "id" | "from" | "to">;
   const isIncoming = (edge: Edge) => Number(direction === "in" || edge.from !== nodeId);
@@ -572,7 +581,7 @@ function edgeOrder(nodeId: string, { direction, type }: EdgeFilter) {
     inIdOrder(one, other);
 }
 
-/** Two lists in the same order, as one. */
+/** Merges two sorted lists. */
 function merged<T>(
   left: readonly T[],
   right: readonly T[],

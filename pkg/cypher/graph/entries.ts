@@ -1,18 +1,18 @@
 import type { SourceEdge, SourceNode } from "../../storage/graph-source.js";
 import type { EdgeValue, NodeValue, ValueMap } from "../../values/index.js";
 
-/** A node that this transaction has written. Entries are replaced, never changed: undo needs them. */
+/** A node in the write set. Entries are immutable, because the undo log refers to old ones. */
 export interface NodeEntry {
   readonly base: SourceNode | undefined;
   readonly value: NodeValue;
-  /** Written keys; null removes. */
+  /** Written properties. A null value removes the property. */
   readonly patch: ValueMap;
-  /** Written labels; false removes. */
+  /** Written labels: true if added, false if removed. */
   readonly labels: ReadonlyMap<string, boolean>;
   readonly deleted: boolean;
 }
 
-/** The same for a relationship. */
+/** A relationship in the write set. */
 export interface EdgeEntry {
   readonly base: SourceEdge | undefined;
   readonly value: EdgeValue;

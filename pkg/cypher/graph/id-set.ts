@@ -1,6 +1,6 @@
 import { compareUtf8 } from "../../base/index.js";
 
-/** Ids that are read in ascending order and change in between. */
+/** A set of ids with range scans in ascending order. It is sorted lazily after each change. */
 export class IdSet {
   readonly #ids = new Set<string>();
   #sorted: readonly string[] | undefined;
@@ -19,7 +19,7 @@ export class IdSet {
     if (this.#ids.delete(id)) this.#sorted = undefined;
   }
 
-  /** Those behind `after` and, where `last` is given, up to it. */
+  /** The ids in the range (`after`, `last`]. An undefined bound is open. */
   between(after: string | undefined, last: string | undefined): readonly string[] {
     this.#sorted ??= [...this.#ids].sort(compareUtf8);
     const from = after === undefined ? 0 : this.#countUpTo(after);

@@ -1,6 +1,6 @@
 import type { Value } from "../../values/index.js";
 
-/** Every part of the tree knows where it begins in the text, so that an error can point at it. */
+/** Every AST node records its offset in the query text, for error messages. */
 interface Located {
   readonly at: number;
 }
@@ -53,7 +53,7 @@ export type Expression = Located &
         readonly left: Expression;
         readonly right: Expression;
       }
-    /** `a < b <= c`; operators one fewer than operands. */
+    /** A chained comparison such as `a < b <= c`. It has one more operand than operators. */
     | {
         readonly kind: "comparison";
         readonly operators: readonly ComparisonOperator[];
@@ -134,25 +134,28 @@ export type ProjectionEntry =
   | { readonly kind: "own-variable"; readonly own: string; readonly at: number }
   | { readonly kind: "entry"; readonly key: string; readonly value: Expression };
 
-/** A type as `IS :: LIST<INTEGER>` names it. */
+/** A type name, as in `IS :: LIST<INTEGER>`. */
 export interface TypeName {
   readonly name: string;
   readonly item?: TypeName | undefined;
   readonly notNull: boolean;
-  /** `INTEGER | STRING`. */
+  /** The members of a union such as `INTEGER | STRING`. */
   readonly alternatives?: readonly TypeName[] | undefined;
 }
 
 // ---- patterns ----
 
-/** `$(expression)`, `$any(expression)`: a text or a list of them, which each row may have another of. */
+/**
+ * `$(expression)` or `$any(expression)`: labels computed per row from a string or a list of
+ * strings.
+ */
 export interface DynamicLabels extends Located {
   readonly kind: "dynamic";
   readonly value: Expression;
   readonly how: "all" | "any";
 }
 
-/** What a clause gives a node, or takes from it. */
+/** The labels that SET adds to a node or REMOVE removes from it. */
 export type GivenLabels = readonly (string | DynamicLabels)[];
 
 export type LabelExpression =
@@ -172,7 +175,7 @@ export interface NodePattern extends Located {
 export interface LengthRange {
   readonly min: number;
   readonly max: number;
-  /** Written behind the arrow, `-[:R]->{1,3}` or `-->+`. */
+  /** True if written as a quantifier after the arrow: `-[:R]->{1,3}` or `-->+`. */
   readonly quantified?: boolean;
 }
 
@@ -185,7 +188,7 @@ export interface EdgePattern extends Located {
   readonly where?: Expression | undefined;
 }
 
-/** `((a)-[r]->(b) WHERE …){1,3}` between two nodes; its variables become lists. */
+/** A quantified path pattern such as `((a)-[r]->(b) WHERE …){1,3}`. Its variables bind to lists. */
 export interface GroupPattern extends Located {
   readonly group: PathPattern;
   readonly where?: Expression | undefined;
@@ -195,7 +198,7 @@ export interface GroupPattern extends Located {
 export interface PathPattern extends Located {
   readonly variable?: string | undefined;
   readonly shortest?: "one" | "all" | undefined;
-  /** One more than edges. */
+  /** Always one more node than edges. */
   readonly nodes: readonly NodePattern[];
   readonly edges: readonly (EdgePattern | GroupPattern)[];
 }
@@ -305,7 +308,7 @@ export interface ProcedureClause extends Located {
   readonly kind: "procedure";
   readonly name: string;
   readonly optional: boolean;
-  /** Absent: taken from the parameters of the same names. */
+  /** If absent, the arguments come from the query parameters of the same names. */
   readonly arguments?: readonly Expression[] | undefined;
   readonly yield?:
     | "*"
@@ -335,7 +338,7 @@ export interface SingleQuery extends Located {
 
 export interface Query extends Located {
   readonly parts: readonly SingleQuery[];
-  /** Between the parts, one fewer; all are alike. */
+  /** The UNION operators between the parts. They must be all UNION or all UNION ALL. */
   readonly unions: readonly { readonly all: boolean; readonly at: number }[];
 }
 
@@ -357,14 +360,14 @@ export interface ShowCommand extends Located {
   readonly where?: Expression | undefined;
 }
 
-/** What `CREATE INDEX` and its relatives ask for; the caller carries it out. */
+/** A parsed index or constraint command. The engine's caller executes it. */
 export type SchemaCommand =
   | {
       readonly kind: "create-index";
       readonly name?: string | undefined;
       readonly type: "RANGE" | "TEXT" | "POINT" | "LOOKUP" | "FULLTEXT" | "VECTOR";
       readonly entity: "node" | "relationship";
-      /** Several for a full-text index alone; none for a lookup index. */
+      /** Only a full-text index has several labels. A lookup index has none. */
       readonly labels: readonly string[];
       readonly properties: readonly string[];
       readonly ifNotExists: boolean;
@@ -387,7 +390,9 @@ export type SchemaCommand =
       readonly ifExists: boolean;
     }
   | {
-      /** `DROP INDEX ON :Label(property)`, which names none but says what it is on. */
+      /**
+       * `DROP INDEX ON :Label(property)`, which identifies its target by definition, not by name.
+       */
       readonly kind: "drop-described";
       readonly described: Extract<SchemaCommand, { readonly kind: `create-${string}` }>;
     };

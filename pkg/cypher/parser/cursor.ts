@@ -1,7 +1,7 @@
 import { type CypherError, syntaxError } from "../errors.js";
 import { type Token, tokenize } from "./lexer.js";
 
-/** The tokens of one query and the place that the parser has reached. */
+/** The token stream of a query and the parser's position in it. */
 export class Cursor {
   readonly #tokens: readonly Token[];
   #position = 0;
@@ -29,7 +29,7 @@ export class Cursor {
     return token;
   }
 
-  /** Where the last token ended. */
+  /** The end offset of the last consumed token. */
   protected get lastEnd(): number {
     return this.#tokens[this.#position - 1]?.end ?? 0;
   }
@@ -44,7 +44,7 @@ export class Cursor {
     return token.kind === "symbol" && token.text === symbol;
   }
 
-  /** Takes all the words, or none. */
+  /** Consumes the keyword sequence if all of it matches. */
   protected acceptWords(...words: readonly string[]): boolean {
     for (let at = 0; at < words.length; at += 1) {
       if (!this.isWord(words[at] as string, at)) return false;
@@ -67,7 +67,7 @@ export class Cursor {
     if (!this.acceptSymbol(symbol)) throw this.unexpected(`'${symbol}'`);
   }
 
-  /** An identifier; keywords may be names too. */
+  /** Consumes an identifier. Keywords are not reserved. */
   protected name(what: string): string {
     const { kind, text } = this.token;
     if (kind !== "word" && kind !== "quoted") throw this.unexpected(what);
@@ -83,7 +83,7 @@ export class Cursor {
   protected unexpected(expected: string): CypherError {
     const { kind, text, start, end } = this.token;
     if (kind === "bad-number" && expected === "an expression") {
-      return syntaxError("InvalidNumberLiteral", `${text} is no number`, start);
+      return syntaxError("InvalidNumberLiteral", `${text} is not a valid number`, start);
     }
     const found =
       kind === "end"
@@ -93,8 +93,8 @@ export class Cursor {
   }
 
   /**
-   * Tries a reading; if it does not fit, goes back to where it began. What failed at a place once is
-   * not tried there again, or nested brackets would be read exponentially often.
+   * Tries a production and backtracks if it fails. Failures are memoized by position; otherwise
+   * nested brackets would take exponential time.
    */
   protected attempt<T>(what: string, read: () => T | undefined): T | undefined {
     const start = this.#position;
@@ -111,7 +111,7 @@ export class Cursor {
     return undefined;
   }
 
-  /** How many tokens ahead the bracket closes that opens here; undefined if it never does. */
+  /** The lookahead distance to the matching closing bracket, or undefined if there is none. */
   protected closingBracket(): number | undefined {
     let depth = 0;
     for (let at = 0; ; at += 1) {

@@ -15,7 +15,7 @@ import type {
 import { PatternSyntax } from "./pattern-syntax.js";
 
 const COMPARISONS: ReadonlySet<string> = new Set(["=", "<>", "<", ">", "<=", ">="]);
-/** What may follow a value. */
+/** Keywords that are infix or postfix operators. */
 const OPERATOR_WORDS: ReadonlySet<string> = new Set([
   "AND",
   "CONTAINS",
@@ -29,7 +29,10 @@ const OPERATOR_WORDS: ReadonlySet<string> = new Set([
 const QUANTIFIERS: ReadonlySet<string> = new Set(["ALL", "ANY", "NONE", "SINGLE"]);
 const INTEGER_MAX = 2n ** 63n - 1n;
 
-/** Reads expressions, loosest operator first: OR, XOR, AND, NOT, comparison, predicates, + -, … */
+/**
+ * Parses expressions by recursive descent, lowest precedence first: OR, XOR, AND, NOT, comparison,
+ * predicates, + -, …
+ */
 export abstract class ExpressionSyntax extends PatternSyntax {
   #depth = 0;
 
@@ -95,7 +98,7 @@ export abstract class ExpressionSyntax extends PatternSyntax {
     return { kind: "binary", operator, left: first, right: operands[1] as Expression, at };
   }
 
-  /** `IN`, `STARTS WITH`, `IS NULL` and their like; they may follow each other. */
+  /** Parses `IN`, `STARTS WITH`, `IS NULL` and similar predicates, which may be chained. */
   private predicate(): Expression {
     let left = this.sum();
     for (;;) {
@@ -190,7 +193,7 @@ export abstract class ExpressionSyntax extends PatternSyntax {
       signs.push({ operator: text as "-" | "+", at: start });
     }
     const negative = signs.at(-1)?.operator === "-" && this.token.kind === "integer";
-    // -9223372036854775808 is in range only as a whole.
+    // Parse the sign with the literal, because -9223372036854775808 overflows without it.
     let operand = negative ? this.postfix(this.integerLiteral(true)) : this.postfix(this.atom());
     if (negative) signs.pop();
     for (const { operator, at } of signs.reverse()) {
@@ -199,7 +202,7 @@ export abstract class ExpressionSyntax extends PatternSyntax {
     return operand;
   }
 
-  /** An atom with what hangs on it, as the left side of SET has it. */
+  /** Parses an atom with its postfix operators, as on the left side of SET. */
   protected postfixExpression(): Expression {
     return this.postfix(this.atom());
   }
@@ -220,7 +223,7 @@ export abstract class ExpressionSyntax extends PatternSyntax {
     }
   }
 
-  /** `n:Label`; not the colon after a map's key or in a slice. */
+  /** Distinguishes `n:Label` from the colon after a map key or in a slice. */
   private isLabelTest(target: Expression): boolean {
     if (target.kind === "literal") return false;
     if (this.isName(1) || this.ahead(1).kind === "parameter") return true;
@@ -429,7 +432,10 @@ export abstract class ExpressionSyntax extends PatternSyntax {
     return entries;
   }
 
-  /** `n {.name, …}`, and not a variable before the bracket of a subquery or pattern. */
+  /**
+   * Distinguishes the map projection `n {.name, …}` from a variable before a subquery's or
+   * pattern's brace.
+   */
   private isProjection(): boolean {
     if (this.isSymbol("}", 1) || this.isSymbol(".", 1)) return true;
     return (
@@ -480,7 +486,10 @@ export abstract class ExpressionSyntax extends PatternSyntax {
     return { kind: "case", subject, branches, otherwise, at };
   }
 
-  /** `CASE x WHEN 1` compares, `CASE x WHEN > 1` and `WHEN IS NULL` go on from x. */
+  /**
+   * `CASE x WHEN 1` tests equality. In `WHEN > 1` and `WHEN IS NULL`, x is the implicit left
+   * operand.
+   */
   private whenTest(subject: Expression | undefined): Expression {
     const at = this.token.start;
     if (subject === undefined) return this.expression();
@@ -524,7 +533,7 @@ export abstract class ExpressionSyntax extends PatternSyntax {
     return { kind: "reduce", accumulator, initial, variable, list, body, at };
   }
 
-  /** A name with dots between its parts and a bracket behind it. */
+  /** Whether a possibly qualified name and an opening parenthesis follow. */
   private isCall(): boolean {
     let ahead = 1;
     while (this.isSymbol(".", ahead) && this.isName(ahead + 1)) ahead += 2;
@@ -555,7 +564,9 @@ export abstract class ExpressionSyntax extends PatternSyntax {
     });
   }
 
-  /** `count(ALL x)` says what is so anyway; in `size(all)` and `all.x` it is a name like any other. */
+  /**
+   * In `count(ALL x)`, ALL is a redundant keyword. In `size(all)` and `all.x`, it is a variable.
+   */
   private isVariableHere(): boolean {
     const { kind, upper } = this.ahead(1);
     return kind === "symbol" || (kind === "word" && OPERATOR_WORDS.has(upper));

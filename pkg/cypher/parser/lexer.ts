@@ -5,7 +5,7 @@ export type TokenKind =
   | "quoted" // `identifier`
   | "integer"
   | "float"
-  | "bad-number" // refused by whoever wants a literal, unexpected elsewhere
+  | "bad-number" // an invalid literal where an expression is expected
   | "string"
   | "parameter"
   | "symbol"
@@ -13,9 +13,9 @@ export type TokenKind =
 
 export interface Token {
   readonly kind: TokenKind;
-  /** Word as written, string without quotes, symbol. */
+  /** The word or symbol as written, or a string's content without quotes. */
   readonly text: string;
-  /** Upper case for words, so that keywords compare fast. */
+  /** A word in upper case, for fast keyword comparison. */
   readonly upper: string;
   readonly start: number;
   readonly end: number;
@@ -36,8 +36,8 @@ function matchAt(pattern: RegExp, text: string, at: number): RegExpExecArray | n
 }
 
 /**
- * All tokens of a query, closed by one of kind `end`.
- * @throws CypherError `SyntaxError` at a character that begins no token
+ * Splits a query into tokens, terminated by an `end` token.
+ * @throws CypherError `SyntaxError` at a character that cannot start a token
  */
 export function tokenize(text: string): Token[] {
   const tokens: Token[] = [];

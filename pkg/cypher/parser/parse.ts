@@ -4,8 +4,8 @@ import type { Expression, SchemaCommand, Statement } from "./ast.js";
 import { QuerySyntax } from "./query-syntax.js";
 
 /**
- * Reads one statement; a semicolon at its end is allowed.
- * @throws CypherError `SyntaxError`, with its place
+ * Parses one statement, with an optional trailing semicolon.
+ * @throws CypherError `SyntaxError`, with its position
  */
 export function parse(source: string): Statement {
   try {
@@ -17,7 +17,7 @@ export function parse(source: string): Statement {
   }
 }
 
-/** What the engine's own stack refuses, such as ten thousand terms joined by `+`. */
+/** The error for a stack overflow, caused for example by 10,000 terms joined by `+`. */
 export function tooDeep(): CypherError {
   const message = "The query has too many operators in one expression: use a list or parameters";
   return syntaxError("UnexpectedSyntax", message);
@@ -57,7 +57,7 @@ class StatementSyntax extends QuerySyntax {
     return statement as Statement;
   }
 
-  /** `CYPHER 5 runtime=slotted`: Neo4j's switches, which mean nothing here. */
+  /** Skips Neo4j's query options, such as `CYPHER 5 runtime=slotted`, which have no effect here. */
   private options(): void {
     if (!this.isWord("CYPHER")) return;
     this.next();
@@ -74,7 +74,7 @@ class StatementSyntax extends QuerySyntax {
     if (!this.isWord("CREATE")) return undefined;
     if (this.isWord("DATABASE", 1) || this.isWord("USER", 1) || this.isWord("ROLE", 1)) {
       const message =
-        "This server has one database, neo4j; who may use it stands in the server's settings";
+        "This server has one database, neo4j; users and roles are set in the server's configuration";
       throw syntaxError("UnsupportedAdministrationCommand", message, this.token.start);
     }
     const type = INDEX_TYPES[this.ahead(1).upper];
@@ -124,7 +124,7 @@ class StatementSyntax extends QuerySyntax {
     return [];
   }
 
-  /** `CREATE INDEX ON :Label(property)`, as Neo4j 3 had it. */
+  /** Parses Neo4j 3's syntax, `CREATE INDEX ON :Label(property)`. */
   private oldIndex(name: string | undefined, type: IndexType): CreateCommand {
     this.expectSymbol(":");
     const labels = [this.name("a label")];
@@ -191,14 +191,14 @@ class StatementSyntax extends QuerySyntax {
     if (!this.acceptWords("REQUIRE") && !this.acceptWords("ASSERT"))
       throw this.unexpected("REQUIRE");
     const at = this.token.start;
-    // Neo4j 4 wrote ASSERT exists(n.name).
+    // Neo4j 4's syntax: ASSERT exists(n.name).
     const isOldExists = this.isSymbol("(", 1) && this.acceptWords("EXISTS");
     const properties = this.propertyList(variable);
     const { type, propertyType }: Requirement = isOldExists
       ? { type: "EXISTENCE" }
       : this.requirement(entity);
     if (properties.length > 1 && (type === "EXISTENCE" || type === "PROPERTY_TYPE")) {
-      const message = "This constraint is on one property: make one for each";
+      const message = "This constraint applies to one property: create one per property";
       throw syntaxError("UnexpectedSyntax", message, at);
     }
     const label = labels[0];
@@ -246,5 +246,5 @@ function constantOf(expression: Expression): Value {
     case "map":
       return new Map(expression.entries.map(({ key, value }) => [key, constantOf(value)]));
   }
-  throw syntaxError("NonConstantExpression", "Options are written as literals", expression.at);
+  throw syntaxError("NonConstantExpression", "Options must be literals", expression.at);
 }

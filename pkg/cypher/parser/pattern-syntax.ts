@@ -13,7 +13,7 @@ import { Cursor } from "./cursor.js";
 
 type EdgeDetail = Omit<EdgePattern, "direction" | "at">;
 
-/** Reads patterns: `p = (a:Person {name: 'Ann'})-[:KNOWS*1..3]->(b)`. */
+/** Parses patterns such as `p = (a:Person {name: 'Ann'})-[:KNOWS*1..3]->(b)`. */
 export abstract class PatternSyntax extends Cursor {
   /** Set where `|` ends an expression, as in `[x IN list WHERE x:A | x.name]`. */
   protected pipeEnds = false;
@@ -60,14 +60,14 @@ export abstract class PatternSyntax extends Cursor {
     this.next();
     const count = this.token;
     if (count.kind === "integer" && count.text !== "1") {
-      const message = "Only the one shortest path or ALL SHORTEST can be asked for";
+      const message = "Only SHORTEST 1 and ALL SHORTEST are supported";
       throw syntaxError("UnexpectedSyntax", message, count.start);
     }
     if (count.kind === "integer") this.next();
     return "one";
   }
 
-  /** A node, and edges with nodes as long as there are any. */
+  /** Parses a node followed by any number of relationship and node pairs. */
   protected chain(): PathPattern {
     const at = this.token.start;
     const nodes: NodePattern[] = [];
@@ -75,7 +75,7 @@ export abstract class PatternSyntax extends Cursor {
     if (!this.isGroup()) nodes.push(this.nodePattern());
     for (;;) {
       if (this.isGroup()) {
-        // Two groups side by side, or one at an end, meet in a node without conditions.
+        // Insert an anonymous node between adjacent groups, and at an end of the pattern.
         if (nodes.length === edges.length) nodes.push({ at: this.token.start });
         edges.push(this.group());
         if (this.isSymbol("(") && !this.isGroup()) nodes.push(this.nodePattern());
@@ -102,7 +102,7 @@ export abstract class PatternSyntax extends Cursor {
     const where = this.acceptWords("WHERE") ? this.expression() : undefined;
     this.expectSymbol(")");
     const range = this.quantifier();
-    if (range === undefined) throw this.unexpected("how often the group repeats: +, * or {1,3}");
+    if (range === undefined) throw this.unexpected("a quantifier: +, * or {1,3}");
     return { group, where, range, at };
   }
 
@@ -131,7 +131,7 @@ export abstract class PatternSyntax extends Cursor {
     return isMap ? this.fresh(() => this.expression()) : undefined;
   }
 
-  /** Inside brackets `|` has its usual meaning again. */
+  /** Parses inside brackets, where `|` no longer ends an expression. */
   protected fresh<T>(read: () => T): T {
     return this.withPipe(false, read);
   }
@@ -165,7 +165,7 @@ export abstract class PatternSyntax extends Cursor {
     const types = this.fresh(() => this.labels());
     const range = this.acceptSymbol("*") ? this.length() : undefined;
     if (this.isSymbol("..")) {
-      const hint = "A relationship of several lengths is written with an asterisk: [:TYPE*1..3]";
+      const hint = "A variable-length relationship needs an asterisk: [:TYPE*1..3]";
       throw syntaxError("InvalidRelationshipPattern", hint, this.token.start);
     }
     const properties = this.patternProperties();
@@ -190,7 +190,7 @@ export abstract class PatternSyntax extends Cursor {
     return this.token.kind === "integer" ? Number(this.next().text) : undefined;
   }
 
-  /** `{1,3}`, `{2}`, `{,3}`, `+` or `*` behind an arrow or a group. */
+  /** Parses `{1,3}`, `{2}`, `{,3}`, `+` or `*` after an arrow or a group. */
   private quantifier(): LengthRange | undefined {
     if (this.acceptSymbol("+")) return { min: 1, max: Infinity, quantified: true };
     if (this.acceptSymbol("*")) return { min: 0, max: Infinity, quantified: true };
@@ -202,7 +202,7 @@ export abstract class PatternSyntax extends Cursor {
     return { min: min ?? 0, max, quantified: true };
   }
 
-  /** `:A`, `:A:B`, `:A|B&!C`, `IS A`; undefined if there is none here. */
+  /** Parses a label expression (`:A`, `:A:B`, `:A|B&!C`, `IS A`), if one follows. */
   protected labels(): LabelExpression | undefined {
     if (!this.acceptSymbol(":") && !this.acceptWords("IS")) return undefined;
     return this.labelAlternatives();
@@ -240,7 +240,7 @@ export abstract class PatternSyntax extends Cursor {
     const { start: at, kind, text } = this.token;
     if (kind !== "parameter" && !this.isSymbol("$")) return undefined;
     if (!this.isSymbol("(", 1) || (kind === "parameter" && text !== "all" && text !== "any")) {
-      const message = `A label that a parameter names stands in parentheses: $($${text === "$" ? "name" : text})`;
+      const message = `A label from a parameter needs parentheses: $($${text === "$" ? "name" : text})`;
       throw syntaxError("UnexpectedSyntax", message, at);
     }
     this.next();

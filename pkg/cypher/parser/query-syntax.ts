@@ -46,14 +46,14 @@ const CLAUSES = [
   "LIMIT",
 ];
 
-/** What Neo4j has and this engine does otherwise. */
+/** Unsupported Neo4j clauses, with the alternative to suggest. */
 const INSTEAD: Readonly<Record<string, string>> = {
   USE: "the session chooses the database",
   USING: "write CALL { … } IN TRANSACTIONS OF 1000 ROWS",
   START: "write MATCH",
 };
 
-/** Reads clauses and the queries that they make up. */
+/** Parses clauses and queries. */
 export class QuerySyntax extends ExpressionSyntax {
   protected query(): Query {
     const at = this.token.start;
@@ -69,7 +69,7 @@ export class QuerySyntax extends ExpressionSyntax {
     return { parts, unions, at };
   }
 
-  /** The inside of `EXISTS { … }`: a query or only patterns with a WHERE. */
+  /** Parses the body of `EXISTS { … }`: a full query, or patterns with an optional WHERE. */
   protected subquery(): Query {
     const at = this.token.start;
     const isPattern = this.isSymbol("(") || (this.isName() && this.isSymbol("=", 1));
@@ -87,14 +87,14 @@ export class QuerySyntax extends ExpressionSyntax {
     return { clauses, at };
   }
 
-  /** There is one, which is also what the session has chosen. */
+  /** Parses the argument of USE, which must name the only database. */
   private database(): void {
     const at = this.token.start;
     const name = this.name("a database");
     if (name.toLowerCase() === DATABASE) return;
     throw syntaxError(
       "DatabaseNotFound",
-      `There is no database ${name}; this server has one, ${DATABASE}`,
+      `Database ${name} does not exist; the only database is ${DATABASE}`,
       at,
     );
   }
@@ -197,7 +197,7 @@ export class QuerySyntax extends ExpressionSyntax {
     return { kind: "match", optional, patterns, where, at };
   }
 
-  /** Planner hints are read and left to the planner's own judgement. */
+  /** Planner hints are parsed and ignored. */
   private hint(): void {
     this.expectWord("USING");
     if (this.isWord("INDEX", 1)) this.next();
@@ -321,7 +321,7 @@ export class QuerySyntax extends ExpressionSyntax {
     return { kind: "labels", variable, labels, at };
   }
 
-  /** What SET and REMOVE change: `n.name`, `(CASE … END).name`, `n[key]`. */
+  /** Parses the target of SET or REMOVE: `n.name`, `(CASE … END).name` or `n[key]`. */
   private place(): RemoveItem & { kind: "property" | "dynamic-property" } {
     const at = this.token.start;
     const found = this.postfixExpression();
@@ -479,7 +479,10 @@ export class QuerySyntax extends ExpressionSyntax {
     return { target, where: this.acceptWords("WHERE") ? this.expression() : undefined, at };
   }
 
-  /** `SHOW ALL INDEXES` and `SHOW BUILT IN FUNCTIONS` show what the shorter forms do. */
+  /**
+   * Modifiers are ignored: `SHOW ALL INDEXES` and `SHOW BUILT IN FUNCTIONS` equal their short
+   * forms.
+   */
   private showTarget(): ShowTarget {
     for (let skipped = 0; skipped < SHOW_ADJECTIVES_MAX; skipped += 1) {
       const target = SHOW_TARGETS[this.token.kind === "word" ? this.token.upper : ""];
@@ -519,7 +522,7 @@ const SHOW_TARGETS: Readonly<Record<string, ShowTarget>> = {
   USERS: "USERS",
 };
 
-/** `n {.name}` is called `n`. */
+/** The implicit alias of the map projection `n {.name}` is `n`. */
 function projectedName(expression: Expression): string | undefined {
   if (expression.kind !== "map-projection") return undefined;
   return expression.target.kind === "variable" ? expression.target.name : undefined;

@@ -4,7 +4,7 @@ import { Packer, type PackStreamFormat } from "./packer.js";
 const CHUNK_BYTES_MAX = 0xffff;
 const RECORD = 0x71;
 
-/** Writes whole Bolt messages, cut into chunks as the protocol wants them. */
+/** Encodes Bolt messages and splits them into chunks. */
 export class MessageWriter {
   readonly #packer: Packer;
 
@@ -16,7 +16,7 @@ export class MessageWriter {
     return this.#packer.length;
   }
 
-  /** Takes all fields or, if one cannot be packed, writes nothing and throws. */
+  /** Writes one message. If a field cannot be encoded, writes nothing and throws. */
   message(tag: number, fields: readonly Value[]): void {
     const packer = this.#packer;
     const start = packer.length;
@@ -35,7 +35,7 @@ export class MessageWriter {
     this.message(RECORD, [values]);
   }
 
-  /** @param values a list that was packed elsewhere, in the same format */
+  /** @param values a list that is already encoded in this writer's format */
   packedRecord(values: Uint8Array): void {
     const start = this.#packer.length;
     this.#packer.uint16(0);
@@ -44,7 +44,7 @@ export class MessageWriter {
     this.#end(start);
   }
 
-  /** Hands over everything written since the last call. */
+  /** Returns everything written since the last call, and transfers ownership of the buffer. */
   take(): Buffer {
     return this.#packer.take();
   }

@@ -17,11 +17,13 @@ import {
 } from "../value.js";
 import { TAGS } from "./tags.js";
 
-/** What differs between the versions of Bolt. */
+/** The PackStream details that differ between Bolt versions. */
 export interface PackStreamFormat {
-  /** Nodes and relationships carry their ids as text too: from Bolt 5.0 on. */
+  /** Nodes and relationships include string element ids (Bolt 5.0 and later). */
   readonly elementIds: boolean;
-  /** Datetimes count in UTC, not by the wall clock: from Bolt 5.0 on, and in 4.4 on request. */
+  /**
+   * Datetimes are encoded in UTC, not local time (Bolt 5.0 and later, or 4.4 with the `utc` patch).
+   */
   readonly utc: boolean;
 }
 
@@ -30,8 +32,8 @@ const NEXT_BYTES_MAX = 128 * 1024;
 const SHORT_TEXT = 24;
 
 /**
- * Writes values into one buffer that grows. `bytes` is a view: it is overwritten after `clear`, so
- * whoever keeps it copies it or calls `take`.
+ * Encodes PackStream into a growable buffer. `bytes` is a view that is overwritten after `clear`;
+ * to keep the data, copy it or call `take`.
  */
 export class Packer {
   readonly #format: PackStreamFormat;
@@ -50,12 +52,12 @@ export class Packer {
     return this.#buffer.subarray(0, this.#at);
   }
 
-  /** Forgets what was written after the first `length` bytes. */
+  /** Truncates the output to `length` bytes. */
   clear(length = 0): void {
     this.#at = length;
   }
 
-  /** Hands the buffer over and starts a new one, about as large as this one had to be. */
+  /** Returns the output and starts a new buffer of about the same size. */
   take(): Buffer {
     const bytes = this.bytes;
     this.#buffer = Buffer.allocUnsafe(Math.min(Math.max(FIRST_BYTES, this.#at), NEXT_BYTES_MAX));
@@ -63,26 +65,26 @@ export class Packer {
     return bytes;
   }
 
-  /** Begins a structure of `fields` values, which the caller packs next. */
+  /** Writes a structure header. The caller then packs its `fields` values. */
   structure(tag: number, fields: number): void {
     this.#room(2);
     this.#buffer[this.#at++] = 0xb0 | fields;
     this.#buffer[this.#at++] = tag;
   }
 
-  /** Begins a list of `size` values, which the caller packs next. */
+  /** Writes a list header. The caller then packs its `size` values. */
   list(size: number): void {
     this.#head(0x90, 0xd4, size);
   }
 
-  /** Two raw bytes, high byte first; at `at` they replace what is there. */
+  /** Appends a raw big-endian 16-bit integer, or overwrites one at offset `at`. */
   uint16(value: number, at?: number): void {
     if (at === undefined) this.#room(2);
     this.#buffer.writeUInt16BE(value, at ?? this.#at);
     if (at === undefined) this.#at += 2;
   }
 
-  /** Bytes that are packed already. */
+  /** Appends bytes that are already encoded. */
   raw(bytes: Uint8Array): void {
     this.#room(bytes.length);
     this.#buffer.set(bytes, this.#at);
@@ -164,8 +166,8 @@ export class Packer {
   }
 
   /**
-   * Each thing once, then the walk over them: the number of a relationship, from 1 and negative where
-   * it is walked against its direction, and of the node it leads to, from 0.
+   * A path is its distinct nodes and relationships, followed by index pairs: a 1-based relationship
+   * index, negative if traversed backwards, and the 0-based index of the next node.
    */
   #path({ nodes, edges }: PathValue): void {
     const nodeAt = new Map<string, number>();
@@ -237,7 +239,7 @@ export class Packer {
     this.#at += this.#buffer.write(text, this.#at, "utf8");
   }
 
-  /** Most keys and values are this: a loop is faster than a call into the runtime. */
+  /** Fast path for short ASCII strings, the common case: a loop is cheaper than a native call. */
   #shortAscii(text: string): boolean {
     this.#room(2 + SHORT_TEXT);
     const start = this.#at;
@@ -260,7 +262,7 @@ export class Packer {
     this.#at += bytes.length;
   }
 
-  /** A small size sits in the marker's low bits, a larger one follows a marker of its own. */
+  /** A size below 16 goes in the marker's low bits. A larger one follows the marker. */
   #head(small: number, marker: number, size: number): void {
     if (size < 16) this.#byte(small | size);
     else this.#sized(marker, size);
@@ -323,7 +325,7 @@ export class Packer {
   }
 }
 
-/** What one buffer may hold; a single record has no business being larger. */
+/** Maximum size of the output buffer, and therefore of a single record. */
 export const PACKED_BYTES_MAX = 536_870_912;
 
 function isNew(seen: Set<string>, id: string): boolean {
@@ -332,7 +334,7 @@ function isNew(seen: Set<string>, id: string): boolean {
   return true;
 }
 
-/** Seconds since 1970-01-01 and nanoseconds of a second; far years need more than 2^53. */
+/** Splits a datetime into epoch seconds and nanoseconds. Distant years need a `bigint`. */
 function secondsAndNanos(days: number, nanoOfDay: number): readonly [Integer, number] {
   const ofDay = Math.floor(nanoOfDay / NANOS_PER_SECOND);
   const seconds = days * SECONDS_PER_DAY + ofDay;

@@ -1,4 +1,4 @@
-/** The structures of PackStream that carry values. */
+/** PackStream structure tags of the value types. */
 export const TAGS = {
   node: 0x4e,
   relationship: 0x52,

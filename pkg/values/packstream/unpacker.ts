@@ -14,15 +14,15 @@ import { atZone, inZone } from "../temporal/zoned.js";
 import type { Value, ValueMap } from "../value.js";
 import { TAGS } from "./tags.js";
 
-/** Lists, maps and structures inside each other. */
+/** Maximum nesting depth of lists, maps and structures. */
 export const UNPACK_DEPTH_MAX = 128;
 
 const malformed = (what: string) => new ValueError("DATA", `malformed PackStream: ${what}`);
 
 /**
- * Reads values from bytes that a stranger sent. Every size is checked against what is there before
- * anything is allocated for it. All methods throw ValueError `DATA`, or `ARGUMENT` for a value that
- * does not exist, such as a latitude of 91.
+ * Decodes PackStream from untrusted input. Every size is checked against the remaining bytes before
+ * anything is allocated. All methods throw ValueError `DATA`, or `ARGUMENT` for an invalid value
+ * such as latitude 91.
  */
 export class Unpacker {
   readonly #bytes: Buffer;
@@ -37,7 +37,7 @@ export class Unpacker {
     return this.#at === this.#bytes.length;
   }
 
-  /** The tag and number of fields of a structure; the caller unpacks these next. */
+  /** Reads a structure header. The caller then unpacks its fields. */
   structure(): { readonly tag: number; readonly fields: number } {
     const marker = this.#byte();
     if (marker >> 4 !== 0xb) throw malformed("a structure was expected");
@@ -104,7 +104,7 @@ export class Unpacker {
     return this.#bytes[this.#skip(1)] as number;
   }
 
-  /** @returns where the next `size` bytes begin */
+  /** Consumes `size` bytes and returns their start offset. */
   #skip(size: number): number {
     const start = this.#at;
     if (size > this.#bytes.length - start) throw malformed("the message ends within a value");
@@ -149,7 +149,7 @@ export class Unpacker {
     const map = new Map<string, Value>();
     for (let at = 0; at < size; at += 1) {
       const key = this.unpack();
-      if (typeof key !== "string") throw malformed("a key is no text");
+      if (typeof key !== "string") throw malformed("a map key is not a string");
       if (map.has(key)) throw malformed(`the key '${key.slice(0, 100)}' comes twice`);
       map.set(key, this.unpack());
     }
@@ -172,7 +172,7 @@ const isWhole = (field: Value | undefined): field is Integer =>
 
 function wholes(fields: readonly Value[], count: number): readonly Integer[] {
   if (fields.length !== count || !fields.every(isWhole))
-    throw malformed(`a structure needs ${count} whole numbers`);
+    throw malformed(`expected ${count} integer fields in a structure`);
   return fields;
 }
 
@@ -222,10 +222,10 @@ function valueFrom(tag: number, fields: readonly Value[]): Value {
   }
 }
 
-/** Days and nanoseconds of a day from seconds since 1970-01-01 and nanoseconds of a second. */
+/** Converts epoch seconds and nanoseconds to epoch days and nanosecond of day. */
 function split([seconds, nanos]: readonly Integer[]): { days: number; nanos: number } {
   if (typeof nanos !== "number" || nanos < 0 || nanos >= NANOS_PER_SECOND)
-    throw new ValueError("ARGUMENT", `${nanos} is no nanosecond of a second`);
+    throw new ValueError("ARGUMENT", `nanosecond ${nanos} is out of range for a second`);
   const perDay = BigInt(SECONDS_PER_DAY);
   const all = BigInt(seconds as Integer);
   const rest = ((all % perDay) + perDay) % perDay;
@@ -237,7 +237,8 @@ function dateTimeOf(tag: number, fields: readonly Value[]): Value {
   const { days, nanos } = split(wholes(fields.slice(0, 2), 2));
   const isUtc = tag === TAGS.dateTime || tag === TAGS.dateTimeWithZone;
   if (tag === TAGS.dateTimeWithZone || tag === TAGS.legacyDateTimeWithZone) {
-    if (typeof zone !== "string" || fields.length !== 3) throw malformed("a time zone is no text");
+    if (typeof zone !== "string" || fields.length !== 3)
+      throw malformed("a time zone is not a string");
     return isUtc ? inZone(days, nanos, zone) : atZone(days, nanos, zone);
   }
   const offset = safe(fields.slice(2), 1)[0] as number;
@@ -251,7 +252,7 @@ function dateTimeOf(tag: number, fields: readonly Value[]): Value {
 function pointOf(fields: readonly Value[], count: number): PointValue {
   const [srid, ...coordinates] = fields;
   if (fields.length !== count || typeof srid !== "number" || !coordinates.every(isNumber))
-    throw malformed("a point needs a whole number and its coordinates");
+    throw malformed("a point needs an integer SRID and numeric coordinates");
   const [x, y, z = null] = coordinates.map((field) => toNumber(field as number));
   return new PointValue(srid, x as number, y as number, z);
 }

@@ -6,13 +6,13 @@ import { type DurationValue, durationOf } from "./duration.js";
 import type { DateTimeValue, Instant } from "./instants.js";
 import { atZone, inZone, utcOf, zoneText } from "./zoned.js";
 
-/** `between` splits into months, days and a clock part; the others count in one unit. */
+/** `between` gives months, days and seconds. The others give a single unit. */
 export type BetweenUnit = "between" | "inMonths" | "inDays" | "inSeconds";
 
 /**
- * The duration from one value to another. What one of them lacks (date, zone), it takes from the
- * other; between a date and a time alone there are only hours.
- * @throws ValueError `TYPE` for other values
+ * The duration between two temporal values. A missing date or zone is taken from the other value,
+ * so a date and a time differ only by the time of day.
+ * @throws ValueError `TYPE` for non-temporal values
  */
 export function durationBetween(unit: BetweenUnit, from: Value, to: Value): DurationValue | null {
   if (from === null || to === null) return null;
@@ -40,7 +40,7 @@ export function durationBetween(unit: BetweenUnit, from: Value, to: Value): Dura
   });
 }
 
-/** Both as datetimes in the zone of the first. */
+/** Converts both values to datetimes in the zone of the first. */
 function align(from: Instant, to: Instant): readonly [DateTimeValue, DateTimeValue] {
   const a = partsOf(from);
   const b = partsOf(to);
@@ -53,7 +53,10 @@ function align(from: Instant, to: Instant): readonly [DateTimeValue, DateTimeVal
 const at = (value: DateTimeValue, days: number) =>
   atZone(days, value.nanoOfDay, zoneText(value), value.offsetSeconds);
 
-/** The last day that is whole: a later date with an earlier clock does not count. */
+/**
+ * The end date, counting only complete days: a later date with an earlier time of day is one day
+ * short.
+ */
 function wholeEnd(start: DateTimeValue, end: DateTimeValue): number {
   if (end.epochDays > start.epochDays && end.nanoOfDay < start.nanoOfDay) return end.epochDays - 1;
   if (end.epochDays < start.epochDays && end.nanoOfDay > start.nanoOfDay) return end.epochDays + 1;

@@ -1,6 +1,9 @@
 import { ValueError } from "../error.js";
 
-/** Days are counted from 1970-01-01 in the proleptic Gregorian calendar; months and weekdays from 1. */
+/**
+ * A date in the proleptic Gregorian calendar. Epoch days count from 1970-01-01; months and weekdays
+ * count from 1.
+ */
 export interface CivilDate {
   readonly year: number;
   readonly month: number;
@@ -70,7 +73,7 @@ export function dayOfWeek(days: number): number {
   return ((((days + 3) % 7) + 7) % 7) + 1;
 }
 
-/** Monday of the first ISO week of a year: the one with its first Thursday. */
+/** The Monday of a year's first ISO week, which is the week that contains its first Thursday. */
 export function weekYearStart(weekYear: number): number {
   const january4 = daysOf(weekYear, 1, 4);
   return january4 - dayOfWeek(january4) + 1;
@@ -86,7 +89,7 @@ export function weeksInYear(weekYear: number): number {
   return (weekYearStart(weekYear + 1) - weekYearStart(weekYear)) / 7;
 }
 
-/** The same day of the month that many months later, or the month's last day if it is shorter. */
+/** Adds months, and clamps the day to the end of a shorter month. */
 export function plusMonths(days: number, months: number): number {
   if (months === 0) return days;
   const { year, month, day } = civilOf(days);

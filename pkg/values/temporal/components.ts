@@ -37,7 +37,7 @@ const ZONED: Readonly<Record<string, (value: TimeValue | DateTimeValue) => Value
   offsetSeconds: ({ offsetSeconds }) => offsetSeconds,
 };
 
-/** Rounded down, which also holds before 1970. */
+/** Epoch components are rounded down, also before 1970. */
 const EPOCH: Readonly<Record<string, (value: DateTimeValue) => Value>> = {
   epochSeconds: (value) => integer(epochMillis(value, 0) / 1000n),
   epochMillis: (value) => integer(epochMillis(value, Math.floor(value.nanoOfSecond / 1_000_000))),
@@ -48,7 +48,10 @@ function epochMillis(value: DateTimeValue, millisOfSecond: number): bigint {
   return (BigInt(value.epochDays) * 86_400n + ofDay) * 1000n + BigInt(millisOfSecond);
 }
 
-/** Totals of a part in its units, and what a larger unit leaves of them. */
+/**
+ * Duration components: totals in one unit (`hours`), and remainders of a larger unit
+ * (`minutesOfHour`).
+ */
 const DURATION: Readonly<Record<string, (value: DurationValue) => bigint | number>> = {
   years: ({ months }) => Math.trunc(months / 12),
   quarters: ({ months }) => Math.trunc(months / 3),
@@ -80,7 +83,9 @@ function find<T>(table: Readonly<Record<string, T>>, name: string): T | undefine
   return Object.hasOwn(table, name) ? table[name] : undefined;
 }
 
-/** `value.name`, such as `date.year`; undefined where the type has no such component. */
+/**
+ * Evaluates `value.name`, such as `date.year`. Returns undefined if the type has no such component.
+ */
 export function temporalComponent(value: Temporal, name: string): Value | undefined {
   if (value.kind === "duration") {
     const size = find(DURATION, name)?.(value);
@@ -101,7 +106,7 @@ export function temporalComponent(value: Temporal, name: string): Value | undefi
   return value.kind === "datetime" ? find(EPOCH, name)?.(value) : undefined;
 }
 
-/** The names that `temporalComponent` knows for a type. */
+/** The component names that `temporalComponent` accepts for a type. */
 export function componentNames(kind: Temporal["kind"]): readonly string[] {
   if (kind === "duration") return Object.keys(DURATION);
   return [

@@ -37,7 +37,10 @@ import {
 import { offsetText } from "./zone.js";
 import { atZone, inZone, normalised, utcOf, zoneText } from "./zoned.js";
 
-/** A date, a clock and a zone, as far as a value has them. The zone is an offset or a name. */
+/**
+ * The date, time of day and zone of a temporal value, each undefined if the type lacks it. The zone
+ * is an offset or a name.
+ */
 export interface Parts {
   readonly days: number | undefined;
   readonly nanos: number | undefined;
@@ -69,9 +72,10 @@ const HAS_CLOCK: ReadonlySet<ValueKind> = new Set([
 const HAS_ZONE: ReadonlySet<ValueKind> = new Set(["time", "datetime"]);
 
 /**
- * What `date(…)`, `time(…)`, `localtime(…)`, `datetime(…)`, `localdatetime(…)` and `duration(…)` make
- * of a text, a map of fields, or another value in time. null gives null, also within the map.
- * @param now the moment of the statement: for a map that names a time zone and nothing else
+ * Implements `date(…)`, `time(…)`, `localtime(…)`, `datetime(…)`, `localdatetime(…)` and
+ * `duration(…)` for a string, a map of fields or another temporal value. Returns null if the
+ * argument or any field is null.
+ * @param now the statement's timestamp, used when the map has only a time zone
  * @throws ValueError
  */
 export function constructTemporal(
@@ -89,7 +93,7 @@ export function constructTemporal(
   if (kind !== "duration" && isInstant(argument)) return convert(kind, argument);
   throw new ValueError(
     "TYPE",
-    `${kind}() takes a text, a map or a time, not ${typeName(argument)}`,
+    `${kind}() takes a string, a map or a temporal value, not ${typeName(argument)}`,
   );
 }
 
@@ -115,7 +119,9 @@ export function parseTemporal(kind: Temporal["kind"], text: string): Temporal {
   }
 }
 
-/** The parts that both have; a date begins at midnight, and what has no zone is taken as UTC. */
+/**
+ * Converts between temporal types. A missing time defaults to midnight, and a missing zone to UTC.
+ */
 function convert(kind: InstantKind, value: Instant): Instant {
   if (value.kind === kind) return value;
   const { days, nanos, zone = "Z" } = partsOf(value);
@@ -143,7 +149,7 @@ export function assemble(kind: InstantKind, days: number, nanos: number, zone: s
   }
 }
 
-/** Which fields a type knows; anything else is a mistake that a default must not hide. */
+/** Rejects unknown fields, so that a default cannot hide a typo. */
 export function checkFields(kind: InstantKind, fields: ValueMap, more: readonly string[]): void {
   const known: string[] = [...more];
   if (HAS_DATE.has(kind)) known.push(...DATE_FIELDS);
@@ -186,7 +192,7 @@ function fromFields(kind: InstantKind, fields: ValueMap, now: DateTimeValue): In
     : value;
 }
 
-/** The same moment in another zone. */
+/** Converts to another zone, keeping the instant. */
 function toZone(value: TimeValue | DateTimeValue, days: number, zone: string): Instant {
   if (value.kind === "datetime") {
     const utc = utcOf(value);
@@ -200,7 +206,7 @@ function toZone(value: TimeValue | DateTimeValue, days: number, zone: string): I
 export function zoneField(fields: ValueMap): string | undefined {
   const zone = fields.get("timezone");
   if (zone === undefined || typeof zone === "string") return zone;
-  throw new ValueError("TYPE", "timezone must be text, such as 'Europe/Stockholm' or '+01:00'");
+  throw new ValueError("TYPE", "timezone must be a string, such as 'Europe/Stockholm' or '+01:00'");
 }
 
 function source(fields: ValueMap, name: string): Instant | undefined {
@@ -228,7 +234,7 @@ function epochSource(fields: ValueMap): DateTimeValue | undefined {
   return datetimeOfEpoch(whole, (millis - whole * 1000) * 1_000_000);
 }
 
-/** A moment in UTC from seconds, and nanoseconds of a second, since 1970-01-01. */
+/** Creates a UTC datetime from seconds and nanoseconds since the Unix epoch. */
 export function datetimeOfEpoch(seconds: number, nanoseconds = 0): DateTimeValue {
   const days = Math.floor(seconds / SECONDS_PER_DAY);
   const rest = (seconds - days * SECONDS_PER_DAY) * NANOS_PER_SECOND + nanoseconds;
@@ -236,7 +242,7 @@ export function datetimeOfEpoch(seconds: number, nanoseconds = 0): DateTimeValue
   return new DateTimeValue(checkDays(at.days), at.nanos, 0);
 }
 
-/** Each unit of a duration: which part it belongs to, and how many of its units it is. */
+/** Maps each duration field to the component it adds to and its multiplier. */
 const DURATION_FIELDS: ReadonlyMap<
   string,
   readonly ["months" | "days" | "seconds" | "nanoseconds", bigint]

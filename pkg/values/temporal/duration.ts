@@ -2,13 +2,13 @@ import { ValueError } from "../error.js";
 import { type Integer, integer } from "../numbers.js";
 import { NANOS_PER_SECOND, SECONDS_PER_DAY } from "./calendar.js";
 
-/** A month in seconds, on average: what a part of a month, and the order of durations, go by. */
+/** The average length of a month, used for fractional months and to order durations. */
 export const SECONDS_PER_MONTH = 2_629_746;
 
 /**
- * Months, days and seconds apart, since none of them has a fixed length in another. `nanoseconds`
- * is 0 to 999,999,999 and added to `seconds`, which are therefore rounded down: -0.4 s is -1 s and
- * 600,000,000 ns.
+ * A duration. Months, days and seconds are separate, because none is a fixed multiple of another.
+ * `nanoseconds` is 0 to 999,999,999, so `seconds` is rounded down: -0.4 s is -1 s plus 600,000,000
+ * ns.
  */
 export class DurationValue {
   constructor(
@@ -58,7 +58,7 @@ function part(size: number | bigint, unit: string): string {
   return Number(size) === 0 ? "" : `${size}${unit}`;
 }
 
-/** Sizes in units of `1 / scale`; any of them may be negative. */
+/** Duration components in units of `1 / scale`. Any may be negative. */
 export interface DurationParts {
   readonly months?: bigint;
   readonly days?: bigint;
@@ -67,9 +67,10 @@ export interface DurationParts {
 }
 
 /**
- * A duration of exact fractions. What is left of a month becomes days and seconds by its average
- * length, what is left of a day becomes seconds; whole days never become months, nor hours days.
- * @throws ValueError `ARITHMETIC` if it does not fit
+ * Builds a duration from exact fractions. A fractional month carries into days and seconds at the
+ * average month length, and a fractional day into seconds. Days never carry into months, nor hours
+ * into days.
+ * @throws ValueError `ARITHMETIC` on overflow
  */
 export function durationOf(parts: DurationParts, scale = 1n): DurationValue {
   const { months = 0n, days = 0n, seconds = 0n, nanoseconds = 0n } = parts;

@@ -14,7 +14,7 @@ import {
   YEAR_MAX,
 } from "./calendar.js";
 
-/** The names under which parts of dates and times are given: `date({year: 2020, month: 2})`. */
+/** The field names of the temporal constructors, as in `date({year: 2020, month: 2})`. */
 export const DATE_FIELDS = [
   "year",
   "quarter",
@@ -34,7 +34,10 @@ export const CLOCK_FIELDS = [
   "nanosecond",
 ] as const;
 
-/** @returns undefined for a field that is not given. @throws ValueError unless it is in the range */
+/**
+ * @returns undefined if the field is absent
+ * @throws ValueError unless it is an integer in the range
+ */
 export function wholeField(
   fields: ValueMap,
   name: string,
@@ -44,13 +47,13 @@ export function wholeField(
   const value: Value | undefined = fields.get(name);
   if (value === undefined) return undefined;
   if (typeof value !== "number" || !Number.isSafeInteger(value))
-    throw new ValueError("TYPE", `${name} must be a whole number`);
+    throw new ValueError("TYPE", `${name} must be an integer`);
   if (value < min || value > max)
     throw new ValueError("ARGUMENT", `${name} must be between ${min} and ${max}, not ${value}`);
   return value;
 }
 
-/** The four ways to name a day of a year; a date is given in one of them. */
+/** The four mutually exclusive ways to specify a day within a year. */
 const WAYS: readonly (readonly [unit: string | null, day: string])[] = [
   ["month", "day"],
   ["week", "dayOfWeek"],
@@ -67,12 +70,12 @@ function checkWay(fields: ValueMap, hasBase: boolean): void {
   const [unit, day] = used[0] ?? [null, ""];
   if (!hasBase && unit !== null && fields.has(day) && !fields.has(unit))
     throw new ValueError("ARGUMENT", `${day} needs ${unit}`);
-  if (!hasBase && !fields.has("year")) throw new ValueError("ARGUMENT", "a date needs year");
+  if (!hasBase && !fields.has("year")) throw new ValueError("ARGUMENT", "a date needs a year");
 }
 
 /**
- * A day from its fields.
- * @param base the day whose fields hold where none are given; without it they begin at the first
+ * Computes epoch days from date fields.
+ * @param base supplies the omitted fields; without it they default to 1
  */
 export function dateFromFields(fields: ValueMap, base?: number): number {
   checkWay(fields, base !== undefined);
@@ -94,7 +97,7 @@ export function quarterStart(days: number): number {
   return daysOf(civilOf(days).year, (quarterOf(days) - 1) * 3 + 1, 1);
 }
 
-/** With a week, the year is the one that the week belongs to. */
+/** If a week is given, `year` is the ISO week-based year. */
 function withYear(days: number, year: number, byWeek: boolean, fromStart: boolean): number {
   if (fromStart) return byWeek ? weekYearStart(year) : daysOf(year, 1, 1);
   if (!byWeek) return plusMonths(days, (year - civilOf(days).year) * 12);
@@ -122,7 +125,7 @@ function withDay(fields: ValueMap, days: number): number {
   return day === undefined ? days : days + day - from;
 }
 
-/** @param base the nanosecond of a day whose fields hold where none are given */
+/** @param base a nanosecond of day that supplies the omitted fields */
 export function clockFromFields(fields: ValueMap, base?: number): number {
   if (base === undefined) checkClock(fields);
   const from = Math.floor((base ?? 0) / NANOS_PER_SECOND);
@@ -142,7 +145,10 @@ function checkClock(fields: ValueMap): void {
   }
 }
 
-/** Each part counts what the next larger one that is given leaves: 123 ms, 456 µs, 789 ns. */
+/**
+ * Each sub-second field covers only the range below the next larger field that is given: 123 ms,
+ * 456 µs, 789 ns.
+ */
 function nanosFromFields(fields: ValueMap): number | undefined {
   const millis = wholeField(fields, "millisecond", 0, 999);
   const micros = wholeField(fields, "microsecond", 0, millis === undefined ? 999_999 : 999);

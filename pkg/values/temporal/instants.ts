@@ -9,15 +9,15 @@ import {
 } from "./calendar.js";
 import { offsetText } from "./zone.js";
 
-/** @throws ValueError `ARGUMENT` unless it is a nanosecond of a day */
+/** @throws ValueError `ARGUMENT` if the value is outside one day */
 function checkNanoOfDay(nanoOfDay: number): number {
   if (nanoOfDay >= 0 && nanoOfDay < NANOS_PER_DAY) return nanoOfDay;
-  throw new ValueError("ARGUMENT", `${nanoOfDay} is no nanosecond of a day`);
+  throw new ValueError("ARGUMENT", `nanosecond ${nanoOfDay} is out of range for a day`);
 }
 
 const two = (number: number) => (number < 10 ? `0${number}` : String(number));
 
-/** Years beyond four digits carry a sign, as ISO 8601 asks. */
+/** Years of more than four digits have a sign, as ISO 8601 requires. */
 function dateText(epochDays: number): string {
   const { year, month, day } = civilOf(epochDays);
   const digits = String(Math.abs(year)).padStart(4, "0");
@@ -75,7 +75,7 @@ export class LocalTimeValue {
 }
 
 export class TimeValue {
-  /** @param nanoOfDay as a clock at that offset shows it */
+  /** @param nanoOfDay the local time at that offset */
   constructor(
     readonly nanoOfDay: number,
     readonly offsetSeconds: number,
@@ -119,11 +119,11 @@ export class LocalDateTimeValue {
 }
 
 /**
- * A wall clock with its offset. The offset is part of the value, also beside a zone's name: rules of
- * zones change and differ between machines, stored values do not.
+ * A local date and time with its UTC offset. The offset is stored even with a named zone, because
+ * zone rules change and differ between machines, but stored values must not.
  */
 export class DateTimeValue {
-  /** @param epochDays and nanoOfDay: as a clock at that offset shows them */
+  /** @param epochDays with `nanoOfDay`, the local date and time at that offset */
   constructor(
     readonly epochDays: number,
     readonly nanoOfDay: number,
@@ -138,12 +138,12 @@ export class DateTimeValue {
     return "datetime";
   }
 
-  /** The wall clock in whole seconds, counted as if it were UTC. */
+  /** The local date and time in epoch seconds, as if it were UTC. */
   get localSeconds(): number {
     return this.epochDays * SECONDS_PER_DAY + Math.floor(this.nanoOfDay / NANOS_PER_SECOND);
   }
 
-  /** Seconds since 1970-01-01T00:00Z; exact for the years that `Date` knows, and far beyond. */
+  /** Seconds since the Unix epoch. Exact well beyond the range of `Date`. */
   get epochSeconds(): number {
     return this.localSeconds - this.offsetSeconds;
   }
@@ -162,5 +162,5 @@ export class DateTimeValue {
   }
 }
 
-/** A point in time, on a calendar, a clock or both. */
+/** Any temporal value other than a duration. */
 export type Instant = DateValue | TimeValue | LocalTimeValue | DateTimeValue | LocalDateTimeValue;

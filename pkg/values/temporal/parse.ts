@@ -21,18 +21,18 @@ import { atZone } from "./zoned.js";
 function wrong(type: string, text: string, example: string): ValueError {
   return new ValueError(
     "DATA",
-    `'${text.slice(0, 100)}' is no ${type}; an example is '${example}'`,
+    `'${text.slice(0, 100)}' is not a valid ${type}; an example is '${example}'`,
   );
 }
 
 /**
- * ISO 8601 dates, with and without hyphens: a year, a month, a day; a week, its day; a day of the
- * year. Years of more than four digits need a sign.
+ * ISO 8601 calendar, week and ordinal dates, with or without hyphens. Years of more than four
+ * digits need a sign.
  */
 const DATE =
   /^([+-]\d{4,9}|\d{4})(?:-?W(\d{2})(?:-?([1-7]))?|-(\d{2})(?:-(\d{2}))?|(\d{2})(\d{2})?|-?(\d{3}))?$/;
 
-/** @returns days since 1970-01-01, or undefined if it is no date */
+/** @returns days since 1970-01-01, or undefined for an invalid date */
 function readDate(text: string): number | undefined {
   const parts = DATE.exec(text);
   if (parts === null) return undefined;
@@ -54,7 +54,7 @@ function readDate(text: string): number | undefined {
 
 const CLOCK = /^(\d{2})(?::?(\d{2})(?::?(\d{2})(?:[.,](\d{1,9}))?)?)?$/;
 
-/** @returns nanoseconds of the day, or undefined if it is no time */
+/** @returns the nanosecond of day, or undefined for an invalid time */
 function readClock(text: string): number | undefined {
   const parts = CLOCK.exec(text);
   if (parts === null) return undefined;
@@ -76,10 +76,10 @@ export function parseLocalTime(text: string): LocalTimeValue {
   return new LocalTimeValue(nanos);
 }
 
-/** Where the offset begins: after the clock, which has neither letters nor signs. */
+/** Splits the time of day, which has no letters or signs, from the offset. */
 const CLOCK_AND_OFFSET = /^([\d:.,]+)(.*)$/s;
 
-/** @param offsetSeconds for a text without an offset */
+/** @param offsetSeconds the default for a string without an offset */
 export function parseTime(text: string, offsetSeconds = 0): TimeValue {
   const [, clock = "", offset = ""] = CLOCK_AND_OFFSET.exec(text) ?? [];
   const nanos = readClock(clock);
@@ -116,7 +116,7 @@ function readDateTime(text: string): DateTimeParts {
   return { days, nanos, offsetSeconds, zone };
 }
 
-/** @param defaultZone for a text with neither offset nor zone: an offset or a name */
+/** @param defaultZone an offset or zone name, for a string that has neither */
 export function parseDateTime(text: string, defaultZone = "Z"): DateTimeValue {
   const { days, nanos, offsetSeconds, zone } = readDateTime(text);
   if (zone === undefined && offsetSeconds !== undefined)
@@ -125,12 +125,12 @@ export function parseDateTime(text: string, defaultZone = "Z"): DateTimeValue {
   if (offsetSeconds !== undefined && value.offsetSeconds !== offsetSeconds)
     throw new ValueError(
       "ARGUMENT",
-      `the offset in '${text}' is not that of the zone at that time`,
+      `the offset in '${text}' does not match the zone at that time`,
     );
   return value;
 }
 
-/** As it was written, whatever this machine knows about the zone. */
+/** Uses the stored offset as it is, regardless of this machine's time zone database. */
 export function parseStoredDateTime(text: string): DateTimeValue {
   const { days, nanos, offsetSeconds, zone } = readDateTime(text);
   if (offsetSeconds === undefined) throw wrong("stored datetime", text, "2015-07-21T21:40Z");
@@ -147,7 +147,7 @@ const DURATION_AS_DATE =
 
 const SCALE = 1_000_000_000n;
 
-/** A decimal text times 10^9; it has at most nine decimals. */
+/** Parses a decimal with at most nine fractional digits, scaled by 10^9. */
 function scaled(text: string | undefined): bigint {
   if (text === undefined) return 0n;
   const [whole = "", fraction = ""] = text.replace(",", ".").split(".");

@@ -11,9 +11,9 @@ import {
 import { atZone, inZone, normalised, utcOf, zoneText } from "./zoned.js";
 
 /**
- * Adds or subtracts a duration: months first (the last day of a shorter month), then days, then the
- * clock part. What the value does not have is left out: a date ignores parts of a day, a time days.
- * @throws ValueError `ARGUMENT` outside the years that dates have
+ * Adds or subtracts a duration: first months (clamped to the end of the month), then days, then
+ * seconds. A date ignores fractions of a day, and a time ignores days.
+ * @throws ValueError `ARGUMENT` if the year is out of range
  */
 export function shift(instant: Instant, by: DurationValue, sign: 1 | -1): Instant {
   const clock = clockOf(by, sign);
@@ -33,18 +33,21 @@ export function shift(instant: Instant, by: DurationValue, sign: 1 | -1): Instan
 
 interface ClockPart {
   readonly days: number;
-  /** Less than a day and a second, in either direction. */
+  /** The magnitude is less than one day plus one second. */
   readonly nanos: number;
 }
 
-/** The seconds of a duration, which a day's change of clocks does not stretch. */
+/**
+ * Splits the seconds of a duration into 24-hour days and nanoseconds, independent of daylight
+ * saving time.
+ */
 function clockOf({ seconds, nanoseconds }: DurationValue, sign: 1 | -1): ClockPart {
   const perDay = BigInt(SECONDS_PER_DAY);
   const rest = Number(BigInt(seconds) % perDay) * NANOS_PER_SECOND + nanoseconds;
   return { days: sign * Number(BigInt(seconds) / perDay), nanos: sign * rest };
 }
 
-/** Months and days move the wall clock, seconds move the moment. */
+/** Months and days shift the local date; seconds shift the instant. */
 function shiftDateTime(from: DateTimeValue, date: number, clock: ClockPart): DateTimeValue {
   const moved = atZone(date, from.nanoOfDay, zoneText(from), from.offsetSeconds);
   if (clock.days === 0 && clock.nanos === 0) return moved;

@@ -30,8 +30,9 @@ const CLOCK_UNITS: Readonly<Record<string, number>> = {
 };
 
 /**
- * What `date.truncate(unit, value, fields)` and its kin answer: the start of the unit that holds the
- * value, with the given fields set. A time zone among them keeps the clock and changes the moment.
+ * Implements `date.truncate(unit, value, fields)` and its equivalents for the other types:
+ * truncates to the unit, then sets the given fields. A `timezone` field keeps the local time and
+ * changes the instant.
  * @throws ValueError
  */
 export function truncateTemporal(
@@ -72,7 +73,7 @@ function truncateParts(kind: Instant["kind"], unit: string, days: number, nanos:
   );
 }
 
-/** A field below the unit is added to what is left of the second, not put in its place. */
+/** A sub-second field below the unit is added to the truncated fraction instead of replacing it. */
 function withCoarser(fields: ValueMap, unit: string, nanos: number): ValueMap {
   if (unit === "millisecond" && (fields.has("microsecond") || fields.has("nanosecond")))
     return new Map([["millisecond", Math.floor(nanos / 1_000_000) % 1000], ...fields]);

@@ -4,7 +4,10 @@ import { SECONDS_PER_DAY } from "./calendar.js";
 const OFFSET_SECONDS_MAX = 18 * 3600;
 const OFFSET = /^([+-])(\d{2}):?(?:(\d{2})(?::?(\d{2}))?)?$/;
 
-/** `Z`, `+01`, `+0100`, `+01:00` or `+01:00:30`, in seconds; undefined if it is none of them. */
+/**
+ * Parses `Z`, `+01`, `+0100`, `+01:00` or `+01:00:30` into seconds. Returns undefined for anything
+ * else.
+ */
 export function parseOffset(text: string): number | undefined {
   if (text === "Z" || text === "z") return 0;
   const parts = OFFSET.exec(text);
@@ -24,7 +27,7 @@ export function offsetText(offsetSeconds: number): string {
   return `${offsetSeconds < 0 ? "-" : "+"}${two(Math.floor(size / 3600))}:${two(Math.floor(size / 60) % 60)}${seconds}`;
 }
 
-/** Offsets of one named zone. Finding one costs microseconds, so those asked for are kept. */
+/** The UTC offsets of one named zone. They are cached, because each lookup costs microseconds. */
 class Zone {
   readonly #format: Intl.DateTimeFormat;
   readonly #known = new Map<number, number>();
@@ -53,14 +56,17 @@ class Zone {
   }
 }
 
-/** From 1973 on, every zone changes its offset at a whole minute. */
+/** From 1973 on, every offset transition falls on a whole minute. */
 const WHOLE_MINUTES = 94_694_400;
 const MOMENTS_KEPT = 4096;
 const ZONES_KEPT = 1024;
 const SECONDS_PER_ERA = 146_097 * SECONDS_PER_DAY;
 const DATE_SECONDS_MAX = 8.64e12;
 
-/** JavaScript dates end in the year 275760; the rules of a zone repeat every 400 years. */
+/**
+ * Shifts a time into the range of `Date`, which ends in the year 275760. Zone rules repeat every
+ * 400 years.
+ */
 function withinDates(epochSeconds: number): number {
   if (Math.abs(epochSeconds) <= DATE_SECONDS_MAX) return epochSeconds;
   const excess = Math.abs(epochSeconds) - DATE_SECONDS_MAX;
@@ -71,7 +77,10 @@ function withinDates(epochSeconds: number): number {
 const zones = new Map<string, Zone>();
 let spellings: ReadonlyMap<string, string> | undefined;
 
-/** The zone's name with the usual capitals. @throws ValueError `ARGUMENT` for an unknown one */
+/**
+ * Returns the zone name in its canonical case.
+ * @throws ValueError `ARGUMENT` for an unknown zone
+ */
 export function zoneName(name: string): string {
   zoneOf(name);
   spellings ??= new Map(
@@ -102,10 +111,10 @@ export function zoneOffsetAt(name: string, epochSeconds: number): number {
 }
 
 /**
- * What a clock on the wall means in a zone. An hour that comes twice in autumn is the first of the
- * two unless `preferred` says otherwise; one that is skipped in spring moves forward by the gap.
- * @param localSeconds the wall clock, counted as if it were UTC
- * @returns the offset, and by how many seconds the wall clock moves
+ * Resolves a local time in a zone. In a daylight saving overlap, the earlier instant wins unless
+ * `preferred` selects the other. In a gap, the time moves forward by the length of the gap.
+ * @param localSeconds the local time in epoch seconds, as if it were UTC
+ * @returns the offset, and the seconds by which the local time moves
  */
 export function resolveLocal(
   name: string,

@@ -3,9 +3,9 @@ import { DateTimeValue } from "./instants.js";
 import { offsetText, parseOffset, resolveLocal, zoneName, zoneOffsetAt } from "./zone.js";
 
 /**
- * A wall clock in a zone.
+ * Creates a datetime from a local date and time in a zone.
  * @param zone an offset or a name
- * @param preferred the offset to take where an hour comes twice
+ * @param preferred the offset to use in a daylight saving overlap
  */
 export function atZone(
   epochDays: number,
@@ -26,7 +26,7 @@ export function atZone(
   return new DateTimeValue(days, nanos, offsetSeconds, name);
 }
 
-/** Days and nanoseconds of a day from nanoseconds that may be before or after it. */
+/** Carries nanoseconds outside one day into the day count. */
 export function normalised(
   epochDays: number,
   nanos: number,
@@ -36,7 +36,7 @@ export function normalised(
   return { days: epochDays + days, nanos: nanos - days * perDay };
 }
 
-/** What a clock in a zone shows at a moment of UTC. `zone` is an offset or a name. */
+/** Converts a UTC instant to a datetime in `zone`, which is an offset or a name. */
 export function inZone(utcDays: number, utcNanoOfDay: number, zone: string): DateTimeValue {
   const fixed = parseOffset(zone);
   const seconds = utcDays * SECONDS_PER_DAY + Math.floor(utcNanoOfDay / NANOS_PER_SECOND);
@@ -46,12 +46,12 @@ export function inZone(utcDays: number, utcNanoOfDay: number, zone: string): Dat
   return new DateTimeValue(days, nanos, offset, name);
 }
 
-/** The moment of UTC that a datetime means, as days and nanoseconds of the day. */
+/** Converts a datetime to UTC, as epoch days and nanosecond of day. */
 export function utcOf({ epochDays, nanoOfDay, offsetSeconds }: DateTimeValue) {
   return normalised(epochDays, nanoOfDay - offsetSeconds * NANOS_PER_SECOND);
 }
 
-/** The zone's name, or the offset as text where there is none. */
+/** The zone's name, or the formatted offset if it has none. */
 export function zoneText({ zone, offsetSeconds }: DateTimeValue): string {
   return zone ?? offsetText(offsetSeconds);
 }
