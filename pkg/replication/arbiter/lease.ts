@@ -9,17 +9,20 @@ import {
 } from "../ports/index.js";
 import { ARBITER_LIMITS } from "./limits.js";
 
-/** What an arbiter keeps of a cluster for good; whether the lease runs follows from clocks. */
+/**
+ * The durable part of a cluster's lease. Whether the lease is still held depends on the arbiter's
+ * clock.
+ */
 export interface StoredLease {
   readonly epoch: Term;
   readonly holder: NodeId;
-  /** Sorted, no doubles, the holder among them. */
+  /** Sorted and deduplicated; includes the holder. */
   readonly inSync: readonly NodeId[];
   readonly ttlMs: number;
   readonly released: boolean;
 }
 
-/** The record before the request, if there is one, and whether its lease runs. */
+/** The current record, if any, and whether its lease is unexpired. */
 export interface LeaseState {
   readonly stored: StoredLease | undefined;
   readonly held: boolean;
@@ -31,7 +34,10 @@ export type LeaseRequest =
   | ({ readonly kind: "in_sync" } & InSyncRequest)
   | ({ readonly kind: "release" } & ReleaseRequest);
 
-/** @returns the record to keep instead, or undefined when the request is refused */
+/**
+ * The lease rules for all arbiters.
+ * @returns the next record, or undefined if the request is refused
+ */
 export function decide(state: LeaseState, request: LeaseRequest): StoredLease | undefined {
   if (request.kind === "acquire") return acquired(state, request);
   const { stored } = state;
@@ -96,7 +102,7 @@ export function checkRequest(request: LeaseRequest): void {
   if (request.kind === "acquire" || request.kind === "renew") {
     const { ttlMs } = request;
     const fits = Number.isSafeInteger(ttlMs) && ttlMs >= 1 && ttlMs <= ARBITER_LIMITS.ttlMsMax;
-    if (!fits) throw bad("ttlMs", `a whole number from 1 to ${ARBITER_LIMITS.ttlMsMax}`);
+    if (!fits) throw bad("ttlMs", `an integer from 1 to ${ARBITER_LIMITS.ttlMsMax}`);
   }
   if (request.kind === "acquire" || request.kind === "in_sync") {
     if (request.inSync.length >= ARBITER_LIMITS.inSyncMax) {

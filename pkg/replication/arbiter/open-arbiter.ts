@@ -5,13 +5,13 @@ import type { EtcdLogin } from "./etcd/etcd-gateway.js";
 import { peerArbiter } from "./peer-arbiter.js";
 import { WitnessArbiter } from "./witness/witness-arbiter.js";
 
-/** Plain data, so that it can cross to another thread. */
+/** Plain data, so that it can be passed to a worker thread. */
 export interface ArbiterSettings {
   readonly kind: "peer" | "witness" | "etcd";
   readonly clusterId: string;
   /** `host:port`: the one witness, or the members of etcd. */
   readonly addresses: readonly string[];
-  /** From which the time for one operation follows: a third of it. */
+  /** The timeout of an operation is a third of this. */
   readonly leaseTtlMs: number;
   /** For etcd with authentication. */
   readonly login?: EtcdLogin | undefined;
@@ -20,17 +20,17 @@ export interface ArbiterSettings {
 }
 
 export interface ArbiterParts {
-  /** The node's own transport; used for a witness, and closed by whoever made it. */
+  /** The node's transport, used to reach a witness. The caller closes it. */
   readonly transport: Transport;
   /** Used for etcd, and closed with the arbiter. */
   readonly http: HttpClient;
   readonly timers: Timers;
 }
 
-/** An operation that has not ended after this share of a TTL would come too late to be of use. */
+/** An operation times out after the lease TTL divided by this; a later result would be useless. */
 const OPERATIONS_A_TTL = 3;
 
-/** Connects lazily; an arbiter that is not there shows in the calls. */
+/** Connects lazily, so an unreachable arbiter only makes later calls fail. */
 export function openArbiter(settings: ArbiterSettings, parts: ArbiterParts): Arbiter {
   const { kind, addresses, leaseTtlMs, clusterId, login, tls } = settings;
   const timeoutMs = Math.max(1, Math.floor(leaseTtlMs / OPERATIONS_A_TTL));

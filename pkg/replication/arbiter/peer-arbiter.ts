@@ -1,6 +1,6 @@
 import { type Arbiter, ArbiterError } from "../ports/index.js";
 
-/** Two nodes by themselves: nobody decides between them, and whoever asks is told so. */
+/** The arbiter of a cluster that has none: every call fails with `NONE`. */
 export function peerArbiter(): Arbiter {
   const none = () =>
     Promise.reject(

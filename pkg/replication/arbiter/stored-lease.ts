@@ -3,7 +3,7 @@ import type { PayloadFields } from "../wire/index.js";
 import type { StoredLease } from "./lease.js";
 import { ARBITER_LIMITS } from "./limits.js";
 
-/** A record as it is kept, on the disk of the witness and in etcd. */
+/** Encodes a record for the witness's disk and for etcd. */
 export function storedJson(stored: StoredLease): JsonObject {
   return {
     epoch: stored.epoch,

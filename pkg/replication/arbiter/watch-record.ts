@@ -5,16 +5,16 @@ import { sameRecord } from "./lease.js";
 export interface RecordSource {
   read(): Promise<LeaseRecord>;
   /**
-   * Resolves when the record may no longer be `known`, early or late; rejects when that cannot be
-   * told now.
+   * Resolves when the record may differ from `known`; wake-ups may be spurious or late. Rejects if
+   * the arbiter cannot be watched now.
    */
   untilChange(known: LeaseRecord, stop: AbortSignal): Promise<void>;
   readonly timers: Timers;
-  /** Between a failure and the next attempt. */
+  /** Delay before retrying after a failure. */
   readonly retryMs: number;
 }
 
-/** Tells of the record as it is, and of every change that is seen, until it is stopped. */
+/** Reports the current lease record, then each observed change, until stopped. */
 export class RecordWatch {
   readonly #source: RecordSource;
   readonly #onChange: (record: LeaseRecord) => void;

@@ -1,29 +1,29 @@
 import type { LogIndex } from "../../base/index.js";
 import type { Clock, Histogram, Metrics } from "../../runtime/index.js";
 
-/** Appends that wait to be sent; of more, the newest count as old as the last one kept. */
+/** Limit on tracked appends. Further appends share the timestamp of the last tracked one. */
 const MARKS_MAX = 1_024;
 const SECONDS = [0.0001, 0.0002, 0.0005, 0.001, 0.002, 0.005, 0.01, 0.05, 0.1, 0.5, 1, 5];
 
-/** How long entries lie in the primary's log before they first leave for a standby. */
+/** Measures the latency from appending an entry on the primary to first sending it to a standby. */
 export class AppendToSent {
   readonly #clock: Clock;
   readonly #seconds: Histogram;
-  /** Ascending, above `#sent`: the log ended at `last` from `atMs` on. */
+  /** Unsent appends in ascending order: the log's last index and the time of the append. */
   readonly #marks: { last: LogIndex; readonly atMs: number }[] = [];
-  /** The last entry that has left, or that nobody was there to be sent. */
+  /** The last entry that was sent, or skipped because there was no standby. */
   #sent = 0;
 
   constructor(parts: { readonly metrics: Metrics; readonly clock: Clock }) {
     this.#clock = parts.clock;
     this.#seconds = parts.metrics.histogram(
       "nornicdb_ha_append_to_sent_seconds",
-      "From the append of entries to the moment that their first batch left for a standby",
+      "Time from appending entries to sending their first batch to a standby",
       SECONDS,
     );
   }
 
-  /** The primary's log ends at `last` now. */
+  /** Records that the primary's log now ends at `last`. */
   appended(last: LogIndex): void {
     const newest = this.#marks.at(-1);
     if (last <= (newest?.last ?? this.#sent)) return;
@@ -31,7 +31,10 @@ export class AppendToSent {
     else this.#marks.push({ last, atMs: this.#clock.monotonicMs() });
   }
 
-  /** No standby is in sync, or this node is no primary: what is in the log up to `last` is not counted. */
+  /**
+   * Excludes entries up to `last` from the histogram. Used on a standby, and while no standby is in
+   * sync.
+   */
   skip(last: LogIndex): void {
     this.#marks.length = 0;
     this.#sent = last;

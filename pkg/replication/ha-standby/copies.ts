@@ -19,25 +19,28 @@ export interface HaCopiesParts extends CopiesParts {
   readonly installing: InstallingFile;
 }
 
-/** What the copies need of the mode they serve; its term is the epoch. */
+/** Callbacks from snapshot transfers into the mode. Its `term` is the epoch. */
 export interface HaCopiesHost extends CopiesHost {
   input(input: HaInput): void;
   isPrimary(): boolean;
   restored(position: Position): void;
   exclusively(body: () => Promise<void>): Promise<void>;
   fail(error: unknown): void;
-  /** @returns true: a copy that the comparison of replicas has asked for is dealt with */
+  /** @returns true if replica verification took the snapshot for a repair */
   takeForced(copy: ArrivedCopy): boolean;
 }
 
-/** Longest that a copy of everything may be on its way, in milliseconds. */
+/** Timeout of a whole snapshot transfer. */
 const FULL_SYNC_MS_MAX = 3_600_000;
 
-/** Copies of the whole state: those that standbys ask this primary for, and the one that comes in. */
+/**
+ * Snapshot transfers for full syncs: sends snapshots as primary, and receives and installs them as
+ * standby.
+ */
 export class HaCopies extends Copies {
   readonly #parts: HaCopiesParts;
   readonly #host: HaCopiesHost;
-  /** The full sync that the core has asked for and not heard of. */
+  /** The full sync in flight, if any. */
   #fetching: { readonly from: NodeId; readonly epoch: Term } | undefined;
 
   private constructor(parts: HaCopiesParts, host: HaCopiesHost, receiver: SnapshotReceiver) {
@@ -53,12 +56,15 @@ export class HaCopies extends Copies {
     return made;
   }
 
-  /** Every copy: what a standby has applied beyond it is what its log must lose. */
+  /**
+   * Every snapshot is forced: whatever a standby has applied beyond it is divergent and must be
+   * replaced.
+   */
   protected override forced() {
     return { term: this.#host.term(), force: true, configAt: () => null };
   }
 
-  /** HB-10: the standby asks for a copy, and hears when the transfer is over. */
+  /** HB-10: requests a snapshot from the primary, which responds when the transfer has ended. */
   async fetch(from: NodeId, epoch: Term, minIndex: LogIndex): Promise<void> {
     const fetching = { from, epoch };
     this.#fetching = fetching;
@@ -72,8 +78,8 @@ export class HaCopies extends Copies {
   }
 
   /**
-   * A standby asks for a copy; answered when the transfer is over.
-   * @throws ReplicationError `NOT_LEADER` | `INVALID` | `OVERLOADED`
+   * Serves a standby's snapshot request, and responds when the transfer has ended.
+   * @throws ReplicationError `NOT_LEADER` | `LAGGING` | `INVALID` | `OVERLOADED`
    */
   async serve(to: NodeId, message: PeerMessage): Promise<PeerMessage> {
     const fields = new PayloadFields(message.payload, "full_sync");
@@ -87,7 +93,7 @@ export class HaCopies extends Copies {
     }
     const sent = await this.transfer(to, this.forced());
     if (sent === undefined) {
-      throw new ReplicationError("OVERLOADED", "a copy is on its way already");
+      throw new ReplicationError("OVERLOADED", "a snapshot transfer is already in progress");
     }
     if (sent.kind === "installed") this.keepFor(to, sent.position.index);
     return { type: MessageType.fullSyncResponse, payload: { outcome: sent.kind } };
@@ -105,13 +111,13 @@ export class HaCopies extends Copies {
     }
     const { index } = offer.position;
     const done = (used: boolean) => this.ended(snapshot, used);
-    // Nobody waits for it, such as one that a process before this one fetched.
+    // Discard a snapshot that nothing waits for, such as one requested before a restart.
     if (!this.#host.takeForced({ index, chunks: () => snapshot.chunks(), done })) void done(false);
   }
 
   /**
-   * HB-11: state, then log, each durable before the next; a crash between the two is finished at
-   * the next start.
+   * HB-11: restores the state machine, then resets the log, each step durable before the next.
+   * Startup completes an install that crashed between the two.
    */
   async install(position: Position): Promise<void> {
     const { stateMachine, installing, log } = this.#parts;
@@ -123,7 +129,8 @@ export class HaCopies extends Copies {
       await this.#host.exclusively(async () => {
         await log.reset(position, position.index);
         this.#host.restored(position);
-        // Before anything else: what the core persists next must know the commit of the new log.
+        // Inside the exclusive section: the core's next persist must carry the new log's commit
+        // index.
         this.#host.input({ kind: "installed", position });
       });
       await installing.clear();

@@ -6,9 +6,9 @@ import { ReplicationError } from "../errors.js";
 const FILE = "failover-pause.json";
 const BYTES_MAX = 1_024;
 const DAY_MS = 86_400_000;
-/** Whoever needs longer means NORNICDB_CLUSTER_HA_AUTO_FAILOVER. */
+/** For a longer pause, set NORNICDB_CLUSTER_HA_AUTO_FAILOVER=false. */
 const PAUSE_MS_MAX = 7 * DAY_MS;
-/** Between the nodes of a pair: only the one that gets it. */
+/** Internal admin command that pauses only the receiving node. The string is sent between nodes. */
 const HERE = "pause failover here";
 
 export interface FailoverPauseParts {
@@ -20,19 +20,19 @@ export interface FailoverPauseParts {
 }
 
 export interface FailoverPauseHost {
-  /** Has the core hold automatic promotion, or go on with it. */
+  /** Pauses or resumes automatic failover in the core. */
   hold(paused: boolean): void;
-  /** Gives the order to every other node of the pair. */
+  /** Sends the admin command to every other node. */
   others(
     order: Order,
   ): Promise<readonly { readonly node: NodeId; readonly answer: JsonValue | ReplicationError }[]>;
 }
 
-/** HB-70: an operator keeps standbys from taking over by themselves until a time, restarts included. */
+/** HB-70: an operator's pause of automatic failover. It has a deadline and survives restarts. */
 export class FailoverPause {
   readonly #parts: FailoverPauseParts;
   readonly #gauge: Gauge;
-  /** Wall clock; 0: not paused. */
+  /** Wall-clock deadline; 0 if not paused. */
   #untilMs: number;
   #host: FailoverPauseHost | undefined;
 
@@ -41,11 +41,13 @@ export class FailoverPause {
     this.#untilMs = untilMs;
     this.#gauge = parts.metrics.gauge(
       "nornicdb_failover_paused",
-      "1 while an operator holds automatic failover",
+      "1 while an operator has paused automatic failover",
     );
   }
 
-  /** A file that cannot be understood pauses nothing: a pause that is missing is seen, and harmless. */
+  /**
+   * An unreadable file counts as no pause: a missing pause is visible to the operator and is safe.
+   */
   static open(parts: FailoverPauseParts): FailoverPause {
     const path = `${parts.directory}/${FILE}`;
     if (!parts.fileSystem.exists(path)) return new FailoverPause(parts, 0);
@@ -55,10 +57,10 @@ export class FailoverPause {
       file.read(bytes, 0);
       const { until_ms } = JSON.parse(Buffer.from(bytes).toString("utf8"));
       if (isSafeCount(until_ms)) return new FailoverPause(parts, until_ms);
-      throw new RangeError("it names no time");
+      throw new RangeError("until_ms is missing or invalid");
     } catch (error) {
       const reason = error instanceof Error ? error.message : String(error);
-      const text = "[failover] A pause of automatic failover cannot be read, and is over";
+      const text = "[failover] The failover pause file is unreadable; automatic failover is on";
       parts.logger.log("warn", "failover_pause_unreadable", text, { file: path, reason });
       return new FailoverPause(parts, 0);
     } finally {
@@ -66,7 +68,7 @@ export class FailoverPause {
     }
   }
 
-  /** Until when, by the wall clock in milliseconds; null: not paused. */
+  /** The wall-clock deadline in milliseconds; null if not paused. */
   get untilMs(): number | null {
     return this.#untilMs === 0 ? null : this.#untilMs;
   }
@@ -76,15 +78,15 @@ export class FailoverPause {
     this.#show();
   }
 
-  /** Called now and then: a pause ends by itself. */
+  /** Called periodically to end an expired pause. */
   tick(): void {
     if (this.#untilMs === 0 || this.#parts.clock.wallMs() < this.#untilMs) return;
     this.#untilMs = 0;
     this.#show();
-    this.#log("failover_resumed", "The pause of automatic failover is over");
+    this.#log("failover_resumed", "The pause of automatic failover has expired");
   }
 
-  /** Work for an order; undefined for an action that is none of these. */
+  /** The handler of an admin command; undefined if the action is not about pausing failover. */
   work(action: string, args: Order["args"]): (() => Promise<JsonValue>) | undefined {
     if (action === HERE) return () => this.#set(toUntilMs(args.until_ms, this.#parts.clock));
     if (action === "pause failover") {
@@ -94,7 +96,10 @@ export class FailoverPause {
     return undefined;
   }
 
-  /** The others first: a node that asks in vain has changed nothing here, and says so. */
+  /**
+   * Applies the pause on the other nodes first, then on this one. The result lists the nodes that
+   * failed.
+   */
   async #everywhere(untilMs: number): Promise<JsonValue> {
     const host = this.#host;
     if (host === undefined) throw new ReplicationError("NO_LEADER", "the node is starting");
@@ -113,7 +118,7 @@ export class FailoverPause {
     if (untilMs === 0) this.#log("failover_resumed", "Automatic failover is on again");
     else {
       const until = new Date(untilMs).toISOString();
-      this.#log("failover_paused", `No standby takes over by itself until ${until}`);
+      this.#log("failover_paused", `Automatic failover is paused until ${until}`);
     }
     return { until: untilMs === 0 ? null : untilMs };
   }
@@ -150,16 +155,16 @@ export class FailoverPause {
 
 function toPauseMs(value: JsonValue | undefined): number {
   if (isSafeCount(value) && value > 0 && value <= PAUSE_MS_MAX) return value;
-  throw new ReplicationError("INVALID", "for_ms: a pause takes from 1 ms to 7 days", {
+  throw new ReplicationError("INVALID", "for_ms: a pause must last from 1 ms to 7 days", {
     field: "for_ms",
-    hint: "for longer set NORNICDB_CLUSTER_HA_AUTO_FAILOVER=false and restart the nodes",
+    hint: "for a longer pause, set NORNICDB_CLUSTER_HA_AUTO_FAILOVER=false and restart the nodes",
   });
 }
 
-/** Another node's clock may be a little ahead. */
+/** Allows one extra day, because the sender's clock may be ahead. */
 function toUntilMs(value: JsonValue | undefined, clock: Clock): number {
   if (isSafeCount(value) && value <= clock.wallMs() + PAUSE_MS_MAX + DAY_MS) return value;
-  throw new ReplicationError("INVALID", "until_ms is no time that a pause may end at", {
+  throw new ReplicationError("INVALID", "until_ms is invalid or too far in the future", {
     field: "until_ms",
     hint: "compare the clocks of the nodes",
   });

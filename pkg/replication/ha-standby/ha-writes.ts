@@ -6,14 +6,17 @@ import type { HaView } from "./core/view.js";
 
 export interface HaWritesParts extends Omit<WritesParts, "leader" | "noLeader"> {
   view(): HaView;
-  /** That node knows more than NornicDB's codes. */
+  /**
+   * Whether the node speaks this implementation's protocol extensions, not just NornicDB's
+   * messages.
+   */
   isOurs(node: NodeId): boolean;
   isConnected(node: NodeId): boolean;
-  /** Adds where the primary is. */
+  /** Adds the primary's address to a `NOT_LEADER` error. */
   located(error: ReplicationError): ReplicationError;
 }
 
-/** HB-21: the ways of a write in a pair, from this node's clients to the primary. */
+/** HB-21: routes client writes to the primary, forwarding them if this node is a standby. */
 export class HaWrites extends Writes {
   readonly #parts: HaWritesParts;
 
@@ -22,7 +25,10 @@ export class HaWrites extends Writes {
     this.#parts = parts;
   }
 
-  /** A primary that knows no forwarded writes never will: the core says at once where it is. */
+  /**
+   * A NornicDB primary does not support forwarding, so let the core refuse at once with
+   * `NOT_LEADER`.
+   */
   override submit(writes: readonly Write[]): void {
     const { view, isOurs, self, append } = this.#parts;
     const { leaderId } = view();
@@ -31,7 +37,10 @@ export class HaWrites extends Writes {
   }
 }
 
-/** Who takes writes now; null: nobody that is known, or a primary that may not until something changes. */
+/**
+ * The node that accepts writes now. Null if none is known, or if the primary is not ready for
+ * writes.
+ */
 function takerOf({ self, view, isOurs, isConnected }: HaWritesParts): NodeId | null {
   const { role, leaderId, refusal } = view();
   if (role === "primary") return refusal?.code === "NO_LEADER" ? null : self;
@@ -39,6 +48,9 @@ function takerOf({ self, view, isOurs, isConnected }: HaWritesParts): NodeId | n
 }
 
 function refusalOf({ view, located }: HaWritesParts): ReplicationError {
-  const { code, reason } = view().refusal ?? { code: "NO_LEADER", reason: "no primary is heard" };
+  const { code, reason } = view().refusal ?? {
+    code: "NO_LEADER",
+    reason: "no contact with a primary",
+  };
   return located(new ReplicationError(code, reason));
 }

@@ -15,9 +15,9 @@ export interface HealthParts {
   readonly state: HaState;
   readonly log: LogStore;
   readonly timing: { readonly tickMs: number };
-  /** For how long this node has lacked something, in milliseconds. */
+  /** Time since this node was last caught up with the primary. */
   readonly lagMs: number;
-  /** Until when an operator holds automatic failover. */
+  /** Deadline of the failover pause; null if not paused. */
   readonly pausedUntilMs: number | null;
   isConnected(id: NodeId): boolean;
   nameOf(id: NodeId): NodeId;
@@ -26,7 +26,7 @@ export interface HealthParts {
 type HaHealth = ModeHealth &
   Pick<Health, "lagEntries" | "stage" | "inSync" | "splitBrainPossible" | "failoverPausedUntilMs">;
 
-/** The pair as this node sees it: only the primary knows what each standby has. */
+/** Cluster health from this node's point of view. Only the primary knows each standby's lag. */
 export function haHealth(parts: HealthParts): HaHealth {
   const { own, peers, core, state, lagMs } = parts;
   const view = core.view(state);
@@ -62,7 +62,7 @@ function rejoinObstacle({ lead, aligned }: HaState, { stage, leaderId }: HaView)
   return isUnaligned ? "comparing its log with the primary's" : null;
 }
 
-/** Who is primary, as far as this node knows. */
+/** The primary, as far as this node knows. */
 export function primaryOf(state: HaState, self: NodeId): NodeId | null {
   return state.lead === null ? (state.follow?.primary ?? null) : self;
 }

@@ -5,7 +5,10 @@ import { ReplicationError } from "../errors.js";
 const FILE = "installing.json";
 const BYTES_MAX = 4_096;
 
-/** Says durably that a copy of another node at that position is being put in place. */
+/**
+ * A durable marker that a snapshot install is in progress, so that startup can complete it after a
+ * crash.
+ */
 export class InstallingFile {
   readonly #fileSystem: FileSystem;
   readonly #directory: string;
@@ -15,7 +18,7 @@ export class InstallingFile {
     this.#directory = directory;
   }
 
-  /** @throws ReplicationError `STORAGE_FAILED` when the file is there and cannot be understood */
+  /** @throws ReplicationError `STORAGE_FAILED` if the file exists but is corrupt */
   read(): Position | null {
     if (!this.#fileSystem.exists(this.#path)) return null;
     const file = this.#fileSystem.open(this.#path, "read");
@@ -26,12 +29,12 @@ export class InstallingFile {
       if (isSafeCount(index) && isSafeCount(term)) {
         return { index: toLogIndex(index), term: toTerm(term) };
       }
-      throw new Error("it names no position");
+      throw new Error("the position is missing or invalid");
     } catch (cause) {
       throw new ReplicationError(
         "STORAGE_FAILED",
         `${this.#path} cannot be read`,
-        { hint: "wipe this node's data directory; it copies everything from the primary" },
+        { hint: "wipe this node's data directory; it then restores a snapshot from the primary" },
         { cause },
       );
     } finally {
@@ -53,7 +56,7 @@ export class InstallingFile {
     await this.#fileSystem.syncDirectory(this.#directory);
   }
 
-  /** It is in place. */
+  /** Removes the marker once the install is complete. */
   async clear(): Promise<void> {
     if (!this.#fileSystem.exists(this.#path)) return;
     this.#fileSystem.remove(this.#path);

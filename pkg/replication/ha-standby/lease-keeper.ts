@@ -7,23 +7,26 @@ import type { ArbiterRequest, HaInput } from "./core/effects.js";
 export interface LeaseKeeperParts {
   readonly arbiter: Arbiter;
   readonly self: NodeId;
-  /** The name under which the arbiter knows a node; undefined: it is not known yet. */
+  /** The node's name in the lease record; undefined if it is not known yet. */
   nameOf(id: NodeId): NodeId | undefined;
-  /** The node that has this name. */
+  /** The core's id of the node with this name. */
   idOf(name: NodeId): NodeId;
   readonly ttlMs: number;
   readonly logger: Logger;
   input(input: HaInput): void;
 }
 
-/** Carries the core's requests to the arbiter; each has one answer, or none because it was lost. */
+/**
+ * Executes the core's arbiter requests and feeds back the results, translating between node ids and
+ * names.
+ */
 export class LeaseKeeper {
   readonly #parts: LeaseKeeperParts;
   readonly #pending = new Set<Promise<void>>();
-  /** Under which name the arbiter's record has a node, whether that one was heard or not. */
+  /** Names seen in the lease record, including those of nodes that this node has not contacted. */
   readonly #recorded = new Map<NodeId, NodeId>();
   #unwatch: (() => void) | undefined;
-  /** Said once for each outage. */
+  /** Ensures that each outage is logged once. */
   #unreachable = false;
 
   constructor(parts: LeaseKeeperParts) {
@@ -53,7 +56,7 @@ export class LeaseKeeper {
     void asked.finally(() => this.#pending.delete(asked));
   }
 
-  /** What is under way ends first: a release, say. */
+  /** Waits for requests in flight, such as a lease release, before closing the arbiter. */
   async close(): Promise<void> {
     this.#unwatch?.();
     await Promise.allSettled([...this.#pending]);

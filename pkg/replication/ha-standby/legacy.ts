@@ -10,21 +10,22 @@ import { PayloadFields, type PayloadRecord, toRecord } from "../wire/index.js";
 import type { EpochTable, HaMessage, WalBatch } from "./messages.js";
 import { HA_WIRE_LIMITS } from "./wire/index.js";
 
-/** The disk of a node that names none. */
+/** Placeholder disk id: NornicDB nodes send none. */
 const NO_DISK = "nornicdb";
 const EMPTY = new Uint8Array(0);
 
 export interface LegacyParts {
   readonly log: LogStore;
-  /** Of this node's data directory. */
+  /** Disk id of this node's data directory. */
   readonly disk: string;
   isPrimary(): boolean;
 }
 
 /**
- * NornicDB nodes, whose messages say neither an epoch nor what entries follow (HB-40): what they
- * leave out is taken from this node's own log, so that the core sees one kind of peer. Such a node
- * never makes this one eligible for a promotion, and cannot fence it: its word could be a repetition.
+ * HB-40: adapter for NornicDB peers, whose messages carry neither an epoch nor the preceding log
+ * position. Both are filled in from the local log, so the core sees one kind of peer. A NornicDB
+ * peer can neither fence this node nor make it promotable, because its messages could be stale
+ * duplicates.
  */
 export class Legacy {
   readonly #parts: LegacyParts;
@@ -35,12 +36,14 @@ export class Legacy {
     this.#parts = parts;
   }
 
-  /** The peer has answered without anything of ours. */
+  /** Whether the peer has responded without the protocol extensions. */
   isLegacy(id: NodeId): boolean {
     return this.#acked.has(id);
   }
 
-  /** The batch without what such a peer would take for commands. */
+  /**
+   * Replaces internal entries with no-ops, because a NornicDB peer would apply them as commands.
+   */
   plain(batch: WalBatch): WalBatch {
     const entries = batch.entries.map((entry) =>
       entry.kind === "command" ? entry : { ...entry, kind: "noop" as const, payload: EMPTY },
@@ -48,7 +51,7 @@ export class Legacy {
     return { ...batch, entries };
   }
 
-  /** Where such a peer stands, as the answer to a position query. */
+  /** Converts a NornicDB peer's heartbeat response into a position response. */
   positionOf(from: NodeId, id: number, answer: PeerMessage): HaMessage {
     const fields = new PayloadFields(answer.payload ?? {}, "answer");
     const { log } = this.#parts;
@@ -60,7 +63,9 @@ export class Legacy {
     return { kind: "position_answer", epoch: NO_POSITION.term, id, disk: NO_DISK, last, primary };
   }
 
-  /** What an answer without `x` says to the message it answers; undefined: nothing of use. */
+  /**
+   * Converts a response without the extension field `x`; undefined if the core has no use for it.
+   */
   answerOf(from: NodeId, asked: HaMessage, answer: PeerMessage): HaMessage | undefined {
     const fields = new PayloadFields(answer.payload ?? {}, "answer");
     const { epoch } = asked;
@@ -95,8 +100,8 @@ export class Legacy {
   }
 
   /**
-   * What a message without `x` says in our words.
-   * @returns a message for the core, or the answer to give at once
+   * Converts a request without the extension field `x`.
+   * @returns a message for the core, or a response to send immediately
    * @throws ReplicationError `INVALID` naming the field
    */
   read(message: PeerMessage, term: Term): HaMessage | PeerMessage {
@@ -109,7 +114,7 @@ export class Legacy {
     return { type: MessageType.promoteResponse, payload: { Ready: this.#parts.isPrimary() } };
   }
 
-  /** What this node has, as the answer to a batch. */
+  /** A WAL batch response with this node's positions. */
   positions(): PeerMessage {
     const { last, durableIndex } = this.#parts.log;
     const payload = { AckedPosition: durableIndex, ReceivedPosition: last.index };
@@ -120,7 +125,7 @@ export class Legacy {
     const fields = new PayloadFields(message.payload ?? {}, "heartbeat");
     const index = fields.index("WALPosition");
     const { log, disk } = this.#parts;
-    // Its log ends before ours, or this node is primary: there is nothing to follow.
+    // Do not follow the peer if its log is shorter, or if this node is primary.
     if (this.#parts.isPrimary() || index < log.last.index) return this.standing(index);
     this.#round += 1;
     const last = index === log.last.index ? log.last : { index, term: epoch };
@@ -138,7 +143,7 @@ export class Legacy {
     };
   }
 
-  /** What this node has, as the answer to a heartbeat. */
+  /** A heartbeat response with this node's position and lag. */
   standing(heard: number, id = "", role = this.#parts.isPrimary() ? "primary" : "standby") {
     const { durableIndex } = this.#parts.log;
     const Lag = Math.max(0, heard - durableIndex);
@@ -146,7 +151,9 @@ export class Legacy {
     return { type: MessageType.heartbeatResponse, payload };
   }
 
-  /** As if its log were ours and went on in this epoch. */
+  /**
+   * Builds an epoch table on the assumption that the peer's log extends the local one in `epoch`.
+   */
   #table(index: LogIndex, epoch: Term): EpochTable {
     const { log } = this.#parts;
     const runs = [...log.outline().terms].slice(-HA_WIRE_LIMITS.runsMax);

@@ -3,9 +3,10 @@ import type { SendEntries } from "../core/sending.js";
 import type { Entry } from "../ports/index.js";
 
 /**
- * What the nodes of a pair tell each other. Plain data; the sender's id travels beside it. Each may
- * be lost, doubled, late or out of order. `epoch` is the sender's newest epoch, which is the term of
- * the log; `disk` is the sender's disk id, made with its data directory.
+ * Messages between a primary and its standbys. They are plain data; the transport supplies the
+ * sender's id. Any message may be lost, duplicated, delayed or reordered. `epoch` is the sender's
+ * newest epoch, which is also its log term. `disk` is the sender's disk id, generated with its data
+ * directory.
  */
 export type HaMessage =
   | HaHeartbeat
@@ -19,7 +20,7 @@ export type HaMessage =
   | Promote
   | PromoteResponse;
 
-/** From where on entries have which epoch, newest part of a log; nothing is said below `base`. */
+/** The first index of each epoch in the newest part of a log, after `base`. */
 export interface EpochTable {
   readonly base: Position;
   readonly runs: readonly { readonly first: LogIndex; readonly term: Term }[];
@@ -27,8 +28,9 @@ export interface EpochTable {
 }
 
 /**
- * Wire: 7, all but `WALPosition` (`last.index`) under `x`. From a primary to each standby, at least
- * once in `heartbeatTicks`. `at` is the primary's tick, sent back: a promise counts from there.
+ * Message type 7; all fields but `WALPosition` (`last.index`) are under `x`. Sent by the primary to
+ * each standby at least every `heartbeatTicks`. `at` is the primary's tick. The standby echoes it,
+ * and its promise counts from that tick.
  */
 export interface HaHeartbeat {
   readonly kind: "heartbeat";
@@ -37,38 +39,42 @@ export interface HaHeartbeat {
   readonly round: number;
   readonly last: Position;
   readonly commit: LogIndex;
-  /** The primary may acknowledge now: its lease or the word of its standbys holds. */
+  /** The primary has write authority, from its lease or from its standbys' promises. */
   readonly authority: boolean;
-  /** This standby, on disk `disk`, is in the recorded set of those that may be promoted. */
+  /** The receiving standby, with disk id `disk`, is in the recorded in-sync set. */
   readonly inSync: boolean;
-  /** The disk that the primary last heard this standby from; null: none yet. */
+  /** The standby's disk id as last seen by the primary; null before its first response. */
   readonly disk: string | null;
-  /** Sent until the standby has said that its log is a prefix of the primary's. */
+  /** Sent until the standby reports that its log is a prefix of the primary's. */
   readonly table: EpochTable | null;
 }
 
-/** Wire: 8, `WALPosition` is `durable`. `epoch` above the heartbeat's: the primary is deposed. */
+/**
+ * Message type 8; `WALPosition` is `durable`. An `epoch` above the heartbeat's deposes the primary.
+ */
 export interface HaHeartbeatResponse {
   readonly kind: "heartbeat_response";
   readonly epoch: Term;
   readonly at: number;
   readonly round: number;
   readonly disk: string;
-  /** The log up to `received` is a prefix of the primary's; false: not known, or not yet. */
+  /** The log up to `received` is known to be a prefix of the primary's. */
   readonly aligned: boolean;
   readonly received: LogIndex;
   readonly durable: LogIndex;
   readonly applied: LogIndex;
   /**
-   * "I seek no promotion within one lease from now." Only that lets a primary go on without its
-   * arbiter.
+   * The standby promises not to become primary for one lease TTL. Only these promises let a primary
+   * accept writes while its arbiter is unreachable.
    */
   readonly promise: boolean;
-  /** Its disk has no room for writes: it should not be primary. */
+  /** The standby is out of disk space, so it is a poor switchover target. */
   readonly full?: true;
 }
 
-/** Wire: 5; `entries[i].index === prev.index + 1 + i`. The epoch and `prev` travel under `x`. */
+/**
+ * Message type 5; `entries[i].index === prev.index + 1 + i`. The epoch and `prev` are under `x`.
+ */
 export interface WalBatch {
   readonly kind: "wal_batch";
   readonly epoch: Term;
@@ -83,8 +89,9 @@ export function toWalBatch(effect: SendEntries, entries: readonly Entry[]): WalB
 }
 
 /**
- * Wire: 6, `ReceivedPosition` and `AckedPosition`. Always true positions, also when nothing was
- * taken. `gapAt`: the batch began after that index and did not fit; entries behind it are needed.
+ * Message type 6, with `ReceivedPosition` and `AckedPosition`. Carries the standby's actual
+ * positions even if the batch was rejected. `gapAt` is the `prev.index` of a batch that would have
+ * left a gap in the log.
  */
 export interface WalAck {
   readonly kind: "wal_ack";
@@ -96,14 +103,17 @@ export interface WalAck {
   readonly gapAt: LogIndex | null;
 }
 
-/** Wire: new. Asks a node where it is; changes nothing there. `id` comes back. */
+/**
+ * An extension of NornicDB's protocol. Requests a node's log position without side effects. The
+ * response echoes `id`.
+ */
 export interface PositionQuery {
   readonly kind: "position_query";
   readonly epoch: Term;
   readonly id: number;
 }
 
-/** Wire: new. */
+/** The response to a `PositionQuery`. */
 export interface PositionAnswer {
   readonly kind: "position_answer";
   readonly epoch: Term;
@@ -111,13 +121,16 @@ export interface PositionAnswer {
   readonly disk: string;
   /** The last durable entry. */
   readonly last: Position;
-  /** It is primary, or heard one within a failover timeout. */
+  /**
+   * The sender itself if it is primary, or the primary it has heard from within one failover
+   * timeout.
+   */
   readonly primary: NodeId | null;
 }
 
 /**
- * Wire: 9. "From now on obey no epoch below `epoch`." `candidate` means to lead that epoch or a
- * later one. Not above the receiver's epoch: refused.
+ * Message type 9. Makes the receiver reject all epochs below `epoch`, because `candidate` intends
+ * to lead that epoch or a later one. Refused unless `epoch` is above the receiver's.
  */
 export interface Fence {
   readonly kind: "fence";
@@ -126,7 +139,10 @@ export interface Fence {
   readonly reason: string;
 }
 
-/** Wire: 10. Leaves only after the epoch is durable. `epoch` above the request's: refused. */
+/**
+ * Message type 10, sent only after the epoch is durable. An `epoch` above the request's means
+ * refusal.
+ */
 export interface FenceResponse {
   readonly kind: "fence_response";
   readonly epoch: Term;
@@ -136,7 +152,10 @@ export interface FenceResponse {
   readonly last: Position;
 }
 
-/** Wire: 11. A primary that has stopped asks this standby to take over at `last`. */
+/**
+ * Message type 11. In a switchover, the primary has stepped down at `last` and asks this standby to
+ * take over.
+ */
 export interface Promote {
   readonly kind: "promote";
   readonly epoch: Term;
@@ -144,7 +163,7 @@ export interface Promote {
   readonly reason: string;
 }
 
-/** Wire: 12. */
+/** Message type 12, the response to `Promote`. */
 export interface PromoteResponse {
   readonly kind: "promote_response";
   readonly epoch: Term;

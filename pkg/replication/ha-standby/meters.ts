@@ -19,7 +19,7 @@ export interface HaMetersParts {
 type Cause = NonNullable<HaState["lead"]>["cause"];
 const CAUSES: readonly Cause[] = ["founding", "restart", "order", "automatic"];
 
-/** What is counted of a pair beyond what every mode counts. */
+/** Metrics specific to hot standby: failovers, in-sync standbys and replication lag. */
 export class HaMeters {
   readonly #parts: HaMetersParts;
   readonly #failovers: Counter;
@@ -31,7 +31,7 @@ export class HaMeters {
   #wasPrimary: boolean | undefined;
   readonly #told = new Set<NodeId>();
   #lag = 0;
-  /** When this standby last had all that its primary had told of. */
+  /** When this standby was last caught up with the primary. */
   #evenMs: number;
 
   constructor(parts: HaMetersParts) {
@@ -44,7 +44,7 @@ export class HaMeters {
       "Times that this node became primary since it started",
       ["reason"],
     );
-    // A counter that first shows at 1 has not grown, for whoever asks by how much it did.
+    // Initialize to 0: Prometheus sees no increase in a counter that first appears at 1.
     for (const reason of CAUSES) this.#failovers.add(0, { reason });
     this.#inSync = metrics.gauge(
       "nornicdb_standbys_in_sync",
@@ -57,17 +57,17 @@ export class HaMeters {
     );
     this.#lagSeconds = metrics.gauge(
       "nornicdb_standby_lag_seconds",
-      "For how long a standby has lacked something of the primary's log",
+      "Time since a standby last had the primary's whole log",
       ["peer"],
     );
     this.#lagBytes = metrics.gauge(
       "nornicdb_replication_lag_bytes",
-      "Those entries' bytes, by the mean size of what the log holds",
+      "Bytes of log that a standby has not acknowledged, estimated from the mean entry size",
       ["peer"],
     );
   }
 
-  /** After every step. */
+  /** Called after every step of the core. */
   follow(lead: HaState["lead"], lagEntries: number): void {
     const { last } = this.#parts.log;
     if (lead === null || lead.inSync.length === 0) this.#appendToSent.skip(last.index);
@@ -80,17 +80,20 @@ export class HaMeters {
     this.#wasPrimary = lead !== null;
   }
 
-  /** Sends a batch, and counts how long its entries had waited. */
+  /** Sends a batch and records its append-to-send latency. */
   sending({ prev, entries }: WalBatch, send: () => void): void {
     this.#appendToSent.sending(prev.index + entries.length, send);
   }
 
-  /** For how long this node has lacked something, in milliseconds. */
+  /** Time since this node was last caught up with the primary. */
   lagMs(): number {
     return this.#lag === 0 ? 0 : this.#parts.clock.monotonicMs() - this.#evenMs;
   }
 
-  /** Now and then. Of standbys that are another's now nothing is told. */
+  /**
+   * Refreshes the per-standby gauges periodically, and removes them when this node is no longer
+   * primary.
+   */
   measure(state: HaState): void {
     const { core, log, nameOf, timing } = this.#parts;
     const { standbys } = core.view(state);

@@ -13,23 +13,23 @@ import type { SalvageFiles } from "./salvage/salvage-files.js";
 import type { StateCopies } from "./salvage/state-copies.js";
 
 type SharedKind = "persist" | "apply" | "answer" | "hold" | "settle" | "refuse" | "note";
-/** The effects that the shared driver does not know. */
+/** The effects that the mode executes itself, rather than the shared driver. */
 export type HaOwnEffect = Exclude<HaEffect, { readonly kind: SharedKind }>;
 
 export interface HaModeParts {
   readonly core: HaCore;
   readonly own: PeerAddress;
-  /** The name that this node proves to others; `own.id` where they call it by that. */
+  /** This node's authenticated name. Equal to `own.id` if peers are configured by name. */
   readonly nodeId: NodeId;
   readonly peers: readonly PeerAddress[];
-  /** False: the one peer is known by its address alone. */
+  /** False if the single peer is configured by address only. */
   readonly named: boolean;
   /** A peer may be a NornicDB node. */
   readonly open: boolean;
-  /** Of this data directory; a wiped one has another. */
+  /** Disk id of the data directory. A wiped directory gets a new one. */
   readonly disk: string;
   readonly log: LogStore;
-  /** Of the state machine; missing: it has none. */
+  /** The state machine's format level, if it has one. */
   readonly level?: LevelInForce | undefined;
   readonly transport: Transport;
   readonly arbiter: Arbiter;
@@ -47,23 +47,23 @@ export interface HaModeParts {
   readonly timing: HaTiming;
 }
 
-/** All in milliseconds. */
+/** Timeouts and intervals of the mode, in milliseconds. */
 export interface HaTiming {
   /** One tick of the core. */
   readonly tickMs: number;
-  /** A loop that stood still for longer has lost its authority until it is confirmed again. */
+  /** A longer event loop stall invalidates write authority until it is renewed. */
   readonly stallMs: number;
-  /** Longest wait for a peer's answer. */
+  /** Timeout of one call to a peer. */
   readonly callTimeoutMs: number;
-  /** Between two looks at whether the process of a silent peer is gone. */
+  /** Interval between probes that check whether a silent peer's process is down. */
   readonly probeMs: number;
   readonly leaseTtlMs: number;
-  /** How long entries may gather before they leave that nobody waits for; 0: not at all. */
+  /** Batching delay for entries that no write waits on; 0 disables batching. */
   readonly gatherMs: number;
-  /** Longest that a write looks for a primary before it is refused. */
+  /** How long a write waits for a primary before it is refused. */
   readonly patienceMs: number;
-  /** Longest wait for a write or a read of another node. */
+  /** Timeout of a write or read that is forwarded to another node. */
   readonly retryMs: number;
-  /** Longest wait for a successor at shutdown. */
+  /** Timeout of the switchover at shutdown. */
   readonly handOverMs: number;
 }

@@ -28,12 +28,17 @@ import { SALVAGE_READ_BYTES } from "./salvage/salvage-files.js";
 import { SalvageOrders } from "./salvage-orders.js";
 import { WalStreamer } from "./wal-streamer.js";
 
-/** Entries kept for a standby that is away; further behind, it copies everything (FC-048). */
+/**
+ * Entries retained for a disconnected standby. A standby further behind needs a snapshot (FC-048).
+ */
 const RETAINED_ENTRIES_MAX = 250_000;
-/** Longest wait for a node that is asked where it serves, in milliseconds. */
+/** Timeout for asking a node for its client addresses. */
 const FRONT_ENDS_CALL_MS = 1_000;
 
-/** A primary with its standbys bound to a node: ticks, peers, arbiter, copies, salvage, orders. */
+/**
+ * Drives the hot standby core: connects it to timers, peers, the arbiter, snapshots, salvage files
+ * and admin commands.
+ */
 export class HaMode
   extends PeerMode<HaState, HaInput>
   implements Mode<HaState, HaInput, HaOwnEffect>
@@ -123,7 +128,7 @@ export class HaMode
     });
   }
 
-  /** A comparison of replicas takes as long as it takes to read them. */
+  /** The timeout of an admin command. Verification reads whole replicas, so it gets much longer. */
   #orderMs(action: string): number {
     const { retryMs, callTimeoutMs } = this.#parts.timing;
     if (action === "verify" || action === "reseed") return 2 * VERIFY_LIMITS.answerMsMax;
@@ -139,7 +144,7 @@ export class HaMode
     });
   }
 
-  /** Gives an order to every other node. */
+  /** Sends an admin command to every other node. */
   #others(order: Order) {
     return Promise.all(
       this.#parts.peers.map(async ({ id }) => ({
@@ -163,11 +168,11 @@ export class HaMode
     });
   }
 
-  /** What another node asks that the core has no part in. */
+  /** Handles the peer requests that bypass the core. */
   async #answer(from: NodeId, message: PeerMessage): Promise<PeerMessage> {
     switch (message.type) {
       case MessageType.installSnapshot:
-        // Missing while the node starts.
+        // Undefined during startup.
         if (this.#copies !== undefined) return this.#copies.handle(from, message);
         break;
       case MessageType.fullSync:
@@ -180,7 +185,10 @@ export class HaMode
       case MessageType.order:
         return this.orders.answer(message);
     }
-    throw new ReplicationError("INVALID", `a pair knows no message of type ${message.type}`);
+    throw new ReplicationError(
+      "INVALID",
+      `mode ha_standby does not support message type ${message.type}`,
+    );
   }
 
   #openLease(): LeaseKeeper {
@@ -206,7 +214,7 @@ export class HaMode
     });
   }
 
-  /** HB-2: what was written alone, before there was a pair, is this node's own. */
+  /** HB-2: a log written in standalone mode counts as this node's own epoch. */
   recovered(applied: Position): HaInput {
     const { log, own } = this.#parts;
     const { base, last, hardState } = log;
@@ -268,7 +276,7 @@ export class HaMode
     }
   }
 
-  /** HB-30: durable before the core hears of it, and only then anything is cut. */
+  /** HB-30: writes the salvage file. The core truncates the log only after the file is durable. */
   async #setAside(effect: Extract<HaOwnEffect, { kind: "salvage" }>): Promise<void> {
     const { own, log, salvage, states, failovers, logger } = this.#parts;
     const { id, from, upTo, epoch, primary, state } = effect;
@@ -360,7 +368,7 @@ export class HaMode
     return Math.min(upTo, kept, this.#copies?.neededAfter() ?? upTo) as LogIndex;
   }
 
-  /** A primary that was told to stop hands over; resolves when it has, or its heir takes too long. */
+  /** On shutdown, resolves when the primary's switchover has completed or timed out. */
   async leaving(): Promise<void> {
     this.#writes.close();
     await this.waitForSuccessor(() => (this.bound().state().lead?.switchover ?? null) !== null);
@@ -426,7 +434,10 @@ export class HaMode
   }
 }
 
-/** HB-12: the primary's content is the right one, and a standby that differs is put right. */
+/**
+ * HB-12: replica verification treats the primary as the only voter, so a standby that differs is
+ * repaired.
+ */
 export function comparedMembers(
   self: NodeId,
   peers: readonly { readonly id: NodeId }[],

@@ -17,7 +17,9 @@ type Told = Extract<HaEffect, { kind: "note" | "refuse" }>;
 const isTold = (effect: HaEffect): effect is Told =>
   effect.kind === "note" || effect.kind === "refuse";
 
-/** People know the nodes by their names, also where the core knows them by addresses. */
+/**
+ * Translates the core's node ids, which may be addresses, into the node names shown to operators.
+ */
 export class Names {
   readonly #parts: NamesParts;
   #seen: { readonly view: CoreView; readonly leader: NodeId; readonly named: CoreView } | undefined;
@@ -26,7 +28,7 @@ export class Names {
     this.#parts = parts;
   }
 
-  /** Whom people mean by that name; undefined: no node of the pair. */
+  /** The id of the node with this name; undefined if it is not a member. */
   idOf(name: NodeId): NodeId | undefined {
     const { own, peers, of } = this.#parts;
     return [own, ...peers].find(({ id }) => id === name || of().nameOf(id) === name)?.id;
@@ -41,7 +43,7 @@ export class Names {
     return this.#seen.named;
   }
 
-  /** Notes and refusals under the names of the nodes. */
+  /** Replaces node ids with names in the log messages and errors of a step. */
   told(step: HaStep<HaState>): HaStep<HaState> {
     if (this.#parts.named || !step.effects.some(isTold)) return step;
     const effects = step.effects.map((effect) => {
@@ -55,12 +57,12 @@ export class Names {
 
   #inText(text: string): string {
     const { own, peers, of } = this.#parts;
-    // The longer first: one address may begin like another.
+    // Longest first: one address may be a prefix of another.
     const ids = [own, ...peers].map(({ id }) => id).sort((a, b) => b.length - a.length);
     return ids.reduce((said, id) => said.replaceAll(id, of().nameOf(id)), text);
   }
 
-  /** What is told by node, under the names of the nodes. */
+  /** Re-keys a per-node result from node ids to node names. */
   byName(told: JsonValue): JsonValue {
     if (this.#parts.named) return told;
     const entries = Object.entries(told as { readonly [id: string]: JsonValue });
@@ -69,7 +71,7 @@ export class Names {
     );
   }
 
-  /** HB-21: who is refused here is told where to go. */
+  /** HB-21: adds the primary's name and address to a `NOT_LEADER` error. */
   toLeader(error: ReplicationError): ReplicationError {
     const primary = this.#parts.primary();
     const address = primary === null ? undefined : this.#parts.of().addressOf(primary);

@@ -4,7 +4,7 @@ import type { HaNote } from "./core/effects.js";
 interface NoteText {
   readonly level: LogLevel;
   readonly text: string;
-  /** It tells what became of the roles or of writes: it is in the node's history for good. */
+  /** The event affects roles or writes, so it is also recorded in the failover history. */
   readonly kept?: true;
 }
 
@@ -24,11 +24,13 @@ const TEXTS: Readonly<Record<HaNote | "node_failed", NoteText>> = {
   claim_failed: warn("[failover] Not promoted"),
   fenced: kept(warn("[failover] This node is fenced: it takes no writes")),
   lease_lost: kept(warn("[failover] The lease is lost")),
-  authority_lost: warn("[failover] Nothing is acknowledged until lease or standbys confirm it"),
+  authority_lost: warn(
+    "[failover] Writes are paused until the lease or the standbys' promises are renewed",
+  ),
   authority_back: info("[failover] Writes are acknowledged again"),
   standby_in_sync: kept(info("[replication] A standby is in sync")),
   standby_out_of_sync: kept(
-    warn("[replication] A standby is not in sync; it is not promoted by itself"),
+    warn("[replication] A standby is not in sync; it is excluded from automatic failover"),
   ),
   standby_wiped: kept(error("[replication] A standby lost its disk")),
   degraded: kept(error("[replication] Writes are acknowledged without a standby")),
@@ -42,10 +44,12 @@ const TEXTS: Readonly<Record<HaNote | "node_failed", NoteText>> = {
   tail_dropped: kept(info("[replication] Log entries that the primary lacks were removed")),
   full_sync_needed: info("[replication] Full sync needed"),
   full_sync_done: kept(info("[replication] Full sync done")),
-  copy_ignored: info("[replication] A copy of the state was not needed"),
+  copy_ignored: info("[replication] A received snapshot was not needed"),
   message_refused: warn("[replication] A message was refused"),
   log_lost: kept(
-    error("[replication] This node lost entries it had acknowledged; it copies everything"),
+    error(
+      "[replication] This node lost acknowledged entries; it needs a snapshot from the primary",
+    ),
   ),
   split_brain_possible: kept(error("[failover] There may be two primaries")),
   writes_refused: warn("[replication] Refusing writes"),
@@ -54,5 +58,5 @@ const TEXTS: Readonly<Record<HaNote | "node_failed", NoteText>> = {
   node_failed: kept(error("[replication] The node has failed")),
 };
 
-/** How each note of the core reads in the log, and whether it is kept. */
+/** The log level and message of each core event, and whether the failover history records it. */
 export const NOTES: Readonly<Record<string, NoteText>> = TEXTS;

@@ -24,29 +24,29 @@ import type { PeerAddress } from "./peers.js";
 import { SalvageFiles } from "./salvage/salvage-files.js";
 import { StateCopies } from "./salvage/state-copies.js";
 
-/** What an operator sets; times in milliseconds. */
+/** Operator settings; durations are in milliseconds. */
 export interface HaSettings {
-  /** This node as the others of the pair call it, and where they reach it. */
+  /** This node's id and address as its peers know them. */
   readonly own: PeerAddress;
   readonly peers: readonly PeerAddress[];
-  /** False: the nodes know each other by address alone, and `id` is made of that. */
+  /** False if nodes are configured by address only; `id` is then derived from the address. */
   readonly named: boolean;
-  /** The transport serves NornicDB nodes, too. */
+  /** The transport also accepts NornicDB nodes. */
   readonly open?: boolean | undefined;
   readonly startsAsPrimary: boolean;
   readonly arbiter: "peer" | "witness" | "etcd";
   readonly policy: "consistency" | "availability";
   readonly syncMode: SyncMode;
-  /** `sync` without a standby goes on alone after this long; null: it refuses. */
+  /** In `sync` mode, accept writes without a standby after this long. Null: keep refusing them. */
   readonly fallbackMs: number | null;
   readonly autoFailover: boolean;
   readonly heartbeatMs: number;
   readonly failoverTimeoutMs: number;
   readonly leaseTtlMs: number;
   readonly batchEntriesMax: number;
-  /** Entries that nobody waits for leave for a standby within this long. */
+  /** Longest batching delay for entries that no write waits on. */
   readonly batchTimeoutMs: number;
-  /** Longest that a write of unknown fate is waited for. */
+  /** How long a write with an unknown outcome is retried. */
   readonly retryMs: number;
   readonly verifyIntervalMs: number;
   readonly verifySampleRatio?: number | undefined;
@@ -56,15 +56,15 @@ export interface OpenHaStandbyParts {
   /** The node's name in the cluster. */
   readonly nodeId: NodeId;
   readonly clusterId: string;
-  /** Of this data directory; a wiped one has another. */
+  /** Disk id of the data directory. A wiped directory gets a new one. */
   readonly diskId: string;
   readonly settings: HaSettings;
-  /** For salvage files, what the comparison finds, and copies that arrive. */
+  /** Holds salvage files, verification reports and incoming snapshots. */
   readonly directory: string;
   readonly log: LogStore;
   readonly stateMachine: StateMachine;
   readonly level?: LevelInForce | undefined;
-  /** For salvage replay; missing: commands are replayed as they are. */
+  /** Rewrites version guards during salvage replay. Without it, commands are replayed unchanged. */
   readonly guards?: VersionGuards | undefined;
   readonly transport: Transport;
   readonly arbiter: Arbiter;
@@ -77,9 +77,9 @@ export interface OpenHaStandbyParts {
 }
 
 /**
- * Makes the mode of a node on its disk, after finishing what a crash interrupted. It owns the
- * transport and the arbiter from then on.
- * @throws ReplicationError `STORAGE_FAILED` when a file of this mode cannot be understood
+ * Opens the hot standby mode, first completing a snapshot install that a crash interrupted. The
+ * mode takes ownership of the transport and the arbiter.
+ * @throws ReplicationError `STORAGE_FAILED` if one of the mode's files is corrupt
  */
 export async function openHaStandby(parts: OpenHaStandbyParts): Promise<HaMode> {
   const { settings, log, stateMachine, fileSystem, clock, timers, logger, directory } = parts;
@@ -146,7 +146,10 @@ function newCore({ settings, diskId }: OpenHaStandbyParts, timing: HaTiming) {
   });
 }
 
-/** HB-11: the copy is in the state machine, and the log has not begun anew there yet. */
+/**
+ * HB-11: completes an install that crashed after restoring the state machine but before resetting
+ * the log.
+ */
 async function finishInstall(
   installing: InstallingFile,
   stateMachine: StateMachine,
@@ -162,9 +165,9 @@ async function finishInstall(
 
 const TICK_MS_MAX = 50;
 const TICKS_A_HEARTBEAT = 5;
-/** Silent heartbeats after which a node is not in contact. */
+/** Missed heartbeats after which a node is out of contact. */
 const CONTACT_HEARTBEATS = 3;
-/** Clocks of two nodes are taken to drift apart by less than this share of a lease. */
+/** Clock drift between two nodes is assumed to stay below the lease TTL divided by this. */
 const DRIFT_SHARE = 6;
 const FENCE_MS_MAX = 500;
 const DAMPING_MS = 60_000;
@@ -179,7 +182,7 @@ function toTiming(settings: HaSettings): HaTiming {
     callTimeoutMs: Math.max(1_000, failoverTimeoutMs),
     probeMs: Math.max(tickMs, Math.floor(heartbeatMs / 4)),
     leaseTtlMs,
-    // Timers are late; the other half of what is allowed is for that.
+    // Use half of the allowed delay, leaving the rest for late timers.
     gatherMs: settings.syncMode === "async" ? Math.floor(settings.batchTimeoutMs / 2) : 0,
     patienceMs: Math.min(handOverMs, retryMs / 2),
     retryMs,

@@ -14,27 +14,27 @@ import type { HaEffect, HaInput } from "./core/effects.js";
 
 export interface HaOrdersParts {
   readonly self: NodeId;
-  /** Names of the pair, by what people call them. */
+  /** The id of the member with this name. */
   idOf(name: NodeId): NodeId | undefined;
-  /** What people call a node of the pair. */
+  /** The name of a member, as shown to operators. */
   nameOf(id: NodeId): NodeId;
   primary(): NodeId | null;
   term(): Term;
-  /** Into the core. */
+  /** Submits a request to the core. */
   ask(question: Question<HaInput>, owner: (answer: Done | Refusal) => void): void;
   call(to: NodeId, message: PeerMessage, action: string): Promise<PeerMessage>;
-  /** Work that goes through no single input; undefined for an action that is none. */
+  /** The handler of a command that is not a single core input; undefined for other actions. */
   work(action: string, args: Args): (() => Promise<JsonValue>) | undefined;
 }
 
 type Args = Order["args"];
 type Done = Extract<HaEffect, { kind: "done" | "read_ready" }>;
 
-/** Orders that the primary carries out, whichever node they were given to. */
+/** Admin commands that are forwarded to the primary from any node. */
 const OF_PRIMARY: ReadonlySet<string> = new Set(["switch over", "describe", "verify", "reseed"]);
 const FLAGS = ["force", "others_stopped"] as const;
 
-/** What operators ask of a node, and what nodes ask of each other beside the stream. */
+/** Dispatches admin commands, both from operators and from other nodes. */
 export class HaOrders {
   readonly #parts: HaOrdersParts;
 
@@ -55,14 +55,14 @@ export class HaOrders {
     }
   }
 
-  /** Has that node carry the order out; resolves with its answer, whatever it is. */
+  /** Runs the command on `node`. Resolves with its result or its error. */
   at(node: NodeId, order: Order): Promise<Outcome> {
     const { self, nameOf, call } = this.#parts;
     if (node === self) return new Promise((settle) => this.#carryOut(order, settle));
     return orderAt(nameOf(node), order, (message) => call(node, message, order.action));
   }
 
-  /** An order that another node sent here. */
+  /** Handles a command sent by another node. */
   answer(message: PeerMessage): Promise<PeerMessage> {
     return answerOrder(message, (order) => this.at(this.#parts.self, order));
   }
@@ -110,7 +110,7 @@ export class HaOrders {
       return { kind: "switchover", target };
     }
     if (action === "read index") return { kind: "read" };
-    throw new ReplicationError("CONFLICT", `mode ha_standby has no "${action}"`);
+    throw new ReplicationError("CONFLICT", `mode ha_standby does not support "${action}"`);
   }
 
   /** @throws ReplicationError `NOT_FOUND` */
@@ -118,7 +118,8 @@ export class HaOrders {
     const name = typeof value === "string" ? parseNodeId(value) : undefined;
     const id = name === undefined ? undefined : this.#parts.idOf(name);
     if (id !== undefined) return id;
-    const said = typeof value === "string" ? `"${value}" is no node of this pair` : "not a name";
+    const said =
+      typeof value === "string" ? `"${value}" is not a node of this pair` : "must be a node name";
     throw new ReplicationError("NOT_FOUND", `${field}: ${said}`, {
       field,
       hint: "name a standby: nornicctl member list",

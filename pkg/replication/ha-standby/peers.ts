@@ -26,18 +26,18 @@ export interface PeerAddress {
 export interface HaPeersParts extends LegacyParts {
   readonly transport: Transport;
   readonly own: PeerAddress;
-  /** The name that this node proves to others. */
+  /** This node's authenticated name. */
   readonly nodeId: NodeId;
   readonly peers: readonly PeerAddress[];
   /**
-   * False: the one peer is known by its address alone, and so are all nodes in what they say of
-   * each other; whoever proves to be of this cluster is that peer.
+   * False if the single peer is configured by address only. Node ids in messages are then addresses
+   * too, and any node that authenticates for this cluster is taken to be that peer.
    */
   readonly named: boolean;
-  /** A peer may be a NornicDB node, which must not be sent what it does not know. */
+  /** A peer may be a NornicDB node, which must not be sent protocol extensions. */
   readonly open: boolean;
   readonly clock: Clock;
-  /** Longest wait for the answer to one message, in milliseconds. */
+  /** Timeout of one call. */
   readonly callTimeoutMs: number;
   role(): string;
   term(): Term;
@@ -45,7 +45,7 @@ export interface HaPeersParts extends LegacyParts {
   onUnreachable(peer: NodeId): void;
   /** The peer's host refused the connection. */
   onGone(peer: NodeId): void;
-  /** Messages that are not a pair's own. */
+  /** Handles requests outside the hot standby protocol. */
   onRequest(from: NodeId, message: PeerMessage): Promise<PeerMessage>;
 }
 
@@ -59,8 +59,9 @@ const ANSWER_TO: Readonly<Partial<Record<HaMessage["kind"], HaMessage["kind"]>>>
 const ANSWERS: ReadonlySet<string> = new Set(Object.values(ANSWER_TO));
 
 /**
- * The messages of a pair over the transport's calls: a question is a call, and what the core says to
- * it is the answer to the oldest open question of that kind, or a call of its own when none is open.
+ * Maps the core's one-way messages onto the transport's request/response calls. A request becomes a
+ * call. A response completes the oldest pending call of its kind, or becomes a new call if none is
+ * pending.
  */
 export class HaPeers {
   readonly #parts: HaPeersParts;
@@ -68,13 +69,13 @@ export class HaPeers {
   readonly #open: OpenQuestions;
   readonly #legacy: Legacy;
   readonly #unanswered = new Unanswered();
-  /** Peers that have shown that they speak our codes, too. */
+  /** Peers known to support the protocol extensions. */
   readonly #ours = new Set<NodeId>();
   readonly #heardLast = new Map<NodeId, number>();
   readonly #probing = new Set<NodeId>();
   /** When each peer last sent a request. */
   readonly #aliveMs = new Map<NodeId, number>();
-  /** The name that the peer has in the cluster, where it is known by its address alone. */
+  /** The peer's node name, if it is configured by address only. */
   #nameOfPeer: NodeId | undefined;
   #closed = false;
 
@@ -96,20 +97,20 @@ export class HaPeers {
     return this.#parts.peers.find((peer) => peer.id === id)?.address;
   }
 
-  /** The name by which people know that node. */
+  /** The node's name as shown to operators; falls back to its id. */
   nameOf(id: NodeId): NodeId {
     const { named, own, nodeId } = this.#parts;
     if (named) return id;
     return id === own.id ? nodeId : (this.#nameOfPeer ?? id);
   }
 
-  /** Undefined: the name is not known yet. */
+  /** Like `nameOf`, but undefined while the name is unknown. */
   knownNameOf(id: NodeId): NodeId | undefined {
     const { named, own } = this.#parts;
     return named || id === own.id ? this.nameOf(id) : this.#nameOfPeer;
   }
 
-  /** Whom people mean by that name: this node, or a peer. */
+  /** The core's id of the node with this name. */
   idOf(name: NodeId): NodeId {
     const { named, own, nodeId, peers } = this.#parts;
     if (named) return name;
@@ -134,20 +135,20 @@ export class HaPeers {
     const isAnswer = ANSWERS.has(body.kind);
     if (isAnswer && this.#open.answer(to, body.kind, message, lastEntry(body))) return;
     const connection = this.#connections.get(to);
-    // Such a peer takes no answer that it has not asked for.
+    // A NornicDB peer does not accept unsolicited responses.
     if (connection === undefined || (isAnswer && this.#legacy.isLegacy(to))) return;
     const settled = body.kind === "wal_batch" ? this.#unanswered.sent(to, body.entries) : undefined;
     void this.#ask(to, connection, message, body, settled);
   }
 
-  /** HB-51: false while as many entries as are allowed are under way to that peer. */
+  /** HB-51: flow control. False while the bytes in flight to the peer are at their limit. */
   hasRoom(to: NodeId): boolean {
     return this.#unanswered.hasRoom(to);
   }
 
   /**
-   * Asks those who are not connected, so that it is known soon when their process is gone, and those
-   * who have not shown yet whether they are one of ours.
+   * Probes disconnected peers, to detect a dead process early, and peers whose protocol is still
+   * unknown.
    */
   probe(): void {
     for (const [id, connection] of this.#connections) {
@@ -158,12 +159,15 @@ export class HaPeers {
     }
   }
 
-  /** The peer is known to speak our codes, too. */
+  /** Whether the peer is known to support the protocol extensions. */
   isOurs(id: NodeId): boolean {
     return !this.#parts.open || this.#ours.has(id);
   }
 
-  /** @param query - to be put in the words that the peer understands */
+  /**
+   * Detects the peer's protocol.
+   * @param query - a position query to deliver in that protocol
+   */
   async #hello(to: NodeId, connection: PeerConnection, query?: PositionQuery): Promise<void> {
     const { log, callTimeoutMs } = this.#parts;
     const message = helloMessage(this.#sender(to), log.last.index);
@@ -184,12 +188,12 @@ export class HaPeers {
     }
   }
 
-  /** Drops questions that nobody waits for any more; called now and then. */
+  /** Called periodically to expire pending requests whose caller has timed out. */
   sweep(): void {
     this.#open.sweep();
   }
 
-  /** Open questions end; the transport is closed by its owner. */
+  /** Ends all pending requests. The transport is closed by its owner. */
   close(): void {
     this.#closed = true;
     this.#open.close();
@@ -242,14 +246,17 @@ export class HaPeers {
     else this.#parts.onUnreachable(peer);
   }
 
-  /** Who is known by address alone says its name. */
+  /**
+   * The sender name that messages from `to` must carry. For a peer configured by address, learns
+   * its name and returns null.
+   */
   #provenOf(to: NodeId, name: NodeId | undefined): NodeId | null {
     if (this.#parts.named) return to;
     if (name !== undefined) this.#nameOfPeer = name;
     return null;
   }
 
-  /** The configured name of who speaks; undefined: nobody of this pair. */
+  /** The configured id of the sender; undefined if it is not a peer. */
   #idOf(from: NodeId): NodeId | undefined {
     const { named, peers } = this.#parts;
     if (named) return peers.find(({ id }) => id === from)?.id;
@@ -293,7 +300,10 @@ export class HaPeers {
     return { type, payload: { ...(payload as object), x: { hello: true } } as never };
   }
 
-  /** A peer without correlation ids must get the answer of its code, whatever happens here. */
+  /**
+   * A NornicDB peer has no correlation ids, so every request needs a response of the matching type,
+   * even after a failure.
+   */
   #standing(message: PeerMessage): PeerMessage {
     if (message.type === MessageType.walBatch) return this.#legacy.positions();
     return this.#named(this.#legacy.standing(0));
@@ -306,13 +316,16 @@ export class HaPeers {
   }
 }
 
-/** Last entry that a batch brings, or that its answer covers; 0 for any other message. */
+/** The last index that a batch carries or that an acknowledgement covers; 0 for other messages. */
 function lastEntry(body: HaMessage): number {
   if (body.kind === "wal_batch") return body.prev.index + body.entries.length;
   return body.kind === "wal_ack" ? body.received : 0;
 }
 
-/** HB-5: a link that waits before it dials again repeats its last error, which may be outdated. */
+/**
+ * HB-5: a connection in dial backoff repeats its last error, which may be stale, so check when the
+ * dial failed.
+ */
 function isRefusedSince(sinceMs: number, error: unknown): boolean {
   if (!(error instanceof TransportError) || error.code !== "DISCONNECTED") return false;
   const cause = error.cause as { readonly code?: unknown } | undefined;

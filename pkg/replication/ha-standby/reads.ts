@@ -13,25 +13,28 @@ import type { ReadLevel } from "../replicator.js";
 
 export interface HaReadsParts {
   readonly self: NodeId;
-  /** All other nodes of the pair. */
+  /** All other nodes. */
   readonly peers: readonly { readonly id: NodeId }[];
   readonly timers: Timers;
-  /** Longest that a node may take to apply what a read at ALL must see there. */
+  /** How long a node may take to apply the read index of a read at ALL. */
   readonly hereMs: number;
   nameOf(id: NodeId): NodeId;
   primary(): NodeId | null;
   position(): Position;
-  /** Into this node's core, which answers with the index that the read must see. */
+  /** Requests a read index from the local core. */
   ask(owner: (answer: { readonly index: LogIndex } | Refusal) => void): void;
-  /** Has that node carry out an order. */
+  /** Runs an admin command on `node`. */
   order(node: NodeId, order: Order): Promise<JsonValue | ReplicationError>;
-  /** Why strong reads are refused here; undefined: they are not. */
+  /** The error for strong reads while this replica is quarantined; otherwise undefined. */
   quarantine(): ReplicationError | undefined;
 }
 
-/** What a node is asked for a read at ALL: a confirmed read of its own, once its state has it. */
+/**
+ * Internal command for a read at ALL: the receiver gets a read index and responds once it has
+ * applied it.
+ */
 export const READ_HERE = "read here";
-/** Reads at ALL of other nodes that wait here. */
+/** Limit on reads at ALL from other nodes that wait for this node to apply. */
 const HERE_MAX = 1_000;
 
 type Outcome = Position | ReplicationError;
@@ -41,7 +44,7 @@ interface WaitingHere {
   readonly done: (isApplied: boolean) => void;
 }
 
-/** HB-20, HB-22: what a read at each level must have seen. */
+/** HB-20, HB-22: determines the log position that a read at each consistency level must see. */
 export class HaReads {
   readonly #parts: HaReadsParts;
   readonly #waiting = new Set<WaitingHere>();
@@ -62,7 +65,9 @@ export class HaReads {
     else this.#confirm(settle);
   }
 
-  /** A confirmed read for another node's read at ALL, answered once it is applied here. */
+  /**
+   * Serves another node's read at ALL: gets a read index, and resolves once it is applied locally.
+   */
   async here(): Promise<JsonValue> {
     const outcome = this.#parts.quarantine() ?? (await this.#confirmed());
     if (outcome instanceof ReplicationError) throw outcome;
@@ -71,7 +76,7 @@ export class HaReads {
     return { index, term };
   }
 
-  /** Something may have been applied. */
+  /** Wakes the reads whose index has been applied. Called after every step. */
   release(): void {
     if (this.#waiting.size === 0) return;
     const { index } = this.#parts.position();
@@ -109,7 +114,7 @@ export class HaReads {
     );
   }
 
-  /** @returns false when it takes too long */
+  /** @returns false on timeout, or if too many reads are waiting */
   #applied(index: LogIndex): Promise<boolean> {
     const { position, timers, hereMs } = this.#parts;
     if (position().index >= index) return Promise.resolve(true);

@@ -10,20 +10,20 @@ import type { SalvagedEntry, SalvageFiles, SalvageSummary } from "./salvage/salv
 export interface SalvageOrdersParts {
   readonly files: SalvageFiles;
   readonly guards?: VersionGuards | undefined;
-  /** Who takes writes now; null: nobody is known to. */
+  /** The current primary; null if none is known. */
   primary(): NodeId | null;
-  /** Has the primary take these writes; rejects when no answer came. */
+  /** Submits the writes to the primary. Rejects if there is no response. */
   offer(writes: readonly ForwardedWrite[]): Promise<readonly Answer[]>;
 }
 
-/** Writes on one page of `show`. */
+/** Maximum writes per page of `salvage show`. */
 const SHOWN_MAX = 1_000;
 /** A page ends after the write that reaches this size. */
 const SHOWN_BYTES_MAX = 4 * 1024 * 1024;
 
 type Args = Order["args"];
 
-/** What operators do with the tails that were cut off this node's log. */
+/** The `salvage` admin commands: list, show, replay and discard divergent log tails. */
 export class SalvageOrders {
   readonly #parts: SalvageOrdersParts;
   readonly #replaying = new Set<string>();
@@ -32,7 +32,7 @@ export class SalvageOrders {
     this.#parts = parts;
   }
 
-  /** @returns undefined for an action that is none of these */
+  /** @returns the command's handler; undefined if the action is not a salvage command */
   work(action: string, args: Args): (() => Promise<JsonValue>) | undefined {
     const id = String(args.id ?? "");
     switch (action) {
@@ -52,7 +52,7 @@ export class SalvageOrders {
     }
   }
 
-  /** One page of the writes; `after` of the answer asks for the next. */
+  /** One page of a file's writes. The result's `after` is the cursor for the next page. */
   #show(id: string, args: Args): JsonValue {
     const { files } = this.#parts;
     const after = integer(args, "after", 0, Number.MAX_SAFE_INTEGER) ?? 0;
@@ -76,11 +76,15 @@ export class SalvageOrders {
     };
   }
 
-  /** HB-31: each write under its own request id, so that what is there already stays as it is. */
+  /**
+   * HB-31: replays each write under its original request id, so a repeated replay is idempotent.
+   */
   async #replay(id: string): Promise<JsonValue> {
     const { files, primary, guards } = this.#parts;
     if (primary() === null) {
-      throw new ReplicationError("NO_LEADER", "no node takes writes now", { retryAfterMs: 1_000 });
+      throw new ReplicationError("NO_LEADER", "no primary accepts writes now", {
+        retryAfterMs: 1_000,
+      });
     }
     if (this.#replaying.has(id)) {
       throw new ReplicationError("CONFLICT", `${id} is being replayed`, {
@@ -107,7 +111,7 @@ export class SalvageOrders {
     } catch (error) {
       throw again(error instanceof Error ? error.message : String(error));
     }
-    if (answers.length < payloads.length) throw again("an answer is missing");
+    if (answers.length < payloads.length) throw again("a response is missing");
     for (const answer of answers) {
       if ("refused" in answer && PASSING.has(answer.refused.code)) {
         throw again(answer.refused.message);
@@ -128,7 +132,7 @@ function integer(args: Args, field: string, min: number, max: number): number | 
   });
 }
 
-/** Refusals that say nothing about the write itself. */
+/** Transient errors: they do not depend on the write, so the replay can be retried. */
 const PASSING: ReadonlySet<string> = new Set([
   "NOT_LEADER",
   "NO_LEADER",
@@ -141,8 +145,8 @@ const PASSING: ReadonlySet<string> = new Set([
 ]);
 
 function again(reason: string): ReplicationError {
-  return new ReplicationError("COMMIT_UNKNOWN", `not all writes were offered: ${reason}`, {
-    hint: "replay the file again: what has taken effect stays as it is",
+  return new ReplicationError("COMMIT_UNKNOWN", `not all writes were replayed: ${reason}`, {
+    hint: "replay the file again: writes that were applied are not repeated",
   });
 }
 

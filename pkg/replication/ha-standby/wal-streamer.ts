@@ -11,10 +11,10 @@ import { toWalBatch, type WalBatch } from "./messages.js";
 export interface WalStreamerDeps extends EntriesReceiver<WalBatch> {
   readonly log: LogStore;
   readonly timers: Timers;
-  /** How long entries may gather that nobody waits for, in milliseconds; 0: not at all. */
+  /** Batching delay for entries that no write waits on; 0 disables batching. */
   readonly gatherMs: number;
   state(): HaState;
-  /** What was sent, said from inside a step, and later. */
+  /** Report a send to the core: `sent` during a step, `sentLater` from outside one. */
   sent(input: HaInput): void;
   sentLater(input: HaInput): void;
 }
@@ -48,7 +48,7 @@ export class WalStreamer {
     this.#gathering.set(effect.to, { effect, stop });
   }
 
-  /** Somebody may wait for a standby's word from now on. */
+  /** Flushes the delayed batches if one of these writes waits for a standby's acknowledgement. */
   hurry(writes: readonly Pick<Write, "durability">[]): void {
     if (this.#gathering.size === 0 || !writes.some(asksStandby)) return;
     for (const to of [...this.#gathering.keys()]) this.#leave(to);
@@ -68,7 +68,10 @@ export class WalStreamer {
     return !waiting.some(({ wants }) => wants?.some((want) => want !== null && want !== "local"));
   }
 
-  /** With all that is there by now, unless the stream went on from somewhere else meanwhile. */
+  /**
+   * Sends a delayed batch, extended to the current end of the log, unless the stream's position has
+   * changed.
+   */
   #leave(to: NodeId): void {
     const gathered = this.#gathering.get(to);
     if (gathered === undefined) return;
@@ -81,7 +84,7 @@ export class WalStreamer {
     const next = lead.peers.get(to)?.progress.next;
     if (next === undefined) return;
     if (next !== effect.from) {
-      // The core keeps the stream paused until it gets an answer, so report that nothing was sent.
+      // The core keeps the stream paused until it gets a result, so report that nothing was sent.
       const before = (next - 1) as LogIndex;
       sentLater({ kind: "sent", to, term: effect.term, upTo: before, bytes: 0, compacted: false });
       return;
@@ -95,7 +98,7 @@ export class WalStreamer {
   }
 }
 
-/** What was cut off meanwhile is not sent. */
+/** No batch is sent if its entries have been truncated in the meantime. */
 function toBatch(effect: SendEntries, entries: readonly Entry[]): WalBatch | undefined {
   return entries.length === 0 ? undefined : toWalBatch(effect, entries);
 }

@@ -27,14 +27,14 @@ import { EtcdError, EtcdGateway, type EtcdGatewayParts, type EtcdValue } from ".
 
 export interface EtcdArbiterParts extends Omit<EtcdGatewayParts, "timeoutMs"> {
   readonly clusterId: string;
-  /** Longest time for one operation, over all members that are tried. */
+  /** Timeout of one operation, including its retries on other etcd members. */
   readonly timeoutMs: number;
-  /** Pause of a watch after a failure. */
+  /** Delay before a failed watch is restarted. */
   readonly retryMs: number;
   readonly timers: Timers;
 }
 
-/** What was read in one moment. */
+/** A consistent read of both keys at one revision. */
 interface Seen extends LeaseState {
   readonly record: EtcdValue | undefined;
   readonly holder: EtcdValue | undefined;
@@ -42,16 +42,19 @@ interface Seen extends LeaseState {
 }
 
 const NOT_THERE = "0";
-/** One member that hangs leaves time for another. */
+/**
+ * Each request gets this fraction of the operation's timeout, so a hung member leaves time to try
+ * another.
+ */
 const REQUESTS_AN_OPERATION = 2;
-/** A connection that was kept open may be found dead at its next use. */
+/** Retry even with one member: a keep-alive connection may turn out to be dead. */
 const TRIES_MIN = 2;
-/** A watch is begun anew after this: a member that hangs sends nothing, also no end. */
+/** Restart a watch after this long: a hung member neither sends events nor closes the stream. */
 const WATCH_MS = 10_000;
 
 /**
- * The lease in etcd: a record that stays, and beside it a key that lives as long as an etcd lease
- * that is kept alive. Every change is a transaction that takes place only on what was seen.
+ * An arbiter backed by etcd. It uses two keys: a persistent lease record, and a holder key attached
+ * to an etcd lease. Every change is a compare-and-swap transaction on the revisions that were read.
  */
 export class EtcdArbiter implements Arbiter {
   readonly #parts: EtcdArbiterParts;
@@ -120,11 +123,11 @@ export class EtcdArbiter implements Arbiter {
         const answer = await this.#attempt(request);
         if (answer !== undefined) return answer;
       }
-      throw new ArbiterError("UNREACHABLE", "etcd: others keep changing the record");
+      throw new ArbiterError("UNREACHABLE", "etcd: too many concurrent changes of the record");
     });
   }
 
-  /** @returns undefined when the record changed meanwhile */
+  /** @returns undefined if the record was changed concurrently */
   async #attempt(request: LeaseRequest): Promise<LeaseAnswer | undefined> {
     const seen = await this.#see();
     const next = decide(seen, request);
@@ -150,7 +153,10 @@ export class EtcdArbiter implements Arbiter {
     return { record, holder, stored, held: holder !== undefined, revision: reading.revision };
   }
 
-  /** A lease of etcd cannot become longer; one that is too short is replaced instead. */
+  /**
+   * Renews by keep-alive. Returns false if the etcd lease must be replaced, because its TTL cannot
+   * be extended.
+   */
   async #keptAlive({ stored, holder }: Seen, next: StoredLease): Promise<boolean> {
     if (holder === undefined || !sameStored(stored, next)) return false;
     return (await this.#gateway.keepAlive(holder.lease)) >= seconds(next.ttlMs);
@@ -188,8 +194,8 @@ export class EtcdArbiter implements Arbiter {
   }
 
   /**
-   * Every operation may be begun again: it starts by looking at what is there. One that is late
-   * may still take effect, as one whose answer was lost.
+   * Runs an operation with failover between etcd members. Retrying is safe, because each operation
+   * starts by reading the record. An operation that times out may still take effect.
    */
   #tryMembers<T>(run: () => Promise<T>): Promise<T> {
     const { timers, timeoutMs } = this.#parts;
@@ -197,7 +203,7 @@ export class EtcdArbiter implements Arbiter {
       const over = { late: false };
       const cancel = timers.after(timeoutMs, () => {
         over.late = true;
-        reject(new ArbiterError("UNREACHABLE", `etcd: not done within ${timeoutMs / 1_000} s`));
+        reject(new ArbiterError("UNREACHABLE", `etcd: timed out after ${timeoutMs / 1_000} s`));
       });
       this.#begin(run, over).then(resolve, reject).finally(cancel);
     });
@@ -217,7 +223,7 @@ export class EtcdArbiter implements Arbiter {
     }
   }
 
-  /** Resolves when something happened after that revision. */
+  /** Resolves when a key changes after `revision`, or after `WATCH_MS`. */
   async #next(revision: string, stop: AbortSignal): Promise<void> {
     const over = new AbortController();
     const range = { from: `${this.#folder}/`, to: `${this.#folder}0`, revision };
@@ -248,6 +254,6 @@ function parseStored(text: string): StoredLease {
     return toStored(new PayloadFields(JSON.parse(text) as PeerPayload, "record"));
   } catch (cause) {
     const reason = cause instanceof Error ? cause.message : String(cause);
-    throw new ArbiterError("INVALID", `etcd: the record is damaged (${reason})`, { cause });
+    throw new ArbiterError("INVALID", `etcd: the lease record is corrupt (${reason})`, { cause });
   }
 }

@@ -11,17 +11,17 @@ export interface EtcdGatewayParts {
   readonly http: HttpClient;
   /** `host:port` of the client port of each member. */
   readonly addresses: readonly string[];
-  /** With it members are asked over https. */
+  /** Enables HTTPS. */
   readonly tls?: TlsOptions | undefined;
   readonly login?: EtcdLogin | undefined;
-  /** Longest wait for one answer. */
+  /** Timeout of one request. */
   readonly timeoutMs: number;
 }
 
 export interface EtcdValue {
   readonly value: string;
   readonly modRevision: string;
-  /** `0`: kept for good. */
+  /** The etcd lease id; `0` if the key has no lease. */
   readonly lease: string;
 }
 
@@ -30,7 +30,7 @@ export interface EtcdReading {
   readonly revision: string;
 }
 
-/** Keys from `from` up to but without `to`, after `revision`. */
+/** The key range `[from, to)`, watched after `revision`. */
 export interface EtcdRange {
   readonly from: string;
   readonly to: string;
@@ -44,19 +44,27 @@ export interface EtcdPut {
 }
 
 export interface EtcdChange {
-  /** Nothing happens unless all of these are as they were; `0`: not there. */
+  /**
+   * The transaction's conditions: each key must still have this revision. `0` means that the key is
+   * absent.
+   */
   readonly unchanged: readonly { readonly key: string; readonly modRevision: string }[];
   readonly puts: readonly EtcdPut[];
   readonly deletes: readonly string[];
 }
 
-/** Numbers of gRPC that say what went wrong. */
+/** gRPC status codes. */
 const GRPC = { invalid: 3, notFound: 5, denied: 7, exhausted: 8, unauthenticated: 16 } as const;
 const NO_LOGIN =
   /authentication failed|user name is empty|authentication is not enabled|CommonName/;
-/** Also after any change of users or roles: a signed token names the revision of both. */
+/**
+ * Errors for a stale token. A signed token embeds the auth revision, so any change of users or
+ * roles invalidates it.
+ */
 const FOREIGN_TOKEN = /auth token|auth: revision|auth store is old/;
-/** `exhausted` is also what one member says that is behind; the others may be well. */
+/**
+ * A lagging member also returns `RESOURCE_EXHAUSTED`, with this text. Other members may be healthy.
+ */
 const BUSY = /too many requests/;
 const REASON_CHARACTERS_MAX = 300;
 
@@ -65,20 +73,20 @@ const NO_GATEWAY =
   "(listen-client-http-urls where that is set), and etcd's configuration file needs " +
   "enable-grpc-gateway: true before version 3.5";
 
-/** What etcd says, and which setting mends it. */
+/** etcd error messages, each with the configuration change that fixes it. */
 const REMEDIES: readonly (readonly [RegExp, string])[] = [
   [
     /CommonName of client/,
-    "with a login etcd takes no client certificate that has a CommonName: give the nodes " +
+    "with a login, etcd rejects client certificates that have a CommonName: give the nodes" +
       "certificates with names in subjectAltName only",
   ],
   [
     /authentication is not enabled/,
-    "this etcd knows no logins: remove NORNICDB_CLUSTER_HA_ARBITER_AUTH",
+    "this etcd has authentication disabled: remove NORNICDB_CLUSTER_HA_ARBITER_AUTH",
   ],
   [
     /user name is empty/,
-    "this etcd asks for a login: set NORNICDB_CLUSTER_HA_ARBITER_AUTH to user:password",
+    "this etcd requires a login: set NORNICDB_CLUSTER_HA_ARBITER_AUTH to user:password",
   ],
   [/authentication failed/, "check NORNICDB_CLUSTER_HA_ARBITER_AUTH"],
 ];
@@ -87,7 +95,7 @@ interface Answer {
   readonly [key: string]: unknown;
 }
 
-/** The parts of etcd's API that a lease takes, over the JSON gateway of each member. */
+/** A minimal etcd v3 client (KV, lease, watch and auth) over the JSON gateway. */
 export class EtcdGateway {
   readonly #parts: EtcdGatewayParts;
   #at = 0;
@@ -97,7 +105,7 @@ export class EtcdGateway {
     this.#parts = parts;
   }
 
-  /** From now on another member is asked. */
+  /** Switches to the next etcd member. */
   rotate(): void {
     this.#at = (this.#at + 1) % this.#parts.addresses.length;
   }
@@ -106,7 +114,7 @@ export class EtcdGateway {
     return this.#parts.addresses.length;
   }
 
-  /** Linearizable: all values as of one moment, and the revision of that moment. */
+  /** A linearizable read of all keys at one revision. */
   async read(keys: readonly string[]): Promise<EtcdReading> {
     const success = keys.map((key) => ({ request_range: { key: base64(key) } }));
     const { responses, header } = await this.#call("kv/txn", { success });
@@ -117,7 +125,7 @@ export class EtcdGateway {
     };
   }
 
-  /** @returns false when something had changed, and nothing happened */
+  /** @returns false if a comparison failed, in which case nothing was changed */
   async change({ unchanged, puts, deletes }: EtcdChange): Promise<boolean> {
     const compare = unchanged.map(({ key, modRevision }) => ({
       key: base64(key),
@@ -140,7 +148,7 @@ export class EtcdGateway {
     return textOf(ID, "lease/grant: ID");
   }
 
-  /** @returns the seconds it runs from now; 0 when it has run out */
+  /** @returns the remaining TTL in seconds; 0 if the lease has expired */
   async keepAlive(lease: string): Promise<number> {
     const { result } = await this.#call("lease/keepalive", { ID: lease });
     return Number(recordOf(result).TTL ?? 0);
@@ -150,7 +158,7 @@ export class EtcdGateway {
     await this.#call("lease/revoke", { ID: lease });
   }
 
-  /** Calls back at each change of a key in the range that came after `revision`. */
+  /** Calls `onChange` for each change in the key range after `revision`. */
   async watch(range: EtcdRange, onChange: () => void, signal: AbortSignal): Promise<void> {
     const start_revision = String(BigInt(range.revision) + 1n);
     const ends = { key: base64(range.from), range_end: base64(range.to) };
@@ -209,7 +217,7 @@ export class EtcdGateway {
     const request = this.#request(path, body, token);
     const answer = await this.#parts.http.send(request).catch((cause: unknown) => {
       const said = cause instanceof Error ? cause.message : String(cause);
-      // An address that speaks gRPC alone answers in HTTP/2, whatever it is asked.
+      // A gRPC-only port responds in HTTP/2, which fails to parse as HTTP/1.1.
       const reason = said.startsWith("Parse Error") ? `${NO_GATEWAY} (${said})` : said;
       throw new ArbiterError("UNREACHABLE", `etcd at ${request.url}: ${reason}`, { cause });
     });
@@ -217,7 +225,8 @@ export class EtcdGateway {
     const failure = fields.error;
     if (answer.status === 200 && failure === undefined) return fields;
     const inStream = recordOf(failure);
-    // A stream of 3.4 and 3.5 says `grpc_code`, one of 3.6 `code`; what refuses before gRPC, plain text.
+    // Streams report `grpc_code` in etcd 3.4 and 3.5, and `code` in 3.6. Errors raised before gRPC
+    // are plain text.
     const code = Number(inStream.grpc_code ?? inStream.code ?? fields.code ?? Number.NaN);
     const said = plain(String(inStream.message ?? fields.message ?? failure ?? answer.text));
     const remedy = answer.status === 404 ? NO_GATEWAY : REMEDIES.find(([of]) => of.test(said))?.[1];
@@ -226,7 +235,7 @@ export class EtcdGateway {
   }
 }
 
-/** etcd answered that it did not do it. */
+/** An error response from etcd. */
 export class EtcdError extends ArbiterError {
   constructor(
     readonly grpcCode: number,
@@ -235,7 +244,7 @@ export class EtcdError extends ArbiterError {
     super(codeOf(grpcCode, message), message);
   }
 
-  /** A lease that is named in a request is not there any more; nothing happened. */
+  /** The request named an etcd lease that has expired; it had no effect. */
   get leaseGone(): boolean {
     return this.grpcCode === GRPC.notFound;
   }
@@ -253,7 +262,7 @@ function isForeignToken(error: unknown): boolean {
   return error.grpcCode === GRPC.unauthenticated || FOREIGN_TOKEN.test(error.message);
 }
 
-/** One line of printable text, of bounded length. */
+/** Sanitizes a message to one printable line of bounded length. */
 function plain(text: string): string {
   return text
     .replace(/\p{C}+/gu, " ")
@@ -293,5 +302,5 @@ function listOf(value: unknown): readonly unknown[] {
 
 function textOf(value: unknown, field: string): string {
   if (typeof value === "string" && value !== "") return value;
-  throw new ArbiterError("INVALID", `etcd answers without ${field}; is this etcd's client port?`);
+  throw new ArbiterError("INVALID", `etcd's response lacks ${field}; is this etcd's client port?`);
 }

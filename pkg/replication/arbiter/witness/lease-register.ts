@@ -19,23 +19,26 @@ export interface LeaseRegisterParts {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly metrics: Metrics;
-  /** The disk can no longer be trusted: nothing more is answered and the process must end. */
+  /**
+   * Called after a failed write or fsync. The register rejects all further requests, and the
+   * process must exit.
+   */
   readonly onFailed: (reason: Error) => void;
 }
 
 interface Slot {
   stored: StoredLease | undefined;
-  /** On the monotonic clock. */
+  /** Lease expiry on the monotonic clock. */
   heldUntilMs: number;
-  /** The request before, answered or refused. */
+  /** The tail of the request queue; settles when the latest request has completed. */
   last: Promise<unknown>;
   queued: number;
   readonly watchers: Set<() => void>;
 }
 
 /**
- * The leases of many clusters, each a durable record. Requests of one cluster take effect one after
- * the other, and none is answered before what it saw or changed is on the disk.
+ * The witness's store: one durable lease record per cluster. A cluster's requests are serialized,
+ * and a response never shows state that is not yet durable.
  */
 export class LeaseRegister {
   readonly #parts: LeaseRegisterParts;
@@ -53,9 +56,9 @@ export class LeaseRegister {
   }
 
   /**
-   * A lease that was not released counts as held for one more whole TTL: when it was renewed last is
-   * not on the disk.
-   * @throws Error when a record cannot be read
+   * Loads all records. Renewal times are not persisted, so an unreleased lease counts as held for
+   * one more full TTL.
+   * @throws Error if a record cannot be read
    */
   static async open(parts: LeaseRegisterParts): Promise<LeaseRegister> {
     const register = new LeaseRegister(parts);
@@ -72,7 +75,7 @@ export class LeaseRegister {
     return this.#slots.size;
   }
 
-  /** @throws ArbiterError `INVALID`, `REFUSED` (nothing happened), `UNREACHABLE` (unknown) */
+  /** @throws ArbiterError `INVALID`, `REFUSED` (no effect), `UNREACHABLE` (unknown outcome) */
   async ask(cluster: string, request: LeaseRequest): Promise<LeaseAnswer> {
     checkRequest(request);
     return this.#inOrder(cluster, async (slot) => {
@@ -82,13 +85,16 @@ export class LeaseRegister {
     });
   }
 
-  /** What is in memory is durable: a change shows there only after its sync. */
+  /** Returns only durable state: a change becomes visible after its fsync. */
   read(cluster: string): LeaseRecord {
     if (this.#failed !== undefined) throw this.#failed;
     return recordOf(this.#state(this.#slot(cluster)));
   }
 
-  /** @returns the record as soon as it is not `known`, or after `waitMs` whatever it is */
+  /**
+   * Long poll.
+   * @returns the record as soon as it differs from `known`, or after `waitMs`
+   */
   async changed(cluster: string, known: LeaseRecord, waitMs: number): Promise<LeaseRecord> {
     if (this.#waits >= ARBITER_LIMITS.waitsMax) {
       throw new ArbiterError("REFUSED", "the witness holds too many watches; poll instead");
@@ -107,7 +113,7 @@ export class LeaseRegister {
     }
   }
 
-  /** Held-open watches are answered; what is on its way to the disk is waited for. Idempotent. */
+  /** Completes all open watches and waits for pending writes. Idempotent. */
   async close(): Promise<void> {
     this.#closed = true;
     for (const { watchers } of this.#slots.values()) for (const wake of [...watchers]) wake();
@@ -122,7 +128,7 @@ export class LeaseRegister {
     const known = this.#slots.get(cluster);
     if (known !== undefined) return known;
     if (this.#slots.size >= ARBITER_LIMITS.clustersMax) {
-      const text = `the witness serves ${ARBITER_LIMITS.clustersMax} clusters and takes no more`;
+      const text = `the witness has reached its limit of ${ARBITER_LIMITS.clustersMax} clusters`;
       throw new ArbiterError("REFUSED", text);
     }
     const slot: Slot = {
@@ -168,7 +174,10 @@ export class LeaseRegister {
   async #persist(cluster: string, next: StoredLease): Promise<void> {
     const { clock, fileSystem, directory, onFailed } = this.#parts;
     if (fileSystem.freeBytes(directory) < ARBITER_LIMITS.recordBytesMax) {
-      throw new ArbiterError("REFUSED", "the disk of the witness is full; renewing goes on");
+      throw new ArbiterError(
+        "REFUSED",
+        "the disk of the witness is full; only renewals are possible",
+      );
     }
     const startMs = clock.monotonicMs();
     try {
@@ -192,7 +201,7 @@ export class LeaseRegister {
     return { stored, held: this.#now() < heldUntilMs };
   }
 
-  /** Resolves at the next change, at the end of the lease, or after `leftMs`. */
+  /** Resolves at the next change, when the lease expires, or after `leftMs`. */
   #untilChange(cluster: string, leftMs: number): Promise<void> {
     const slot = this.#slot(cluster);
     const heldMs = slot.heldUntilMs - this.#now();

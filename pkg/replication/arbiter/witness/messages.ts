@@ -4,11 +4,11 @@ import { PayloadFields } from "../../wire/index.js";
 import type { LeaseRequest } from "../lease.js";
 import { nodeIds } from "../stored-lease.js";
 
-/** What a node asks of the witness: a change of the lease, the record, or its next change. */
+/** A request to the witness: change the lease, read the record, or wait for it to change. */
 export type WitnessRequest =
   | LeaseRequest
   | { readonly kind: "read" }
-  /** Answered as soon as the record is not `known`, or after `waitMs`. */
+  /** Long poll: answered as soon as the record differs from `known`, or after `waitMs`. */
   | { readonly kind: "wait"; readonly known: LeaseRecord; readonly waitMs: number };
 
 const KINDS = ["acquire", "renew", "in_sync", "release", "read", "wait"] as const;

@@ -11,8 +11,8 @@ const SUFFIX = ".json";
 const DRAFT = ".tmp";
 
 /**
- * One file a cluster, replaced as a whole: a crash leaves the old record or the new one. A record
- * that cannot be read is never skipped, or an epoch could be given twice.
+ * Stores one file per cluster and replaces it atomically, so a crash leaves the old record or the
+ * new one. An unreadable record is never skipped, because an epoch could then be granted twice.
  */
 export class RecordFiles {
   readonly #directory: string;
@@ -23,7 +23,7 @@ export class RecordFiles {
     this.#fileSystem = fileSystem;
   }
 
-  /** @throws Error naming the file that is damaged */
+  /** @throws Error naming the corrupt file */
   async readAll(): Promise<ReadonlyMap<string, StoredLease>> {
     await this.#fileSystem.makeDirectory(this.#directory);
     const found = new Map<string, StoredLease>();
@@ -55,7 +55,7 @@ export class RecordFiles {
     }
   }
 
-  /** Durable on return. After a failure either record may be there after a restart. */
+  /** Durable on return. After a failure, a restart may find either the old or the new record. */
   async write(cluster: string, stored: StoredLease): Promise<void> {
     const path = `${this.#directory}/${cluster}${SUFFIX}`;
     const draft = `${path}${DRAFT}`;
@@ -81,6 +81,6 @@ function parse(text: string, cluster: string): StoredLease {
   const fields = new PayloadFields(JSON.parse(text) as PeerPayload, "record");
   if (fields.count("format") !== FORMAT) throw fields.bad("format", String(FORMAT));
   const stored = toStored(fields);
-  if (render(cluster, stored) !== text) throw new Error("its checksum is wrong");
+  if (render(cluster, stored) !== text) throw new Error("checksum mismatch");
   return stored;
 }

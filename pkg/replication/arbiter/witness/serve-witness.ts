@@ -3,13 +3,13 @@ import { ArbiterError, MessageType, type PeerMessage } from "../../ports/index.j
 import type { LeaseRegister } from "./lease-register.js";
 import { answerMessage, toRequest } from "./messages.js";
 
-/** Answers what nodes of any cluster ask; `cluster` is the one that the node has proven. */
+/** The witness's request handler. `cluster` is the cluster that the node authenticated for. */
 export function witnessHandler(
   register: LeaseRegister,
 ): (from: NodeId, message: PeerMessage, cluster: string) => Promise<PeerMessage> {
   return async (from, message, cluster) => {
     if (message.type !== MessageType.lease) {
-      throw new ArbiterError("INVALID", "this is a witness: it holds leases and nothing else");
+      throw new ArbiterError("INVALID", "this is a witness: it only serves lease requests");
     }
     const request = toRequest(message);
     if (request.kind === "read") {
@@ -21,7 +21,7 @@ export function witnessHandler(
     }
     const claimant = request.kind === "acquire" ? request.candidate : request.holder;
     if (claimant !== from) {
-      throw new ArbiterError("REFUSED", `node ${from} may not speak for ${claimant}`);
+      throw new ArbiterError("REFUSED", `node ${from} may not act on behalf of ${claimant}`);
     }
     return answerMessage(await register.ask(cluster, request));
   };

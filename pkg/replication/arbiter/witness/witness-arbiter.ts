@@ -18,21 +18,21 @@ import { checkRequest, type LeaseRequest } from "../lease.js";
 import { RecordWatch } from "../watch-record.js";
 import { requestMessage, toAnswer, type WitnessRequest } from "./messages.js";
 
-/** How long the witness may hold a watch open before it answers all the same. */
+/** Duration of a watch's long poll. */
 const WAIT_MS = 10_000;
 
 export interface WitnessArbiterParts {
-  /** This node's own; the link to the witness is one more of it. */
+  /** The node's transport; the witness is one more connection on it. */
   readonly transport: Transport;
   readonly address: string;
-  /** Longest wait for an answer. */
+  /** Timeout of one request. */
   readonly timeoutMs: number;
-  /** Pause of a watch after a failure. */
+  /** Delay before a failed watch is restarted. */
   readonly retryMs: number;
   readonly timers: Timers;
 }
 
-/** The witness as a node sees it: which cluster is meant follows from the link's handshake. */
+/** The client of a witness. The connection's handshake identifies the cluster. */
 export class WitnessArbiter implements Arbiter {
   readonly #parts: WitnessArbiterParts;
   readonly #link: PeerConnection;

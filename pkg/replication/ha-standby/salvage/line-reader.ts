@@ -2,7 +2,7 @@ import type { File } from "../../../runtime/index.js";
 
 const READ_BYTES = 256 * 1024;
 
-/** Lines of a file, one after the other, without holding all of it. */
+/** Reads a file line by line with bounded buffering. */
 export class LineReader {
   readonly #file: File;
   #position = 0;
@@ -12,7 +12,10 @@ export class LineReader {
     this.#file = file;
   }
 
-  /** @returns the next line without its end, undefined after the last; what has no end is none */
+  /**
+   * @returns the next line without its newline, or undefined at the end; an unterminated last line
+   * is ignored
+   */
   next(): string | undefined {
     const pieces: Buffer[] = [];
     for (;;) {

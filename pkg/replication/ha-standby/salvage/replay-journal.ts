@@ -1,7 +1,7 @@
 import type { File, FileSystem } from "../../../runtime/index.js";
 import { LineReader } from "./line-reader.js";
 
-/** Where a salvaged entry took effect in the surviving log. */
+/** Maps a salvaged entry to the index at which its replay was applied. */
 export interface Relocation {
   /** Its index in the lost log. */
   readonly from: number;

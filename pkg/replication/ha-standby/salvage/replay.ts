@@ -5,15 +5,15 @@ import type { SalvagedEntry } from "./salvage-files.js";
 
 export interface ReplayDeps {
   readonly journal: ReplayJournal;
-  /** Missing: commands are sent as they are. */
+  /** Without it, commands are sent unchanged. */
   readonly guards?: VersionGuards | undefined;
-  /** Resolves with one final answer for each payload. */
+  /** Resolves with one final response per payload. */
   offer(payloads: readonly Uint8Array[]): Promise<readonly Answer[]>;
 }
 
 /** Writes sent in one message. */
 const BATCH_MAX = 256;
-/** Refused writes that the report names. */
+/** Limit on refused writes listed in the report. */
 const REFUSED_MAX = 1_000;
 
 /**
@@ -26,7 +26,7 @@ export class Replay {
   readonly #deps: ReplayDeps;
   #batch: { readonly index: number; readonly payload: Uint8Array }[] = [];
   readonly #refusedIndexes = new Set<number>();
-  /** Of the entries answered so far, ascending. */
+  /** Relocations of the entries replayed so far, in ascending order. */
   readonly #relocations: Relocation[] = [];
   readonly #report = {
     applied: 0,
@@ -87,7 +87,8 @@ export class Replay {
       const answer = answers[at] as Answer;
       if ("refused" in answer) this.#refuse(index, answer.refused);
       else if (!answer.result.ok) this.#refuse(index, answer.result);
-      // Unless the journal has it, a client has repeated the request, perhaps with another effect.
+      // A cached result. Unless the journal has the entry, a client retried the request, perhaps
+      // with another effect.
       else if (answer.result.replayed) this.#report.known += 1;
       else {
         const unchanged = guards?.unchanged(answer.result.value) ?? {};

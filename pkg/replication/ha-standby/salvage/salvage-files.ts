@@ -19,28 +19,30 @@ import { ReplayJournal } from "./replay-journal.js";
 
 const SUFFIX = ".salvage";
 const FORMAT = 1;
-/** Bytes of payload that a tail is read and written in. */
+/** Payload bytes per read when a log tail is copied to a salvage file. */
 export const SALVAGE_READ_BYTES = 1024 * 1024;
 const COMMAND_KEY = ',"command":';
 const ID = /^[0-9]{1,16}-[0-9]{1,16}-[0-9]{1,16}$/;
 
-/** One tail of a log that nobody else has, set aside before it was cut off. */
+/** Describes one salvage file: a divergent log tail that was saved before truncation. */
 export interface SalvageSummary {
-  /** Its name in every command: first index, term, time. */
+  /** The id used in commands: first index, term and timestamp. */
   readonly id: string;
   readonly node: NodeId;
   readonly first: LogIndex;
   readonly last: LogIndex;
-  /** The node whose log goes on without these entries. */
+  /** The new primary, whose log lacks these entries. */
   readonly primary: NodeId;
   readonly epoch: Term;
-  /** Wall clock in milliseconds. */
+  /** Creation time, in wall-clock milliseconds. */
   readonly at: number;
   readonly commands: number;
   readonly sizeBytes: number;
-  /** Null: it has not been offered again. */
+  /** Null if the file has not been replayed. */
   readonly replayedAt: number | null;
-  /** A snapshot file of all that the node held, where the log did not reach back to the fork. */
+  /**
+   * Path of a snapshot of the node's state, saved if the divergence point was already compacted.
+   */
   readonly state: string | null;
 }
 
@@ -60,8 +62,8 @@ export interface SalvageOrigin {
 }
 
 /**
- * Writes that this node had and the new primary has not (D12). Each tail is one file of JSON lines:
- * where it is from, its entries, and a sum over all of it.
+ * Stores the writes that this node had and the new primary lacks. Each divergent tail is one JSON
+ * Lines file: a header with its origin, the entries, and a trailer with a CRC32.
  */
 export class SalvageFiles {
   readonly #fileSystem: FileSystem;
@@ -82,10 +84,10 @@ export class SalvageFiles {
   }
 
   /**
-   * Sets the entries aside; `read` gives some from that index on, at least one.
-   * @param keepState - where they are not all that differs: copies the whole state into this folder,
-   * and resolves with the name of that file
-   * @returns the file's id; the file survives a power cut by then
+   * Saves a log tail. `read` must return at least one entry, starting at the given index.
+   * @param keepState - saves a snapshot in this directory and resolves with its file name; passed
+   * if the log does not hold all divergent writes
+   * @returns the file's id, once the file is durable
    */
   async write(
     origin: SalvageOrigin,
@@ -100,7 +102,8 @@ export class SalvageFiles {
     const file = this.#fileSystem.open(temporary, "create");
     try {
       const written = writeAll(file, origin, at, read);
-      // Only now: the log may be cut for another primary while a large state is copied.
+      // Snapshot after the entries are written: the log may be truncated for another primary during
+      // a long snapshot.
       const state = await keepState();
       const end = { ...written.end, ...(state === null ? {} : { state }) };
       file.write(Buffer.from(`${JSON.stringify(end)}\n`), written.bytes);
@@ -113,7 +116,7 @@ export class SalvageFiles {
     return id;
   }
 
-  /** Oldest first. A file that cannot be read is left out. */
+  /** Lists the files, oldest first, skipping unreadable ones. */
   list(): readonly SalvageSummary[] {
     if (!this.#fileSystem.exists(this.#directory)) return [];
     const ids = this.#fileSystem
@@ -131,14 +134,14 @@ export class SalvageFiles {
     return found.sort((a, b) => a.at - b.at || a.first - b.first);
   }
 
-  /** @throws ReplicationError `NOT_FOUND`; `STORAGE_FAILED` when the file is not what was written */
+  /** @throws ReplicationError `NOT_FOUND`; `STORAGE_FAILED` if the file is corrupt */
   summary(id: string): SalvageSummary {
     this.#check(id);
     return this.#summary(id);
   }
 
   /**
-   * The entries in order, the whole file checked before the first is given.
+   * Yields the entries in order, after verifying the checksum of the whole file.
    * @throws ReplicationError as {@link summary}
    */
   *entries(id: string): Generator<SalvagedEntry> {
@@ -155,13 +158,16 @@ export class SalvageFiles {
     }
   }
 
-  /** The caller closes it. @throws ReplicationError `NOT_FOUND` */
+  /**
+   * The caller must close the journal.
+   * @throws ReplicationError `NOT_FOUND`
+   */
   openJournal(id: string): ReplayJournal {
     this.#check(id);
     return new ReplayJournal(this.#fileSystem, this.#journalPath(id));
   }
 
-  /** Notes durably that its writes were offered again. */
+  /** Records durably that the file has been replayed. */
   async markReplayed(id: string): Promise<void> {
     this.#check(id);
     const path = this.#replayedPath(id);
@@ -176,7 +182,10 @@ export class SalvageFiles {
     await this.#fileSystem.syncDirectory(this.#directory);
   }
 
-  /** Removes it for good, with a state that no other tail needs. @throws ReplicationError `NOT_FOUND` */
+  /**
+   * Deletes the file, and its snapshot unless another salvage file shares it.
+   * @throws ReplicationError `NOT_FOUND`
+   */
   async discard(id: string): Promise<void> {
     this.#check(id);
     const files = this.list();
@@ -202,7 +211,7 @@ export class SalvageFiles {
     return `${this.#directory}/${id}.replayed`;
   }
 
-  /** An id comes from outside: it must not lead to another folder. */
+  /** The id is user input, so reject anything that could traverse directories. */
   #check(id: string): void {
     if (ID.test(id) && this.#fileSystem.exists(this.#path(id))) return;
     throw new ReplicationError("NOT_FOUND", `there is no salvage file ${JSON.stringify(id)}`, {
@@ -227,7 +236,7 @@ export class SalvageFiles {
       const known =
         format === FORMAT && isSafeCount(first) && isSafeCount(last) && isSafeCount(epoch);
       if (!known || node === undefined || primary === undefined || !isSafeCount(tail.commands)) {
-        throw damaged(this.#path(id), "its first or last line is not one of ours");
+        throw damaged(this.#path(id), "its header or trailer is invalid");
       }
       return {
         id,
@@ -272,7 +281,7 @@ export class SalvageFiles {
       before = line;
     }
     if (parse(before, this.#path(id)).crc === sum) return;
-    throw damaged(this.#path(id), "its sum does not fit");
+    throw damaged(this.#path(id), "checksum mismatch");
   }
 }
 
@@ -304,7 +313,7 @@ function writeAll(
   return { end: { commands, crc: sum }, bytes: position };
 }
 
-/** The payload goes in as the JSON it is: a write that is offered again has the very same bytes. */
+/** Embeds the payload's JSON verbatim, so that a replayed write is byte-identical. */
 function toLine({ index, term, kind, payload }: Entry): string {
   const command = payload.length === 0 ? "null" : Buffer.from(payload).toString("utf8");
   return `{"index":${index},"term":${term},"kind":"${kind}"${COMMAND_KEY}${command}}\n`;
@@ -333,7 +342,7 @@ function parse(line: string | undefined, path: string): { readonly [key: string]
 }
 
 function damaged(path: string, why: string): ReplicationError {
-  return new ReplicationError("STORAGE_FAILED", `${path} is not what was written: ${why}`, {
-    hint: "look at it by hand; its lines are JSON, one entry each",
+  return new ReplicationError("STORAGE_FAILED", `${path} is corrupt: ${why}`, {
+    hint: "inspect the file manually; it has one JSON entry per line",
   });
 }

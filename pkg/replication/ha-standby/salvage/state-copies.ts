@@ -6,9 +6,9 @@ import { encodeSnapshot, removeGently } from "../../snapshot/index.js";
 
 const SUFFIX = ".snapshot";
 const DRAFT = `${SUFFIX}.tmp`;
-/** A file of SQLite begins so; what another state machine gives, only that one can read. */
+/** SQLite's file magic. Any other snapshot body is in its state machine's own format. */
 const SQLITE = Buffer.from("SQLite format 3\0", "latin1");
-/** So much is written before the disk is asked to keep it: one large sync would hold up the log's. */
+/** Sync after this many bytes: one large fsync at the end would stall the WAL's fsyncs. */
 const SYNC_BYTES = 64 * 1024 * 1024;
 
 export interface StateCopiesParts {
@@ -22,8 +22,8 @@ export interface StateCopiesParts {
 }
 
 /**
- * Copies of all that this node held, for tails whose beginning its log no longer has (LW-4). Each is
- * a file that `nornicctl snapshot` reads, named by its position.
+ * LW-4: saves a snapshot of this node's state when the start of a divergent tail is already
+ * compacted. Each file is named after its position and can be read by `nornicctl snapshot`.
  */
 export class StateCopies {
   readonly #parts: StateCopiesParts;
@@ -34,9 +34,10 @@ export class StateCopies {
   }
 
   /**
-   * One at a time: while the state is copied for one primary, the next may want the same.
-   * @returns the file's name, durable by then; null when this node's data is lost already
-   * @throws ReplicationError `STORAGE_FAILED` saying what to do
+   * Saves a snapshot. Calls are serialized, because a salvage for the next primary may need the
+   * same one.
+   * @returns the name of the durable file; null if this node's data is already lost
+   * @throws ReplicationError `STORAGE_FAILED` with a hint for the operator
    */
   keep(): Promise<string | null> {
     const kept = this.#last.then(() => this.#keep());
@@ -58,7 +59,7 @@ export class StateCopies {
       const reason = error instanceof Error ? error.message : String(error);
       const text = `this node holds writes that no other node has, and could not copy them to ${directory}: ${reason}`;
       throw new ReplicationError("STORAGE_FAILED", text, {
-        hint: "make room and start the node again; or give them up: start it on an empty data directory",
+        hint: "free disk space and restart the node; or discard the writes: start it on an empty data directory",
       });
     }
   }
@@ -94,7 +95,7 @@ export class StateCopies {
 
 const nameOf = ({ index, term }: Position) => `state-${index}-${term}${SUFFIX}`;
 
-/** The name of the format stands before the body, which alone tells it. */
+/** The manifest precedes the body but must name its format, so peek at the first chunk. */
 async function withFormat(chunks: AsyncIterable<Uint8Array>) {
   const rest = chunks[Symbol.asyncIterator]();
   const first = await rest.next();

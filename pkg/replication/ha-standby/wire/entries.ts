@@ -7,7 +7,9 @@ import { HA_WIRE_LIMITS } from "./limits.js";
 const EMPTY = new Uint8Array(0);
 const WHERE = "wal_batch";
 
-/** The batch as NornicDB's list of entries; what is said of the whole batch stands in the first. */
+/**
+ * Encodes a batch as NornicDB's list of entries. Batch-level fields go into `x` of the first entry.
+ */
 export function toWalEntries(batch: WalBatch, timestamp: string): PeerPayload {
   const { epoch, prev, commit } = batch;
   return batch.entries.map(({ index, term, kind, payload }, at) => ({
@@ -20,7 +22,7 @@ export function toWalEntries(batch: WalBatch, timestamp: string): PeerPayload {
   }));
 }
 
-/** True when it is a batch of ours, which says its epoch. */
+/** Whether the batch has the extension field `x`, which carries the epoch. */
 export function isOwnBatch(payload: PeerPayload): boolean {
   const first = Array.isArray(payload) ? (payload[0] as PeerPayload | undefined) : undefined;
   return first !== null && first !== undefined && toRecord(first, WHERE).x !== undefined;
@@ -53,8 +55,8 @@ export function toWalBatch(payload: PeerPayload): WalBatch {
 
 function toEntry(item: PeerPayload, where: string): Entry {
   const { Position: index, Term: term, Kind: kind, Command: command } = toRecord(item, where);
-  if (!isSafeCount(index)) throw badField(`${where}.Position`, "a whole number from 0");
-  if (!isSafeCount(term)) throw badField(`${where}.Term`, "a whole number from 0");
+  if (!isSafeCount(index)) throw badField(`${where}.Position`, "a non-negative integer");
+  if (!isSafeCount(term)) throw badField(`${where}.Term`, "a non-negative integer");
   if (kind !== undefined && !NAMED_KINDS.includes(kind as EntryKind)) {
     throw badField(`${where}.Kind`, `one of ${NAMED_KINDS.join(", ")}, or left out`);
   }
@@ -72,7 +74,7 @@ function toEntry(item: PeerPayload, where: string): Entry {
   };
 }
 
-/** A position travels as `[index, term]`: 0 and 0, or neither. */
+/** Decodes a position from `[index, term]`. Either both are 0 or neither is. */
 export function pairAt(fields: PayloadFields, name: string): Position {
   const [index, term, ...more] = fields.list(name, 2);
   const isPair = isSafeCount(index) && isSafeCount(term) && more.length === 0;

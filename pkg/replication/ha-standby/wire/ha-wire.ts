@@ -5,13 +5,13 @@ import type { EpochTable, HaHeartbeat, HaHeartbeatResponse, HaMessage } from "..
 import { isOwnBatch, pairAt, toWalBatch, toWalEntries } from "./entries.js";
 import { HA_WIRE_LIMITS } from "./limits.js";
 
-/** What NornicDB's messages say of the sender beyond ours. */
+/** Sender details that NornicDB's message format requires and the core's messages lack. */
 export interface HaSender {
   readonly id: NodeId;
   /** `primary`, `standby` or `fenced`. */
   readonly role: string;
   readonly wallMs: number;
-  /** Last entry that the receiver is known to have as primary: of this the lag is told. */
+  /** The last index in the receiver's latest heartbeat; the `Lag` field is computed from it. */
   readonly heardLast: number;
 }
 
@@ -22,7 +22,7 @@ const pair = ({ index, term }: { readonly index: number; readonly term: number }
   term,
 ];
 
-/** The message as it crosses the wire: codes 5-12 as documented, what we add to them under `x`. */
+/** Encodes a message. Types 5 to 12 keep NornicDB's fields, and the extensions go under `x`. */
 export function toPeerMessage(body: HaMessage, sender: HaSender): PeerMessage {
   const { epoch } = body;
   switch (body.kind) {
@@ -88,7 +88,7 @@ function tableToWire({ base, runs, last }: EpochTable): PeerPayload {
   return { base: pair(from), runs: kept.map(({ first, term }) => [first, term]), last };
 }
 
-/** The term of the entry before the first run that is told. */
+/** The term of the entry before the first run that is sent. */
 function before(runs: EpochTable["runs"], kept: EpochTable["runs"]): number {
   return runs[runs.length - kept.length - 1]?.term ?? 0;
 }
@@ -119,12 +119,12 @@ const READERS: ReadonlyMap<number, (payload: PeerPayload, proven: NodeId | null)
     [MessageType.promoteResponse, toPromoteResponse],
   ]);
 
-/** True for the codes that a pair speaks. */
+/** Whether the message type belongs to the hot standby protocol. */
 export function isHaType(type: number): boolean {
   return READERS.has(type);
 }
 
-/** True when the message says what only ours say; those of NornicDB do not. */
+/** Whether the message uses the protocol extensions. NornicDB's messages do not. */
 export function isOwnMessage({ type, payload }: PeerMessage): boolean {
   if (type === MessageType.positionQuery || type === MessageType.positionAnswer) return true;
   if (type === MessageType.walBatch) return isOwnBatch(payload);
@@ -132,10 +132,9 @@ export function isOwnMessage({ type, payload }: PeerMessage): boolean {
 }
 
 /**
- * Reads a message of the peer `from`; entries keep the payloads they came with, which are views of
- * the frame.
- * @param proven - the name that the sender has proven; null: none, or it is known by its address
- * @throws ReplicationError `INVALID` naming the field; nothing of the message may be used then
+ * Decodes a message from peer `from`. Entry payloads are views of the frame, not copies.
+ * @param proven - the sender's authenticated name; null if it has none or is configured by address
+ * @throws ReplicationError `INVALID` naming the field; the whole message must then be discarded
  */
 export function toHaMessage(
   from: NodeId,
@@ -143,14 +142,15 @@ export function toHaMessage(
   proven: NodeId | null = from,
 ): HaMessage {
   const read = READERS.get(message.type);
-  if (read === undefined) throw new PayloadFields({}, "message").bad("type", "one of a pair");
+  if (read === undefined)
+    throw new PayloadFields({}, "message").bad("type", "a hot standby message type");
   const body = read(message.payload, proven);
   return body.kind === "fence" ? { ...body, candidate: from } : body;
 }
 
 /**
- * A question that any node of these codes answers: a heartbeat of nobody's epoch. The answer tells
- * whether it is one of ours.
+ * A protocol probe: a heartbeat without an epoch, which NornicDB nodes answer too. The response
+ * shows whether the peer supports the extensions.
  */
 export function helloMessage(sender: HaSender, position: number): PeerMessage {
   const payload = {
@@ -170,7 +170,7 @@ export function isHello({ type, payload }: PeerMessage): boolean {
   return fields.value("x") !== undefined && fields.fields("x").value("hello") === true;
 }
 
-/** The name by which the sender of a heartbeat, or of its answer, calls itself. */
+/** The `NodeID` field of a heartbeat or a heartbeat response. */
 export function senderOf({ type, payload }: PeerMessage): NodeId | undefined {
   const says = type === MessageType.heartbeat || type === MessageType.heartbeatResponse;
   if (!says || payload === null) return undefined;

@@ -1,8 +1,8 @@
-/** Bounds of what another node of a pair may send in one message. */
+/** Size limits of incoming hot standby messages. */
 export const HA_WIRE_LIMITS = {
-  /** Entries of one batch. */
+  /** Entries per batch. */
   entriesMax: 100_000,
-  /** Runs of one epoch table; a longer history is told from its newer end. */
+  /** Epochs per epoch table. Of a longer history, only the newest epochs are sent. */
   runsMax: 4_096,
   /** Characters of a disk id. */
   diskIdLengthMax: 128,
