@@ -77,7 +77,7 @@ const NO_GATEWAY =
 const REMEDIES: readonly (readonly [RegExp, string])[] = [
   [
     /CommonName of client/,
-    "with a login, etcd rejects client certificates that have a CommonName: give the nodes" +
+    "with a login, etcd rejects client certificates that have a CommonName: give the nodes " +
       "certificates with names in subjectAltName only",
   ],
   [

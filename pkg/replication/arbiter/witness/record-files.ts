@@ -46,7 +46,7 @@ export class RecordFiles {
     } catch (cause) {
       const reason = cause instanceof Error ? cause.message : String(cause);
       throw new Error(
-        `${path} is damaged (${reason}); the witness does not start, because two nodes could ` +
+        `${path} is corrupt (${reason}); the witness does not start, because two nodes could ` +
           "become primary. While the primary of that cluster runs, move the file away and start again",
         { cause },
       );

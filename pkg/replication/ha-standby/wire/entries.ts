@@ -64,7 +64,7 @@ function toEntry(item: PeerPayload, where: string): Entry {
     throw badField(`${where}.Command`, "bytes or null");
   }
   if ((kind === undefined || kind === "level") && command === null)
-    throw badField(`${where}.Command`, "there");
+    throw badField(`${where}.Command`, "present");
   if (kind === "noop" && command !== null) throw badField(`${where}.Command`, "null for a noop");
   return {
     index: toLogIndex(index),
