@@ -1,20 +1,19 @@
 import type { LogIndex, NodeId } from "../../base/index.js";
 
 /**
- * Who has a copy of the state in place needs the entries after it. They are kept for a while: cut at
- * once, as everything older than the trailing entries is, they would make the next copy necessary,
- * and under load so on without end.
+ * Retains the log after a snapshot while its receiver catches up. If those entries were compacted
+ * at once, the receiver would need another snapshot, and under load this would repeat forever.
  */
 export class CatchUp {
   readonly #ticks: number;
   readonly #nodes = new Map<NodeId, { readonly after: LogIndex; ticksLeft: number }>();
 
-  /** @param ticks - how long they are kept, in calls of `tick` */
+  /** @param ticks - the retention time, in calls of `tick` */
   constructor(ticks: number) {
     this.#ticks = ticks;
   }
 
-  /** A copy is in place there that ends at `after`. */
+  /** Starts retention for a node that has installed a snapshot at index `after`. */
   begin(node: NodeId, after: LogIndex): void {
     this.#nodes.set(node, { after, ticksLeft: this.#ticks });
   }
@@ -26,7 +25,7 @@ export class CatchUp {
     }
   }
 
-  /** The indexes after which everything is to be kept. */
+  /** The indexes after which the log must be retained. */
   needed(): readonly LogIndex[] {
     return [...this.#nodes.values()].map(({ after }) => after);
   }

@@ -2,15 +2,15 @@ import { createHash } from "node:crypto";
 import { crc32 } from "node:zlib";
 import type { SnapshotReader } from "../ports/index.js";
 
-/** A piece of the content, ready to be sent. */
+/** One chunk of a snapshot, with its checksums. */
 export interface SourceChunk {
   readonly bytes: Uint8Array;
   readonly crc: number;
-  /** CRC32 of the content up to the end of this piece. */
+  /** Running CRC32 of the snapshot up to the end of this chunk. */
   readonly sum: number;
 }
 
-/** Cuts what a reader gives into chunks of one length, and sums it up. */
+/** Splits a snapshot stream into fixed-size chunks and computes their checksums. */
 export class ChunkSource {
   readonly #pieces: AsyncIterator<Uint8Array>;
   readonly #sizeBytes: number;
@@ -26,27 +26,27 @@ export class ChunkSource {
     this.#chunkBytes = chunkBytes;
   }
 
-  /** SHA-256 of all that was given so far, in hexadecimal. */
+  /** Hexadecimal SHA-256 of all chunks returned so far. */
   sha256(): string {
     return this.#hash.copy().digest("hex");
   }
 
   /**
-   * The next chunk; one call at a time.
-   * @throws Error when the reader fails, ends early, or after the last chunk has more
+   * Reads the next chunk. Calls must not overlap.
+   * @throws Error if the reader fails, or yields more or fewer bytes than its declared size
    */
   async next(): Promise<SourceChunk> {
     const bytes = await this.#take(Math.min(this.#chunkBytes, this.#sizeBytes - this.#given));
     this.#given += bytes.length;
     if (this.#given === this.#sizeBytes && !(await this.#ended())) {
-      throw new Error("the snapshot is longer than it said");
+      throw new Error("the snapshot is longer than its declared size");
     }
     this.#hash.update(bytes);
     this.#sum = crc32(bytes, this.#sum);
     return { bytes, crc: crc32(bytes), sum: this.#sum };
   }
 
-  /** Lets the reader go, wherever it stands. */
+  /** Stops the stream, even if it is only partly read. */
   async close(): Promise<void> {
     await this.#pieces.return?.();
   }
@@ -56,7 +56,7 @@ export class ChunkSource {
     let have = this.#rest.length;
     while (have < length) {
       const next = await this.#pieces.next();
-      if (next.done) throw new Error("the snapshot is shorter than it said");
+      if (next.done) throw new Error("the snapshot is shorter than its declared size");
       parts.push(next.value);
       have += next.value.length;
     }

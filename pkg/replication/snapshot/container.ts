@@ -14,17 +14,17 @@ const VERSION = 1;
 const HEADER_BYTES = MAGIC.length + 8;
 const MANIFEST_BYTES_MAX = 65_536;
 const HASH_BYTES = 32;
-/** Longest payload of one chunk; longer ones are split when written. */
+/** Maximum payload of one chunk. Longer buffers are split on write. */
 export const CHUNK_BYTES_MAX = 1_048_576;
 
-/** What a snapshot is of. */
+/** The origin and log position of a snapshot. */
 export interface SnapshotManifest {
   readonly clusterId: string;
   readonly nodeId: string;
   readonly position: Position;
   /** Wall clock, milliseconds since 1970. */
   readonly createdAt: number;
-  /** Name of the format of the body, such as `sqlite`. */
+  /** Format of the body, such as `sqlite`. */
   readonly storage: string;
 }
 
@@ -40,7 +40,7 @@ function u32(...values: number[]): Buffer {
   return bytes;
 }
 
-/** Writes the copy as a container; buffers of `body` are passed on, not copied. */
+/** Encodes a snapshot as a container. The buffers of `body` are passed through without copying. */
 export async function* encodeSnapshot(
   manifest: SnapshotManifest,
   body: AsyncIterable<Uint8Array>,
@@ -68,24 +68,24 @@ export async function* encodeSnapshot(
   yield Buffer.concat([tail, hash.update(tail).digest()]);
 }
 
-/** An opened container: its manifest is checked, its body not yet. */
+/** An opened container. The manifest is verified; the body is verified as it is read. */
 export interface DecodedSnapshot {
   readonly manifest: SnapshotManifest;
   /**
-   * The body, once. Ends normally only after the last byte was proven right; whatever was made of
-   * it must be dropped when it throws.
+   * Streams the body, once. The checksum is only verified at the end, so if the stream throws, the
+   * caller must discard everything built from it.
    */
   chunks(): AsyncIterable<Uint8Array>;
 }
 
 /**
- * Reads a container.
- * @throws StateMachineError `SNAPSHOT_INVALID`, here or while the chunks are read, when anything is
- * missing, changed or left over
+ * Opens a container.
+ * @throws StateMachineError `SNAPSHOT_INVALID`, here or while the chunks are read, if the data is
+ * truncated, corrupt or followed by extra bytes
  */
 export async function decodeSnapshot(source: AsyncIterable<Uint8Array>): Promise<DecodedSnapshot> {
   const reader = new ByteReader(source);
-  const start = await reader.take(HEADER_BYTES, "its first bytes");
+  const start = await reader.take(HEADER_BYTES, "its header");
   if (!start.subarray(0, MAGIC.length).equals(MAGIC)) throw damaged("the file is not a snapshot");
   const version = start.readUInt32BE(MAGIC.length);
   if (version !== VERSION)
@@ -94,7 +94,7 @@ export async function decodeSnapshot(source: AsyncIterable<Uint8Array>): Promise
   if (jsonBytes > MANIFEST_BYTES_MAX) throw damaged("its manifest is too long");
   const json = await reader.take(jsonBytes, "its manifest");
   const sum = await reader.take(4, "its manifest");
-  if (sum.readUInt32BE(0) !== crc32(json, crc32(start))) throw damaged("its manifest was changed");
+  if (sum.readUInt32BE(0) !== crc32(json, crc32(start))) throw damaged("its manifest is corrupt");
   const hash = createHash("sha256").update(start).update(json).update(sum);
   const manifest = parseManifest(json);
   return { manifest, chunks: () => readChunks(reader, hash) };
@@ -111,7 +111,7 @@ async function* readChunks(reader: ByteReader, hash: Hash): AsyncGenerator<Uint8
     const sum = await reader.take(4, "its end");
     const payload = await reader.take(chunkBytes, "its end");
     if (crc32(payload) !== sum.readUInt32BE(0)) {
-      throw damaged(`a chunk was changed, at byte ${bodyBytes} of the body`);
+      throw damaged(`a chunk is corrupt, at byte ${bodyBytes} of the body`);
     }
     hash.update(sum).update(payload);
     bodyBytes += chunkBytes;
@@ -121,8 +121,8 @@ async function* readChunks(reader: ByteReader, hash: Hash): AsyncGenerator<Uint8
   const digest = hash.update(total).digest();
   if (total.readBigUInt64BE(0) !== BigInt(bodyBytes)) throw damaged("chunks are missing");
   const given = await reader.take(HASH_BYTES, "its end");
-  if (!given.equals(digest)) throw damaged("its checksum differs");
-  if (!(await reader.ended())) throw damaged("something follows its end");
+  if (!given.equals(digest)) throw damaged("its checksum does not match");
+  if (!(await reader.ended())) throw damaged("it has trailing bytes");
 }
 
 function parseManifest(json: Buffer): SnapshotManifest {
@@ -142,7 +142,7 @@ function parseManifest(json: Buffer): SnapshotManifest {
   return { clusterId, nodeId, position: at, createdAt, storage };
 }
 
-/** Cuts a stream of any pieces into the lengths asked for. */
+/** Reads exact byte counts from a stream of arbitrarily sized buffers. */
 class ByteReader {
   readonly #pieces: AsyncIterator<Uint8Array>;
   #rest: Buffer = Buffer.alloc(0);
@@ -156,7 +156,7 @@ class ByteReader {
     let have = this.#rest.length;
     while (have < bytes) {
       const next = await this.#pieces.next();
-      if (next.done) throw damaged(`it is cut off within ${what}`);
+      if (next.done) throw damaged(`it is truncated at ${what}`);
       const { buffer, byteOffset, byteLength } = next.value;
       parts.push(Buffer.from(buffer, byteOffset, byteLength));
       have += byteLength;

@@ -8,7 +8,7 @@ import { SnapshotSender, type SnapshotSent } from "./snapshot-sender.js";
 
 export interface CopiesParts {
   readonly nodeId: NodeId;
-  /** A folder of its own for what arrives. */
+  /** A dedicated directory for incoming snapshots. */
   readonly directory: string;
   readonly stateMachine: StateMachine;
   readonly fileSystem: FileSystem;
@@ -17,25 +17,25 @@ export interface CopiesParts {
   readonly logger: Logger;
 }
 
-/** What the copies need of the mode they serve. */
+/** Callbacks from snapshot transfers into the replication mode. */
 export interface CopiesHost {
   term(): Term;
   applied(): Position;
   connection(id: NodeId): PeerConnection | undefined;
 }
 
-/** How a copy is offered. */
+/** The parameters of a snapshot offer. */
 export interface Offering {
   readonly term: Term;
-  /** The receiver takes it even if it has applied more. */
+  /** The receiver accepts the snapshot even if it has applied a later index. */
   readonly force: boolean;
   readonly configAt: (position: Position) => JsonValue;
 }
 
-/** A minute: how long who has a new copy has for what came since. */
+/** How long the log is retained for a node that has just installed a snapshot: one minute. */
 const CATCH_UP_TICKS = 600;
 
-/** Opens the receiving side, with what it took before a restart. */
+/** Opens the snapshot receiver, recovering any transfer staged before a restart. */
 export function openReceiver(
   { directory, fileSystem, timers, logger }: CopiesParts,
   host: CopiesHost,
@@ -54,8 +54,8 @@ export function openReceiver(
 }
 
 /**
- * Copies of the whole state on their way to other nodes, and the one that comes in (D16). A mode
- * says what a copy that arrived is for, and how it is put in place.
+ * A node's outgoing snapshot transfers and its one incoming transfer. Each replication mode
+ * subclasses it to decide what a received snapshot is for and how to install it.
  */
 export abstract class Copies {
   readonly #parts: CopiesParts;
@@ -73,10 +73,10 @@ export abstract class Copies {
     this.#term = host.term();
   }
 
-  /** How copies of this mode are offered that replace whatever the receiver has. */
+  /** This mode's offer parameters for a snapshot that overwrites the receiver's state. */
   protected abstract forced(): Offering;
 
-  /** A copy that a process before this one took may be ready. */
+  /** Resumes a transfer staged before a restart, which may deliver a snapshot at once. */
   start(): void {
     this.#receiver.start();
   }
@@ -85,7 +85,7 @@ export abstract class Copies {
     return this.#receiver.handle(from, message);
   }
 
-  /** About every 100 ms. */
+  /** Call about every 100 ms. */
   tick(): void {
     const term = this.#host.term();
     if (term > this.#term) {
@@ -97,11 +97,14 @@ export abstract class Copies {
     this.#catchUp.tick();
   }
 
-  /** Replaces the peer's state by this copy, whatever it has applied; the copy is closed. */
+  /**
+   * Overwrites the peer's state with this snapshot, regardless of its applied index. Closes the
+   * snapshot.
+   */
   async sendForced(to: NodeId, copy: SnapshotReader): Promise<void> {
     let taken = false;
     const snapshot = async () => {
-      if (taken) throw new Error("there is one copy");
+      if (taken) throw new Error("the snapshot can only be read once");
       taken = true;
       return copy;
     };
@@ -109,7 +112,10 @@ export abstract class Copies {
     if (!taken) await copy.close();
   }
 
-  /** @returns what became of it; undefined: no connection, or a copy is on its way there already */
+  /**
+   * @returns the outcome; undefined if there is no connection or a transfer to that node is in
+   * progress
+   */
   protected async transfer(
     to: NodeId,
     { term, force, configAt }: Offering,
@@ -137,19 +143,22 @@ export abstract class Copies {
     return sent;
   }
 
-  /** A copy that ends at `index` is in place there; what follows it is kept for a while. */
+  /** Retains the log after `index` while the node catches up from its snapshot. */
   protected keepFor(to: NodeId, index: LogIndex): void {
     this.#catchUp.begin(to, index);
   }
 
-  /** Entries after it are needed by those who receive copies, or just have; null: nobody does. */
+  /**
+   * The index after which the log must be retained for current and recent snapshot receivers; null
+   * if there are none.
+   */
   neededAfter(): LogIndex | null {
     const sending = [...this.#senders.values()].map((sender) => sender.progress().position?.index);
     const needed = [...this.#catchUp.needed(), ...sending].filter((index) => index !== undefined);
     return needed.length === 0 ? null : (Math.min(...needed) as LogIndex);
   }
 
-  /** Until the core has it installed or discarded. */
+  /** Holds a received snapshot until the core installs or discards it. */
   protected keep(snapshot: ReceivedSnapshot): void {
     this.#kept = snapshot;
   }
@@ -166,7 +175,7 @@ export abstract class Copies {
     if (snapshot !== undefined) void this.ended(snapshot, false);
   }
 
-  /** The copy is in place, or nobody wants it: its file goes. */
+  /** Reports whether the snapshot was installed, and deletes its staging file. */
   protected ended({ offer }: ReceivedSnapshot, used: boolean): Promise<void> {
     return used ? this.#receiver.installed(offer.id) : this.#receiver.installFailed(offer.id);
   }

@@ -3,8 +3,8 @@ import type { FileSystem, Timers } from "../../runtime/index.js";
 const STEP_BYTES = 8 * 1024 * 1024;
 
 /**
- * Removes a file, if it is there, some MiB in a turn of the loop: to free a large one at once takes
- * about half a millisecond for each MiB, and everything else waits.
+ * Deletes a file, if it exists, by truncating a few MiB per event loop turn. Unlinking a large file
+ * at once blocks the loop for about 0.5 ms per MiB.
  */
 export async function removeGently(
   fileSystem: FileSystem,

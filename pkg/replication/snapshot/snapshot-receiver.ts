@@ -34,31 +34,31 @@ import { StagedFile } from "./staged-file.js";
 import { replyToPeer, requestFromPeer } from "./wire.js";
 
 const FILE_NAME = "incoming.snapshot";
-/** A staged file that is on its way out. */
+/** A staging file is renamed to this while it is being deleted. */
 const ASIDE_NAME = "discarded.snapshot";
 
-/** A whole copy, proven and durable, that waits to be installed. */
+/** A complete, verified and durable snapshot that is ready to install. */
 export interface ReceivedSnapshot {
   readonly offer: SnapshotOffer;
   readonly from: NodeId;
-  /** What the sender's `SnapshotReader.chunks` gave, for `StateMachine.restore`. */
+  /** The bytes of the sender's `SnapshotReader.chunks`, to pass to `StateMachine.restore`. */
   chunks(): AsyncIterable<Uint8Array>;
 }
 
 export interface SnapshotReceiverParts {
-  /** A folder of its own on the volume of the state machine's files; made if missing. */
+  /** A dedicated directory on the same volume as the state machine; created if missing. */
   readonly directory: string;
   readonly fileSystem: FileSystem;
   readonly timers: Timers;
   readonly logger: Logger;
   readonly limits: SnapshotLimits;
-  /** The term, or epoch, that the node knows; see `raiseTerm`. */
+  /** The node's term or epoch at startup; see `raiseTerm`. */
   readonly term: Term;
-  /** What the node has applied: older copies are refused unless they are forced. */
+  /** The node's applied index. Snapshots that are not newer are refused unless forced. */
   applied(): LogIndex;
   /**
-   * Decide, install or drop it, then call `installed` or `installFailed`; until then no other copy
-   * is taken. Called again after a restart for a copy that was not finished with.
+   * Install or reject the snapshot, then call `installed` or `installFailed`. No other snapshot is
+   * accepted until then. Called again after a restart if neither call was made.
    */
   onReceived(snapshot: ReceivedSnapshot): void;
 }
@@ -69,7 +69,7 @@ interface Arrived {
   readonly answer: Deferred<SnapshotReply>;
 }
 
-/** How far a transfer is, for people. */
+/** Progress of the incoming transfer, for status reports. */
 export interface ReceiverProgress {
   readonly from: NodeId;
   readonly offer: SnapshotOffer;
@@ -78,19 +78,21 @@ export interface ReceiverProgress {
 }
 
 /**
- * Takes one copy at a time from other nodes: stages it on disk, proves it, hands it over. A copy
- * that was interrupted goes on where it is durable, also after a restart of this process.
+ * Receives one snapshot at a time: stages it on disk, verifies it and passes it to `onReceived`. An
+ * interrupted transfer resumes after its last durable chunk, even across a restart.
  */
 export class SnapshotReceiver {
   readonly #parts: SnapshotReceiverParts;
   readonly #path: string;
   #state: ReceiverState;
   #stage: StagedFile | undefined;
-  /** Messages are handled one in a turn of the loop: disk and checksums take a while. */
+  /**
+   * One request is handled per event loop turn, because disk writes and checksums block the loop.
+   */
   readonly #arrived: BoundedQueue<Arrived>;
   readonly #answers = new Map<number, Deferred<SnapshotReply>>();
   #lastTicket = 0;
-  /** The message that is being handled: its chunk is written, its checksum compared. */
+  /** The request being handled. The `write` and `verify` effects take their data from it. */
   #message: { readonly from: NodeId; readonly request: SnapshotRequest } | undefined;
   #discarded: Promise<void> = Promise.resolve();
   #shrinking: Promise<void> = Promise.resolve();
@@ -104,7 +106,10 @@ export class SnapshotReceiver {
     this.#arrived = new BoundedQueue(parts.limits.waitingMax);
   }
 
-  /** Looks at what a process before this one left. Call `start` when `onReceived` may be called. */
+  /**
+   * Recovers any staging file left by a previous process. Call `start` once `onReceived` may be
+   * invoked.
+   */
   static async open(parts: SnapshotReceiverParts): Promise<SnapshotReceiver> {
     checkSnapshotLimits(parts.limits);
     const { fileSystem, directory, timers } = parts;
@@ -117,17 +122,17 @@ export class SnapshotReceiver {
     return new SnapshotReceiver(parts, path, stage);
   }
 
-  /** Goes on with a copy that was staged before; may call `onReceived` before it returns. */
+  /** Resumes a staged transfer. May call `onReceived` synchronously. */
   start(): void {
     const stage = this.#stage;
     if (stage === undefined) return;
     const { offer, chunks, whole } = stage;
-    this.#log("info", "snapshot_resumed", "A copy of another node was staged before", offer);
+    this.#log("info", "snapshot_resumed", "Resuming a staged snapshot from another node", offer);
     this.#step({ kind: "recovered", offer, chunks, whole });
   }
 
   /**
-   * Answers one message of type 28. The answer to a chunk waits until the chunk is durable.
+   * Handles one message of type 28. The response to a chunk waits until the chunk is durable.
    * @throws ReplicationError `INVALID` naming the field, `CLOSED`, `OVERLOADED`
    */
   async handle(from: NodeId, message: PeerMessage): Promise<PeerMessage> {
@@ -139,7 +144,7 @@ export class SnapshotReceiver {
     if (this.#closed) throw closedError();
     const answer = deferred<SnapshotReply>();
     if (!this.#arrived.push({ from, request, answer })) {
-      throw new ReplicationError("OVERLOADED", "too many messages of snapshots are waiting");
+      throw new ReplicationError("OVERLOADED", "too many snapshot requests are waiting");
     }
     if (this.#arrived.length === 1) this.#handleSoon();
     return answer.promise;
@@ -167,21 +172,25 @@ export class SnapshotReceiver {
     this.#step({ kind: "tick" });
   }
 
-  /** The node has learned of a term: a transfer of an older one ends, unless it is whole. */
+  /**
+   * Reports a newer term. A transfer from an older term is dropped unless it is already being
+   * installed.
+   */
   raiseTerm(term: Term): void {
     this.#step({ kind: "term", term });
   }
 
   /**
-   * The copy is in place, and so is whatever goes with it; durable, all of it. Resolves when the
-   * staged file is durably gone: only then may the log lose what a second restore would need.
+   * Reports that the snapshot and its metadata are durably installed. Resolves once the staging
+   * file is durably deleted. Until then a restart would restore it again, so the log must keep the
+   * entries after it.
    */
   async installed(id: string): Promise<void> {
     this.#step({ kind: "installed", id });
     await this.#discarded;
   }
 
-  /** The copy could not be installed, or is not wanted; its sender is told that it failed. */
+  /** Reports that the snapshot was rejected or could not be installed. The sender gets `failed`. */
   async installFailed(id: string): Promise<void> {
     this.#step({ kind: "install_failed", id });
     await this.#discarded;
@@ -195,7 +204,7 @@ export class SnapshotReceiver {
     return { from: this.#stage.from, offer, phase, durableBytes };
   }
 
-  /** Keeps what is staged for the next start. Waiting messages are refused. Idempotent. */
+  /** Rejects pending requests, and keeps the staging file for the next start. Idempotent. */
   async close(): Promise<void> {
     this.#closed = true;
     for (const { answer } of this.#arrived.drain()) answer.reject(closedError());
@@ -230,7 +239,7 @@ export class SnapshotReceiver {
     return fileSystem.freeBytes(directory) + staged >= needed;
   }
 
-  /** Only the chunk that is next in line is looked at. */
+  /** Verifies the chunk's checksums, but only if it is the next expected chunk. */
   #check(request: Extract<SnapshotRequest, { kind: "chunk" }>): "intact" | "corrupt" | "foreign" {
     const { index, bytes, crc, sum } = request;
     const transfer = this.#state.transfer;
@@ -287,7 +296,7 @@ export class SnapshotReceiver {
   #begin(offer: SnapshotOffer): void {
     const from = this.#message?.from;
     invariant(from !== undefined, "an offer has a sender");
-    this.#log("info", "snapshot_receiving", "Another node sends a copy of its state", offer);
+    this.#log("info", "snapshot_receiving", "Receiving a snapshot from another node", offer);
     this.#stage = StagedFile.create(this.#parts.fileSystem, this.#path, { from, offer });
   }
 
@@ -304,7 +313,10 @@ export class SnapshotReceiver {
   async #verify(id: string): Promise<void> {
     const stage = this.#stage;
     const request = this.#message?.request;
-    invariant(request?.kind === "finish" && stage !== undefined, "a copy is asked for its proof");
+    invariant(
+      request?.kind === "finish" && stage !== undefined,
+      "verification follows a finish request",
+    );
     try {
       const intact = stage.seal(request.sha256);
       if (intact) await stage.sync();
@@ -316,8 +328,8 @@ export class SnapshotReceiver {
 
   #received(offer: SnapshotOffer): void {
     const stage = this.#stage;
-    invariant(stage?.whole === true, "a received copy is staged");
-    this.#log("info", "snapshot_received", "A copy of another node is whole", offer);
+    invariant(stage?.whole === true, "a received snapshot is staged");
+    this.#log("info", "snapshot_received", "Received and verified a snapshot", offer);
     this.#parts.onReceived({ offer, from: stage.from, chunks: () => stage.read() });
   }
 
@@ -326,7 +338,7 @@ export class SnapshotReceiver {
     this.#stage = undefined;
     if (stage !== undefined) {
       const level = reason === "installed" ? "info" : "warn";
-      this.#log(level, "snapshot_discarded", `A staged copy was removed: ${reason}`, stage.offer);
+      this.#log(level, "snapshot_discarded", `Removed the staged snapshot: ${reason}`, stage.offer);
       stage.close();
     }
     this.#discarded = this.#remove();
@@ -343,13 +355,13 @@ export class SnapshotReceiver {
     await fileSystem.syncDirectory(directory);
   }
 
-  /** The state machine and the log are as they were; the sender learns that it failed. */
+  /** Fails the transfer after a disk error. The state machine and the log are unaffected. */
   #onStageError(error: unknown): void {
     if (error instanceof InvariantViolation) throw error;
     const id = this.#state.transfer?.offer.id;
     if (this.#closed || id === undefined) return;
     const reason = error instanceof Error ? error.message : String(error);
-    this.#parts.logger.log("warn", "snapshot_stage_failed", `A copy cannot be staged: ${reason}`);
+    this.#parts.logger.log("warn", "snapshot_stage_failed", `Cannot stage the snapshot: ${reason}`);
     this.#step({ kind: "stage_failed", id });
   }
 

@@ -33,9 +33,9 @@ export interface SnapshotSenderParts {
   readonly peer: NodeId;
   readonly connection: Pick<PeerConnection, "call">;
   readonly stateMachine: Pick<StateMachine, "snapshot">;
-  /** The term, or epoch, under which this node may replace the peer's state. */
+  /** The term or epoch that authorizes this node to replace the peer's state. */
   readonly term: Term;
-  /** To be taken even by a peer that has applied as much. */
+  /** Overwrite the peer's state even if it has already applied the snapshot's position. */
   readonly force: boolean;
   /** The membership committed at that position; null when the mode has none. */
   configAt(position: Position): JsonValue;
@@ -45,30 +45,33 @@ export interface SnapshotSenderParts {
   readonly limits: SnapshotLimits;
 }
 
-/** How a transfer ended. */
+/** The outcome of a transfer. */
 export type SnapshotSent =
-  /** The peer's state is the copy's, durably. */
+  /** The peer has durably installed the snapshot. */
   | { readonly kind: "installed"; readonly position: Position }
-  /** The peer has applied up to `index` without it. */
+  /** The peer had already applied up to `index`. */
   | { readonly kind: "not_needed"; readonly index: LogIndex }
-  /** The peer knows a higher term: this node does not lead any more. */
+  /** The peer knows a higher term, so this node is no longer the leader. */
   | { readonly kind: "older_term"; readonly term: Term }
   | { readonly kind: "failed"; readonly reason: SenderFailure | "restarted_too_often" };
 
-/** How far a transfer is, for people and for whoever keeps the log for the peer. */
+/** Progress of an outgoing transfer, for status reports and log retention. */
 export interface SenderProgress {
-  /** Null while the copy is made. The log after it must be kept until the transfer ends. */
+  /**
+   * Null while the snapshot is being taken. The log after this position must be retained until the
+   * transfer ends.
+   */
   readonly position: Position | null;
   readonly ackedBytes: number;
   readonly sizeBytes: number;
 }
 
 /**
- * Sends one copy of the state machine to one peer. Chunks travel as `bulk`, never more than a window
- * of them; what the peer has acknowledged is never sent again. The owner calls `tick`.
+ * Sends one snapshot of the state machine to one peer. Chunks use the `bulk` priority, with at most
+ * one window in flight, and acknowledged chunks are never resent. The owner must call `tick`.
  */
 export class SnapshotSender {
-  /** Resolves once, when the transfer is over and the reader closed; never rejects. */
+  /** Resolves when the transfer has ended and the reader is closed. Never rejects. */
   readonly ended: Promise<SnapshotSent>;
   readonly #parts: SnapshotSenderParts;
   #attempt: Attempt | undefined;
@@ -88,7 +91,7 @@ export class SnapshotSender {
     this.#attempt?.input({ kind: "tick" });
   }
 
-  /** Ends it as `failed`, reason `aborted`; the peer drops what it has. */
+  /** Fails the transfer with reason `aborted`. The peer discards its partial snapshot. */
   abort(): void {
     this.#aborted = true;
     this.#attempt?.input({ kind: "abort" });
@@ -104,14 +107,14 @@ export class SnapshotSender {
     for (let restarts = 0; restarts <= limits.restartsMax; restarts += 1) {
       const outcome = await this.#try(logger);
       if (outcome.kind !== "restart") return this.#logged(logger, outcome);
-      logger.log("warn", "snapshot_restarted", "The peer needs a fresh copy from its beginning", {
+      logger.log("warn", "snapshot_restarted", "Restarting the transfer with a new snapshot", {
         reason: outcome.reason,
       });
     }
     return this.#logged(logger, { kind: "failed", reason: "restarted_too_often" });
   }
 
-  /** One copy, from the reader's opening to its closing. */
+  /** One attempt: takes a snapshot, sends it and closes it. */
   async #try(logger: Logger): Promise<Ended> {
     let reader: SnapshotReader;
     try {
@@ -132,7 +135,7 @@ export class SnapshotSender {
 
   #logged(logger: Logger, sent: SnapshotSent): SnapshotSent {
     const failed = sent.kind === "failed";
-    const text = failed ? "A copy did not reach the peer" : "Sending a copy to the peer is over";
+    const text = failed ? "Snapshot transfer failed" : "Snapshot transfer finished";
     logger.log(failed ? "warn" : "info", "snapshot_sent", text, {
       outcome: sent.kind,
       reason: failed ? sent.reason : undefined,
@@ -146,11 +149,14 @@ type Ended = SnapshotSent | Extract<SenderOutcome, { kind: "restart" }>;
 function sourceFailed(logger: Logger, error: unknown): Ended {
   if (error instanceof InvariantViolation) throw error;
   const reason = error instanceof Error ? error.message : String(error);
-  logger.log("warn", "snapshot_source_failed", `The copy cannot be read: ${reason}`);
+  logger.log("warn", "snapshot_source_failed", `Cannot read the snapshot: ${reason}`);
   return { kind: "failed", reason: "source_failed" };
 }
 
-/** One offer: the pure sender, the chunks it holds, and the calls that are on their way. */
+/**
+ * Drives the sender state machine for one offer, and owns its buffered chunks and its calls in
+ * flight.
+ */
 class Attempt {
   readonly #parts: SnapshotSenderParts;
   readonly #reader: SnapshotReader;
@@ -204,7 +210,7 @@ class Attempt {
     for (const effect of effects) this.#carryOut(effect);
   }
 
-  /** Gives up what is on its way, and the copy. */
+  /** Cancels the calls in flight and closes the snapshot. */
   async close(): Promise<void> {
     this.#outbox.drain();
     this.#calls.abort();
@@ -260,7 +266,7 @@ class Attempt {
     this.input({ kind: "loaded", index });
   }
 
-  /** One chunk in a turn of the loop: encoding a window at once would hold up everything else. */
+  /** Sends one chunk per event loop turn: encoding a whole window at once would block the loop. */
   #sendSoon(): void {
     this.#parts.timers.soon(() => {
       const next = this.#outbox.shift();
@@ -275,7 +281,7 @@ class Attempt {
     const to = { round, kind: "chunk" } as const;
     const chunk = this.#chunks.get(index);
     if (chunk !== undefined) void this.#call(to, { kind: "chunk", id, index, ...chunk });
-    // It was acknowledged while it waited for its turn.
+    // The chunk was acknowledged and freed while it was queued.
     else this.input({ kind: "reply", to, reply: { kind: "ack", id, next: this.#freed } });
   }
 

@@ -20,21 +20,21 @@ const VERSION = 1;
 const HEADER_BYTES = MAGIC.length + 8;
 const CRC_BYTES = 4;
 const HASH_BYTES = 32;
-/** Read back in pieces of about this many bytes: each is a message to the writer's thread. */
+/** Approximate size of the buffers read back. Each becomes one message to the writer thread. */
 const PIECE_BYTES = 1024 * 1024;
 const FACTS_BYTES_MAX = CONFIG_BYTES_MAX + 4096;
 
 interface Header {
   readonly from: NodeId;
   readonly offer: SnapshotOffer;
-  /** Its CRC32, which those of chunks and trailer continue. */
+  /** The header's CRC32, which seeds the CRC32 of each chunk and of the trailer. */
   readonly crc: number;
   readonly bytes: number;
 }
 
 /**
- * An incoming copy on disk, one chunk after the other. Writing goes to the page cache; `sync` makes
- * it durable, name and all. What is read back is checked again.
+ * The staging file of an incoming snapshot. Writes go to the page cache; `sync` makes them and the
+ * directory entry durable. Checksums are verified again on read.
  */
 export class StagedFile {
   readonly #fileSystem: FileSystem;
@@ -52,7 +52,7 @@ export class StagedFile {
     this.#header = header;
   }
 
-  /** Starts an empty one in place of whatever is at `path`. */
+  /** Creates an empty staging file, replacing any file at `path`. */
   static create(
     fileSystem: FileSystem,
     path: string,
@@ -73,9 +73,9 @@ export class StagedFile {
   }
 
   /**
-   * Opens what a process before this one left: its chunks up to the first that is missing or
-   * damaged, and `whole` when the trailer proves them all. `pause` is awaited between chunks.
-   * @returns undefined when there is none, or nothing usable of it
+   * Recovers a staging file left by a previous process, up to its first missing or corrupt chunk.
+   * `isComplete` is set if the trailer's checksum matches. `pause` is awaited between chunks.
+   * @returns undefined if there is no file, or its header is invalid
    */
   static async open(
     fileSystem: FileSystem,
@@ -107,29 +107,32 @@ export class StagedFile {
     return this.#header.from;
   }
 
-  /** Chunks written so far, from the first on. */
+  /** The number of chunks written so far. */
   get chunks(): number {
     return this.#chunks;
   }
 
-  /** CRC32 of the content so far. */
+  /** Running CRC32 of the chunks written so far. */
   get sum(): number {
     return this.#sum;
   }
 
-  /** The trailer is written: content and checksum were compared and are equal. */
+  /** The SHA-256 matched and the trailer is written. */
   get whole(): boolean {
     return this.#whole;
   }
 
-  /** Adds the next chunk. */
+  /** Appends the next chunk. */
   write(bytes: Uint8Array): void {
-    invariant(bytes.length === chunkLength(this.offer, this.#chunks), "a chunk has its length");
+    invariant(
+      bytes.length === chunkLength(this.offer, this.#chunks),
+      "a chunk has the expected length",
+    );
     this.#file.write(this.#sealed(bytes), this.#place(this.#chunks));
     this.#took(bytes);
   }
 
-  /** What was written before this call survives a power cut on return. */
+  /** Makes all earlier writes durable. */
   async sync(): Promise<void> {
     await this.#file.sync();
     if (this.#named) return;
@@ -138,11 +141,11 @@ export class StagedFile {
   }
 
   /**
-   * Compares the content with the checksum, and marks it as proven if they are equal.
-   * @returns false, with nothing changed, when they differ
+   * Compares the content with `sha256`, and writes the trailer if it matches.
+   * @returns false on a mismatch, leaving the file unchanged
    */
   seal(sha256: string): boolean {
-    invariant(this.#chunks === chunkCount(this.offer), "all chunks are there");
+    invariant(this.#chunks === chunkCount(this.offer), "all chunks are written");
     const digest = this.#hash.copy().digest();
     if (digest.toString("hex") !== sha256) return false;
     this.#file.write(this.#sealed(digest), this.#place(this.#chunks));
@@ -151,11 +154,11 @@ export class StagedFile {
   }
 
   /**
-   * The content, in chunks. Ends normally only after the last byte was compared with the checksum.
-   * @throws StateMachineError `SNAPSHOT_INVALID` when the disk did not keep what was written
+   * Streams the snapshot. The SHA-256 is verified after the last byte.
+   * @throws StateMachineError `SNAPSHOT_INVALID` if the file is corrupt
    */
   async *read(): AsyncGenerator<Uint8Array> {
-    invariant(this.#whole, "only a proven copy is read");
+    invariant(this.#whole, "only a verified snapshot is read");
     const hash = createHash("sha256");
     const pieceChunks = Math.max(1, Math.floor(PIECE_BYTES / this.offer.chunkBytes));
     for (let index = 0; index < this.#chunks; index += pieceChunks) {
@@ -167,7 +170,7 @@ export class StagedFile {
     if (kept === undefined || !kept.equals(hash.digest())) throw changed();
   }
 
-  /** Idempotent; the file stays. */
+  /** Idempotent. Does not delete the file. */
   close(): void {
     this.#file.close();
   }
@@ -202,7 +205,7 @@ export class StagedFile {
     return record;
   }
 
-  /** The payloads of some chunks in a row. */
+  /** The concatenated payloads of chunks `from` to `to`, exclusive. */
   #piece(from: number, to: number): Buffer {
     const parts: Buffer[] = [];
     for (let index = from; index < to; index += 1) {
@@ -213,7 +216,7 @@ export class StagedFile {
     return Buffer.concat(parts);
   }
 
-  /** @returns undefined when the record is cut off or its CRC32 differs */
+  /** @returns undefined if the record is truncated or fails its CRC32 */
   #take(place: number, length: number): Buffer | undefined {
     const record = Buffer.allocUnsafe(CRC_BYTES + length);
     if (this.#file.read(record, place) < record.length) return undefined;
@@ -223,7 +226,7 @@ export class StagedFile {
 }
 
 function changed(): StateMachineError {
-  return new StateMachineError("SNAPSHOT_INVALID", "the staged snapshot has changed on disk");
+  return new StateMachineError("SNAPSHOT_INVALID", "the staged snapshot is corrupt");
 }
 
 function encodeHeader(facts: { readonly from: NodeId; readonly offer: SnapshotOffer }): Buffer {
@@ -256,6 +259,6 @@ function readHeader(file: File): Header | undefined {
     offer: JsonValue;
   };
   const id = parseNodeId(from);
-  invariant(id !== undefined, "a header that was written whole names a node");
+  invariant(id !== undefined, "a valid header names a node");
   return { from: id, offer: offerFromJson(offer), crc, bytes: HEADER_BYTES + rest.length };
 }

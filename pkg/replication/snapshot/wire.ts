@@ -15,7 +15,7 @@ const SHA256 = /^[0-9a-f]{64}$/;
 const REQUEST_KINDS = ["offer", "chunk", "finish", "abort"] as const;
 const REPLY_KINDS = ["ack", "resend", "installing", "installed", "refuse"] as const;
 
-/** The request as it crosses the wire, code 28. A chunk's bytes are not copied. */
+/** Encodes a request as message type 28. A chunk's bytes are not copied. */
 export function requestToPeer(request: SnapshotRequest): PeerMessage {
   const { kind } = request;
   const type = MessageType.installSnapshot;
@@ -25,12 +25,12 @@ export function requestToPeer(request: SnapshotRequest): PeerMessage {
   return { type, payload: { kind, id, index, crc, sum, data: bytes } };
 }
 
-/** The answer as it crosses the wire, code 29. */
+/** Encodes a response as message type 29. */
 export function replyToPeer(reply: SnapshotReply): PeerMessage {
   return { type: MessageType.installSnapshotResponse, payload: { ...reply } };
 }
 
-/** The offer as plain JSON, as it stands in frames and in the staged file. */
+/** Encodes an offer for frames and for the header of the staging file. */
 export function offerToJson(offer: SnapshotOffer): { readonly [key: string]: JsonValue } {
   const { id, term, position, sizeBytes, chunkBytes, force, config } = offer;
   const { index } = position;
@@ -52,7 +52,7 @@ export function offerFromJson(value: PeerPayload): SnapshotOffer {
   if (chunkBytes === 0) throw fields.bad("chunkBytes", "at least 1");
   const position = fields.position("position");
   if ((position.index === 0) !== (position.term === 0)) {
-    throw fields.bad("position", "that of an entry, or 0 twice");
+    throw fields.bad("position", "the position of an entry, or index 0 and term 0");
   }
   return {
     id: nonEmptyId(fields),
@@ -65,9 +65,7 @@ export function offerFromJson(value: PeerPayload): SnapshotOffer {
   };
 }
 
-/**
- * @throws ReplicationError `INVALID` naming the field; nothing of the message may be used then
- */
+/** @throws ReplicationError `INVALID` naming the field; the whole message must then be discarded */
 export function requestFromPeer(message: PeerMessage): SnapshotRequest {
   if (message.type !== MessageType.installSnapshot) {
     throw badField("type", `${MessageType.installSnapshot}, install snapshot`);
@@ -93,12 +91,10 @@ export function requestFromPeer(message: PeerMessage): SnapshotRequest {
   };
 }
 
-/**
- * @throws ReplicationError `INVALID` naming the field; nothing of the message may be used then
- */
+/** @throws ReplicationError `INVALID` naming the field; the whole message must then be discarded */
 export function replyFromPeer(message: PeerMessage): SnapshotReply {
   if (message.type !== MessageType.installSnapshotResponse) {
-    throw badField("type", `${MessageType.installSnapshotResponse}, its answer`);
+    throw badField("type", `${MessageType.installSnapshotResponse}, install snapshot response`);
   }
   const fields = new PayloadFields(message.payload, "snapshot_reply");
   const kind = fields.oneOf("kind", REPLY_KINDS);
@@ -135,6 +131,6 @@ function nonEmptyId(fields: PayloadFields): string {
 
 function crc(fields: PayloadFields, name: string): number {
   const value = fields.count(name);
-  if (value > CRC_MAX) throw fields.bad(name, "a number of 32 bits");
+  if (value > CRC_MAX) throw fields.bad(name, "an unsigned 32-bit integer");
   return value;
 }

@@ -23,7 +23,7 @@ export class DivergenceDiagnosis {
     this.#logger = logger;
   }
 
-  /** Stays until the process restarts: only a change of the code removes it. */
+  /** Set until the process restarts, because only a code change fixes the defect. */
   get defect(): string | undefined {
     return this.#defect;
   }

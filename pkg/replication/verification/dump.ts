@@ -1,11 +1,14 @@
 import type { FileSystem } from "../../runtime/index.js";
 import type { RoundReport } from "./report.js";
 
-/** Files kept; the oldest goes first. */
+/** Report files retained. The oldest is deleted first. */
 const DUMPS_MAX = 16;
 const PREFIX = "difference-";
 
-/** Writes down what a round found, durably. @returns the file's path */
+/**
+ * Writes a round's report to a durable file.
+ * @returns the file's path
+ */
 export async function writeDump(
   fileSystem: FileSystem,
   directory: string,

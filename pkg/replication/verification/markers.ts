@@ -16,7 +16,7 @@ export interface MarkersParts {
   append(write: Write): void;
 }
 
-/** Markers that this node has proposed and not yet applied. */
+/** Proposes marker entries, and tracks them until this node has applied them. */
 export class Markers {
   readonly #parts: MarkersParts;
   readonly #open = new Map<string, Deferred<LogIndex>>();
@@ -28,8 +28,8 @@ export class Markers {
   }
 
   /**
-   * Resolves when this node has applied the marker.
-   * @throws ReplicationError when it was not, or not in time; it may still be
+   * Resolves with the marker's index when this node has applied it.
+   * @throws ReplicationError if the marker is refused or times out; it may still be applied later
    */
   async propose(wish: Wish): Promise<LogIndex> {
     const { self, clock, timers } = this.#parts;

@@ -14,16 +14,16 @@ import {
 
 interface Lost {
   readonly reason: string;
-  /** Up to here entries have passed by. */
+  /** The last entry that was skipped. */
   position: Position;
-  /** The log is kept from here on: a restart needs it. */
+  /** The last durable position before the data was lost. A restart needs the log from here. */
   readonly durable: Position;
 }
 
 /**
- * The state of a node that has replicas (VF-14). Damage that keeps it from applying does not end the
- * node: it goes on with the log, which is whole. Entries pass the state by, nothing is read from it, and the
- * comparison of replicas replaces all of it at a marker.
+ * VF-14: wraps the state machine of a replicated node so that corruption does not stop the node.
+ * After an apply fails on corrupt data, the node keeps replicating its log, skips all applies and
+ * refuses reads, until replica verification installs a snapshot.
  */
 export class ReplaceableState implements StateMachine {
   readonly applyAheadMax: number;
@@ -42,7 +42,9 @@ export class ReplaceableState implements StateMachine {
     this.content = inner.content && this.#guarded(inner.content);
   }
 
-  /** @param base - where the log begins; a state that ends before it can only be replaced */
+  /**
+   * @param base - the log's base; a state that ends before it cannot catch up, and counts as lost
+   */
   static async open(
     inner: StateMachine,
     base: Position,
@@ -61,7 +63,7 @@ export class ReplaceableState implements StateMachine {
     return this.#lost?.reason;
   }
 
-  /** As it was when the data was lost, until a copy brings its own. */
+  /** While the data is lost, returns the last known format. */
   async format(): Promise<FormatFacts | undefined> {
     if (this.#lost === undefined) this.#format = await this.#inner.format?.();
     return this.#format;
@@ -72,7 +74,7 @@ export class ReplaceableState implements StateMachine {
       try {
         return await this.#inner.applyBatch(entries);
       } catch (error) {
-        // Batches that were sent behind the one that failed come back with whatever followed from it.
+        // Pipelined batches behind the failed one fail too. Only the first error is handled.
         if (this.#lost === undefined) await this.#onError(error, entries[0] as Entry);
       }
     }
@@ -88,7 +90,7 @@ export class ReplaceableState implements StateMachine {
   #lose(reason: string, position: Position, durable: Position): void {
     this.#lost = { reason, position, durable };
     const text =
-      "[storage] The data of this node is damaged. It votes and keeps its log, and waits for a copy from another node";
+      "[storage] The data of this node is corrupt. It still votes and keeps its log, and waits for a snapshot from another node";
     this.#logger.log("error", "storage_lost", text, { reason, index: position.index });
   }
 
@@ -125,8 +127,8 @@ export class ReplaceableState implements StateMachine {
   }
 
   /**
-   * A snapshot that restores to another position than its sender named would have entries applied
-   * twice or skipped. The old state is gone by then, so the node continues as lost.
+   * If a snapshot restores to a position other than the one its sender declared, entries would be
+   * applied twice or skipped. The old state is already gone, so the data is marked as lost.
    */
   async restore(chunks: AsyncIterable<Uint8Array>, expected?: Position): Promise<Position> {
     const position = await this.#inner.restore(chunks, expected);
@@ -174,6 +176,5 @@ function isDamage(error: unknown): error is StateMachineError {
 
 const PASSED = {
   code: "COMMIT_UNKNOWN",
-  message:
-    "the write is in the log; what came of it is not known here, because this node's data is damaged",
+  message: "the write is in the log, but its result is unknown because this node's data is corrupt",
 } as const;

@@ -15,15 +15,15 @@ import type { Marker, VerifyAnswers, VerifyQuery, VerifyReply } from "./core/mes
 import { DivergenceDiagnosis } from "./divergence-diagnosis.js";
 import { decodeMarker } from "./wire.js";
 
-/** Whom a majority is made of. */
+/** The membership used to compute majorities. */
 export interface Members {
   readonly voters: readonly NodeId[];
   readonly learners: readonly NodeId[];
-  /** Two memberships are in force; nobody compares until there is one. */
+  /** A joint configuration is in force. No round can report `equal` until it ends. */
   readonly joint: boolean;
 }
 
-/** A whole copy of another node's state that has arrived, and what to do with it when it is used. */
+/** A complete snapshot received from another node. Call `done` after installing or rejecting it. */
 export interface ArrivedCopy {
   readonly index: LogIndex;
   chunks(): AsyncIterable<Uint8Array>;
@@ -41,7 +41,7 @@ export interface ReplicaHost {
     query: VerifyQuery & { readonly kind: Kind },
     timeoutMs: number,
   ): Promise<VerifyReply<Kind>>;
-  /** Sends the copy, closes it, and resolves when it has arrived or cannot. */
+  /** Sends and closes the snapshot. Resolves when the transfer has succeeded or failed. */
   sendCopy(to: NodeId, copy: SnapshotReader): Promise<void>;
   fail(error: unknown): void;
 }
@@ -58,7 +58,7 @@ export interface ReplicaParts {
 interface Fixed {
   readonly index: LogIndex;
   readonly shards: readonly number[];
-  /** The content can be looked into. */
+  /** A read snapshot of the content is open for queries. */
   content: boolean;
 }
 
@@ -68,9 +68,9 @@ interface Waiting {
 }
 
 /**
- * One replica's side of a comparison: fixes its content at every marker, answers questions about
- * it, and is put right at markers that name it. While that goes on it stands exactly at the marker,
- * so what it takes over is of that very position, and later entries are applied on top of it.
+ * The replica's side of verification: pins its content at each marker, answers queries about it,
+ * and repairs itself at markers that name it. Apply is paused at the marker during a repair, so the
+ * fetched data has exactly that position and later entries apply on top of it.
  */
 export class Replica {
   readonly #parts: ReplicaParts;
@@ -86,9 +86,9 @@ export class Replica {
   /** Resolves when this node closes. */
   readonly #stop: Deferred<undefined> = deferred();
   #barrier: Promise<void> = Promise.resolve();
-  /** The last thing that was to be put right here. */
+  /** The status of this replica's latest repair. */
   #progress: { readonly index: LogIndex; state: VerifyAnswers["progress"] } | undefined;
-  /** The copy that goes out, by the marker it was made at. */
+  /** The marker index of the snapshot being sent, if any. */
   #outgoing: LogIndex | undefined;
   #arrived: ArrivedCopy | undefined;
   #arrival: Deferred<void> | undefined;
@@ -105,32 +105,36 @@ export class Replica {
     return this.#divergence.defect;
   }
 
-  /** From here on peers can be asked, and ask. */
+  /** Enables marker handling, once peers are reachable. */
   start(): void {
     this.#started = true;
   }
 
-  /** True: it refuses strong reads and leads nobody, because its content was found wrong (FC-130). */
+  /**
+   * The content is known to be wrong, so the replica refuses strong reads and must not lead
+   * (FC-130).
+   */
   get quarantined(): boolean {
     return this.#quarantined || this.#parts.stateMachine.lost !== undefined;
   }
 
-  /** It leads nobody, and wants to be looked at. */
+  /** The replica must not lead, and needs a full verification. */
   get isUnfit(): boolean {
     return this.quarantined || this.#damage !== undefined;
   }
 
-  /** VF-15: damage of this node's disk that it cannot put right; undefined: there is none any more. */
+  /** VF-15: records corruption that this node cannot repair locally. Undefined clears it. */
   setDamage(found: ContentCheck | undefined): void {
     const { voters, learners } = this.#parts.host.members();
-    // Without another node nobody else could answer, and what is damaged is refused one by one.
+    // A single node has no peer to fail over to, so it only refuses reads of the corrupt records.
     this.#damage = voters.length + learners.length > 1 ? found : undefined;
-    // A thing whose own hash is wrong is refused by itself; what is missing or old looks sound.
+    // A record with a bad hash is refused when read. Missing or stale records look valid, so they
+    // require quarantine.
     const { shards = [], lookUps = 0, other = [] } = this.#damage ?? {};
     if (shards.length + lookUps + other.length > 0) this.#quarantined = true;
   }
 
-  /** Its content says nothing: all of it must be replaced. */
+  /** The content is unusable and must be replaced by a snapshot. */
   get #needsCopy(): boolean {
     const { lookUps = 0, other = [] } = this.#damage ?? {};
     return this.#parts.stateMachine.lost !== undefined || lookUps > 0 || other.length > 0;
@@ -140,7 +144,7 @@ export class Replica {
     this.#quarantined = true;
   }
 
-  /** VF-1: nothing is applied until it resolves. */
+  /** VF-1: handles a marker entry. Apply is paused until the promise resolves. */
   atMarker(entry: Entry, replayedUpTo: number): Promise<void> {
     if (!this.#started || this.#closed) return Promise.resolve();
     const isReplayed = entry.index <= replayedUpTo;
@@ -149,8 +153,9 @@ export class Replica {
   }
 
   /**
-   * VF-17: a repair is ordered only for a replica that has answered, so one from before this contact
-   * is over. The comparison at a recent marker may still be running, and is answered.
+   * VF-17: handles a marker committed before this replica's contact with the leader. Repairs are
+   * only assigned to replicas that responded, so any repair in it is obsolete. A comparison at a
+   * recent marker may still be running, so the content is pinned for it.
    */
   async #replay(index: LogIndex, replayedUpTo: number): Promise<void> {
     const isAsked = this.#waiting.some((one) => one.index <= index);
@@ -198,7 +203,7 @@ export class Replica {
     for (const one of reached) one.reached.resolve();
   }
 
-  /** Every replica meets the same marker, so a `digest` that throws must not stop the node. */
+  /** Every replica applies the same marker, so a `digest` that throws must not stop the node. */
   async #digest(): Promise<Digest | undefined> {
     try {
       return await this.#parts.stateMachine.digest();
@@ -208,7 +213,7 @@ export class Replica {
     }
   }
 
-  /** Never rejects: what cannot be answered is unknown. */
+  /** Answers a query. Never rejects: a failure is returned as `unknown`. */
   async answer<Kind extends keyof VerifyAnswers>(
     index: LogIndex,
     query: VerifyQuery & { readonly kind: Kind },
@@ -234,7 +239,7 @@ export class Replica {
       return this.#progress?.index === index ? this.#progress.state : "failed";
     }
     const fixed = this.#fixed;
-    if (fixed?.index !== index) throw new Error("nothing is fixed at the marker");
+    if (fixed?.index !== index) throw new Error("no content is pinned at the marker");
     if (query.kind === "end") {
       if (query.proven && this.#damage === undefined) this.#quarantined = false;
       await this.#release();
@@ -245,12 +250,12 @@ export class Replica {
     if (query.kind === "digest" && (query.sample === null || content === undefined)) {
       return { shards: fixed.shards, sample: null };
     }
-    // A state machine that shows no content is taken at its word.
+    // Without inspectable content, the incremental checksums stand in for the recomputed ones.
     if (query.kind === "sums" && content === undefined) {
       return { sums: fixed.shards, counts: fixed.shards.map(() => 0) };
     }
     if (content === undefined || !fixed.content) {
-      throw new Error("the content here cannot be looked into");
+      throw new Error("this replica's content cannot be inspected");
     }
     if (query.kind !== "digest") return content.inspect(query);
     const sample = query.sample === null ? null : await content.inspect(query.sample);
@@ -259,7 +264,8 @@ export class Replica {
 
   async #reach(index: LogIndex): Promise<void> {
     if (Math.max(this.#fixed?.index ?? 0, this.#parts.host.applied()) >= index) return;
-    if (this.#waiting.length >= VERIFY_LIMITS.waitingMax) throw new Error("too many questions");
+    if (this.#waiting.length >= VERIFY_LIMITS.waitingMax)
+      throw new Error("too many queries are waiting");
     const reached = deferred();
     const one = { index, reached };
     this.#waiting.push(one);
@@ -275,7 +281,7 @@ export class Replica {
   ): Promise<boolean> {
     const { host, logger, clock } = this.#parts;
     this.#quarantined = true;
-    // A leader that stands still answers nobody; it hands over first.
+    // A leader must not pause apply, so it transfers leadership before it is repaired.
     if (host.leads()) return false;
     const startMs = clock.monotonicMs();
     const how = marker.ask;
@@ -313,8 +319,8 @@ export class Replica {
   }
 
   /**
-   * VF-7: whoever answers may say how the things were at this very position; the sums that a majority of
-   * the voters kept there prove it (FC-125).
+   * VF-7: fetches the records as of this marker from any peer. A peer's version is accepted only if
+   * the result matches the incremental checksums of a majority of voters (FC-125).
    */
   async #repair(keys: readonly string[], index: LogIndex): Promise<string | null> {
     const { host, stateMachine } = this.#parts;
@@ -331,10 +337,10 @@ export class Replica {
     const proof = majoritySums([...own, ...kept], voters.length);
     if (proof === undefined) {
       const answered = digests.map(({ id }) => id).join(", ") || "nobody";
-      return `no majority says what was applied; ${answered} answered`;
+      return `no majority agrees on the checksums; responses from: ${answered}`;
     }
     const texts = new Set(records.map(({ result }) => JSON.stringify(result)));
-    let problem = "nobody says how the things were";
+    let problem = "no peer returned the records";
     for (const text of texts) {
       try {
         await content.repair(JSON.parse(text) as readonly ContentRecord[], proof);
@@ -346,7 +352,7 @@ export class Replica {
     return problem;
   }
 
-  /** @returns what came from those who answered */
+  /** @returns the results of the nodes that responded */
   async #askAll<Kind extends keyof VerifyAnswers>(
     nodes: readonly NodeId[],
     index: LogIndex,
@@ -360,7 +366,10 @@ export class Replica {
     return ((await this.#unlessClosing(Promise.all(nodes.map(ask)))) ?? []).flat();
   }
 
-  /** The source stands still only while it makes the copy. */
+  /**
+   * Takes a snapshot at the marker and starts sending it. Apply is paused only while the snapshot
+   * is taken.
+   */
   async #offerCopy(to: NodeId, index: LogIndex): Promise<void> {
     const { host, stateMachine } = this.#parts;
     if (this.#outgoing !== undefined) return;
@@ -379,7 +388,7 @@ export class Replica {
     }
   }
 
-  /** @returns true: the copy is kept for the marker that this node is at, or will come to */
+  /** @returns true if the snapshot is kept for the current marker or a later one */
   takeArrived(copy: ArrivedCopy): boolean {
     if (copy.index <= this.#parts.host.applied() || this.#closed) return false;
     void this.#dropArrived();
@@ -392,7 +401,7 @@ export class Replica {
     await this.#awaitCopy(source, index);
     const copy = this.#arrived;
     this.#arrived = undefined;
-    if (copy === undefined) return `no copy came from ${source}`;
+    if (copy === undefined) return `no snapshot arrived from ${source}`;
     const { stateMachine } = this.#parts;
     const usable = copy.index === index && !this.#closed;
     try {
@@ -403,10 +412,13 @@ export class Replica {
         await copy.done(false);
         return error.message;
       }
-      // The old state or the new one: which, the next start finds out.
+      // The store now holds either the old or the new state. Fail the node; recovery determines
+      // which.
       this.#parts.host.fail(error);
     }
-    return usable ? (stateMachine.lost ?? null) : "the copy is of another position";
+    return usable
+      ? (stateMachine.lost ?? null)
+      : "the snapshot has another position than the marker";
   }
 
   async #awaitCopy(source: NodeId, index: LogIndex): Promise<void> {
@@ -432,7 +444,7 @@ export class Replica {
     return Promise.race([wait, this.#stop.promise]);
   }
 
-  /** Waits under way end, and so does the standing still. */
+  /** Cancels pending waits, and resumes apply if it is paused at a marker. */
   async close(): Promise<void> {
     this.#closed = true;
     this.#stop.resolve(undefined);
@@ -469,10 +481,13 @@ export class Replica {
   }
 }
 
-/** The leader, of whatever version, sees a replica that differs in everything, and has it replaced. */
+/**
+ * Placeholder checksums for unusable data. A leader of any release sees every shard differ, and
+ * sends a snapshot.
+ */
 function contentOfNobody(self: NodeId, { kind }: VerifyQuery): VerifyAnswers[keyof VerifyAnswers] {
   const sums = new Array<number>(VERIFY_LIMITS.shards).fill(sumOfNobody(self));
   if (kind === "digest") return { shards: sums, sample: null };
   if (kind === "sums") return { sums, counts: sums.map(() => 0) };
-  throw new Error("the data of this node is damaged");
+  throw new Error("the data of this node is corrupt");
 }

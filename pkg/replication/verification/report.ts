@@ -1,42 +1,44 @@
 import type { LogIndex, NodeId } from "../../base/index.js";
 import type { Mismatch } from "./core/judge.js";
 
-/** A thing that differs, and what the commands did that wrote it last, on either side. */
+/** A mismatched record, with the operations of the commands that last wrote it on each side. */
 export interface NamedMismatch extends Mismatch {
   readonly command: string | null;
   readonly rightCommand: string | null;
 }
 
-/** What a round found out about one replica. */
+/** A round's result for one replica. */
 export interface NodeReport {
   readonly id: NodeId;
-  /** `unknown`: it did not answer, and nothing is said about it (FC-124). */
+  /** `unknown`: the replica did not respond (FC-124). */
   readonly status: "equal" | "different" | "unknown";
   readonly reason: string | null;
-  /** Shards whose content is not the majority's. */
+  /** Shards whose content differs from the majority's. */
   readonly shards: readonly number[];
   /**
-   * `repair`: the things named in `mismatches` are taken from the majority. `recount`: only its own
-   * sums are wrong and made anew. `sync`: its whole state is replaced. `hand_over`: it leads, and
-   * gives that up first. `wait`: another replica has its turn first. `report`: nobody can say who is
-   * right.
+   * - `repair`: fetch the records in `mismatches` from the majority.
+   * - `recount`: the content is correct; recompute the incremental checksums.
+   * - `sync`: replace the state with a snapshot.
+   * - `hand_over`: the replica is the leader and transfers leadership first.
+   * - `wait`: another replica is repaired first.
+   * - `report`: there is no majority, so nothing is repaired.
    */
   readonly action: "none" | "repair" | "recount" | "sync" | "hand_over" | "wait" | "report";
-  /** The first of the things that differ, by key. */
+  /** The first differing records, sorted by key. */
   readonly mismatches: readonly NamedMismatch[];
-  /** There are more than the ones named. */
+  /** There are more differences than `mismatches` lists. */
   readonly more: boolean;
 }
 
-/** One comparison of all replicas, at one position. */
+/** The result of comparing all replicas at one log position. */
 export interface RoundReport {
-  /** `unknown`: no difference was seen, but not everybody answered. */
+  /** `unknown`: no difference was found, but not every replica responded. */
   readonly result: "equal" | "different" | "unknown";
   readonly depth: "sample" | "full";
   readonly index: LogIndex;
   /** Shards in which replicas differ and no content has a majority. */
   readonly undecided: readonly number[];
   readonly nodes: readonly NodeReport[];
-  /** The file with all that was found; null when there was nothing to write down. */
+  /** Path of the report file; null if none was written. */
   readonly dump: string | null;
 }

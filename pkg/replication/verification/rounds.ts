@@ -28,9 +28,12 @@ import type { NamedMismatch, NodeReport, RoundReport } from "./report.js";
 export type Wish = Marker extends infer M ? (M extends Marker ? Omit<M, "id"> : never) : never;
 
 export interface RoundsHost extends Pick<ReplicaHost, "self" | "members" | "ask"> {
-  /** Resolves when this node, as leader, has applied the marker. @throws ReplicationError */
+  /**
+   * Proposes a marker, and resolves when this node has applied it.
+   * @throws ReplicationError
+   */
   mark(wish: Wish): Promise<LogIndex>;
-  /** Gives leadership to a node whose content is right. */
+  /** Transfers leadership to another node. */
   handOver(): void;
   pause(ms: number): Promise<void>;
 }
@@ -42,14 +45,20 @@ type Found = Omit<NodeReport, "id" | "status" | "reason">;
 const NOTHING: Found = { shards: [], action: "none", mismatches: [], more: false };
 
 /**
- * What the leader does in a round: mark, ask, compare, narrow; `finish` has one replica put right.
+ * The leader's side of verification: appends a marker, collects and compares checksums, and narrows
+ * differences down to keys. `finish` then repairs at most one replica.
  */
 export class Rounds {
   readonly #host: RoundsHost;
-  /** Repairs of a replica that did not make it equal; after the second its state is replaced. */
+  /**
+   * Repair attempts per replica since it was last equal. After two, the replica gets a snapshot.
+   */
   readonly #tries = new Map<NodeId, number>();
   #planned: { readonly node: NodeId; readonly wanted: Wanted } | undefined;
-  /** Who is told that the round is over, and whether its content was right. */
+  /**
+   * The replicas to notify when the round ends, each with whether its content was verified as
+   * correct.
+   */
   #ends: (readonly [NodeId, boolean])[] = [];
   /** The newest marker of this round. */
   #lastMark = 0 as LogIndex;
@@ -58,7 +67,10 @@ export class Rounds {
     this.#host = host;
   }
 
-  /** VF-2, VF-5: kept sums and a sample; a difference is looked into at once. */
+  /**
+   * VF-2, VF-5: compares the incremental checksums and a sample. Any difference triggers a full
+   * comparison at the same marker.
+   */
   async sample(round: number, ratio?: number): Promise<RoundReport> {
     const { members, index } = await this.#mark();
     const sample = {
@@ -72,7 +84,7 @@ export class Rounds {
     return this.#close(members, index, "sample", replies, undefined, new Map());
   }
 
-  /** VF-3: everything, made from the stored bytes. */
+  /** VF-3: compares the checksums of all shards, recomputed from the stored data. */
   async full(): Promise<RoundReport> {
     const { members, index } = await this.#mark();
     return this.#full(members, index);
@@ -95,7 +107,7 @@ export class Rounds {
       }),
     );
     const nodes: NodeSums[] = [];
-    // Whoever has lost its data says nothing against the content of the others, and has no vote.
+    // A replica that has lost its data does not count as a voter, so it cannot block a majority.
     let votersCount = members.voters.length;
     for (const [at, [node, sums]] of stored.entries()) {
       const digest = kept[at]?.[1];
@@ -146,8 +158,8 @@ export class Rounds {
   }
 
   /**
-   * Somebody with nothing wrong; rather a voter, and rather one that does not lead, since it stands
-   * still for a copy.
+   * Chooses a correct replica as the repair source. Prefers a voter, and among those a follower,
+   * because the source pauses apply to take a snapshot.
    */
   #sourceFor(verdict: Verdict, nodes: readonly NodeSums[]): NodeId | undefined {
     const sound = nodes.filter(
@@ -166,19 +178,22 @@ export class Rounds {
   }
 
   /**
-   * VF-16: has all data of a replica replaced, after a round that found somebody to copy from.
-   * @throws ReplicationError `NOT_FOUND` | `CONFLICT`: it has the data that it had
+   * VF-16: replaces a replica's data with a snapshot from a replica that the round found correct.
+   * @throws ReplicationError `NOT_FOUND` | `CONFLICT`; the replica's data is then unchanged
    */
   async reseed(node: NodeId, { nodes }: RoundReport): Promise<LogIndex> {
     const { self } = this.#host;
     const found = nodes.find(({ id }) => id === node);
     if (found === undefined) {
       const hint = "name a member: nornicctl member list";
-      throw new ReplicationError("NOT_FOUND", `${node} is no member`, { field: "node_id", hint });
+      throw new ReplicationError("NOT_FOUND", `${node} is not a member`, {
+        field: "node_id",
+        hint,
+      });
     }
     if (node === self) {
-      const hint = "have another node lead first: nornicctl step-down";
-      throw new ReplicationError("CONFLICT", `${node} leads, and the others copy from it`, {
+      const hint = "transfer leadership first: nornicctl step-down";
+      throw new ReplicationError("CONFLICT", `${node} is the leader and cannot be reseeded`, {
         hint,
       });
     }
@@ -189,19 +204,25 @@ export class Rounds {
     const sound = nodes.filter(({ id, status }) => id !== node && status === "equal");
     const source = (sound.find(({ id }) => id !== self) ?? sound[0])?.id;
     if (source === undefined) {
-      const hint = "look at what differs: nornicctl verify";
-      throw new ReplicationError("CONFLICT", "no other node is known to have right data", { hint });
+      const hint = "inspect the differences: nornicctl verify";
+      throw new ReplicationError("CONFLICT", "no other node is known to have correct data", {
+        hint,
+      });
     }
     const index = await this.#host.mark({ ask: "sync", node, source });
     const isDone = await this.#seeThrough(node, index);
     this.#ends = nodes.flatMap(({ id, status }) => (status === "unknown" ? [] : [[id, false]]));
     await this.finish();
     if (isDone) return index;
-    const hint = "its log says why; then run the command again";
-    throw new ReplicationError("CONFLICT", `${node} took no copy and keeps its data`, { hint });
+    const hint = "check its log for the cause, then run the command again";
+    throw new ReplicationError(
+      "CONFLICT",
+      `${node} did not install a snapshot and keeps its data`,
+      { hint },
+    );
   }
 
-  /** Ends the round: does what the report says, and lets everybody go on. */
+  /** Runs the planned repair, if any, then tells all replicas that the round has ended. */
   async finish(): Promise<void> {
     const planned = this.#planned;
     this.#planned = undefined;
@@ -228,8 +249,9 @@ export class Rounds {
   }
 
   /**
-   * Until then no other marker may come: what the others have fixed here is what it needs.
-   * @returns whether it was put right, as far as it says
+   * Waits for a repair to end. No other marker may be appended meanwhile: it would replace the
+   * pinned content that the repair reads.
+   * @returns whether the replica reported success
    */
   async #seeThrough(node: NodeId, index: LogIndex): Promise<boolean> {
     this.#lastMark = index;
@@ -244,7 +266,7 @@ export class Rounds {
     return false;
   }
 
-  /** Shards to buckets to keys; as far as it helps to name what differs. */
+  /** Narrows differing shards down to buckets and then to keys, within `narrowMax`. */
   async #narrow(node: NodeId, source: NodeId, shards: readonly number[], index: LogIndex) {
     const unknown = { mismatches: [] as readonly NamedMismatch[], more: true };
     const { narrowMax, keysMax } = VERIFY_LIMITS;
@@ -265,7 +287,7 @@ export class Rounds {
     return { mismatches: await this.#withCommands(source, index, named), more };
   }
 
-  /** FC-130, S1.65: which commands wrote what differs, for whoever looks for the cause. */
+  /** FC-130: adds the commands that last wrote each differing record, to help find the cause. */
   async #withCommands(
     source: NodeId,
     index: LogIndex,
@@ -295,7 +317,9 @@ export class Rounds {
     return { here: here.result, right: right.result };
   }
 
-  /** Also finds out who answers at all; only those are asked what takes longer. */
+  /**
+   * Collects the incremental checksums. Only replicas that respond get the more expensive queries.
+   */
   #askDigests(
     { voters, learners }: Members,
     index: LogIndex,
@@ -309,7 +333,7 @@ export class Rounds {
     return Promise.all([...voters, ...learners].map(ask));
   }
 
-  /** What came out. */
+  /** Builds the round's report, and records which replicas to notify when it ends. */
   #close(
     members: Members,
     index: LogIndex,
@@ -336,7 +360,7 @@ export class Rounds {
   }
 }
 
-/** True when two of the replicas that answered are not alike. */
+/** Whether any two responding replicas differ. */
 function differ(replies: readonly Reply<"digest">[]): boolean {
   const ready = replies.flatMap(([, reply]) => (reply.status === "ready" ? [reply.result] : []));
   const [first, ...rest] = ready;
@@ -347,7 +371,7 @@ function differ(replies: readonly Reply<"digest">[]): boolean {
   });
 }
 
-/** It differed once, and nobody has said since that it does not. */
+/** The replica diverged earlier and has not been verified as correct since. */
 function isQuarantined([, reply]: Reply<"digest">): boolean {
   return reply.status === "ready" && reply.quarantined;
 }

@@ -35,20 +35,20 @@ import type { RoundReport } from "./report.js";
 import { Rounds } from "./rounds.js";
 import { replyFromPeer, replyToPeer, requestFromPeer, requestToPeer } from "./wire.js";
 
-/** What the comparison needs of the mode that it serves. */
+/** Callbacks from replica verification into the replication mode. */
 export interface VerificationHost {
   readonly self: NodeId;
   members(): Members;
-  /** It leads and answers clients. */
+  /** This node is the leader and is serving clients. */
   leads(): boolean;
   leader(): NodeId | null;
   applied(): LogIndex;
   append(write: Write): void;
   connection(id: NodeId): PeerConnection | undefined;
-  /** Sends the copy by force, closes it, resolves when it has arrived or cannot. */
+  /** Sends a forced snapshot and closes it. Resolves when the transfer has succeeded or failed. */
   sendCopy(to: NodeId, copy: SnapshotReader): Promise<void>;
   handOver(): void;
-  /** Has the leader compare everything. */
+  /** Asks the leader to run a full verification. */
   verifyAtLeader(leader: NodeId): Promise<JsonValue>;
   fail(error: unknown): void;
 }
@@ -56,24 +56,27 @@ export interface VerificationHost {
 export interface VerificationParts {
   readonly stateMachine: StateMachine;
   readonly fileSystem: FileSystem;
-  /** A folder of its own for what was found. */
+  /** A dedicated directory for report files. */
   readonly directory: string;
   readonly clock: Clock;
   readonly timers: Timers;
   readonly logger: Logger;
   readonly metrics: Metrics;
-  /** Between two rounds, in milliseconds. */
+  /** Interval between periodic rounds. */
   readonly intervalMs: number;
-  /** Share of the shards that a periodic round samples; missing: a tenth. */
+  /** Fraction of the shards that a periodic round samples. Default: 0.1. */
   readonly sampleRatio?: number | undefined;
 }
 
 const DURATION_BUCKETS = [0.01, 0.05, 0.1, 0.5, 1, 5, 10, 30];
-/** How often a new leader is looked for after a hand-over, and for how long, in milliseconds. */
+/** Poll interval and timeout for finding the new leader after a leadership transfer. */
 const LEADER_POLL_MS = 100;
 const LEADER_WAIT_MS_MAX = 10_000;
 
-/** Replicas are proven equal (D15): the node's own side of it, and the rounds while it leads. */
+/**
+ * Replica verification on one node: answers queries as a replica, and runs the rounds while it is
+ * leader.
+ */
 export class Verification {
   readonly #parts: VerificationParts;
   readonly #host: VerificationHost;
@@ -98,12 +101,12 @@ export class Verification {
     this.#meters = {
       rounds: metrics.counter(
         "nornicdb_verification_rounds_total",
-        "Comparisons of replicas by this node as leader",
+        "Verification rounds run by this node as leader",
         ["result"],
       ),
       mismatches: metrics.counter(
         "nornicdb_verification_mismatches_total",
-        "Things, or shards where things could not be named, that differed between replicas",
+        "Records that differed between replicas, or shards if the records could not be identified",
       ),
       repairs: metrics.counter(
         "nornicdb_verification_repairs_total",
@@ -112,7 +115,7 @@ export class Verification {
       ),
       duration: metrics.histogram(
         "nornicdb_verification_duration_seconds",
-        "Duration of one comparison of the replicas",
+        "Duration of one verification round",
         DURATION_BUCKETS,
       ),
     };
@@ -155,14 +158,14 @@ export class Verification {
     });
   }
 
-  /** Peers can be asked from here on. */
+  /** Call once peers are reachable. */
   start(): void {
     this.#replica.start();
   }
 
   /**
-   * A marker was applied; nothing after it is before the promise resolves.
-   * @param replayedUpTo - what the leader had committed when this node came into contact with it
+   * Handles an applied marker. No later entry may be applied until the promise resolves.
+   * @param replayedUpTo - the leader's commit index when this node made contact with it
    */
   atMarker(entry: Entry, replayedUpTo = 0): Promise<void> {
     return this.#replica.atMarker(entry, replayedUpTo);
@@ -173,7 +176,7 @@ export class Verification {
     this.#replica.setDamage(found);
   }
 
-  /** VF-9: why strong reads are refused here; undefined: they are not. */
+  /** VF-9: the error for strong reads while this replica is quarantined; otherwise undefined. */
   quarantine(): ReplicationError | undefined {
     if (!this.#replica.quarantined) return undefined;
     return new ReplicationError(
@@ -197,7 +200,7 @@ export class Verification {
     return this.#replica.takeArrived(copy);
   }
 
-  /** About every 100 ms. */
+  /** Call about every 100 ms. */
   tick(): void {
     const nowMs = this.#parts.clock.monotonicMs();
     if (!this.#host.leads()) {
@@ -208,7 +211,7 @@ export class Verification {
     this.#nextMs ??= nowMs + this.#parts.intervalMs;
     if (this.#running !== undefined) return;
     if (this.#replica.isUnfit) {
-      // Elected although its content is known to be wrong.
+      // This node was elected although its content is known to be wrong.
       void this.#alone(() => this.#leadNoMore());
       return;
     }
@@ -217,7 +220,7 @@ export class Verification {
   }
 
   /**
-   * Compares everything, sees repairs through, and says what was found; at the leader only.
+   * Runs a full verification, waits for the repairs, and returns the reports. Leader only.
    * @throws ReplicationError `NO_LEADER` | `NOT_LEADER` | `SHUTTING_DOWN` | …: nothing was compared
    */
   async verify(): Promise<JsonValue> {
@@ -239,9 +242,9 @@ export class Verification {
   }
 
   /**
-   * Replaces all data of a replica by a copy of one that is right; at the leader only. Its log and its
-   * vote go on meanwhile.
-   * @throws ReplicationError: it has the data that it had
+   * Replaces a replica's data with a snapshot of a correct replica. The replica keeps its log and
+   * its vote meanwhile. Leader only.
+   * @throws ReplicationError if the replica's data is unchanged
    */
   async reseed(node: NodeId): Promise<JsonValue> {
     while (this.#running !== undefined) await this.#running.promise;
@@ -253,14 +256,17 @@ export class Verification {
     });
   }
 
-  /** Waits under way end. */
+  /** Cancels pending markers and queries. */
   async close(): Promise<void> {
     this.#closed = true;
     this.#markers.close();
     await this.#replica.close();
   }
 
-  /** VF-14: a replica without a state does not wait for the leader's next round. */
+  /**
+   * VF-14: a replica that has lost its state requests a verification instead of waiting for the
+   * next round.
+   */
   #requestSnapshot(nowMs: number): void {
     const { stateMachine, clock, intervalMs } = this.#parts;
     if (stateMachine.lost === undefined) {
@@ -315,7 +321,7 @@ export class Verification {
     this.#nextMs = clock.monotonicMs() + (this.#isUrgent ? VERIFY_LIMITS.againMs : intervalMs);
   }
 
-  /** One round: what it found is told before anything is done about it. */
+  /** Runs one round, and reports its findings before any repair starts. */
   async #publish(round: () => Promise<RoundReport>): Promise<RoundReport> {
     const { clock } = this.#parts;
     const startMs = clock.monotonicMs();
@@ -331,7 +337,7 @@ export class Verification {
     return told;
   }
 
-  /** Whoever cannot be compared is named when that begins, and again when its reason changes. */
+  /** Logs a replica that cannot be compared once, and again whenever the reason changes. */
   #noteSilent(report: RoundReport): void {
     for (const { id, reason } of report.nodes) {
       if (reason === null) this.#silent.delete(id);
@@ -401,14 +407,15 @@ export class Verification {
     }
   }
 
-  /** VF-8: who led and differed has the next leader look again. */
+  /** VF-8: after a divergent leader has stepped down, asks its successor to verify again. */
   async #atNextLeader(): Promise<JsonValue> {
     const { timers, clock } = this.#parts;
     const untilMs = clock.monotonicMs() + LEADER_WAIT_MS_MAX;
     while (clock.monotonicMs() < untilMs && !this.#closed) {
       const leader = this.#host.leader();
       if (leader !== null && leader !== this.#host.self) {
-        // Nothing is left to do here: two nodes that hand over to each other must not wait for each other.
+        // Release the round lock first, or two nodes that transfer leadership to each other would
+        // deadlock.
         this.#running?.resolve();
         this.#running = undefined;
         return this.#host.verifyAtLeader(leader);
@@ -419,7 +426,10 @@ export class Verification {
   }
 }
 
-/** `rounds` in order of time; `then`: what the next leader found. */
+/**
+ * The result of the `verify` command: `rounds` in chronological order, and in `then` the next
+ * leader's result.
+ */
 function toJson(rounds: readonly RoundReport[], then: JsonValue): JsonValue {
   const first = rounds[0];
   const last = rounds.at(-1);

@@ -16,7 +16,7 @@ import type {
 } from "./core/messages.js";
 
 const { shards, sampleKeysMax, keysMax, narrowMax } = VERIFY_LIMITS;
-/** Characters of a key: its kind, and a label with a property name, or an id. */
+/** Maximum key length. A key is a kind followed by an id, or by a label and a property name. */
 const KEY_CHARS_MAX = 1_024;
 const COMMANDS_MAX = 4 * keysMax;
 
@@ -152,7 +152,7 @@ function toResult(fields: PayloadFields, query: VerifyQuery): VerifyAnswers[keyo
     default:
       return fields.list("result", query.indexes.length).map((text) => {
         if (text === null || (typeof text === "string" && text.length <= 256)) return text;
-        throw fields.bad("result", "a list of texts and nulls");
+        throw fields.bad("result", "a list of strings and nulls");
       });
   }
 }
@@ -184,7 +184,7 @@ function toSums(fields: PayloadFields, name: string): readonly number[] {
 
 function checkSums(fields: PayloadFields, value: PeerPayload | undefined): readonly number[] {
   if (Array.isArray(value) && value.length === shards && value.every(isSafeCount)) return value;
-  throw fields.bad("result", `${shards} whole numbers`);
+  throw fields.bad("result", `${shards} non-negative integers`);
 }
 
 function toCounts(
@@ -195,7 +195,7 @@ function toCounts(
 ): readonly number[] {
   const list = fields.list(name, itemsMax);
   if (list.every((item) => isSafeCount(item) && item < below)) return list as readonly number[];
-  throw fields.bad(name, `whole numbers from 0 to ${below - 1}`);
+  throw fields.bad(name, `integers from 0 to ${below - 1}`);
 }
 
 function toKeys(fields: PayloadFields, name: string, itemsMax: number): readonly string[] {
@@ -204,5 +204,5 @@ function toKeys(fields: PayloadFields, name: string, itemsMax: number): readonly
 
 function toKey(fields: PayloadFields, value: PeerPayload | undefined): string {
   if (typeof value === "string" && value.length <= KEY_CHARS_MAX) return value;
-  throw fields.bad("keys", `texts of at most ${KEY_CHARS_MAX} characters`);
+  throw fields.bad("keys", `strings of at most ${KEY_CHARS_MAX} characters`);
 }

@@ -2,32 +2,35 @@ import { invariant } from "../../../base/index.js";
 
 const KIB = 1024;
 
-/** Longest membership that an offer carries, as JSON. */
+/** Maximum size of an offer's membership configuration, as JSON. */
 export const CONFIG_BYTES_MAX = 64 * KIB;
 
-/** Every bound of a transfer. A tick is what the owner calls `tick` with, about 100 ms. */
+/** Limits of a snapshot transfer. A tick is about 100 ms. */
 export interface SnapshotLimits {
-  /** Payload of one chunk as the sender cuts it. */
+  /** Payload size of the chunks that the sender produces. */
   readonly chunkBytes: number;
-  /** Longest chunk that a receiver takes. */
+  /** Largest chunk that a receiver accepts. */
   readonly chunkBytesMax: number;
-  /** Payload on its way or waiting to be acknowledged; also what the sender holds in memory. */
+  /** Unacknowledged bytes in flight; also the sender's memory limit. */
   readonly windowBytes: number;
-  /** Tries of one chunk that arrives damaged. */
+  /** Attempts to send a chunk that keeps arriving corrupt. */
   readonly attemptsMax: number;
-  /** Fresh copies that a sender takes for one transfer, beyond the first. */
+  /** Restarts of one transfer with a new snapshot. */
   readonly restartsMax: number;
-  /** Before an offer or a question is repeated. */
+  /** Delay before an offer or a finish request is repeated. */
   readonly retryTicks: number;
-  /** A sender gives up after so long without progress. */
+  /** The sender fails after this long without progress. */
   readonly stallTicksMax: number;
-  /** A receiver drops what it has after so long without a message. */
+  /** The receiver discards a partial snapshot after this long without a message. */
   readonly idleTicksMax: number;
-  /** Answers that a receiver holds back until a sync. */
+  /** Responses that the receiver may hold until an fsync. */
   readonly waitingMax: number;
-  /** Copies of the content that must fit on the disk: the staged one, and the one being restored. */
+  /**
+   * Free disk space required, in multiples of the snapshot size: the staged file and the restored
+   * state.
+   */
   readonly copiesMin: number;
-  /** Longest wait for the answer to one message, in milliseconds. */
+  /** Timeout of one request. */
   readonly callTimeoutMs: number;
 }
 
@@ -47,16 +50,16 @@ export const SNAPSHOT_LIMITS: SnapshotLimits = {
 
 export function checkSnapshotLimits(limits: SnapshotLimits): void {
   for (const [name, value] of Object.entries(limits)) {
-    invariant(Number.isSafeInteger(value) && value >= 1, `${name} is a whole number from 1`);
+    invariant(Number.isSafeInteger(value) && value >= 1, `${name} is a positive integer`);
   }
-  invariant(limits.chunkBytes <= limits.chunkBytesMax, "a receiver takes the chunks we send");
-  invariant(limits.chunkBytes <= limits.windowBytes, "a window has room for a chunk");
-  invariant(windowChunks(limits) <= limits.waitingMax, "a window of answers can wait for a sync");
-  invariant(limits.retryTicks < limits.stallTicksMax, "a retry comes before giving up");
-  invariant(limits.stallTicksMax < limits.idleTicksMax, "a sender gives up before its receiver");
+  invariant(limits.chunkBytes <= limits.chunkBytesMax, "chunkBytes is at most chunkBytesMax");
+  invariant(limits.chunkBytes <= limits.windowBytes, "a chunk fits the window");
+  invariant(windowChunks(limits) <= limits.waitingMax, "a window of responses can wait for a sync");
+  invariant(limits.retryTicks < limits.stallTicksMax, "the sender retries before it times out");
+  invariant(limits.stallTicksMax < limits.idleTicksMax, "the sender times out before the receiver");
 }
 
-/** Chunks on their way at the same time. */
+/** The window size in chunks. */
 export function windowChunks(limits: SnapshotLimits): number {
   return Math.floor(limits.windowBytes / limits.chunkBytes);
 }

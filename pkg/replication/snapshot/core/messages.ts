@@ -1,46 +1,52 @@
 import type { JsonValue, LogIndex, Position, Term } from "../../../base/index.js";
 
-/** What a sender announces. Two offers with the same id are of the same bytes. */
+/** Announces a snapshot. Two offers with the same id denote the same bytes. */
 export interface SnapshotOffer {
   readonly id: string;
-  /** The sender's term, or fencing epoch: a receiver that knows a higher one refuses. */
+  /** The sender's term or fencing epoch. A receiver that knows a higher one refuses the offer. */
   readonly term: Term;
-  /** The last entry that the content holds. */
+  /** The last log entry included in the snapshot. */
   readonly position: Position;
   readonly sizeBytes: number;
-  /** Every chunk has this many bytes, but for the last. */
+  /** The size of every chunk except the last. */
   readonly chunkBytes: number;
-  /** To be taken even by a receiver that has applied as much: its state is to be replaced. */
+  /** Overwrite the receiver's state even if it has already applied `position`. */
   readonly force: boolean;
-  /** The membership committed at `position`, opaque here; null when the mode has none. */
+  /** The membership committed at `position`, opaque to this package; null if the mode has none. */
   readonly config: JsonValue;
 }
 
-/** One message from sender to receiver; each has one answer. */
+/** A request from the sender to the receiver. Each gets one response. */
 export type SnapshotRequest =
   | { readonly kind: "offer"; readonly offer: SnapshotOffer }
   | {
       readonly kind: "chunk";
       readonly id: string;
-      /** From 0. */
+      /** Zero-based. */
       readonly index: number;
       /** CRC32 of `bytes`. */
       readonly crc: number;
-      /** CRC32 of the content from its first byte to the end of this chunk. */
+      /** Running CRC32 of the snapshot up to the end of this chunk. */
       readonly sum: number;
       readonly bytes: Uint8Array;
     }
-  /** `sha256`: of the whole content, in hexadecimal. */
+  /** `sha256` is the hexadecimal digest of the whole snapshot. */
   | { readonly kind: "finish"; readonly id: string; readonly sha256: string }
   | { readonly kind: "abort"; readonly id: string };
 
 /**
- * Why a receiver does not go on. `older_term`: it knows a higher term. `not_newer`: it has applied
- * as much. `outdated`: it is receiving a newer copy. `busy`: it is installing one; ask later.
- * `unknown`: it knows no such transfer; offer again. `changed`: the id is known with other facts.
- * `foreign`: the chunk is sound but does not continue what came before. `corrupt`: damaged too
- * often, or as a whole. `too_large`, `no_room`, `failed`: it cannot store or use the copy.
- * `aborted`: the sender said so. `replaced`: by another offer.
+ * Why a receiver refuses a request:
+ * - `older_term`: it knows a higher term.
+ * - `not_newer`: it has already applied the snapshot's position.
+ * - `outdated`: it is receiving a newer snapshot.
+ * - `busy`: it is installing a snapshot; retry later.
+ * - `unknown`: it has no such transfer; offer again.
+ * - `changed`: the id is known with different parameters.
+ * - `foreign`: the chunk is valid but fails the running checksum.
+ * - `corrupt`: a chunk was corrupt too often, or the SHA-256 does not match.
+ * - `too_large`, `no_room`, `failed`: it cannot store or install the snapshot.
+ * - `aborted`: the sender aborted the transfer.
+ * - `replaced`: another offer superseded it.
  */
 export const REFUSALS = [
   "older_term",
@@ -60,9 +66,9 @@ export const REFUSALS = [
 export type Refusal = (typeof REFUSALS)[number];
 
 export type SnapshotReply =
-  /** Chunks below `next` survive a power cut at the receiver. */
+  /** Chunks below `next` are durable at the receiver. */
   | { readonly kind: "ack"; readonly id: string; readonly next: number }
-  /** Send again from `next` on; nothing is said about durability. */
+  /** Resend from chunk `next`. This acknowledges nothing. */
   | {
       readonly kind: "resend";
       readonly id: string;
@@ -75,18 +81,17 @@ export type SnapshotReply =
       readonly kind: "refuse";
       readonly id: string;
       readonly reason: Refusal;
-      /** With `older_term`: the term that the receiver knows. */
+      /** For `older_term`: the receiver's term. */
       readonly term: Term;
-      /** With `not_newer`: what the receiver has applied. */
+      /** For `not_newer`: the receiver's applied index. */
       readonly index: LogIndex;
     };
 
-/** Chunks of a content of that size. */
 export function chunkCount(offer: Pick<SnapshotOffer, "sizeBytes" | "chunkBytes">): number {
   return Math.ceil(offer.sizeBytes / offer.chunkBytes);
 }
 
-/** Payload of the chunk at `index`, in bytes. */
+/** Payload size of the chunk at `index`, in bytes. */
 export function chunkLength(
   offer: Pick<SnapshotOffer, "sizeBytes" | "chunkBytes">,
   index: number,
@@ -94,7 +99,7 @@ export function chunkLength(
   return Math.min(offer.chunkBytes, offer.sizeBytes - index * offer.chunkBytes);
 }
 
-/** True when both announce the same content in the same pieces. */
+/** Whether both offers describe the same snapshot with the same chunk size. */
 export function sameOffer(a: SnapshotOffer, b: SnapshotOffer): boolean {
   return (
     a.id === b.id &&

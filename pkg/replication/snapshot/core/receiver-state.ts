@@ -2,11 +2,13 @@ import { invariant, type LogIndex, type Term } from "../../../base/index.js";
 import type { SnapshotLimits } from "./limits.js";
 import { chunkCount, type Refusal, type SnapshotOffer, type SnapshotReply } from "./messages.js";
 
-/** The receiver's number for a message that waits for its answer. */
+/** Identifies a request that is waiting for its response. */
 export type Ticket = number;
 
 export type ReceiverInput =
-  /** What the disk held at the start: its first chunks, or all of it, proven as a whole. */
+  /**
+   * The staging file found at startup: its valid chunks, and whether it is complete and verified.
+   */
   | {
       readonly kind: "recovered";
       readonly offer: SnapshotOffer;
@@ -19,11 +21,11 @@ export type ReceiverInput =
       readonly kind: "offer";
       readonly ticket: Ticket;
       readonly offer: SnapshotOffer;
-      /** What this node has applied. */
+      /** This node's applied index. */
       readonly applied: LogIndex;
       readonly hasRoom: boolean;
     }
-  /** `check` of the chunk next in line; of another one it means nothing. */
+  /** `check` is only meaningful for the next expected chunk. */
   | {
       readonly kind: "chunk";
       readonly ticket: Ticket;
@@ -31,33 +33,36 @@ export type ReceiverInput =
       readonly index: number;
       readonly check: "intact" | "corrupt" | "foreign";
     }
-  /** Chunks below `chunks` survive a power cut. */
+  /** Chunks below `chunks` are durable. */
   | { readonly kind: "synced"; readonly id: string; readonly chunks: number }
   | { readonly kind: "finish"; readonly ticket: Ticket; readonly id: string }
-  /** The whole was compared with its checksum, and is durable if it is intact. */
+  /** The SHA-256 has been checked. If it matched, the snapshot is durable. */
   | { readonly kind: "verified"; readonly id: string; readonly intact: boolean }
   | { readonly kind: "installed"; readonly id: string }
   | { readonly kind: "install_failed"; readonly id: string }
-  /** The disk refused: what was written is of no use. */
+  /** A write or fsync failed, so the staging file is unusable. */
   | { readonly kind: "stage_failed"; readonly id: string }
   | { readonly kind: "abort"; readonly ticket: Ticket; readonly id: string }
   | { readonly kind: "tick" };
 
 export type ReceiverEffect =
-  /** Start an empty stage for this offer; what was staged before is gone. */
+  /** Create an empty staging file for this offer, replacing any previous one. */
   | { readonly kind: "begin"; readonly offer: SnapshotOffer }
-  /** Write the chunk of the message at hand. */
+  /** Write the chunk of the current request. */
   | { readonly kind: "write"; readonly index: number }
   | { readonly kind: "sync"; readonly id: string; readonly chunks: number }
-  /** Compare the whole with the checksum of the message at hand, and make it durable. */
+  /** Check the snapshot against the SHA-256 of the current request, and make it durable. */
   | { readonly kind: "verify"; readonly id: string }
-  /** The copy may be installed; answer with `installed` or `install_failed`. */
+  /** The snapshot is ready to install. Feed back `installed` or `install_failed`. */
   | { readonly kind: "received"; readonly offer: SnapshotOffer }
-  /** What is staged is of no use any more. */
+  /** Delete the staging file. */
   | { readonly kind: "discard"; readonly reason: Refusal | "installed" | "expired" }
   | { readonly kind: "reply"; readonly ticket: Ticket; readonly reply: SnapshotReply };
 
-/** Answered once `index` is durable; -1 stands for the stage itself, which an offer waits for. */
+/**
+ * A request that is answered once chunk `index` is durable. An offer uses -1: it waits for the
+ * staging file itself.
+ */
 interface Waiting {
   readonly ticket: Ticket;
   readonly index: number;
@@ -70,22 +75,22 @@ export interface Transfer {
   readonly written: number;
   readonly durable: number;
   readonly syncing: boolean;
-  /** Messages whose answer waits for a sync. */
+  /** Requests whose response waits for an fsync. */
   readonly waiting: readonly Waiting[];
-  /** Questions whether it is whole, while that is found out. */
+  /** Finish requests that wait for the checksum verification. */
   readonly asking: readonly Ticket[];
-  /** Times the chunk at `written` came damaged. */
+  /** How often the chunk at `written` has arrived corrupt. */
   readonly attempts: number;
-  /** Since the last message. */
+  /** Ticks since the last message. */
   readonly idleTicks: number;
 }
 
 export interface ReceiverState {
   readonly limits: SnapshotLimits;
-  /** The highest term seen; never falls. */
+  /** The highest term seen; never decreases. */
   readonly term: Term;
   readonly transfer: Transfer | null;
-  /** How the transfer before ended, for a sender that asks once more. */
+  /** The outcome of the previous transfer, for a sender that retries. */
   readonly last: { readonly id: string; readonly installed: boolean } | null;
 }
 
@@ -102,16 +107,16 @@ export function newReceiver(term: Term, limits: SnapshotLimits): ReceiverState {
 export function assertReceiver({ limits, term, transfer }: ReceiverState): void {
   if (transfer === null) return;
   const { offer, written, durable, waiting, asking, attempts } = transfer;
-  invariant(offer.term <= term, "no term above the highest");
-  invariant(0 <= durable && durable <= written, "what is durable was written");
+  invariant(offer.term <= term, "the offer's term is at most the highest term");
+  invariant(0 <= durable && durable <= written, "0 <= durable <= written");
   invariant(written <= chunkCount(offer), "no chunk beyond the end");
-  invariant(waiting.length + asking.length <= limits.waitingMax, "few answers wait");
+  invariant(waiting.length + asking.length <= limits.waitingMax, "pending responses are bounded");
   invariant(
     waiting.every(({ index }) => index < written),
-    "a message waits for what was written",
+    "a request only waits for a written chunk",
   );
-  invariant(attempts < limits.attemptsMax, "damaged chunks are asked for a few times only");
+  invariant(attempts < limits.attemptsMax, "retries of a corrupt chunk are bounded");
   if (transfer.phase === "receiving") return;
-  invariant(durable === chunkCount(offer), "only a whole and durable copy is proven");
-  invariant(waiting.length === 0, "nothing waits for a sync any more");
+  invariant(durable === chunkCount(offer), "only a complete, durable snapshot is verified");
+  invariant(waiting.length === 0, "no request waits for a sync after the last chunk");
 }

@@ -18,7 +18,7 @@ import type {
 type InputOf<Kind extends ReceiverInput["kind"]> = Extract<ReceiverInput, { kind: Kind }>;
 type Completion = InputOf<"synced" | "verified" | "installed" | "install_failed" | "stage_failed">;
 
-/** The other side of a transfer: what to keep, what to answer, when it is whole. Pure. */
+/** The receiving side of a snapshot transfer, as a pure state machine. */
 export function stepReceiver(state: ReceiverState, input: ReceiverInput): ReceiverStep {
   switch (input.kind) {
     case "recovered":
@@ -53,7 +53,7 @@ function only(state: ReceiverState, effect: ReceiverEffect): ReceiverStep {
   return { state, effects: [effect] };
 }
 
-/** Ends the transfer, if there is one, and answers all that wait for it. */
+/** Ends the current transfer, if any, and refuses its pending requests. */
 function drop(state: ReceiverState, reason: Refusal | "expired"): ReceiverStep {
   const { transfer } = state;
   if (transfer === null) return { state, effects: [] };
@@ -136,7 +136,7 @@ function onOffer(state: ReceiverState, input: InputOf<"offer">): ReceiverStep {
   };
 }
 
-/** The sender lost its link, or its answer. */
+/** A repeated offer: the sender lost its connection or the response. Tell it where to resume. */
 function onKnown(state: ReceiverState, transfer: Transfer, ticket: Ticket): ReceiverStep {
   const { id } = transfer.offer;
   const heard = { ...state, transfer: { ...transfer, idleTicks: 0 } };
@@ -145,7 +145,7 @@ function onKnown(state: ReceiverState, transfer: Transfer, ticket: Ticket): Rece
   return only(heard, reply(ticket, { kind: "ack", id, next: transfer.durable }));
 }
 
-/** A message of a transfer that is over. */
+/** Answers a request for a transfer that has ended or is unknown. */
 function onEnded(state: ReceiverState, to: { ticket: Ticket; id: string }): ReceiverStep {
   if (state.last?.id !== to.id) return only(state, refusal(state, to, "unknown"));
   if (!state.last.installed) return only(state, refusal(state, to, "failed"));
@@ -229,7 +229,10 @@ function onTick(state: ReceiverState): ReceiverStep {
   return { state: { ...state, transfer: { ...transfer, idleTicks } }, effects: [] };
 }
 
-/** What the disk and the mode have done; of an earlier transfer it means nothing any more. */
+/**
+ * Handles the completion of a disk operation or an install. Completions of earlier transfers are
+ * ignored.
+ */
 function onCompletion(state: ReceiverState, input: Completion): ReceiverStep {
   const { transfer } = state;
   if (transfer?.offer.id !== input.id) return { state, effects: [] };

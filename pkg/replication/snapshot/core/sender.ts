@@ -2,7 +2,10 @@ import { invariant, type LogIndex, type Term, unreachable } from "../../../base/
 import { type SnapshotLimits, windowChunks } from "./limits.js";
 import type { Refusal, SnapshotReply } from "./messages.js";
 
-/** Which message an answer is for; answers of an earlier round only move `acked`. */
+/**
+ * Identifies the request that a response belongs to. Responses from an earlier round can only
+ * advance `acked`.
+ */
 export interface SentMessage {
   readonly round: number;
   readonly kind: "offer" | "chunk" | "finish";
@@ -14,14 +17,14 @@ export type SenderInput =
   | { readonly kind: "loaded"; readonly index: number }
   | { readonly kind: "source_failed" }
   | { readonly kind: "reply"; readonly to: SentMessage; readonly reply: SnapshotReply }
-  /** No answer will come; the message may have arrived. */
+  /** The request got no response, but may have arrived. */
   | { readonly kind: "lost"; readonly to: SentMessage }
   | { readonly kind: "abort" }
   | { readonly kind: "tick" };
 
 export type SenderEffect =
   | { readonly kind: "load"; readonly index: number }
-  /** Chunks below are not needed any more. */
+  /** Free the chunks below this index. */
   | { readonly kind: "free"; readonly below: number }
   | { readonly kind: "send_offer"; readonly round: number }
   | { readonly kind: "send_chunk"; readonly round: number; readonly index: number }
@@ -31,10 +34,13 @@ export type SenderEffect =
 
 export type SenderOutcome =
   | { readonly kind: "installed" }
-  /** The receiver has applied up to `index` without it. */
+  /** The receiver has already applied up to `index`. */
   | { readonly kind: "not_needed"; readonly index: LogIndex }
   | { readonly kind: "older_term"; readonly term: Term }
-  /** The receiver needs what was freed here: only a fresh copy under a new id helps. */
+  /**
+   * The receiver needs chunks that are already freed, so the transfer must restart with a new
+   * snapshot and id.
+   */
   | { readonly kind: "restart"; readonly reason: "receiver_lost_chunks" | Refusal }
   | { readonly kind: "failed"; readonly reason: SenderFailure };
 
@@ -44,21 +50,21 @@ export interface SenderState {
   readonly phase: "new" | "offering" | "streaming" | "finishing" | "ended";
   readonly chunks: number;
   readonly limits: SnapshotLimits;
-  /** Grows with every rewind. */
+  /** Incremented each time the sender rewinds. */
   readonly round: number;
-  /** 0 <= acked <= sent <= loaded <= chunks. Chunks below `acked` survive at the receiver. */
+  /** 0 <= acked <= sent <= loaded <= chunks. Chunks below `acked` are durable at the receiver. */
   readonly acked: number;
   readonly sent: number;
   readonly loaded: number;
-  /** The chunk at `loaded` was asked for. */
+  /** The chunk at `loaded` is being read. */
   readonly loading: boolean;
-  /** Chunks without an answer yet, of any round; never more than a window. */
+  /** Chunks of any round that have no response yet; at most one window. */
   readonly flying: number;
-  /** Until the offer, or the question whether it is installed, is sent again; 0: none is due. */
+  /** Ticks until the offer or the finish request is repeated; 0 if no retry is scheduled. */
   readonly waitTicks: number;
-  /** Since something moved. */
+  /** Ticks since the last progress. */
   readonly quietTicks: number;
-  /** Times the chunk at `acked` or behind it arrived damaged. */
+  /** Corrupt-chunk reports since `acked` last advanced. */
   readonly attempts: number;
 }
 
@@ -84,7 +90,7 @@ export function newSender(chunks: number, limits: SnapshotLimits): SenderState {
   };
 }
 
-/** One side of a transfer: what to read, what to send, when to give up. Pure. */
+/** The sending side of a snapshot transfer, as a pure state machine. */
 export function stepSender(state: SenderState, input: SenderInput): SenderStep {
   if (state.phase === "ended") return { state, effects: [] };
   switch (input.kind) {
@@ -113,7 +119,10 @@ function landed(state: SenderState, to: SentMessage): SenderState {
   return to.kind === "chunk" ? { ...state, flying: state.flying - 1 } : state;
 }
 
-/** Back to the question where the receiver is; whatever is on its way belongs to the past. */
+/**
+ * Starts a new round by repeating the offer, to learn where to resume. Requests in flight become
+ * stale.
+ */
 function offerAgain(state: SenderState, waitTicks: number): SenderState {
   return { ...state, phase: "offering", round: state.round + 1, sent: state.acked, waitTicks };
 }
@@ -190,7 +199,7 @@ function onResend(
   if (to.kind === "offer" || reply.next > state.sent) {
     return abort(state, { kind: "failed", reason: "protocol" });
   }
-  // An answer that was overtaken, or a receiver that lost what it had: its answer to the offer tells.
+  // Either the response is stale or the receiver has lost chunks. Repeating the offer shows which.
   if (to.kind === "finish" || reply.next < state.acked) {
     return { state: offerAgain(state, state.limits.retryTicks), effects: [] };
   }
@@ -221,7 +230,10 @@ function onRefuse(
   }
 }
 
-/** Loads and sends what the window allows, and asks for the end when everything has arrived. */
+/**
+ * Loads and sends chunks as far as the window allows, and sends the finish request once all are
+ * acknowledged.
+ */
 function pump(state: SenderState, effects: SenderEffect[]): SenderStep {
   const window = windowChunks(state.limits);
   let { sent, flying, loading } = state;
@@ -245,10 +257,11 @@ function pump(state: SenderState, effects: SenderEffect[]): SenderStep {
 export function assertSender(state: SenderState): void {
   const { acked, sent, loaded, chunks, flying, limits } = state;
   const window = windowChunks(limits);
-  invariant(0 <= acked && acked <= sent, "what arrived was sent");
-  invariant(sent <= loaded && loaded <= chunks, "what was sent was loaded");
-  invariant(loaded - acked <= window, "memory holds a window at most");
-  invariant(flying >= 0 && flying <= window, "a window at most is on its way");
-  invariant(state.attempts < limits.attemptsMax, "damaged chunks are sent again a few times only");
-  if (state.phase === "finishing") invariant(acked === chunks, "everything arrived before the end");
+  invariant(0 <= acked && acked <= sent, "0 <= acked <= sent");
+  invariant(sent <= loaded && loaded <= chunks, "sent <= loaded <= chunks");
+  invariant(loaded - acked <= window, "at most one window is in memory");
+  invariant(flying >= 0 && flying <= window, "at most one window is in flight");
+  invariant(state.attempts < limits.attemptsMax, "retries of a corrupt chunk are bounded");
+  if (state.phase === "finishing")
+    invariant(acked === chunks, "all chunks are acknowledged before the finish request");
 }

@@ -4,13 +4,16 @@ import { VERIFY_LIMITS } from "./limits.js";
 
 const MILLION = 1_000_000;
 
-/** The shards of a sampled round: a window of `ratio` of all shards, which each round moves on. */
+/**
+ * The shards that a round samples: a window of `ratio` of all shards, which advances with each
+ * round.
+ */
 export function sampleShards(
   round: number,
   ratio = 1 / VERIFY_LIMITS.sampleRounds,
 ): readonly number[] {
   const { shards } = VERIFY_LIMITS;
-  // In integers, so that rounding never skips or repeats a shard.
+  // Integer arithmetic, so that rounding never skips or repeats a shard.
   const step = shards * Math.round(ratio * MILLION);
   const place = round % MILLION;
   const from = Math.floor((place * step) / MILLION);
@@ -20,7 +23,7 @@ export function sampleShards(
   );
 }
 
-/** Everything of two samples that differs; keys beyond what both have looked at do not count. */
+/** The shards in which two samples differ. */
 export function samplesDiffer(
   one: readonly ShardSample[],
   other: readonly ShardSample[],
@@ -40,33 +43,33 @@ function sameList(one: readonly number[], other: readonly number[]): boolean {
   return one.length === other.length && one.every((value, at) => value === other[at]);
 }
 
-/** Places at which two lists of sums differ. */
+/** The indexes at which two checksum lists differ. */
 export function differences(one: readonly number[], other: readonly number[]): readonly number[] {
   return one.flatMap((sum, at) => (sum === other[at] ? [] : [at]));
 }
 
-/** What one replica says at the marker. */
+/** One replica's per-shard checksums at the marker. */
 export interface NodeSums {
   readonly node: NodeId;
   readonly isVoter: boolean;
-  /** As kept while applying. */
+  /** Maintained incrementally during apply. */
   readonly kept: readonly number[];
-  /** From the stored bytes. */
+  /** Recomputed from the stored data. */
   readonly stored: readonly number[];
 }
 
 export interface Verdict {
-  /** Replicas whose content is not the majority's, with the shards. */
+  /** Replicas whose content differs from the majority's, with the affected shards. */
   readonly differing: ReadonlyMap<NodeId, readonly number[]>;
-  /** Replicas with the right content, in shards for which they kept a wrong sum. */
+  /** Replicas with correct content but a wrong incremental checksum, with the affected shards. */
   readonly miscounted: ReadonlyMap<NodeId, readonly number[]>;
-  /** Shards in which replicas differ and none of the contents has a majority. */
+  /** Shards in which replicas differ and no checksum has a majority. */
   readonly undecided: readonly number[];
 }
 
 /**
- * VF-4: a content is right when a majority of all voters has it; silent voters count as if they had
- * another. Whoever differs from it is wrong, voter or not.
+ * VF-4: a shard's correct content is that of a majority of all voters; voters that did not respond
+ * count as disagreeing. Any replica that differs from it is wrong, including learners.
  */
 export function judge(votersCount: number, nodes: readonly NodeSums[]): Verdict {
   const needed = Math.floor(votersCount / 2) + 1;
@@ -89,9 +92,10 @@ export function judge(votersCount: number, nodes: readonly NodeSums[]): Verdict 
 }
 
 /**
- * What was kept while applying says what the content was; stored bytes only what it is now, and a copy
- * of a damaged replica has them too. So the majority of the stored ones decides only where what was
- * kept does not, and only if it contradicts nothing that a replica with other bytes has kept.
+ * The correct checksum of a shard. Incremental checksums take precedence: stored data can be
+ * corrupt, and a snapshot copies that corruption to other replicas. A majority of recomputed
+ * checksums decides only if the incremental ones do not, and only if some voter has that value for
+ * both.
  */
 function rightSum(shard: number, nodes: readonly NodeSums[], needed: number): number | undefined {
   const voters = nodes.filter(({ isVoter }) => isVoter);
@@ -111,14 +115,17 @@ function rightSum(shard: number, nodes: readonly NodeSums[], needed: number): nu
   return isSelfMade ? stored : undefined;
 }
 
-/** What a replica without usable data gives as the sum of each shard: no content has it, nor another node. */
+/**
+ * The placeholder checksum that a replica with unusable data reports for every shard. It is derived
+ * from the node id, so two such replicas do not agree.
+ */
 export function sumOfNobody(node: NodeId): number {
   let sum = 1;
   for (const letter of node) sum = (sum * 31 + letter.charCodeAt(0)) % 2 ** 32;
   return sum;
 }
 
-/** @returns shard by shard what a majority has; undefined: there is none for every shard */
+/** @returns the majority checksum of each shard; undefined if any shard has no majority */
 export function majoritySums(
   kept: readonly (readonly number[])[],
   votersCount: number,
@@ -136,7 +143,7 @@ export function majoritySums(
   return sums;
 }
 
-/** @returns the value that at least `needed` of them have */
+/** @returns a value that occurs at least `needed` times */
 export function majorityOf<T>(values: readonly T[], needed: number): T | undefined {
   const counts = new Map<T, number>();
   for (const value of values) {
@@ -153,16 +160,16 @@ function push(map: Map<NodeId, number[]>, node: NodeId, shard: number): void {
   else known.push(shard);
 }
 
-/** How one thing of a replica differs. */
+/** One record in which a replica differs from the majority. */
 export interface Mismatch {
   readonly key: string;
   readonly type: "CHECKSUM_MISMATCH" | "KEY_NOT_FOUND" | "EXTRA_KEY";
-  /** Index of the last write to it, as the replica has it; null: it has none. */
+  /** Index of the last write to the record on this replica; null if the replica lacks it. */
   readonly version: number | null;
   readonly rightVersion: number | null;
 }
 
-/** What makes `here` differ from `right`, by ascending key. */
+/** The records in which `here` differs from `right`, sorted by key. */
 export function diffKeys(here: readonly ContentKey[], right: readonly ContentKey[]): Mismatch[] {
   const there = new Map(right.map((one) => [one.key, one]));
   const found: Mismatch[] = [];
@@ -181,7 +188,10 @@ export function diffKeys(here: readonly ContentKey[], right: readonly ContentKey
   return found.sort((a, b) => (a.key < b.key ? -1 : 1));
 }
 
-/** VF-6. `count` null: more than were looked at. */
+/**
+ * VF-6: chooses between record-level repair and a snapshot. `count` is null if there are too many
+ * differences to list.
+ */
 export function decide(differs: {
   readonly count: number | null;
   readonly gapEntries: number;

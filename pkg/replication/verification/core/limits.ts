@@ -1,34 +1,34 @@
-/** Every bound of the comparison of replicas. */
+/** Limits of replica verification. */
 export const VERIFY_LIMITS = {
   shards: 1_024,
-  /** By default a sample takes every shard once in so many rounds. */
+  /** By default, sampling covers every shard once in this many rounds. */
   sampleRounds: 10,
-  /** Keys of one shard in a sample. */
+  /** Keys sampled per shard. */
   sampleKeysMax: 100,
-  /** Things that are put right one by one; beyond it the whole state is replaced. */
+  /** Records repaired individually. With more differences, the replica installs a snapshot. */
   repairKeysMax: 10,
-  /** A replica that differs and is further behind than this, in entries, is replaced too. */
+  /** A divergent replica that lags by more entries than this installs a snapshot too. */
   gapEntriesMax: 1_000,
-  /** Shards and buckets that are looked into to name keys. */
+  /** Shards, and then buckets, that are searched for the differing keys. */
   narrowMax: 10,
-  /** Keys that one replica lists for those buckets. */
+  /** Keys that one replica may list for those buckets. */
   keysMax: 1_000,
-  /** Longest that a replica looks for an answer, in milliseconds. */
+  /** Timeout of a query that reads a replica's content. */
   answerMsMax: 60_000,
-  /** Longest that a replica waits until it has reached the marker, in milliseconds. */
+  /** Timeout for a replica to apply the marker. */
   reachMsMax: 10_000,
-  /** Longest that a replica stands still to be repaired, in milliseconds. */
+  /** Timeout of the peer queries for a repair, during which the replica's apply is paused. */
   repairMsMax: 3_000,
-  /** While a copy is on its way, its receiver asks this often whether it still comes. */
+  /** Interval for polling whether a snapshot transfer or a repair is still in progress. */
   copyPollMs: 500,
-  /** So many bad answers in a row mean that it does not. */
+  /** Consecutive failed polls after which the transfer or repair is considered failed. */
   copyMissesMax: 20,
-  /** What was fixed is let go when nobody has asked for so long, in milliseconds. */
+  /** A pinned read snapshot is released after this long without a query. */
   idleMsMax: 15_000,
-  /** Questions that wait for a marker. */
+  /** Queries that may wait for this replica to reach their marker. */
   waitingMax: 256,
-  /** Rounds that one order takes to see a repair through. */
+  /** Rounds that one `verify` command may run to complete and confirm repairs. */
   orderRoundsMax: 4,
-  /** Before a repair is looked at again, in milliseconds. */
+  /** Delay before the round that confirms a repair. */
   againMs: 1_000,
 } as const;

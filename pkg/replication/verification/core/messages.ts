@@ -2,18 +2,21 @@ import type { LogIndex, NodeId } from "../../../base/index.js";
 import type { ContentAnswers, ContentQuery } from "../../ports/index.js";
 
 /**
- * What a marker entry asks of every node that applies it. Each fixes its content there, so all of
- * them can be asked about the very same position, however fast they go on.
+ * The payload of a marker entry. Every replica pins its content when it applies the marker, so all
+ * can be queried at the same log position while they continue to apply.
  */
 export type Marker = { readonly id: string } & (
   | { readonly ask: "compare" }
-  /** `node` takes these keys from the others, as they are at this marker. */
+  /** `node` fetches these records from its peers, as of this marker. */
   | { readonly ask: "repair"; readonly node: NodeId; readonly keys: readonly string[] }
-  /** `node` takes the whole state, as it is at this marker, from `source`. */
+  /** `node` installs a snapshot that `source` takes at this marker. */
   | { readonly ask: "sync"; readonly node: NodeId; readonly source: NodeId }
 );
 
-/** The sums that were kept while applying; and, at a node that can, a sample of the content. */
+/**
+ * Requests the incremental checksums and, if the state machine supports it, a sample of the
+ * content.
+ */
 export interface DigestQuery {
   readonly kind: "digest";
   readonly sample: (ContentQuery & { readonly kind: "sample" }) | null;
@@ -22,11 +25,13 @@ export interface DigestQuery {
 export type VerifyQuery =
   | ContentQuery
   | DigestQuery
-  /** What has become of the repair, or the replacement, that the marker asked of this node? */
+  /**
+   * Requests the status of the repair or snapshot install that the marker assigned to this node.
+   */
   | { readonly kind: "progress" }
-  /** Is the copy of the state at the marker still on its way? */
+  /** Asks whether the snapshot taken at the marker is still being sent. */
   | { readonly kind: "copy" }
-  /** The round is over; `proven`: this node's content is the majority's. */
+  /** Ends the round. `proven` means that this node's content matches the majority's. */
   | { readonly kind: "end"; readonly proven: boolean };
 
 export interface VerifyAnswers extends ContentAnswers {
@@ -39,19 +44,19 @@ export interface VerifyAnswers extends ContentAnswers {
   readonly end: null;
 }
 
-/** A question about the content at the marker at `index`. */
+/** A query about the content at the marker with log index `index`. */
 export interface VerifyRequest {
   readonly index: LogIndex;
   readonly query: VerifyQuery;
 }
 
-/** `unknown` is no answer, and never counts as equal (FC-124). */
+/** `unknown` means that the replica could not respond. It never counts as equal (FC-124). */
 export type VerifyReply<Kind extends keyof VerifyAnswers = keyof VerifyAnswers> =
   | {
       readonly status: "ready";
-      /** What the node has applied by now. */
+      /** The node's current applied index. */
       readonly applied: LogIndex;
-      /** It refuses strong reads, because it once differed. */
+      /** The node is quarantined or has known corruption. */
       readonly quarantined: boolean;
       readonly result: VerifyAnswers[Kind];
     }
