@@ -4,7 +4,7 @@ import type { JsonValue } from "../base/index.js";
 import { withEqualNumbers } from "../values/index.js";
 import { STORAGE_LIMITS } from "./limits.js";
 
-/** JSON text with the keys of every map in ascending order: equal values give equal text. */
+/** Serializes to JSON with object keys sorted, so that equal values produce identical strings. */
 export function canonicalText(value: JsonValue): string {
   if (typeof value === "string") return quoted(value);
   if (value === null || typeof value !== "object") return JSON.stringify(value);
@@ -24,7 +24,7 @@ function isMany(value: JsonValue): boolean {
   return typeof value === "object" && value !== null;
 }
 
-/** So many are put in order by insertion before `sort` has set itself up. */
+/** Up to this many keys, insertion sort is faster than the setup cost of `Array.sort`. */
 const FEW_KEYS_MAX = 12;
 
 function sortedKeys(map: object): readonly string[] {
@@ -39,15 +39,15 @@ function sortedKeys(map: object): readonly string[] {
   return keys;
 }
 
-/** All that JSON writes as it is. */
+/** Matches strings that need no escaping in JSON. */
 const PLAIN = /^[ !#-[\]-\ud7ff\ue000-\uffff]*$/;
 
-/** As `JSON.stringify`, which looks at each character three times as long. */
+/** Quotes a string like `JSON.stringify`, about three times faster if nothing needs escaping. */
 export function quoted(text: string): string {
   return PLAIN.test(text) ? `"${text}"` : JSON.stringify(text);
 }
 
-/** Labels as stored: each once, ascending, as JSON text. */
+/** The stored form of a label set: a sorted JSON array without duplicates. */
 export function labelsText(labels: readonly string[]): string {
   if (labels.length === 0) return "[]";
   return JSON.stringify(labels.length === 1 ? labels : [...new Set(labels)].sort());
@@ -56,17 +56,17 @@ export function labelsText(labels: readonly string[]): string {
 const VALUE_KEY_LENGTH_MAX = 200;
 
 /**
- * The key of a value in a property index: equal for what queries call equal (1 and 1.0), and for
- * nothing else.
+ * The key of a value in a property index. Two values have the same key exactly if queries treat
+ * them as equal, such as 1 and 1.0.
  */
 export function valueKey(value: JsonValue): string {
   return valueKeyOfText(canonicalText(value));
 }
 
-/** What begins a value of a type that JSON lacks; within a text the quote would be escaped. */
+/** Prefix of a tagged (non-JSON) value. It cannot occur in a string, where quotes are escaped. */
 const TAG = '{"$';
 
-/** @param stored - canonical */
+/** @param stored - canonical JSON */
 export function valueKeyOfText(stored: string): string {
   const text = stored.includes(TAG)
     ? canonicalText(withEqualNumbers(JSON.parse(stored) as JsonValue))
@@ -74,7 +74,7 @@ export function valueKeyOfText(stored: string): string {
   return text.length <= VALUE_KEY_LENGTH_MAX ? text : `#${hash("sha256", text, "hex")}`;
 }
 
-/** What one thing contributes to the digest of its shard: 48 bits of its canonical content. */
+/** A record's contribution to its digest shard: a 48-bit hash of its canonical content. */
 export function contentHash(content: string): number {
   const bytes = hash("sha1", content, "binary");
   let sum = 0;
@@ -82,7 +82,7 @@ export function contentHash(content: string): number {
   return sum;
 }
 
-/** @param key - the id behind a prefix for its kind: `n:`, `e:` or `i:` */
+/** @param key - record key: the id prefixed with its kind, such as `n:`, `e:` or `i:` */
 export function shardOf(key: string): number {
   return crc32(key) % STORAGE_LIMITS.digestShards;
 }

@@ -6,19 +6,19 @@ import {
   StateMachineError,
 } from "../replication/ports/index.js";
 
-/** The way out for whoever has no replica that puts the damage right. */
+/** Next step for an operator when no replica repairs the corruption. */
 export const DAMAGE_HINT =
   "read from another node; on a node alone, stop it and run nornicctl damage list";
 
-/** What is stored is not what was written. */
+/** The error for stored data that no longer matches what was written. */
 export function damaged(what: string, cause?: unknown): StateMachineError {
   const message = `${what} is damaged on this node's disk`;
   return new StateMachineError("STORAGE_DAMAGED", message, { cause });
 }
 
 /**
- * True for what SQLite says of a file that it cannot make sense of. Commands are checked before anything
- * is written: where a constraint fails nevertheless, look-ups and rows contradict each other.
+ * Whether SQLite reported a corrupt file. Constraint failures count as corruption: commands are
+ * validated before any write, so a failure means that an index contradicts its table.
  */
 export function isDamagedFile(error: unknown): boolean {
   const code = (error as { readonly code?: unknown } | null)?.code;
@@ -27,13 +27,16 @@ export function isDamagedFile(error: unknown): boolean {
 
 const DAMAGE_CODES = ["SQLITE_CORRUPT", "SQLITE_NOTADB", "SQLITE_CONSTRAINT", "SQLITE_MISMATCH"];
 
-/** True for damage of the file, and for what was found to be damaged in it. */
+/** Whether the error is corruption, detected either by SQLite or by our own checksums. */
 export function isDamage(error: unknown): boolean {
   const isKnown = error instanceof StateMachineError && error.code === "STORAGE_DAMAGED";
   return isKnown || isDamagedFile(error);
 }
 
-/** Runs a read. @throws ReplicationError `STORAGE_FAILED` naming what is damaged */
+/**
+ * Runs a read and converts corruption into a client error.
+ * @throws ReplicationError `STORAGE_FAILED` naming the corrupt data
+ */
 export function readable<T>(read: () => T): T {
   try {
     return read();
@@ -45,13 +48,13 @@ export function readable<T>(read: () => T): T {
   }
 }
 
-/** @throws StateMachineError `STORAGE_DAMAGED` saying what is wrong, if anything */
+/** @throws StateMachineError `STORAGE_DAMAGED` describing the findings, if there are any */
 export function assertSound(found: ContentCheck): void {
   if (isSound(found)) return;
   throw new StateMachineError("STORAGE_DAMAGED", damageText(found));
 }
 
-/** For what is about to be replaced: whatever is wrong with it goes with it. */
+/** Rethrows any error except corruption. For closing a store that is about to be replaced. */
 export function unlessDamaged(error: unknown): void {
   if (!isDamage(error)) throw error;
 }

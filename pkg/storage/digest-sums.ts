@@ -13,7 +13,10 @@ import { type RowRecord, rowHash, rowId } from "./tables/row.js";
 
 const MODULUS = 2 ** 48;
 
-/** Sums of 48-bit hashes by shard; adding and taking away commute, so order never matters. */
+/**
+ * The incremental state digest: per-shard sums of 48-bit record hashes. Addition commutes, so the
+ * digest does not depend on the order of writes.
+ */
 export class DigestSums {
   readonly #sums = new Float64Array(STORAGE_LIMITS.digestShards);
 
@@ -31,7 +34,7 @@ export class DigestSums {
     this.change(`i:${indexId(index)}`, before?.hash ?? 0, after?.hash ?? 0);
   }
 
-  /** As bytes to keep beside the state. */
+  /** Serializes the sums for storage with the engine state. */
   encode(): Uint8Array {
     return new Uint8Array(this.#sums.slice().buffer);
   }
@@ -52,7 +55,10 @@ export class DigestSums {
     return [...this.#sums];
   }
 
-  /** @param key - the id behind a prefix for its kind; 0: the thing is not there */
+  /**
+   * Replaces a record's hash in its shard. A hash of 0 means that the record does not exist.
+   * @param key - the id prefixed with its kind
+   */
   change(key: string, before: number, after: number): void {
     const shard = shardOf(key);
     const sum = (this.#sums[shard] as number) - before + after;
@@ -60,7 +66,7 @@ export class DigestSums {
   }
 }
 
-/** The digest from the content itself, trusting no stored hash. */
+/** Recomputes the digest from the records, ignoring their stored hashes. */
 export function sumContent(content: {
   readonly nodes: Iterable<NodeRecord>;
   readonly edges: Iterable<EdgeRecord>;

@@ -2,16 +2,16 @@ import { parseRequestId } from "../base/index.js";
 import { ReplicationError } from "../replication/errors.js";
 import { STORAGE_LIMITS } from "./limits.js";
 
-/** An entry's payload, its data not looked into: what commands of every kind have in common. */
+/** The header common to all commands, decoded from an entry's payload. `data` is not parsed. */
 export interface Envelope {
-  /** Empty: the command is not remembered. */
+  /** Empty if the command is not deduplicated. */
   readonly requestId: string;
-  /** The leader's wall clock when it took the command, milliseconds; 0 when missing. */
+  /** The leader's wall clock when it accepted the command, in milliseconds; 0 if missing. */
   readonly timestampMs: number;
-  /** Unchecked; `CommandType` of a command that makes sense. */
+  /** Not validated. A `CommandType` if the command is well-formed. */
   readonly type: unknown;
   readonly data: Buffer;
-  /** It cannot be understood, and must do nothing. */
+  /** Set if the payload is malformed. The command must then have no effect. */
   readonly refusal?: Refusal | undefined;
 }
 
@@ -24,7 +24,7 @@ export type Fields = { readonly [key: string]: unknown };
 
 const NO_DATA = Buffer.alloc(0);
 
-/** Never throws: what cannot be understood becomes a refusal, the same on every node. */
+/** Never throws: a malformed payload yields a refusal that is identical on every replica. */
 export function decodeEnvelope(payload: Uint8Array): Envelope {
   const envelope = parseObject(asText(payload));
   if (envelope === undefined) return refused("", 0, invalid("the entry is not a JSON object"));

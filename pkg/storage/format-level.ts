@@ -1,32 +1,34 @@
 /**
- * How log entries are applied may change only with the format level: a log entry raises it, so that
- * every node changes at the same entry. Who changes how something is applied adds a row here, asks
- * `isInForce` where it is applied, and leaves the old way as it is below that level.
+ * The format level at which each feature is enabled.
+ *
+ * The semantics of applying an entry may change only with the format level. A log entry raises the
+ * level, so all replicas switch at the same index. To change the semantics, add a feature here,
+ * test it with `isFeatureEnabled`, and keep the old behaviour for lower levels.
  */
 export const APPLIES_FROM = {
-  /** `touch_node` and `touch_edge`. */
+  /** The `touch_node` and `touch_edge` operations. */
   touch: 2,
-  /** `check`. */
+  /** The `check` operation. */
   check: 2,
-  /** `note`. */
+  /** The `note` operation. */
   note: 2,
-  /** Map keys that begin with `$`: tagged values, and people's own keys. */
+  /** Map keys that begin with `$`, both in tagged values and in user data. */
   dollarKeys: 2,
-  /** What a value holds is data: any key inside it, and any number that a double holds. */
+  /** Property values may contain any nested key and any finite double. */
   anyData: 2,
-  /** A remembered request keeps a sum of its bytes, by which another one under its id is refused. */
+  /** The idempotency cache stores a checksum, to reject a different request under a used id. */
   requestSums: 2,
-  /** `STORAGE_LIMITS.changedCharsMax`. */
+  /** `STORAGE_LIMITS.changedCharsMax` is enforced. */
   changesBound: 2,
   /** `create_schema` and `drop_schema`: named indexes and constraints. */
   schema: 2,
-  /** New indexes are filled beside later entries: older programs would take them for whole. */
+  /** New indexes are backfilled in the background. Older versions would treat them as complete. */
   gradualIndexes: 2,
   /** Commands that change rows of SQL tables. */
   tables: 2,
   /** Indexes and constraints replicate between regions; violations are listed as conflicts. */
   regionSchema: 3,
-  /** A constraint rejects only the violations that a command adds, not those that it finds. */
+  /** A constraint rejects only violations that the command introduces, not existing ones. */
   existingViolations: 3,
   /** A constraint on the label `P` does not apply to the label `a"P`. */
   wholeLabels: 3,
@@ -34,10 +36,10 @@ export const APPLIES_FROM = {
 
 export type LevelFeature = keyof typeof APPLIES_FROM;
 
-/** Of stores that the first release wrote; those files do not name a level. */
+/** The level of stores written by the first release, which record no level. */
 export const LEVEL_FIRST = 1;
 
-/** What this program can apply at most; new clusters begin with it. */
+/** The highest level that this version can apply. New clusters start at it. */
 export const LEVEL_NEWEST = Math.max(...Object.values(APPLIES_FROM));
 
 export function isInForce(feature: LevelFeature, level: number): boolean {

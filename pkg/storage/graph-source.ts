@@ -1,21 +1,21 @@
 import type { SchemaDefinition } from "./graph/schema-definition.js";
 
 /**
- * One snapshot of the graph, as queries read it. Everything is synchronous, and every page comes from
- * a finished statement, so a caller may stop after any of them. Properties are the stored canonical
- * JSON text: a query parses only what it looks at.
+ * A read snapshot of the graph, for the query executor. All methods are synchronous and leave no
+ * statement open, so a caller may stop after any page. Properties are returned as canonical JSON so
+ * that a query parses only those it uses.
  */
 export interface GraphSource {
   node(id: string): SourceNode | undefined;
   edge(id: string): SourceEdge | undefined;
-  /** Ascending by id. */
+  /** Ordered by id. */
   nodes(place: Place): readonly SourceNode[];
   nodesByLabel(label: string, place: Place): readonly SourceNode[];
-  /** @returns undefined without an index on the label and property: scan the label instead */
+  /** @returns undefined if no usable index covers the label and property; scan the label instead */
   nodesByValue(seek: ValueSeek, place: Place): readonly SourceNode[] | undefined;
   /**
-   * Outgoing before incoming, a loop once, as outgoing. Within a direction ascending by id; with a
-   * type by the id of the other end, then by id.
+   * Returns outgoing edges, then incoming ones; a self-loop appears once, as outgoing. Each
+   * direction is ordered by id or, with a type filter, by the other endpoint's id and then by id.
    */
   edgesOf(nodeId: string, filter: EdgeFilter, place: EdgePlace): readonly SourceEdge[];
   edges(type: string | undefined, place: Place): readonly SourceEdge[];
@@ -24,30 +24,30 @@ export interface GraphSource {
   labels(): readonly string[];
   edgeTypes(): readonly string[];
   propertyKeys(): readonly string[];
-  /** Whether any node or edge has the property; looks through all if none has. */
+  /** Whether any node or edge has the property. A negative answer costs a full scan. */
   usesProperty(key: string): boolean;
-  /** Usable indexes of one property each, whatever they are called. */
+  /** Single-property indexes, named or unnamed. */
   indexes(): readonly SourceIndex[];
   /** Indexes that were created without a name, with the stored names of their properties. */
   unnamedIndexes(): readonly SourceIndex[];
   /** Named indexes and constraints, with the stored names of their properties. */
   definitions(): readonly SchemaDefinition[];
-  /** Indexes that do not have all nodes yet. */
+  /** Indexes whose backfill is in progress. */
   filling(): readonly Filling[];
-  /** @returns undefined while it does not have all nodes */
+  /** Statistics of a named index; undefined until its backfill is complete. */
   indexed(name: string): Indexed | undefined;
-  /** Indexes that have all nodes in the order of their values. */
+  /** Fully built indexes that support range scans. */
   orderedIndexes(): readonly OrderedIndex[];
-  /** By their keys, then by id. */
+  /** Range scan, ordered by index key and then by node id. */
   nodesByRange(seek: RangeSeek, place: RangePlace): RangePage;
 }
 
 export interface SourceNode {
   readonly id: string;
   readonly labels: readonly string[];
-  /** Canonical JSON text of a map. */
+  /** Canonical JSON object. */
   readonly properties: string;
-  /** Log index of the last write to it. */
+  /** Log index of the last write to the node. */
   readonly version: number;
 }
 
@@ -60,13 +60,13 @@ export interface SourceEdge {
   readonly version: number;
 }
 
-/** A page: what follows `after`, at most `limit` things. */
+/** Keyset pagination: at most `limit` items with an id greater than `after`. */
 export interface Place {
   readonly after?: string | undefined;
   readonly limit: number;
 }
 
-/** A page of a node's edges: what follows `after`, the last edge of the page before. */
+/** Keyset pagination over a node's edges. `after` is the last edge of the previous page. */
 export interface EdgePlace {
   readonly after?: SourceEdge | undefined;
   readonly limit: number;
@@ -75,25 +75,25 @@ export interface EdgePlace {
 export interface ValueSeek {
   readonly label: string;
   readonly property: string;
-  /** Canonical JSON text of the stored value that is looked for. */
+  /** The value to find, in stored form as canonical JSON. */
   readonly value: string;
 }
 
 export interface EdgeFilter {
   readonly direction: "out" | "in" | "both";
   readonly type?: string | undefined;
-  /** The node at the other end. */
+  /** Id of the node at the other endpoint. */
   readonly other?: string | undefined;
 }
 
 export interface SourceIndex {
   readonly label: string;
   readonly property: string;
-  /** It does not have all nodes yet, so nothing can be looked up in it. */
+  /** The backfill is in progress, so the index cannot serve lookups yet. */
   readonly isFilling?: boolean;
 }
 
-/** It has the nodes that have the first property. */
+/** An index that supports range scans. It omits nodes that lack the first property. */
 export interface OrderedIndex {
   readonly id: number;
   readonly label: string;
@@ -101,13 +101,13 @@ export interface OrderedIndex {
 }
 
 /**
- * Keys are those of `sortKey`, one property after the other, and end after `SORT_KEY_BYTES_KEPT`: what is found
- * includes all that lies between, and may include more.
+ * A key range. Keys concatenate the `sortKey` of each property and are truncated to
+ * `SORT_KEY_BYTES_KEPT`, so the scan returns a superset and the caller must recheck.
  */
 export interface RangeSeek {
   readonly index: number;
   readonly from: Uint8Array;
-  /** The first key behind. */
+  /** Exclusive upper bound. */
   readonly to: Uint8Array;
   readonly isDescending: boolean;
 }
@@ -124,22 +124,22 @@ export interface RangeEntry {
 
 export interface RangePage {
   readonly nodes: readonly SourceNode[];
-  /** Undefined: there are no more. */
+  /** Cursor for the next page; undefined on the last page. */
   readonly last: RangeEntry | undefined;
 }
 
 export interface Indexed {
-  /** How many nodes. */
+  /** Number of indexed nodes. */
   readonly nodes: number;
-  /** Some pairs of nodes whose values are the same. */
+  /** A few pairs of node ids with duplicate values. */
   readonly equal: readonly (readonly [string, string])[];
 }
 
-/** With its name, or with its property if it was made without one. */
+/** Progress of an index backfill. An unnamed index is identified by its property. */
 export interface Filling {
   readonly label: string;
   readonly property?: string;
   readonly name?: string;
-  /** Below 100. */
+  /** Less than 100. */
   readonly percent: number;
 }

@@ -8,19 +8,19 @@ import { readStore } from "./sqlite/connection.js";
 import { openProblem, readState, storedClusterId, storedModel } from "./sqlite/schema.js";
 
 export interface StoreInfo {
-  /** `graph` or `region` for the store of a node. */
+  /** `graph` or `region` for a database node's store. */
   readonly model: string;
   readonly clusterId: string | undefined;
-  /** The last applied entry. */
+  /** Position of the last applied entry. */
   readonly position: Position;
-  /** A region has been bootstrapped in it. Until then a region's store holds a plain graph. */
+  /** Whether the region is bootstrapped. Until then a region's store holds a plain graph. */
   readonly isBootstrapped: boolean;
 }
 
 /**
- * Reads what a store holds without changing the database or its -wal file.
+ * Reads a store's metadata without changing the database or its -wal file.
  * @returns undefined if there is no store yet
- * @throws StateMachineError for a file that cannot be read
+ * @throws StateMachineError if the file cannot be read
  */
 export function inspectStore(path: string): StoreInfo | undefined {
   if (!existsSync(path) || statSync(path).size === 0) return undefined;
@@ -37,7 +37,7 @@ export function inspectStore(path: string): StoreInfo | undefined {
   });
 }
 
-/** Why opening the existing store as `model` would be refused, if it would; changes nothing. */
+/** Returns the reason why the existing store cannot be opened as `model`, if any. Read-only. */
 export function storeProblem(
   path: string,
   model: "graph" | "region",

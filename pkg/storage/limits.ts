@@ -1,6 +1,6 @@
 /**
- * Bounds of what the state accepts. Applying checks them too, so they are part of the format:
- * every node of a cluster must have the same ones.
+ * Limits on commands and state. They are enforced when an entry is applied, so they are part of the
+ * format and must be identical on every replica.
  */
 export const STORAGE_LIMITS = {
   /** UTF-8 bytes of a node's or an edge's id. */
@@ -8,30 +8,30 @@ export const STORAGE_LIMITS = {
   /** UTF-8 bytes of a label, an edge type or a property key. */
   nameBytesMax: 256,
   labelsMax: 1_000,
-  /** Lists and maps inside each other in one property value. */
+  /** Nesting depth of lists and maps in one property value. */
   valueDepthMax: 32,
   operationsMax: 100_000,
   /** Bytes of one command's data, and of the properties of one node or edge. */
   commandBytesMax: 16 * 1024 * 1024,
-  /** Edges that one `delete_node` with `detach` takes along. */
+  /** Edges that one `delete_node` with `detach` may delete. */
   detachEdgesMax: 100_000,
-  /** Characters of the things that one command changes, as they were and as they become. */
+  /** Size of one command's write set in characters, counting before and after images. */
   changedCharsMax: 128 * 1024 * 1024,
   /** Characters of a `note`. */
   noteCharsMax: 65_536,
-  /** UTF-8 bytes of the key of a table's row: its primary key, and all values of a unique constraint. */
+  /** UTF-8 bytes of a row key: the primary key, or the values of a unique constraint. */
   rowKeyBytesMax: 2_048,
-  /** Rows of tables, and what must hold beside them, in one command. */
+  /** Row changes and preconditions in one row command. */
   rowStepsMax: 200_000,
-  /** Nodes or edges that one `check` looks at. */
+  /** Nodes or edges that one `check` may examine. */
   checkedMax: 10_000,
-  /** Log entries whose request ids, results and effects are remembered. */
+  /** The idempotency window: log entries whose request ids, results and effects are retained. */
   rememberedRequestsMax: 200_000,
   digestShards: 1_024,
-  /** Items of one page and of one read of the change stream. */
+  /** Items in one page of results or of the change stream. */
   pageMax: 10_000,
-  /** Text of the properties on one page, or of one read of the change stream; one thing is always given. */
+  /** Characters of properties in one page of results or changes. A page has at least one item. */
   pageCharsMax: 8 * 1024 * 1024,
-  /** Request ids stamped this much before their entry may be judged as expired. */
+  /** A request id can count as expired only if its timestamp precedes its entry's by this much. */
   expiryGraceMs: 2_000,
 } as const;

@@ -5,9 +5,9 @@ import type { Operation, OperationResult, Properties } from "./graph/graph.js";
 import { validateOperations } from "./graph/validate.js";
 import type { Outcome } from "./state-engine.js";
 
-/** The writes of `Storage` that need no log, in terms of one that takes a command. */
+/** Implements the unreplicated write methods of `Storage` on top of `writeOffline`. */
 export abstract class OfflineWrites {
-  /** @throws ReplicationError */
+  /** @throws ReplicationError if the command is refused, or the store is already driven by a log */
   protected abstract writeOffline(command: DecodedCommand): Awaitable<OperationResult>;
 
   createNode(id: string, labels: readonly string[], properties: Properties) {

@@ -20,15 +20,15 @@ import type { SqliteStorage, SqliteStorageOptions } from "./sqlite/sqlite-storag
 import type { WriterPortSource } from "./threads/state-machine-port.js";
 import { checkStorageThreads, WorkerStorage } from "./threads/worker-storage.js";
 
-/** What operators read beside the graph; all of it as of what is applied. */
+/** Reads of cross-region write conflicts. They reflect all applied entries. */
 export interface ConflictReads {
-  /** Open conflicts by key, those of one thing together; as many things as `limit` allows. */
+  /** Open conflicts ordered by key and grouped by entity. `limit` counts entities. */
   conflicts(after: string, limit: number): Awaitable<ConflictPage>;
-  /** An open one. */
+  /** Finds an open conflict by id. */
   conflict(id: string): Awaitable<Conflict | undefined>;
-  /** Conflicts that are over, the latest first, as far as they are still listed. */
+  /** Closed conflicts that are still retained, newest first. */
   endedConflicts(after: string, limit: number): Awaitable<ConflictPage<EndedConflict>>;
-  /** What came up on this node since the file was opened, behind a number of it. */
+  /** Conflict notifications on this node since the file was opened, after a sequence number. */
   conflictNews(after: number): Awaitable<ConflictNews>;
 }
 
@@ -38,23 +38,22 @@ export interface RegionStorage extends SqliteStorage, ConflictReads {
 }
 
 export interface RegionStorageOptions extends Omit<SqliteStorageOptions, "threads"> {
-  /** See `SqliteStorageOptions`; missing: `single`. */
+  /** See `SqliteStorageOptions`. Default: `single`. */
   readonly threads?: SqliteStorageOptions["threads"] | undefined;
   /**
-   * Makes the strategy `resolver`, whatever the configuration says; the same function in every node
-   * of every region. `single` only: it cannot cross to another thread.
+   * Custom conflict resolver; overrides the configured strategy. It must be the same function on
+   * every node of every region. Requires `threads: "single"`: functions cannot cross threads.
    */
   readonly resolver?: Resolver | undefined;
-  /** `single` only. For tests, which plant wrong ones. */
+  /** Replaces the merge rules, for fault injection in tests. Requires `threads: "single"`. */
   readonly rules?: RegionRules | undefined;
 }
 
 /**
- * Opens or makes the storage of a node of a region. A file that held a graph becomes one, and goes
- * on as it was until the region is founded by a command.
- * @throws StateMachineError `STORAGE_FAILED` naming what is wrong with the file, or the process
- * that has it open
- * @throws ReplicationError `INVALID` for a resolver beside threads
+ * Opens or creates the storage of a node in a region. An existing graph store is converted, and
+ * behaves as a plain graph until a command bootstraps the region.
+ * @throws StateMachineError `STORAGE_FAILED` if the file is unusable or another process has it open
+ * @throws ReplicationError `INVALID` if a resolver is combined with worker threads
  */
 export function openRegionStorage(
   options: RegionStorageOptions & { readonly threads: "worker" },
@@ -117,14 +116,14 @@ function openHere(options: RegionStorageOptions, lock: FileLock): SingleThreadRe
   );
 }
 
-/** Everything in the calling thread. */
+/** Region storage that runs entirely in the calling thread. */
 export class SingleThreadRegion
   extends SingleThreadStorage<RegionalRules, RegionFileReader>
   implements RegionStorage
 {
   declare readonly regions: Pick<WriterRegionLog, keyof RegionLog>;
 
-  /** All that it keeps beside things and changes; undefined: not founded yet. */
+  /** The region's settings and replication metadata; undefined before bootstrap. */
   region(): Region | undefined {
     return this.latest().region();
   }

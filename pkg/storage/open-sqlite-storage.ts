@@ -9,9 +9,8 @@ import type { WriterPortSource } from "./threads/state-machine-port.js";
 import { checkStorageThreads, WorkerStorage } from "./threads/worker-storage.js";
 
 /**
- * Opens or makes a storage, which holds `<path>.lock` until it is closed.
- * @throws StateMachineError `STORAGE_FAILED` naming what is wrong with the file, or the process
- * that has it open
+ * Opens or creates a graph storage. It holds `<path>.lock` until it is closed.
+ * @throws StateMachineError `STORAGE_FAILED` if the file is unusable or another process has it open
  */
 export async function openSqliteStorage(
   options: SqliteStorageOptions & { readonly threads: "worker" },

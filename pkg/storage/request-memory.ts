@@ -4,18 +4,21 @@ import { CommandType } from "../replication/command.js";
 import type { Envelope, Refusal } from "./envelope.js";
 import { STORAGE_LIMITS } from "./limits.js";
 
-/** The end of a command's data that may differ when its request is repeated. */
+/** Suffix of a command whose data may differ between retries of the same request. */
 export const MADE_ANEW = ',"anew":true}';
 const MADE_ANEW_BYTES = [...Buffer.from(MADE_ANEW)];
 
-/** @returns by what a batch is told from another one under its id; undefined: it cannot be */
+/**
+ * Checksum that detects a different batch under a reused request id.
+ * @returns undefined if retries of this command cannot be compared
+ */
 export function requestSum({ type, data }: Pick<Envelope, "type" | "data">): number | undefined {
   if (type !== CommandType.batchWrite) return undefined;
   const start = data.length - MADE_ANEW_BYTES.length;
   return MADE_ANEW_BYTES.every((byte, at) => data[start + at] === byte) ? undefined : crc32(data);
 }
 
-/** What another request under a used id gets. */
+/** The refusal for a different request under a used id. */
 export const KEY_REUSED: Refusal = {
   code: "KEY_REUSED",
   message:
@@ -25,35 +28,40 @@ export const KEY_REUSED: Refusal = {
 const UUID_V7 = /^[0-9a-f]{8}-[0-9a-f]{4}-7[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$/i;
 
 export interface RequestMemoryOptions {
-  /** Entries whose ids are remembered. */
+  /** Number of most recent log entries whose request ids are retained. */
   readonly window: number;
-  /** The id that the entry carried, as it is kept beside the content; asked when a hash meets. */
+  /** Loads the stored request id of an entry. Called only to confirm a hash match. */
   idAt(index: number): string | undefined;
-  /** Makes places that nobody can choose; what is answered does not depend on it. */
+  /** Randomizes the hash so that clients cannot force collisions. Results do not depend on it. */
   readonly seed?: number | undefined;
 }
 
 /**
- * Which request ids the last `window` log entries carried. What it answers depends on the log
- * alone: an id counts by its index, never by whether it is still held. Of an id only the hash is in
- * memory: hundreds of thousands of texts would be most of what a process needs.
+ * Maps the request ids of the last `window` log entries to their indexes.
+ *
+ * An id expires by log index, so lookups depend only on the log and agree on all replicas. Only
+ * hashes are held in memory, in a chained hash table over ring buffers: hundreds of thousands of id
+ * strings would dominate the heap.
  */
 export class RequestMemory {
   readonly #options: RequestMemoryOptions;
-  /** The newest index for each hash, by its low bits; 0: none. Older ones follow through `#back`. */
+  /** Bucket heads: the newest log index in each hash bucket, or 0. Chains continue in `#back`. */
   readonly #newest: Float64Array;
-  /** At `index % window`: the hash of that entry's id. */
+  /** Hash of each entry's request id, at `index % window`. */
   readonly #hashes: Uint32Array;
-  /** At `index % window`: how many entries before it the last id had the same low bits; 0: none did. */
+  /** Distance to the previous entry in the same bucket, or 0, at `index % window`. */
   readonly #back: Uint32Array;
-  /** The leader's time of each of the last `window` entries, at `index % window`. */
+  /** Leader timestamp of each entry in the window, at `index % window`. */
   readonly #times: Float64Array;
-  /** The latest leader's time among the entries that left the window. */
+  /** The latest leader timestamp among the entries that have left the window. */
   #horizonMs = 0;
 
   constructor(options: RequestMemoryOptions) {
     const { window } = options;
-    invariant(Number.isSafeInteger(window) && window > 0, "at least one request is remembered");
+    invariant(
+      Number.isSafeInteger(window) && window > 0,
+      "the idempotency window is a positive integer",
+    );
     this.#options = options;
     this.#newest = new Float64Array(2 ** Math.floor(Math.log2(window)));
     this.#hashes = new Uint32Array(window);
@@ -65,12 +73,12 @@ export class RequestMemory {
     return this.#horizonMs;
   }
 
-  /** @returns the index at which the id was applied, when entry `at` must remember it */
+  /** @returns the index at which the id was applied, if that is within the window of entry `at` */
   find(requestId: string, at: number): number | undefined {
     const { window, idAt } = this.#options;
     const hash = this.#hash(requestId);
     let index = this.#newest[hash & (this.#newest.length - 1)] as number;
-    // A chain ends where the window does, so nothing is ever taken out of it.
+    // Chains are never pruned: the search stops at the edge of the window.
     while (index > 0 && at - index < window) {
       if (this.#hashes[index % window] === hash && idAt(index) === requestId) return index;
       const back = this.#back[index % window] as number;
@@ -80,8 +88,9 @@ export class RequestMemory {
   }
 
   /**
-   * True for a UUIDv7 from before everything remembered: whether it was applied is not known any
-   * more. Ids made about when the leader took the entry are fresh, however fast the window moves.
+   * Whether the id is a UUIDv7 older than the window, so that it may already have been applied. An
+   * id generated shortly before the leader accepted the entry never expires, however fast the
+   * window moves.
    */
   isExpired(requestId: string, timestampMs: number): boolean {
     if (this.#horizonMs === 0 || !UUID_V7.test(requestId)) return false;
@@ -89,7 +98,7 @@ export class RequestMemory {
     return madeMs < this.#horizonMs && madeMs < timestampMs - STORAGE_LIMITS.expiryGraceMs;
   }
 
-  /** Moves the window to `index`; every index, in order. */
+  /** Moves the window to `index`. Must be called for every index, in order. */
   advance(index: number, timestampMs: number): void {
     const slot = index % this.#options.window;
     const leaving = this.#times[slot] as number;
@@ -97,7 +106,7 @@ export class RequestMemory {
     this.#times[slot] = timestampMs;
   }
 
-  /** @param requestId - one that `find` does not know; in ascending order of index */
+  /** Adds an id that `find` did not return. Indexes must ascend. */
   remember(requestId: string, index: number): void {
     const { window } = this.#options;
     const hash = this.#hash(requestId);
@@ -108,7 +117,7 @@ export class RequestMemory {
     this.#newest[chain] = index;
   }
 
-  /** Brings back what `advance` and `remember` had been told; in ascending order of index. */
+  /** Rebuilds the cache from stored entries, which must be in ascending order of index. */
   reload(
     horizonMs: number,
     entries: Iterable<{ index: number; timestampMs: number; requestId: string }>,
@@ -122,7 +131,7 @@ export class RequestMemory {
     }
   }
 
-  /** From now on ids of requests so far are refused as expired, where their time can be told. */
+  /** Empties the cache. Earlier ids that carry a timestamp are refused as expired from now on. */
   forget(): void {
     const latestMs = this.#times.reduce((latest, ms) => Math.max(latest, ms), this.#horizonMs);
     this.reload(latestMs, []);

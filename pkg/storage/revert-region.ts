@@ -13,9 +13,9 @@ import { writeModel } from "./sqlite/schema.js";
 import type { SqliteStorage } from "./sqlite/sqlite-storage.js";
 
 /**
- * Turns a region's store into a graph's, in one durable transaction. Exact for a store in which no
- * region was bootstrapped: its region tables are empty.
- * @throws StateMachineError `STORAGE_FAILED` naming the process that has it open
+ * Converts a region store to a graph store in one durable transaction. Lossless if the region was
+ * never bootstrapped, because its region tables are then empty.
+ * @throws StateMachineError `STORAGE_FAILED` if another process has the file open
  */
 export function dropRegionTables(path: string): Promise<void> {
   return openFile(path, (lock) => {
@@ -34,11 +34,11 @@ export function dropRegionTables(path: string): Promise<void> {
 }
 
 /**
- * Copies a bootstrapped region's store to `target`, applies the rest of its log to the copy, and
- * makes that a graph's store. The source is only read.
- * @param unapplied - the log entries after the position of the store
+ * Copies a bootstrapped region store to `target`, applies the rest of its log to the copy, and
+ * converts the copy to a graph store. The source is not modified.
+ * @param unapplied - the log entries after the store's position
  * @returns the copy, open
- * @throws ReplicationError `CONFLICT` if the region replicates with others, or has their writes
+ * @throws ReplicationError `CONFLICT` if the region has peers or holds writes from other regions
  */
 export async function copyRegionAsGraph(
   path: string,

@@ -3,26 +3,28 @@ import type { RowCommand } from "./tables/row-command.js";
 import { LOOK_UP_SPACE } from "./tables/row-store.js";
 
 /**
- * Things that a batch may touch where others wait for the thread. It decides where the batch is
- * applied, never what comes of it. So many take 100 ms, and a few times that on a busy machine.
+ * Highest cost, in records touched, of a batch that is applied without yielding on a shared thread:
+ * about 100 ms, more on a busy machine. It affects where a batch runs, never its result.
  */
 export const SHORT_STEPS_MAX = 2_000;
-/** The same for a batch that is applied in slices. To read it, and to note its effects, has no pause. */
+/**
+ * Highest cost of a batch that is applied in slices. Parsing and recording effects cannot yield.
+ */
 export const SLICED_STEPS_MAX = 10_000;
 export const SLICED_BYTES_MAX = 4 * 1024 * 1024;
-/** A check without an index may look at 10,000 nodes. */
+/** Cost of a `check` without an index, which may scan 10,000 nodes. */
 const SCAN_STEPS = 250;
-/** These read or change everything of a label, or of an index. */
+/** Schema operations have unbounded cost: they may process a whole label or index. */
 const OVER_MANY = /index|schema/;
 
-/** What the store knows of what a command names. */
+/** Store statistics that cost estimation needs. */
 interface Known {
   /** Counts the edges of a node up to `limit`. */
   edgesOf(id: string, limit: number): number;
   isIndexed(label: string, property: string): boolean;
 }
 
-/** @returns how many things a command may touch; above `SHORT_STEPS_MAX` it is not counted further */
+/** Estimates how many records a command may touch. Counting stops above `SHORT_COST_MAX`. */
 export function stepsOf(operations: readonly Operation[], known: Known): number {
   let steps = 0;
   for (const operation of operations) {
@@ -35,7 +37,7 @@ export function stepsOf(operations: readonly Operation[], known: Known): number 
   return steps;
 }
 
-/** Slices end between operations, so each of them must touch one thing only. */
+/** Slices end between operations, so every operation must touch at most one record. */
 export function isSliceable(operations: readonly Operation[], known: Known): boolean {
   return operations.every((operation) => {
     if (operation.op === "check") return stepsOfCheck(operation, known) <= 1;
@@ -48,7 +50,7 @@ function stepsOfCheck(check: Extract<Operation, { op: "check" }>, known: Known):
   return isFound ? check.count : SCAN_STEPS;
 }
 
-/** Whole spaces, look-ups over all rows and counts of rows have no bound. */
+/** Cost of a row command. Keyspace drops, index changes and prefix counts are unbounded. */
 export function stepsOfRows({ rows, drop = [] }: RowCommand): number {
   const isBounded =
     drop.length === 0 && rows.every((step) => !("prefix" in step) && step.space !== LOOK_UP_SPACE);

@@ -1,7 +1,7 @@
-/** Work that yields wherever others may have their turn, and returns its result. */
+/** A computation that yields cooperatively, so that other work on the thread can run. */
 export type Slices<T = void> = Generator<void, T, void>;
 
-/** Things that one slice touches: a few milliseconds of work. */
+/** Records processed per slice: a few milliseconds of work. */
 export const SLICE_STEPS = 250;
 
 export function* inSlices<T>(things: Iterable<T>, step: (thing: T) => void): Slices {
@@ -12,7 +12,7 @@ export function* inSlices<T>(things: Iterable<T>, step: (thing: T) => void): Sli
   }
 }
 
-/** For a thread that nobody else waits for, and for work that is short. */
+/** Runs all slices without yielding. For short work, or on a dedicated thread. */
 export function inOneGo<T>(slices: Slices<T>): T {
   for (;;) {
     const next = slices.next();

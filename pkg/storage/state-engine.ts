@@ -25,36 +25,39 @@ import { KEY_REUSED, RequestMemory, requestSum } from "./request-memory.js";
 import { SHORT_STEPS_MAX, SLICED_BYTES_MAX, SLICED_STEPS_MAX } from "./short-commands.js";
 import type { Slices } from "./slices.js";
 
-/** What a run of entries left behind: ids, results and effects, for retries and the change stream. */
+/**
+ * Request ids, results and effects of a range of applied entries. Backs retries and the change
+ * stream.
+ */
 export interface AppliedRow {
   readonly firstIndex: number;
   readonly lastIndex: number;
-  /** JSON `[index, leader's milliseconds, request id, …]`, three values for each command. */
+  /** Flat JSON array with three items per command: index, leader timestamp in ms, request id. */
   readonly requests: string;
-  /** JSON, one result for each command. */
+  /** JSON array with one result per command. */
   readonly results: string;
-  /** JSON, one `Effect[]` for each command. */
+  /** JSON array with one `Effect[]` per command. */
   readonly effects: string;
 }
 
-/** How many things of which kind there are. */
+/** Record counts by kind. */
 export type Counts = Readonly<Record<string, number>>;
 
-/** What stands beside the content and changes together with it. */
+/** Engine metadata, committed atomically with the data that it describes. */
 export interface EngineState {
   readonly position: Position;
   readonly counts: Counts;
   readonly horizonMs: number;
   readonly digest: Uint8Array;
-  /** Changes at or below it are not there, whatever the window says. */
+  /** Changes at or below this index are unavailable, even inside the idempotency window. */
   readonly changesFrom: number;
-  /** See `format-level.ts`; missing: the first. */
+  /** See `format-level.ts`. Default: `LEVEL_FIRST`. */
   readonly level?: number | undefined;
-  /** Those that began in this log, oldest first; missing: none. */
+  /** Histories that began in this log, oldest first. Omitted if empty. */
   readonly histories?: readonly NewHistory[] | undefined;
-  /** Terms since the first failover that may have lost entries, oldest first; missing: none. */
+  /** Terms since the first failover that may have lost entries, oldest first. Omitted if empty. */
   readonly forks?: readonly ForkedTerm[] | undefined;
-  /** Where the newest applied row ends, so that rows that are gone are missed; missing: not known. */
+  /** Last index of the newest applied row, to detect lost rows. Older versions omit it. */
   readonly lastRow?: number | undefined;
 }
 
@@ -63,18 +66,20 @@ export type Outcome =
   | ({ readonly ok: false } & Refusal);
 
 type KeptOutcome = Outcome & {
-  /** By what another request under the same id is told from this one. */
+  /** Checksum of the request, to detect a different request under the same id. */
   readonly request?: number;
 };
 
-/** What a command would do. Nothing of it has happened, and dropping it leaves nothing behind. */
+/**
+ * An evaluated command that has not modified the store yet. It can be discarded without rollback.
+ */
 export interface Prepared {
   readonly outcome: Outcome;
-  /** JSON list of what it changes, for the change stream; `[]` for a refusal. */
+  /** JSON array of effects for the change stream; `[]` for a refusal. */
   readonly effects: string;
-  /** JSON text of the outcome's value; missing: it is made of that. */
+  /** The outcome's value as JSON, if already serialized. */
   readonly valueText?: string;
-  /** Changes the store and the counts, and tells the digest of every change. */
+  /** Writes the changes to the store and updates the counts and the digest. */
   commit(digest: DigestSums): void;
 }
 
@@ -82,39 +87,41 @@ export interface PreparedSlices extends Omit<Prepared, "commit"> {
   commit(digest: DigestSums): Slices;
 }
 
-/** A command that can pause while it is prepared and committed. */
+/** A command that can yield while it is prepared and committed. */
 interface SlicedCommand {
   readonly steps: number;
   prepare(index: number): Slices<PreparedSlices>;
 }
 
-/** A command whose text has been read; nothing else has happened. */
+/** A decoded command that has not been evaluated yet. */
 export interface ReadCommand {
-  /** How many things it may touch; see `SHORT_STEPS_MAX`. */
+  /** Estimated number of records touched; see `SHORT_COST_MAX`. */
   steps(): number;
-  /** @param index - the command's, which is the version of what it writes */
+  /** @param index - the command's log index, used as the version of the records it writes */
   prepare(index: number): Prepared;
-  /** Missing or undefined: it cannot pause. */
+  /** The yielding form of the command, if it has one. */
   sliced?(): SlicedCommand | undefined;
 }
 
 /**
- * What a state machine has of its own: how a command changes what is stored. It reads nothing but
- * the command and the store: no clock, no randomness, no environment.
+ * The command semantics of one state machine. They must be deterministic: only the command and the
+ * store may be read, never a clock, randomness or the environment.
  */
 export interface StateRules {
   counts: Counts;
-  /** The format level at which commands are prepared; the engine sets it. Missing: there are none. */
+  /** The current format level, set by the engine. Omitted by rules without format levels. */
   level?: number;
-  /** @param index - the command's, which is the version of what it writes */
+  /** @param index - the command's log index, used as the version of the records it writes */
   prepare(envelope: Envelope, index: number): Prepared;
-  /** `prepare` in two steps; missing: no command is known to be short. */
+  /**
+   * Decodes a command so that its cost can be estimated. If omitted, no command counts as short.
+   */
   read?(envelope: Envelope): ReadCommand;
-  /** Tells the digest what it was not told with every command; before it is read. */
+  /** Applies deferred digest updates. Called before the digest is read. */
   settle?(digest: DigestSums): void;
 }
 
-/** Where the engine keeps ids, results and effects, beside what the rules store. */
+/** Storage for the request ids, results and effects of applied commands. */
 export interface AppliedRows {
   appendApplied(row: AppliedRow): void;
   /** The row that covers the index. */
@@ -126,19 +133,22 @@ interface Opened<Command = Pick<ReadCommand, "prepare">> {
   readonly command: Command;
 }
 
-/** What came of a command that does nothing. */
+/** A prepared command that only returns the refusal. */
 export function refusedCommand(refusal: Refusal): Prepared {
   return { outcome: { ok: false, ...refusal }, effects: "[]", commit: () => {} };
 }
 
-/** Histories that a store tells apart; of older ones bookmarks are taken as they come. */
+/** Histories that a store records. Bookmarks of older ones are accepted unchecked. */
 const HISTORIES_MAX = 16;
-/** Small batches share an applied row, unless a commit comes between them. */
+/** Small batches share an applied row up to this many commands, or until the next commit. */
 const ROW_COMMANDS_MIN = 16;
-/** Text of one applied row before it is written out in the middle of a batch. */
+/** Size at which an applied row is flushed in the middle of a batch. */
 const ROW_CHARS_MAX = 4 * 1024 * 1024;
 
-/** What all state machines have in common: order, request ids, results, effects and the digest. */
+/**
+ * The apply loop shared by all state machines. It enforces log order, deduplicates requests,
+ * records results and effects, and maintains the digest.
+ */
 export class StateEngine<Rules extends StateRules = StateRules> {
   readonly #rules: Rules;
   readonly #rows: AppliedRows;
@@ -150,7 +160,7 @@ export class StateEngine<Rules extends StateRules = StateRules> {
   #forks: readonly ForkedTerm[] = [];
   #pending = new RowBuilder();
 
-  /** @param seed - of where request ids are kept in memory; see `RequestMemoryOptions` */
+  /** @param seed - hash seed of the idempotency cache */
   constructor(rules: Rules, rows: AppliedRows, rememberedRequestsMax: number, seed?: number) {
     this.#rules = rules;
     this.#rows = rows;
@@ -169,7 +179,7 @@ export class StateEngine<Rules extends StateRules = StateRules> {
     return this.#rules.counts;
   }
 
-  /** undefined for rules that never change. */
+  /** Undefined for rules without format levels. */
   get format(): FormatFacts | undefined {
     const { level } = this.#rules;
     return level === undefined ? undefined : { level, newest: LEVEL_NEWEST };
@@ -210,9 +220,9 @@ export class StateEngine<Rules extends StateRules = StateRules> {
   }
 
   /**
-   * `apply` for a thread that others wait for.
-   * @returns the results of a short batch; else nothing has happened yet: the slices that apply it,
-   * or undefined when it may take long without a pause
+   * Variant of `apply` for a shared thread, which must not block for long.
+   * @returns the results if the batch is short. Otherwise nothing has been applied: the result is a
+   * generator that applies the batch in slices, or undefined if the batch cannot be sliced.
    */
   applyIfShort(entries: readonly Entry[]): ApplyResult[] | Slices<ApplyResult[]> | undefined {
     const opened: Opened<ReadCommand>[] = [];
@@ -232,7 +242,7 @@ export class StateEngine<Rules extends StateRules = StateRules> {
     return sliced && this.#applyInSlices(entries, sliced);
   }
 
-  /** Between two slices the state is half changed: nobody may read or commit it. */
+  /** Between slices a command is partly applied, so the state must not be read or committed. */
   *#applyInSlices(
     entries: readonly Entry[],
     sliced: Opened<SlicedCommand>[],
@@ -246,7 +256,7 @@ export class StateEngine<Rules extends StateRules = StateRules> {
       const { envelope, command } = sliced.shift() as Opened<SlicedCommand>;
       const prepared = yield* command.prepare(entry.index);
       yield;
-      // Stays empty for a request that is refused, or was applied before.
+      // Stays empty if the request is refused or is a duplicate.
       let changes: Iterable<void> = [];
       const commit = (digest: DigestSums) => {
         changes = prepared.commit(digest);
@@ -276,7 +286,7 @@ export class StateEngine<Rules extends StateRules = StateRules> {
     return results;
   }
 
-  /** Writes without a log, at the version of the position. */
+  /** Performs an offline write. Records get the current applied index as their version. */
   write(prepare: (rules: Rules, version: number) => Prepared): Outcome {
     const prepared = prepare(this.#rules, this.#position.index);
     if (prepared.outcome.ok) prepared.commit(this.#digest);
@@ -288,13 +298,13 @@ export class StateEngine<Rules extends StateRules = StateRules> {
     this.#changesFrom = position.index;
   }
 
-  /** Sums and counts as the content itself says. */
+  /** Replaces the digest and counts with values recomputed from the data. */
   recount(shards: readonly number[], counts: Counts): void {
     this.#digest.setShards(shards);
     this.#rules.counts = counts;
   }
 
-  /** What came of entries so far is not kept any more. */
+  /** Discards the idempotency cache and the change history up to the current position. */
   forgetRows(): void {
     this.#changesFrom = this.#position.index;
     this.#requests.forget();
@@ -305,8 +315,8 @@ export class StateEngine<Rules extends StateRules = StateRules> {
   }
 
   /**
-   * The level never falls: an entry that names a lower one, or the same, changes nothing.
-   * @returns the command that the entry brings along
+   * Applies a `level` entry. The level never decreases: a lower or equal one is ignored.
+   * @returns the command embedded in the entry, if any
    */
   #raise(entry: Entry): Entry | undefined {
     const raised = decodeLevel(entry.payload);
@@ -350,7 +360,7 @@ export class StateEngine<Rules extends StateRules = StateRules> {
     const { refusal } = envelope;
     const prepared = refusal === undefined ? command.prepare(index) : refusedCommand(refusal);
     const { outcome, effects } = prepared;
-    // A text that is as long as one can be needs a row of its own.
+    // Effects may be as long as the maximum string length, and then need a row of their own.
     if (this.#pending.chars + effects.length > ROW_CHARS_MAX) this.flushRow();
     const { level = 0 } = this.#rules;
     const isSummed = outcome.ok && requestId !== "" && isInForce("requestSums", level);
@@ -366,11 +376,11 @@ export class StateEngine<Rules extends StateRules = StateRules> {
 
   #recall(index: number): KeptOutcome {
     const found = this.#lookUp(index);
-    invariant(found !== undefined, "a remembered request has its row");
+    invariant(found !== undefined, "a cached request has an applied row");
     return found.outcome();
   }
 
-  /** The command at that index as it is kept; undefined: it is no command, or not kept. */
+  /** Loads the stored record of a command; undefined if the entry is no command or has expired. */
   #lookUp(index: number): { readonly requestId: string; outcome(): KeptOutcome } | undefined {
     if (this.#pending.firstIndex <= index) this.flushRow();
     const row = this.#rows.appliedRow(index);
@@ -385,14 +395,14 @@ export class StateEngine<Rules extends StateRules = StateRules> {
     };
   }
 
-  /** Writes down what small batches have left behind. */
+  /** Writes the buffered results of small batches as one applied row. */
   flushRow(): void {
     const row = this.#pending.take();
     if (row !== undefined) this.#rows.appendApplied(row);
   }
 }
 
-/** @returns undefined when one of the commands cannot pause, or all together are too large */
+/** @returns undefined if a command cannot yield, or the batch exceeds the slicing limits */
 function toSliced(opened: readonly Opened<ReadCommand>[]): Opened<SlicedCommand>[] | undefined {
   const sliced: Opened<SlicedCommand>[] = [];
   let [steps, bytes] = [0, 0];
@@ -406,7 +416,10 @@ function toSliced(opened: readonly Opened<ReadCommand>[]): Opened<SlicedCommand>
   return steps <= SLICED_STEPS_MAX && bytes <= SLICED_BYTES_MAX ? sliced : undefined;
 }
 
-/** What comes behind a level is read as that says; a command that it brings is not looked into. */
+/**
+ * Whether a `level` entry is last and embeds no command. Otherwise commands would have to be
+ * decoded at the new level before it is applied.
+ */
 function isPlainEnd(level: Entry, entries: readonly Entry[]): boolean {
   return level === entries.at(-1) && decodeLevel(level.payload)?.command === undefined;
 }
@@ -417,14 +430,14 @@ const EXPIRED: Refusal = {
     "request id expired: it was made before the oldest request that is remembered, so whether it was applied is not known; look before you write again with a new id",
 };
 
-/** @returns the JSON text of a `KeptOutcome` */
+/** @returns a `StoredOutcome` as JSON */
 function keptText({ outcome, valueText }: Prepared, request: number | undefined): string {
   const end = request === undefined ? "}" : `,"request":${request}}`;
   if (valueText !== undefined) return `{"ok":true,"value":${valueText}${end}`;
   return `${JSON.stringify(outcome).slice(0, -1)}${end}`;
 }
 
-/** Collects the applied commands of one batch as text, so that they cost one insert. */
+/** Accumulates the applied commands of a batch as JSON, so that they cost one insert. */
 class RowBuilder {
   #requests = "";
   #results = "";
@@ -478,7 +491,7 @@ function* requestsOf(rows: Iterable<AppliedRow>) {
   }
 }
 
-/** A position from stored numbers. */
+/** Validates and brands a stored index and term. */
 export function toPosition(index: number, term: number): Position {
   return { index: toLogIndex(index), term: toTerm(term) };
 }

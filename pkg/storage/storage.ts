@@ -3,9 +3,9 @@ import type { StateMachine } from "../replication/ports/index.js";
 import type { GraphReader, OperationResult, Properties } from "./graph/graph.js";
 
 /**
- * The graph as a state machine, with its reads. `createNode` to `setWALPosition` write without a
- * log: they are for filling a store before a replicator owns it, and throw
- * `ReplicationError` `READ_ONLY` from the first `applyBatch` on.
+ * The graph as a state machine, with its reads. The methods from `createNode` to `setWALPosition`
+ * bypass the log. They load a store before a replicator owns it, and throw `ReplicationError`
+ * `READ_ONLY` after the first `applyBatch`.
  */
 export interface Storage extends StateMachine, GraphReader {
   createNode(

@@ -3,7 +3,7 @@ import type { VersionGuard, VersionGuards } from "../replication/ports/index.js"
 import { decodeEnvelope } from "./envelope.js";
 import type { OperationResult } from "./graph/graph.js";
 
-/** An operation on the graph or a step of a row command, as far as versions go. */
+/** The fields of a graph operation or row step that carry version preconditions. */
 interface GuardedStep {
   readonly op?: unknown;
   readonly id?: unknown;
@@ -25,7 +25,7 @@ export const VERSION_GUARDS: VersionGuards = {
     if (changed.length === 0) return payload;
     const envelope = JSON.parse(Buffer.from(payload).toString("utf8"));
     const rewritten = Buffer.from(JSON.stringify(command)).toString("base64");
-    // The other fields keep their bytes: a standby's copy of an entry is encoded anew from them.
+    // Preserve the bytes of the other fields: a standby re-encodes its copy of the entry from them.
     const text = Buffer.from(payload).toString("utf8");
     return Buffer.from(text.replace(`"${envelope.Data}"`, () => `"${rewritten}"`));
   },
@@ -48,7 +48,7 @@ function parse(data: Buffer): { readonly ops?: unknown; readonly rows?: unknown 
   }
 }
 
-/** @returns whether the step's guard names another version now */
+/** @returns whether the version in the step's guard was changed */
 function rewriteStep(step: GuardedStep, versionOf: (guard: VersionGuard) => number): boolean {
   const guard = step.if ?? step;
   const { version } = guard;

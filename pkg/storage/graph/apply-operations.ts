@@ -14,26 +14,26 @@ import { edgeRecord, type IndexRecord, indexRecord, nodeRecord } from "./records
 type Step<Op extends Operation["op"]> = Extract<Operation, { readonly op: Op }>;
 type Outcome = OperationResult["outcome"];
 
-/** Ends a command; caught in this file alone. */
+/** Aborts a command with a refusal. Caught by `applyOperations`. */
 class Refused extends Error {
   constructor(readonly refusal: Refusal) {
     super(refusal.message);
   }
 }
 
-/** Heaps end at 4 GiB: what is larger no program has applied, at whatever level. */
+/** The V8 heap is limited to 4 GiB, so no version has ever applied a larger write set. */
 const HEAP_CHARS_MAX = 4 * 1024 ** 3;
 
-/** What one command may hold in memory at that format level; see `Draft.chars`. */
+/** Maximum size of a write set at the given format level; see `WriteSet.chars`. */
 export function changedCharsMax(level: number): number {
   return isInForce("changesBound", level) ? STORAGE_LIMITS.changedCharsMax : HEAP_CHARS_MAX;
 }
 
 /**
- * Applies a command's operations to `draft` in order, each seeing the ones before it; the
- * preconditions look at the state before the first. After a refusal the draft must be dropped.
+ * Applies a command's operations to `writeSet` in order. Each operation sees the earlier ones, but
+ * preconditions see the state before the command. After a refusal the write set must be discarded.
  * @param version - the log index of the command
- * @param level - the format level in force
+ * @param level - the current format level
  */
 export function* applyOperations(
   draft: Draft,
@@ -128,7 +128,7 @@ function checkPrecondition(
   );
 }
 
-/** Called before the draft has changes: it reads the state that the command begins with. */
+/** Evaluates a `check` operation against the state before the command. */
 function check({ base }: Draft, operation: Step<"check">): void {
   const { checkedMax } = STORAGE_LIMITS;
   const name = checkName(operation);
@@ -290,7 +290,7 @@ function dropIndex(draft: Draft, op: Step<"drop_index">): OperationResult {
   return indexResult(op, "deleted", 0);
 }
 
-/** The same again changes nothing; another one under the name is refused. */
+/** Idempotent for an identical definition; a different definition with the same name is refused. */
 function createSchema(draft: Draft, op: Step<"create_schema">, version: number): OperationResult {
   const { name, type, label, properties } = op;
   const property = definitionText({ name, type, label, properties });
@@ -334,7 +334,7 @@ function propertiesText(properties: Properties | undefined, id: string): string 
   return bounded(properties === undefined ? "{}" : canonicalText(properties), id);
 }
 
-/** RFC 7396 on the first level: null deletes a property, a map replaces the one before it. */
+/** JSON Merge Patch (RFC 7396), top level only: null deletes a property, and maps are replaced. */
 function patchedText(before: string, patch: Properties | undefined, id: string): string {
   if (patch === undefined) return before;
   const merged: Record<string, JsonValue> = { ...JSON.parse(before) };
@@ -383,7 +383,7 @@ function indexName(index: { readonly label: string; readonly property: string })
   return `${index.label}.${index.property}`;
 }
 
-/** Also what the door says, which looks before anything is written. */
+/** The refusal for an oversized write set. Also used to reject a command before it is proposed. */
 export function tooMuchChanged(): Refused {
   return refuse(
     "TOO_LARGE",

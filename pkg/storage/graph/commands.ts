@@ -17,14 +17,14 @@ import { MADE_ANEW } from "../request-memory.js";
 import type { Operation } from "./graph.js";
 import { validateOperations } from "./validate.js";
 
-/** What an entry's payload asks for. A payload that asks for nothing valid is a refusal, too. */
+/** A decoded graph command. An invalid payload has a `refusal` and no operations. */
 export interface DecodedCommand {
-  /** Empty: the command is not remembered. */
+  /** Empty if the command is not deduplicated. */
   readonly requestId: string;
-  /** The leader's wall clock when it took the command, milliseconds; 0 when missing. */
+  /** The leader's wall clock when it accepted the command, in milliseconds; 0 if missing. */
   readonly timestampMs: number;
   readonly operations: readonly Operation[];
-  /** NornicDB's create and update: every named thing must be missing, or there. */
+  /** Set for NornicDB's create and update commands: every target must be absent, or present. */
   readonly expect?: "absent" | "present" | undefined;
   readonly refusal?: Refusal | undefined;
 }
@@ -35,8 +35,9 @@ interface EncodedOperations {
 }
 
 /**
- * The command for operations that `validateOperations` has passed: all together or none.
- * @throws ReplicationError `TOO_LARGE`; `INVALID` for a number that JSON would make null of
+ * Encodes operations that passed `validateOperations` as one atomic command.
+ * @throws ReplicationError `TOO_LARGE`; `INVALID` for NaN or an infinity, which JSON turns into
+ * null
  */
 export function encodeOperations(operations: readonly Operation[]): EncodedOperations {
   const text = JSON.stringify({ ops: operations });
@@ -59,8 +60,8 @@ function checkNumbers(value: unknown, name: string): void {
 }
 
 /**
- * As `encodeOperations`, for a command under an id of the client's: equal operations give equal bytes,
- * whatever the order of their fields, and by those a repeated request is told from another one.
+ * Like `encodeOperations`, for a command with a client-supplied request id. Equal operations yield
+ * identical bytes regardless of field order, so a retry can be distinguished from a reused id.
  * @throws ReplicationError `TOO_LARGE`
  */
 export function encodeRepeatable(operations: readonly Operation[]): EncodedOperations {
@@ -68,8 +69,8 @@ export function encodeRepeatable(operations: readonly Operation[]): EncodedOpera
 }
 
 /**
- * As `encodeOperations`, for what a query does: run again, the same request may do other things, so its
- * bytes do not tell it from another one under its id.
+ * Like `encodeOperations`, for the write set of a query. A retried query may produce different
+ * writes, so the command is exempt from the check for reused request ids.
  * @throws ReplicationError `TOO_LARGE`
  */
 export function encodeOfQuery(operations: readonly Operation[]): EncodedOperations {
@@ -89,14 +90,14 @@ function encoded(text: string): EncodedOperations {
 }
 
 /**
- * Never throws: what cannot be understood becomes a refusal, the same on every node.
+ * Never throws: a malformed payload yields a refusal that is identical on every replica.
  * @param level - the format level at which the command is applied
  */
 export function decodeCommand(payload: Uint8Array, level: number = LEVEL_FIRST): DecodedCommand {
   return readCommand(decodeEnvelope(payload), level);
 }
 
-/** Never throws, as `decodeCommand`. */
+/** Like `decodeCommand`, for an envelope that is already decoded. Never throws. */
 export function readCommand(envelope: Envelope, level: number): DecodedCommand {
   const { requestId, timestampMs, refusal } = envelope;
   if (refusal !== undefined) return { requestId, timestampMs, operations: [], refusal };

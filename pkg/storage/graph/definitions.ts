@@ -7,19 +7,22 @@ import type { Draft, GraphView } from "./draft.js";
 import { type IndexRecord, indexId, type NodeRecord } from "./records.js";
 import type { SchemaDefinition } from "./schema-definition.js";
 
-/** No property begins with it, so definitions and plain indexes share a table, digest and copies. */
+/**
+ * Prefix that no property name can have. It lets schema definitions be stored as index records,
+ * sharing their table, digest and snapshots.
+ */
 const MARK = "\u0001";
 
 export function isDefinition(index: { readonly property: string }): boolean {
   return index.property.startsWith(MARK);
 }
 
-/** What stands in the place of an index's property. */
+/** Encodes a schema definition for the `property` field of an index record. */
 export function definitionText({ name, type, properties }: SchemaDefinition): string {
   return MARK + canonicalText({ name, type, properties });
 }
 
-/** Asked for each node that is written, or found by an index that is being filled. */
+/** Cache of parsed definitions, which are needed for every node that is written or backfilled. */
 const parsed = new WeakMap<object, SchemaDefinition>();
 
 export function definitionOf(index: Omit<IndexRecord, "version" | "hash">): SchemaDefinition {
@@ -36,11 +39,11 @@ export function isConstraint(index: IndexRecord): boolean {
   return isDefinition(index) && definitionOf(index).type !== "index";
 }
 
-/** How a node of a constraint's label relates to it. */
+/** How a constraint applies to one node with its label. */
 export interface Membership {
   /** Required properties that the node lacks. */
   readonly missing: readonly string[];
-  /** The value that must be unique; undefined: there is none. */
+  /** The key that must be unique; undefined if the node has none. */
   readonly key: string | undefined;
 }
 
@@ -56,7 +59,7 @@ export function membershipOf(
   return { missing, key: entryKey(constraint, properties) };
 }
 
-/** The key of a node in an index; undefined: it has none there. */
+/** The node's key in an index; undefined if the index does not cover the node. */
 export function entryKey(
   index: { readonly label: string; readonly property: string },
   properties: { readonly [name: string]: JsonValue },
@@ -74,21 +77,21 @@ export function entryKey(
   return valueKey(values.length === 1 ? (values[0] as JsonValue) : values);
 }
 
-/** Whether it has the nodes of a label that have all these properties, by their values. */
+/** Whether the index is a named one with entries for exactly this label and property list. */
 export function isIndexOf(index: IndexRecord, label: string, names: readonly string[]): boolean {
   if (index.label !== label || !isDefinition(index)) return false;
   const { type, properties } = definitionOf(index);
   return type !== "exists" && JSON.stringify(properties) === JSON.stringify(names);
 }
 
-/** Whether the same nodes have the same keys in both. */
+/** Whether two indexes have identical entries, so that one can take over the other's. */
 export function hasSameEntries(one: IndexRecord, other: IndexRecord): boolean {
   if (!isDefinition(other)) return false;
   const { type, label, properties } = definitionOf(other);
   return type !== "exists" && isIndexOf(one, label, properties);
 }
 
-/** The substring test only spares the parse: it also matches `P` in the label `a"P`. */
+/** The substring test is only a fast path: it also matches `P` in the label `a"P`. */
 function hasLabel({ labels }: NodeRecord, label: string): boolean {
   return labels.includes(JSON.stringify(label)) && JSON.parse(labels).includes(label);
 }
@@ -98,8 +101,8 @@ function hasValue(properties: { readonly [name: string]: JsonValue }, name: stri
 }
 
 /**
- * What the command leaves must meet every constraint, its own new ones too. From format level 3 on
- * a node may keep a violation that it already had, which only merging regions can cause.
+ * Checks the write set against all constraints, including those that it creates. From format level
+ * 3 a node may keep an existing violation, which only a merge between regions can cause.
  */
 export function* brokenConstraint(draft: Draft, level: number): Slices<Refusal | undefined> {
   const known = draft.base.definitions();
@@ -126,7 +129,7 @@ export function* brokenConstraint(draft: Draft, level: number): Slices<Refusal |
 
 const PAGE = 1_000;
 
-/** A new constraint holds for what is there already. */
+/** Validates a new constraint against all existing nodes. */
 function checkAll(index: IndexRecord, draft: Draft, level: number): Refusal | undefined {
   const check = new ConstraintCheck(index, undefined, draft, level);
   if (check.definition.type === "index") return undefined;
@@ -150,12 +153,12 @@ function checkAll(index: IndexRecord, draft: Draft, level: number): Refusal | un
 class ConstraintCheck {
   readonly definition: SchemaDefinition;
   readonly #index: IndexRecord;
-  /** Where the index is filled already; undefined: everything is checked in one go. */
+  /** The store, if it already has the constraint's index; undefined when validating a new one. */
   readonly #filled: GraphView | undefined;
   readonly #draft: Draft;
   readonly #keepsViolations: boolean;
   readonly #matchesWholeLabels: boolean;
-  /** The last node checked for each key, and whether any so far got the key from this command. */
+  /** Per key: the last node checked, and whether this command gave the key to any node so far. */
   readonly #seen = new Map<string, { readonly id: string; readonly isNew: boolean }>();
 
   constructor(index: IndexRecord, filled: GraphView | undefined, draft: Draft, level: number) {
@@ -167,7 +170,7 @@ class ConstraintCheck {
     this.#draft = draft;
   }
 
-  /** @param before - the node as the command found it */
+  /** @param before - the node before the command */
   node(node: NodeRecord, before?: NodeRecord): Refusal | undefined {
     const { type, label, properties: names } = this.definition;
     if (type === "index" || !node.labels.includes(JSON.stringify(label))) return undefined;
@@ -190,7 +193,7 @@ class ConstraintCheck {
     return this.#refuse(`nodes "${other}" and "${node.id}" have the same ${names.join(", ")}`);
   }
 
-  /** A holder that this command leaves as it is. */
+  /** Finds another node with this key among those that the command does not modify. */
   #stored(key: string, but: string): string | undefined {
     const changed = this.#draft.nodes;
     const holders = this.#filled?.holders(this.#index, key, changed.size + 1) ?? [];

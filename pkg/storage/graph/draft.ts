@@ -2,34 +2,34 @@ import type { CheckEdges, CheckNodes } from "./graph.js";
 import { edgeKey, nodeKey } from "./keys-of-command.js";
 import { type EdgeRecord, type IndexRecord, indexId, type NodeRecord } from "./records.js";
 
-/** The few reads that applying needs. */
+/** The reads that applying a command needs. */
 export interface GraphView {
   node(id: string): NodeRecord | undefined;
   edge(id: string): EdgeRecord | undefined;
   /**
-   * Edges that begin or end at the node, each once, at most `limit`, by ascending id.
-   * @param charsMax - ends behind the edge with which they have more characters than that together
+   * Up to `limit` distinct edges incident to the node, ordered by id.
+   * @param charsMax - stop after the edge that takes the total size above this many characters
    */
   edgesOf(nodeId: string, limit: number, charsMax?: number): readonly EdgeRecord[];
   index(label: string, property: string): IndexRecord | undefined;
-  /** Indexes that are `SchemaDefinition`s. */
+  /** The index records that encode a `SchemaDefinition`. */
   definitions(): readonly IndexRecord[];
-  /** Ids of nodes with that key in a definition's index, ascending, at most `limit`. */
+  /** Up to `limit` ids of nodes with this key in the definition's index, in ascending order. */
   holders(definition: IndexRecord, key: string, limit: number): readonly string[];
-  /** True: an index says that all nodes meet the new constraint. False: they must be looked at. */
+  /** True if an existing index proves that all nodes satisfy a new constraint, saving a scan. */
   isKnownToHold(constraint: IndexRecord): boolean;
-  /** Nodes of a label, by ascending id from behind `after` on. */
+  /** Nodes with the label and an id greater than `after`, ordered by id. */
   labelled(label: string, after: string, limit: number): readonly NodeRecord[];
   /**
-   * Versions of the nodes that a check is about, at most `limit`.
-   * @returns undefined when more nodes than that would have to be looked at, for want of an index
+   * Versions of up to `limit` nodes that match a `check`.
+   * @returns undefined if there is no index and more than `limit` nodes would have to be scanned
    */
   checkedNodes(check: CheckNodes, limit: number): readonly number[] | undefined;
-  /** Versions of the edges that a check is about, at most `limit`. */
+  /** Versions of up to `limit` edges that match a `check`. */
   checkedEdges(check: CheckEdges, limit: number): readonly number[];
 }
 
-/** How one thing was before the command and is after it; undefined: it is not there. */
+/** Before and after images of a record; undefined means that it does not exist. */
 export interface Change<R> {
   readonly before: R | undefined;
   after: R | undefined;
@@ -38,20 +38,20 @@ export interface Change<R> {
 const NONE: ReadonlyMap<string, never> = new Map<string, never>();
 
 /**
- * What one command has changed so far, in front of the state it began with. Dropping it leaves
- * nothing behind, so a failed command needs no rollback.
+ * The uncommitted changes of one command, overlaid on the store. A failed command discards its
+ * write set and needs no rollback.
  */
 export class Draft implements Pick<GraphView, "node" | "edge" | "edgesOf" | "index"> {
-  /** What the command began with; `before` hides less of it. */
+  /** The state before the command. `before` reads the same state, with cached before images. */
   readonly base: GraphView;
   readonly nodes = new Map<string, Change<NodeRecord>>();
-  // Most commands change one node: the other maps are made when something goes into them.
+  // Allocated lazily, because most commands change only one node.
   #edges: Map<string, Change<EdgeRecord>> | undefined;
   #indexes: Map<string, Change<IndexRecord>> | undefined;
   #increments: Map<string, Map<string, number>> | undefined;
-  /** Characters of the things that were changed, as they were and as they are now. */
+  /** Size of all before and after images, in characters. */
   chars = 0;
-  /** Edges of this draft by the nodes they touch or touched. */
+  /** Ids of changed edges, by their old and new endpoints. */
   #edgesByNode: Map<string, Set<string>> | undefined;
 
   constructor(base: GraphView) {
@@ -66,12 +66,12 @@ export class Draft implements Pick<GraphView, "node" | "edge" | "edgesOf" | "ind
     return this.#indexes ?? NONE;
   }
 
-  /** What was added to whole numbers, by the thing's key and by property. */
+  /** Total increments, by entity key and property. */
   get increments(): ReadonlyMap<string, Map<string, number>> {
     return this.#increments ?? NONE;
   }
 
-  /** What it stands in front of; what it has looked up already is not read again. */
+  /** The state before the command, served from before images where possible. */
   get before(): Pick<GraphView, "node" | "edge"> {
     return {
       node: (id) => (this.nodes.has(id) ? this.nodes.get(id)?.before : this.base.node(id)),
@@ -107,7 +107,7 @@ export class Draft implements Pick<GraphView, "node" | "edge" | "edgesOf" | "ind
     return found.slice(0, limit);
   }
 
-  /** @param known - what `node(id)` answered just before */
+  /** @param known - the result of `node(id)` just before this call */
   setNode(id: string, known: NodeRecord | undefined, after: NodeRecord | undefined): void {
     this.chars += set(this.nodes, id, known, after, nodeChars);
     if (after === undefined) this.#increments?.delete(nodeKey(id));
@@ -144,7 +144,7 @@ export class Draft implements Pick<GraphView, "node" | "edge" | "edgesOf" | "ind
   }
 }
 
-/** @returns by how much what the draft holds has grown */
+/** @returns the growth of the write set, in characters */
 function set<R>(
   changes: Map<string, Change<R>>,
   id: string,
@@ -163,14 +163,14 @@ function set<R>(
   return grown;
 }
 
-/** What is told of a thing beside its content takes less. */
+/** Upper bound of the characters that an effect adds to a record's content. */
 const THING_CHARS = 150;
 
 function nodeChars({ id, labels, properties }: NodeRecord): number {
   return id.length + labels.length + properties.length;
 }
 
-/** The edges up to the one with which they have more characters than that together. */
+/** Takes edges up to and including the one that brings their total size above `charsMax`. */
 export function upToChars(edges: Iterable<EdgeRecord>, charsMax: number): readonly EdgeRecord[] {
   const taken: EdgeRecord[] = [];
   let chars = 0;

@@ -4,15 +4,15 @@ import type { Draft } from "./draft.js";
 import type { OperationResult } from "./graph.js";
 import type { EdgeRecord, NodeRecord } from "./records.js";
 
-/** Bytes that one stored text can have: V8 makes no longer string, and none is handed to SQLite. */
+/** Maximum length of a V8 string, and so of any string passed to SQLite. */
 const TEXT_BYTES_MAX = 536_870_888;
-/** Around a command's effects in the text of a row that holds nothing else. */
+/** Bytes reserved for the brackets around a command's effects in an applied row. */
 const BRACKETS = 4;
 
 /**
- * The JSON text of a command's effects (`Effect[]`), one for each thing that is not as it was.
- * Edges go before the nodes they hang on and come after them, so that the list can be replayed.
- * @returns undefined when no text can be that long
+ * Serializes a write set as a JSON `Effect[]`, one effect per changed record. Edges are deleted
+ * before and written after their endpoints, so that the list can be replayed in order.
+ * @returns undefined if the JSON would exceed the maximum string length
  */
 export function effectsText(draft: Draft): string | undefined {
   if (charsAtLeast(draft) > TEXT_BYTES_MAX) return undefined;
@@ -51,7 +51,7 @@ export function effectsText(draft: Draft): string | undefined {
   return listText(parts);
 }
 
-/** As `JSON.stringify`, which takes five times as long for so few fields. */
+/** Equivalent to `JSON.stringify`, and five times faster for these small objects. */
 export function resultsText(results: readonly OperationResult[]): string {
   return listText(results.map(resultText));
 }
@@ -66,7 +66,7 @@ function resultText({ op, id, outcome, version, value, text }: OperationResult):
   return `{"op":"${op}","id":${quoted(id)},"outcome":"${outcome}","version":${version}${sum}${note}}`;
 }
 
-/** Spares the memory for texts that would be thrown away. */
+/** Lower bound of the effects' size, to avoid building strings that would be discarded. */
 function charsAtLeast({ nodes, edges }: Draft): number {
   let chars = 0;
   for (const { after } of nodes.values()) chars += after?.properties.length ?? 0;

@@ -23,13 +23,15 @@ import { effectsText, resultsText } from "./effects.js";
 import type { OperationResult } from "./graph.js";
 import type { EdgeRecord, IndexRecord, NodeRecord } from "./records.js";
 
-/** Where the graph is kept. `change…` is called once for each thing a command changed. */
+/**
+ * Storage of the graph. A `change…` method is called once for each record that a command changed.
+ */
 export interface GraphStore extends GraphView {
   changeNode(id: string, before: NodeRecord | undefined, after: NodeRecord | undefined): void;
   changeEdge(id: string, before: EdgeRecord | undefined, after: EdgeRecord | undefined): void;
   /**
-   * Also one index in the place of another.
-   * @param isGradual - a new one may be filled later; until then it is not used
+   * Creates, drops or replaces an index.
+   * @param isGradual - a new index may be backfilled in the background, and is unused until then
    */
   changeIndex(
     before: IndexRecord | undefined,
@@ -38,7 +40,7 @@ export interface GraphStore extends GraphView {
   ): void;
 }
 
-/** The graph's rules, the same over every store. */
+/** The command semantics of the graph, independent of the store implementation. */
 export class GraphRules implements StateRules {
   level: number = LEVEL_FIRST;
   readonly #store: GraphStore;
@@ -51,7 +53,7 @@ export class GraphRules implements StateRules {
   #nodes = 0;
   #edges = 0;
 
-  /** @param rows - of SQL tables; missing: there are none */
+  /** @param rows - storage of SQL tables; omitted if the store has none */
   constructor(store: GraphStore, rows?: RowStore) {
     this.#store = store;
     this.#rows = rows;
@@ -86,7 +88,7 @@ export class GraphRules implements StateRules {
     };
   }
 
-  /** @param version - of what the command writes */
+  /** @param version - the version of the records that the command writes */
   prepareCommand(command: DecodedCommand, version: number): Prepared {
     if (command.refusal !== undefined) return refusedCommand(command.refusal);
     const draft = new Draft(this.#store);
@@ -115,7 +117,7 @@ export class GraphRules implements StateRules {
     };
   }
 
-  /** Changes the store, the counts and the digest as the draft says. */
+  /** Applies a write set to the store, the counts and the digest. */
   commit(draft: Draft, digest: DigestSums): void {
     for (const [id, change] of draft.edges) this.#commitEdge(id, change, digest);
     for (const [id, change] of draft.nodes) this.#commitNode(id, change, digest);

@@ -9,11 +9,11 @@ import type {
 } from "../../base/index.js";
 import type { SchemaDefinition } from "./schema-definition.js";
 
-/** A scalar, a list or a map of such; map keys that begin with `$` need format level 2. */
+/** A scalar, list or map. Map keys that begin with `$` require format level 2. */
 export type PropertyValue = JsonValue;
 export type Properties = JsonObject;
 
-/** `version` is the log index of the last write to it: it only grows, also over delete and create. */
+/** `version` is the log index of the last write. It increases even across delete and re-create. */
 export interface GraphNode {
   readonly id: string;
   readonly labels: readonly string[];
@@ -30,10 +30,12 @@ export interface GraphEdge {
   readonly version: LogIndex;
 }
 
-/** Checked before anything of the batch takes effect; a miss fails it with `VERSION_MISMATCH`. */
+/**
+ * Evaluated against the state before the batch. If it fails, so does the batch: `VERSION_MISMATCH`.
+ */
 export type Precondition = { readonly version: number } | { readonly exists: boolean };
 
-/** One step of a write. A command holds one or more; they take effect all together or not at all. */
+/** One step of a write. The operations of a command are applied atomically. */
 export type Operation =
   | PutNode
   | {
@@ -87,7 +89,7 @@ export interface PutEdge {
   readonly if?: Precondition;
 }
 
-/** Adds a whole number to a property, which is a whole number or missing, which counts as 0. */
+/** Adds an integer to an integer property. A missing property counts as 0. */
 interface Increment<Op extends string> {
   readonly op: Op;
   readonly id: string;
@@ -96,7 +98,7 @@ interface Increment<Op extends string> {
   readonly if?: Precondition;
 }
 
-/** Moves the version and leaves the content as it is: whoever has read the old version is refused. */
+/** Advances the version without changing the content, so that concurrent guarded writes fail. */
 interface Touch<Op extends string> {
   readonly op: Op;
   readonly id: string;
@@ -104,8 +106,8 @@ interface Touch<Op extends string> {
 }
 
 /**
- * Holds when the same read, made before anything of the batch takes effect, finds as many as `count`
- * and none with a version above `version`; a miss fails the batch with `VERSION_MISMATCH`.
+ * Read validation: the read is repeated against the state before the batch. It must match exactly
+ * `count` records, none newer than `version`, or the batch fails with `VERSION_MISMATCH`.
  */
 interface Check {
   readonly op: "check";
@@ -113,39 +115,39 @@ interface Check {
   readonly version: number;
 }
 
-/** The nodes with that label and that value. */
+/** Validates a read of the nodes with a label and a property value. */
 export interface CheckNodes extends Check {
   readonly label: string;
   readonly property: string;
   readonly value: PropertyValue;
 }
 
-/** The edges at that node. */
+/** Validates a read of a node's edges. */
 export interface CheckEdges extends Check {
   readonly node: string;
   readonly direction: EdgeQuery["direction"];
   readonly type?: string;
 }
 
-/** Changes nothing: its text is in the result, and so in that of a repeated request. */
+/** Changes no data. The text is stored in the result, so a retried request receives it too. */
 interface Note {
   readonly op: "note";
   readonly text: string;
 }
 
-/** What one step did, in the remembered result. `version` 0 for deletions. */
+/** The result of one operation. `version` is 0 for a deletion. */
 export interface OperationResult {
   readonly op: Operation["op"];
   readonly id: string;
   readonly outcome: "created" | "updated" | "deleted" | "unchanged";
   readonly version: number;
-  /** What an increment has come to. */
+  /** The new value after an increment. */
   readonly value?: number;
-  /** Of a note. */
+  /** The text of a `note` operation. */
   readonly text?: string;
 }
 
-/** One thing that a command changed, for the change stream; properties as they are afterwards. */
+/** One change made by a command, as published in the change stream. Carries the after image. */
 export type Effect =
   | { readonly kind: "node_put"; readonly node: GraphNode; readonly created: boolean }
   | { readonly kind: "node_deleted"; readonly id: string }
@@ -159,65 +161,69 @@ export type Effect =
       readonly property: string;
     };
 
-/** What NOTIFY has sent. */
+/** A notification sent with SQL `NOTIFY`. */
 export interface NoticeEffect {
   readonly kind: "notified";
   readonly channel: string;
   readonly payload: string;
-  /** Of the connection that sent it. */
+  /** Process id of the sending connection. */
   readonly processId: number;
 }
 
 export interface Change<E = Effect> {
   readonly index: LogIndex;
-  /** Of the history that the index counts in; 0 unless the store has gone on from a copy. */
+  /**
+   * Identifies the history that `index` belongs to; 0 unless the store was restored or has forked.
+   */
   readonly term: Term;
   readonly requestId: string;
   readonly effects: readonly E[];
 }
 
-/** Only a value of the same type is within it; a text that is compared with a date means one. */
+/** Matches only values of the bound's type. A string bound is parsed when compared with a date. */
 export interface PropertyRange {
   readonly property: string;
   readonly gt?: PropertyValue | undefined;
   readonly gte?: PropertyValue | undefined;
   readonly lt?: PropertyValue | undefined;
   readonly lte?: PropertyValue | undefined;
-  /** Bounds are texts as an address has them: they mean a value of the type that they meet. */
+  /**
+   * The bounds are strings from a URL, converted to the type of each value they are compared with.
+   */
   readonly isUntyped?: boolean | undefined;
 }
 
 export interface NodeQuery {
-  /** Only these, in this order; who is not there is left out. At most 10,000. */
+  /** Returns only these nodes, in this order, skipping missing ones. At most 10,000 ids. */
   readonly ids?: readonly string[] | undefined;
   readonly label?: string | undefined;
-  /** All must be equal; 1 and 1.0 are the same number, 1 and "1" and true are not. */
+  /** Equality conditions, combined with AND. 1 equals 1.0, but not "1" or true. */
   readonly where?:
     | readonly {
         readonly property: string;
         readonly value: PropertyValue;
-        /** Another value that will do. */
+        /** An alternative value that also matches. */
         readonly or?: PropertyValue | undefined;
       }[]
     | undefined;
-  /** All must hold. */
+  /** Range conditions, combined with AND. */
   readonly ranges?: readonly PropertyRange[] | undefined;
-  /** Instead of by id; as `ORDER BY` of openCypher, so that who lacks the property comes last. */
+  /** Sorts like openCypher's `ORDER BY`: nodes without the property come last. Default: by id. */
   readonly orderBy?:
     | { readonly property: string; readonly descending?: boolean | undefined }
     | undefined;
-  /** Says in `Page.total` how many there are on all pages. */
+  /** Also returns the number of matches across all pages, in `Page.total`. */
   readonly count?: boolean | undefined;
   /** 1 to 10,000. */
   readonly limit: number;
-  /** From `Page.cursor`: go on after it. */
+  /** The `cursor` of the previous page. */
   readonly cursor?: string | undefined;
 }
 
-/** In ascending order of id (by UTF-8 bytes). */
+/** A page of results, by default ordered by the UTF-8 bytes of their ids. */
 export interface Page<T> {
   readonly items: readonly T[];
-  /** Of all pages, if it was asked for. */
+  /** Number of matches across all pages, if `count` was requested. */
   readonly total?: number | undefined;
   /** Missing on the last page. */
   readonly cursor?: string | undefined;
@@ -237,9 +243,9 @@ export interface GraphCounts {
 }
 
 /**
- * Reads of the graph. Every answer is one consistent state at or after `atLeast`: a reader that is
- * behind it waits for an open transaction to be committed, never for replication (that is what
- * `Replicator.read` is for).
+ * Reads of the graph. Each call sees one consistent state at or after `atLeast`. A call may wait
+ * for the writer's open transaction to commit, but never for replication; use `Replicator.read` for
+ * that.
  */
 export interface GraphReader {
   getNode(id: string, atLeast: Position): Promise<GraphNode | undefined>;
@@ -247,18 +253,19 @@ export interface GraphReader {
   findNodes(query: NodeQuery, atLeast: Position): Promise<Page<GraphNode>>;
   findEdges(query: EdgeQuery, atLeast: Position): Promise<Page<GraphEdge>>;
   counts(atLeast: Position): Promise<GraphCounts>;
-  /** Declared indexes, by label, then property. */
+  /** Unnamed indexes, ordered by label and property. */
   indexes(
     atLeast: Position,
   ): Promise<readonly { readonly label: string; readonly property: string }[]>;
   /**
-   * Changes with an index above `after`, oldest first, at most `limit`. A change is a position, too.
-   * @throws ReplicationError `COMPACTED` when changes after it are no longer kept, or it is a
-   * position of another history
+   * Up to `limit` changes with an index above `after`, oldest first. A change can be passed as
+   * `after`.
+   * @throws ReplicationError `COMPACTED` if those changes are no longer retained, or `after`
+   * belongs to another history
    */
   changes(after: LogIndex | Position, limit: number): Promise<readonly Change[]>;
-  /** Those that began in this store's log; missing: it cannot tell. */
+  /** Histories that began in this store's log. Optional. */
   histories?(atLeast: Position): Promise<readonly NewHistory[]>;
-  /** Terms since the first failover that may have lost entries; missing: it cannot tell. */
+  /** Terms since the first failover that may have lost entries. Optional. */
   forks?(atLeast: Position): Promise<readonly ForkedTerm[]>;
 }

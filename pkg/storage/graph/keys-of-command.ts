@@ -2,11 +2,11 @@ import { LEVEL_NEWEST } from "../format-level.js";
 import { decodeCommand } from "./commands.js";
 import type { Operation } from "./graph.js";
 
-/** What a command writes, as its payload says: under which request id, and the keys of its things. */
+/** The request id of a command and the keys of the entities that it writes. */
 export interface CommandKeys {
-  /** Empty: it has none. */
+  /** Empty if the command has none. */
   readonly requestId: string;
-  /** Ascending by operation; a node that takes its edges along is named alone. */
+  /** In operation order. Edges removed by a detaching delete are not listed. */
   readonly keys: readonly string[];
 }
 
@@ -16,7 +16,7 @@ export function keysOfCommand(payload: Uint8Array): CommandKeys {
   return { requestId, keys: operations.flatMap((operation) => keyOf(operation) ?? []) };
 }
 
-/** As `ComparableContent` names it. */
+/** The record key of a node, as used by `ComparableContent`. */
 export function nodeKey(id: string): string {
   return `n:${id}`;
 }

@@ -6,8 +6,8 @@ export interface OperationFields {
 }
 
 /**
- * What each operation holds beside `op`. The only list of it: operations are checked by it, and what
- * HTTP takes and says of itself is made from it.
+ * The required and optional fields of each operation, besides `op`. Validation, the HTTP request
+ * schemas and the API description are all derived from this table.
  */
 export const OPERATION_FIELDS: Readonly<Record<Operation["op"], OperationFields>> = {
   put_node: { needs: ["id"], may: ["labels", "properties", "if"] },

@@ -24,7 +24,7 @@ export function checkLimit(limit: number): void {
   });
 }
 
-/** @throws ReplicationError `LAGGING`: the caller asked for what was not applied yet */
+/** @throws ReplicationError `LAGGING` if `atLeast` has not been applied yet */
 export function checkApplied(applied: Position, atLeast: Position): void {
   if (applied.index >= atLeast.index) return;
   throw new ReplicationError(
@@ -33,7 +33,7 @@ export function checkApplied(applied: Position, atLeast: Position): void {
   );
 }
 
-/** A commit for a reader found no space: what it asked for is safe in the log, but not readable. */
+/** Maps a full disk during a commit for a reader to `LAGGING`: the entry is safe in the log. */
 export function notReadable(error: unknown, atLeast: Position): unknown {
   if (!(error instanceof StateMachineError && error.code === "STORAGE_FULL")) return error;
   return new ReplicationError(
@@ -44,7 +44,7 @@ export function notReadable(error: unknown, atLeast: Position): unknown {
   );
 }
 
-/** @returns the id after which a page begins; empty: at the start */
+/** Decodes a cursor to the last id of the previous page; empty for the first page. */
 export function afterOf(cursor: string | undefined): string {
   if (cursor === undefined || cursor === "") return "";
   const id = Buffer.from(cursor, "base64url").toString("utf8");
@@ -67,7 +67,7 @@ function cursorOf(id: string): string {
   return Buffer.from(id).toString("base64url");
 }
 
-/** @param found - up to `limit + 1` items in order; one too many means that there is a next page */
+/** @param found - up to `limit + 1` items in order; the extra item indicates another page */
 export function toPage<R extends { readonly id: string }, T>(
   found: readonly R[],
   limit: number,
@@ -81,8 +81,8 @@ export function toPage<R extends { readonly id: string }, T>(
 }
 
 /**
- * A page of large things ends before its limit: whoever asks for a hundred does not know their size.
- * @param found - in order; read no further than the page needs
+ * Takes one page. It ends early at `pageCharsMax`, since callers cannot know the item sizes.
+ * @param found - in order; consumed only as far as the page needs
  */
 export function takePage<R extends { readonly id: string; readonly properties: string }, T>(
   found: Iterable<R>,
@@ -102,7 +102,7 @@ export function takePage<R extends { readonly id: string; readonly properties: s
   return { items: taken.map(toItem) };
 }
 
-/** A test for the `where` part alone. */
+/** Compiles the query's `where` conditions to a predicate. */
 export function matcherOf(query: NodeQuery): (node: NodeRecord) => boolean {
   const wanted = (query.where ?? []).map(({ property, value, or = value }) => {
     return [property, canonicalText(value), canonicalText(or)] as const;
@@ -124,7 +124,7 @@ export function matchesEdge(edge: EdgeRecord, query: EdgeQuery): boolean {
   return edge.from === query.nodeId || edge.to === query.nodeId;
 }
 
-/** The index at and below which changes are not answered any more; it depends on the log alone. */
+/** Changes at or below this index are no longer served. The value depends only on the log. */
 export function changesFloor(
   { position, changesFrom }: Pick<ChangesState, "position" | "changesFrom">,
   window: number,
@@ -133,16 +133,17 @@ export function changesFloor(
 }
 
 /**
- * @param after - the bookmark that a read came with
- * @param at - what the read sees
- * @throws ReplicationError `INVALID` for a bookmark of another history: what it stands for is not here
+ * Checks that a read's bookmark belongs to this store's history.
+ * @param after - the client's bookmark
+ * @param at - the position of the read
+ * @throws ReplicationError `INVALID` for a bookmark from another history
  */
 export async function checkBookmark(
   storage: Pick<GraphReader, "histories" | "forks">,
   after: Position | undefined,
   at: Position,
 ): Promise<void> {
-  // A term belongs to one history.
+  // A term belongs to exactly one history.
   if (after === undefined || after.index === 0 || after.term === at.term) return;
   await checkNotLost(storage, after, at);
   if (isOfHistory(after, (await storage.histories?.(at)) ?? [])) return;
@@ -154,8 +155,8 @@ export async function checkBookmark(
 }
 
 /**
- * A lost bookmark may lie beyond the end of the log, so a read checks this before it waits, too.
- * @throws ReplicationError `INVALID` for a bookmark of an entry that a failover has lost
+ * Reads also call this before waiting, because a lost bookmark may lie beyond the end of the log.
+ * @throws ReplicationError `INVALID` if the bookmarked entry was lost in a failover
  */
 export async function checkNotLost(
   storage: Pick<GraphReader, "forks">,
@@ -170,12 +171,13 @@ export async function checkNotLost(
   );
 }
 
-/** What a read of changes looks at beside the rows. */
+/** The engine state that a change stream read needs. */
 export type ChangesState = Pick<EngineState, "position" | "changesFrom" | "histories" | "forks">;
 
 /**
- * @param after - an index alone is a position of a store that never went on from a copy
- * @returns its index
+ * Validates the start position of a change stream read.
+ * @param after - a bare index is valid only in a store that was never restored
+ * @returns the index of `after`
  * @throws ReplicationError `COMPACTED`
  */
 export function checkAfter(
@@ -220,7 +222,7 @@ function checkKept(after: LogIndex, floor: number): void {
   );
 }
 
-/** @param rows - rows with changes above `after`, oldest first */
+/** @param rows - the applied rows with changes above `after`, oldest first */
 export function toChanges<E = Effect>(
   rows: Iterable<AppliedRow>,
   after: number,

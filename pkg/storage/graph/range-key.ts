@@ -4,7 +4,7 @@ import { definitionOf, isDefinition } from "./definitions.js";
 
 type Index = { readonly label: string; readonly property: string };
 
-/** The properties by whose values an index has its nodes in order; none: it orders nothing. */
+/** The properties that make up an index's sort key; empty for an existence constraint. */
 export function orderedBy(index: Index): readonly string[] {
   if (!isDefinition(index)) return [index.property];
   const { type, properties } = definitionOf(index);
@@ -12,9 +12,8 @@ export function orderedBy(index: Index): readonly string[] {
 }
 
 /**
- * Where a node stands in the order of an index: by its first property, then by the others, of which some may
- * be missing.
- * @returns undefined for a node without the first
+ * The node's sort key in an index. All properties but the first may be missing.
+ * @returns undefined if the node lacks the first property
  */
 export function rangeKey(
   index: Index,

@@ -4,7 +4,9 @@ import { contentHash } from "../canonical.js";
 import { damaged } from "../damage.js";
 import type { GraphEdge, GraphNode } from "./graph.js";
 
-/** A node as stored: `labels` and `properties` are canonical JSON text, `hash` its digest part. */
+/**
+ * A stored node. `labels` and `properties` are canonical JSON; `hash` is its part of the digest.
+ */
 export interface NodeRecord {
   readonly id: string;
   readonly labels: string;
@@ -46,19 +48,19 @@ export function indexHash(index: Unhashed<IndexRecord>): number {
   return contentHash(`i\0${index.label}\0${index.property}\0${index.version}`);
 }
 
-/** @throws StateMachineError `STORAGE_DAMAGED`: it is not what was written */
+/** @throws StateMachineError `STORAGE_DAMAGED` if the record does not match its hash */
 export function soundNode(node: NodeRecord): NodeRecord {
   if (nodeHash(node) !== node.hash) throw damaged(nameOfKey(`n:${node.id}`));
   return node;
 }
 
-/** @throws StateMachineError `STORAGE_DAMAGED`: it is not what was written */
+/** @throws StateMachineError `STORAGE_DAMAGED` if the record does not match its hash */
 export function soundEdge(edge: EdgeRecord): EdgeRecord {
   if (edgeHash(edge) !== edge.hash) throw damaged(nameOfKey(`e:${edge.id}`));
   return edge;
 }
 
-/** @throws StateMachineError `STORAGE_DAMAGED`: it is not what was written */
+/** @throws StateMachineError `STORAGE_DAMAGED` if the record does not match its hash */
 export function soundIndex<I extends IndexRecord>(index: I): I {
   if (indexHash(index) !== index.hash) throw damaged(nameOfKey(`i:${indexId(index)}`));
   return index;

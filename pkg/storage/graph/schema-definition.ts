@@ -1,8 +1,8 @@
 export const DEFINITION_TYPES = ["index", "unique", "exists", "key"] as const;
 
 /**
- * A named index or constraint. `unique`: no two nodes of the label have the same values; `exists`: all
- * of them have the properties; `key`: both.
+ * A named index or constraint. `unique`: no two nodes with the label have the same values.
+ * `exists`: every node with the label has the properties. `key`: both.
  */
 export interface SchemaDefinition {
   readonly name: string;

@@ -18,22 +18,25 @@ import type { GraphNode, NodeQuery, Page, PropertyRange } from "./graph.js";
 import { afterOf, matcherOf, takePage, wrongCursor } from "./queries.js";
 import { type NodeRecord, toGraphNode } from "./records.js";
 
-/** Every node has to be looked at before the first one is known. */
+/** Whether the query sorts or counts, and so must scan all candidates before returning a page. */
 export function needsAll({ orderBy, count }: NodeQuery): boolean {
   return orderBy !== undefined || count === true;
 }
 
 /**
- * One page of the nodes that are asked for.
- * @param candidates - holds them all and perhaps others, in the order of a page without `orderBy`;
- * what is before the cursor is there only if `needsAll`
+ * Filters, sorts and paginates nodes.
+ * @param candidates - a superset of the matches, in default order. It starts after the cursor
+ * unless `needsFullScan` is true.
  */
 export function selectNodes(candidates: Iterable<NodeRecord>, query: NodeQuery): Page<GraphNode> {
   const found = matching(candidates, query);
   return needsAll(query) ? firstOfAll(found, query) : takePage(found, query.limit, toGraphNode);
 }
 
-/** The ids that are left for this page and those after it. @throws ReplicationError `INVALID` */
+/**
+ * The requested ids from the cursor on.
+ * @throws ReplicationError `INVALID`
+ */
 export function idsLeft({ ids = [], orderBy, count, cursor }: NodeQuery): readonly string[] {
   if (ids.length > STORAGE_LIMITS.pageMax) {
     const message = `ids: at most ${STORAGE_LIMITS.pageMax} are read at once`;
@@ -86,7 +89,7 @@ function storedValue(properties: JsonObject, property: string): Value {
 
 const TEMPORAL: readonly string[] = ["date", "time", "localtime", "datetime", "localdatetime"];
 
-/** JSON has no dates: a text that is compared with one means one. */
+/** Coerces a string bound to the type of the stored value, because JSON has no temporal types. */
 function likeValue(bound: Value, value: Value, isUntyped = false): Value {
   if (typeof bound !== "string") return bound;
   const kind = kindOf(value);
@@ -106,13 +109,13 @@ function numberOf(text: string): Value {
   return Number.isNaN(number) ? null : float(number);
 }
 
-/** Where a node stands among the others. */
+/** A node's position in the sort order. */
 interface Place {
   readonly key: Value;
   readonly id: string;
 }
 
-/** Keeps no more than the page while it looks at all. */
+/** Top-N sort: scans all matches while holding only one page in memory. */
 function firstOfAll(found: Iterable<NodeRecord>, query: NodeQuery): Page<GraphNode> {
   const { orderBy, limit, count } = query;
   const sign = orderBy?.descending === true ? -1 : 1;
@@ -130,7 +133,7 @@ function firstOfAll(found: Iterable<NodeRecord>, query: NodeQuery): Page<GraphNo
     if (at > limit) continue;
     first.splice(at, 0, place);
     chars += record.properties.length;
-    // The one behind the page tells that there is another page.
+    // Keep one extra item, which indicates that another page follows.
     for (let last = first.at(-1); last !== undefined; last = first.at(-1)) {
       const before = chars - last.record.properties.length;
       if (first.length <= limit + 1 && before <= STORAGE_LIMITS.pageCharsMax) break;
@@ -149,7 +152,7 @@ function firstOfAll(found: Iterable<NodeRecord>, query: NodeQuery): Page<GraphNo
   };
 }
 
-/** @returns how many at the beginning hold the test, which no one behind them does */
+/** Binary search. @returns the length of the prefix for which `isBefore` is true */
 function placeOf<T>(sorted: readonly T[], isBefore: (one: T) => boolean): number {
   let [low, high] = [0, sorted.length];
   while (low < high) {
@@ -160,7 +163,7 @@ function placeOf<T>(sorted: readonly T[], isBefore: (one: T) => boolean): number
   return low;
 }
 
-/** No cursor of a page in the order of ids begins with it. */
+/** Prefix of the cursor of a sorted query. It is not in the base64url alphabet of id cursors. */
 const SORTED = "~";
 
 const sortedCursor = ({ key, id }: Place) =>

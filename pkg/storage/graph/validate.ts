@@ -18,15 +18,15 @@ const FORBIDDEN_KEYS = new Set(["__proto__", "constructor", "prototype"]);
 type Fields = Readonly<Record<string, unknown>>;
 
 interface Budget {
-  /** What is left of the bytes that the texts of one command may take together. */
+  /** Remaining size budget for the strings of the command, in characters. */
   chars: number;
-  /** Format level by which the command is judged. */
+  /** Format level against which the command is validated. */
   readonly level: number;
-  /** The lowest level at which all that was seen so far is allowed. */
+  /** The lowest format level that permits everything validated so far. */
   needs: number;
 }
 
-/** Operations that do not exist below some format level. */
+/** Operations that require a feature of a later format level. */
 const LEVELLED: Readonly<Partial<Record<Operation["op"], LevelFeature>>> = {
   touch_node: "touch",
   touch_edge: "touch",
@@ -39,9 +39,9 @@ const LEVELLED: Readonly<Partial<Record<Operation["op"], LevelFeature>>> = {
 const DIRECTIONS = ["out", "in", "both"];
 
 /**
- * Checks operations from outside, as front ends must before they propose them. The result shares
- * the input's objects.
- * @param level - the format level by which they are judged
+ * Validates untrusted operations. Front ends must call this before proposing them. The result
+ * shares the input's objects.
+ * @param level - the format level to validate against
  * @throws ReplicationError `INVALID` | `TOO_LARGE` naming the field, such as `ops[3].properties.x`
  */
 export function validateOperations(input: unknown, level: number = LEVEL_FIRST): Operation[] {
@@ -49,8 +49,8 @@ export function validateOperations(input: unknown, level: number = LEVEL_FIRST):
 }
 
 /**
- * The same by what this program knows, whatever level is in force.
- * @returns the lowest level at which the operations are applied
+ * Like `validateOperations` at the newest format level.
+ * @returns the operations, and the lowest level at which they can be applied
  */
 export function inspectOperations(input: unknown): {
   readonly operations: Operation[];
@@ -62,7 +62,7 @@ export function inspectOperations(input: unknown): {
   return { operations, level: budget.needs };
 }
 
-/** @returns false: at this level there is no such thing, and the caller refuses as it always did */
+/** Records that a feature is used. @returns false if the level lacks it; the caller then refuses */
 function allows(budget: Budget, feature: LevelFeature): boolean {
   if (!isInForce(feature, budget.level)) return false;
   budget.needs = Math.max(budget.needs, APPLIES_FROM[feature]);
@@ -127,7 +127,7 @@ function validateOperation(input: unknown, position: number, budget: Budget): vo
   else if (op === "patch_edge") throw invalid(at("properties"), "is missing");
 }
 
-/** In the order of `OPERATION_FIELDS`: remembered refusals name them. */
+/** Keeps the order of `OPERATION_FIELDS`, because stored refusal messages contain this list. */
 function operationsAt(level: number): readonly string[] {
   return Object.keys(OPERATION_FIELDS).filter((op) => {
     const feature = LEVELLED[op as Operation["op"]];
@@ -163,8 +163,8 @@ function checkText(value: unknown, at: At, field: string, bytesMax: number, budg
 }
 
 /**
- * Checks a name or an id.
- * @throws ReplicationError `INVALID` | `TOO_LARGE` for the field that `at` names
+ * Validates a name or an id.
+ * @throws ReplicationError `INVALID` | `TOO_LARGE` naming the field
  */
 export function checkPlainText(
   value: unknown,
@@ -274,7 +274,7 @@ function checkKey(key: string, field: () => string, budget: Budget): void {
   throw invalid(field(), "is a key that is not allowed");
 }
 
-/** Allowed since the first format level, also inside a value. */
+/** Whether a map key is valid at every format level. */
 function isName(key: string): boolean {
   return (
     key !== "" &&

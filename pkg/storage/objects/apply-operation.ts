@@ -13,7 +13,7 @@ import {
 
 type Step<Op extends ObjectOperation["op"]> = Extract<ObjectOperation, { readonly op: Op }>;
 
-/** What the leader fixed before the command was logged. */
+/** The command's log index and timestamp, both assigned by the leader. */
 export interface Stamp {
   readonly index: number;
   readonly timestampMs: number;
@@ -25,8 +25,8 @@ export interface AppliedOperation {
 }
 
 /**
- * Applies one operation to `draft`; after a refusal the draft must be dropped. Leases and pins are
- * not looked at: whoever proposed the command has done that.
+ * Applies one operation to `writeSet`, which must be discarded after a refusal. Leases and pins are
+ * checked by the proposer, not here.
  * @throws ReplicationError for a refusal
  */
 export function applyObjectOperation(
@@ -166,7 +166,7 @@ function evict(draft: CatalogueDraft, op: Step<"evict">, stamp: Stamp): AppliedO
   };
 }
 
-/** Takes room for a copy on its segment. */
+/** Reserves space for a replica on its segment. */
 function allocate(
   draft: CatalogueDraft,
   key: string,
@@ -190,7 +190,7 @@ function allocate(
   return { segment, offset, bytes, mount: before.mount };
 }
 
-/** Takes an object away and gives back its room where the segment is still the same one. */
+/** Deletes an object and frees its space on segments that have not been remounted since. */
 function drop(draft: CatalogueDraft, object: ObjectRecord, index: number): void {
   for (const { segment, bytes } of liveReplicas(
     object,

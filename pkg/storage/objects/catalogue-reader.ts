@@ -17,7 +17,7 @@ import { liveReplicas, type MountOf, type ObjectRecord, type SegmentRecord } fro
 import { CatalogueContent, OBJECT_COLUMNS, SEGMENT_COLUMNS } from "./sqlite-catalogue.js";
 import { hashOf, keyOf } from "./thing.js";
 
-/** Reads what is committed. Every call is one consistent state. */
+/** Reads committed data. Each call sees one consistent state. */
 export class CatalogueReader {
   readonly #connection: Connection;
   readonly #statements = new Map<string, Statement>();
@@ -100,7 +100,7 @@ export class CatalogueReader {
     return { objects, pending, segments };
   }
 
-  /** The digest from the stored bytes, trusting no stored hash or sum. */
+  /** Recomputes the digest from the stored rows, ignoring stored hashes and sums. */
   recomputeShards(): readonly number[] {
     return this.#connection.transaction(() => {
       const totals = new ContentTotals();
@@ -111,7 +111,7 @@ export class CatalogueReader {
     })();
   }
 
-  /** All reads of `body` see one state. */
+  /** Runs `body` in one read transaction. */
   #atOnce<T>(body: (mountOf: MountOf) => T): T {
     const mount = this.#prepared("SELECT mount FROM segments WHERE segment = ?").pluck();
     const known = new Map<string, number | undefined>();

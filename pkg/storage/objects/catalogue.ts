@@ -2,18 +2,18 @@ import type { LogIndex, Position } from "../../base/index.js";
 import type { StateMachine } from "../../replication/ports/index.js";
 import type { Change, Page } from "../graph/graph.js";
 
-/** Where one copy of an object lies, as whoever gave out the space says. */
+/** The location of one replica of an object, as assigned by the segment's owner. */
 export interface Replica {
   readonly segment: string;
   readonly offset: number;
   readonly bytes: number;
 }
 
-/** One write to the catalogue; a command holds exactly one, and so does its log entry. */
+/** One write to the catalogue. A command, and so a log entry, holds exactly one. */
 export type ObjectOperation =
-  /** Takes the space and the key. The object cannot be seen before its `put_end`. */
+  /** Reserves the key and the space. The object is invisible until `put_end`. */
   | { readonly op: "put_start"; readonly key: string; readonly replicas: readonly Replica[] }
-  /** `put`: the version that `put_start` answered with, so that nobody ends another's put. */
+  /** `put` is the version returned by `put_start`, so a client cannot finish another's put. */
   | { readonly op: "put_end"; readonly key: string; readonly put: number }
   | { readonly op: "put_revoke"; readonly key: string; readonly put: number }
   | { readonly op: "remove"; readonly key: string; readonly version?: number }
@@ -21,18 +21,18 @@ export type ObjectOperation =
       readonly op: "mount_segment";
       readonly segment: string;
       readonly bytes: number;
-      /** Where clients reach it; not looked into. */
+      /** The address at which clients reach the segment. Opaque to the catalogue. */
       readonly address: string;
     }
-  /** Copies on it are gone for good: mounted again, the segment is empty. */
+  /** Discards the segment's replicas permanently: a remounted segment is empty. */
   | { readonly op: "unmount_segment"; readonly segment: string }
-  /** One pass of eviction; what was written since it was looked at stays. */
+  /** One eviction pass. Objects whose version has changed since planning are kept. */
   | {
       readonly op: "evict";
       readonly objects: readonly { readonly key: string; readonly version: number }[];
     };
 
-/** What a command did. `version` is the log index of the last write, 0 for what is gone. */
+/** The result of a command. `version` is the log index of the last write, or 0 after a deletion. */
 export type ObjectResult =
   | {
       readonly op: Exclude<ObjectOperation["op"], "evict">;
@@ -43,23 +43,23 @@ export type ObjectResult =
   | {
       readonly op: "evict";
       readonly evicted: readonly string[];
-      /** Not there any more, written again, or under way. */
+      /** Keys that were not evicted: already deleted, rewritten, or with a put in flight. */
       readonly kept: readonly string[];
     };
 
-/** An object that can be read: put to its end, with a copy on a mounted segment. */
+/** A readable object: its put has completed and it has a replica on a mounted segment. */
 export interface StoredObject {
   readonly key: string;
-  /** Only copies on mounted segments. */
+  /** Only replicas on mounted segments. */
   readonly replicas: readonly Replica[];
   readonly version: LogIndex;
 }
 
-/** A put that has begun and not ended. */
+/** A put that has started but not completed. */
 export interface PendingPut {
   readonly key: string;
   readonly put: LogIndex;
-  /** When it began by the leader's clock, milliseconds since 1970. */
+  /** Start time by the leader's clock, in milliseconds since the Unix epoch. */
   readonly startedMs: number;
 }
 
@@ -67,20 +67,20 @@ export interface Segment {
   readonly segment: string;
   readonly address: string;
   readonly bytes: number;
-  /** Bytes of the copies on it, those of puts under way included. */
+  /** Bytes allocated to replicas, including puts in flight. */
   readonly used: number;
   readonly version: LogIndex;
 }
 
-/** Something that eviction may take. */
+/** A candidate for eviction. */
 export interface Evictable {
   readonly key: string;
   readonly version: number;
-  /** Bytes on mounted segments that it would set free; 0: it can no longer be read. */
+  /** Bytes that evicting it would free on mounted segments; 0 if it has no replica left. */
   readonly bytes: number;
 }
 
-/** One thing that a command changed, for the change stream. */
+/** One change made by a command, as published in the change stream. */
 export type ObjectEffect =
   | { readonly kind: "put_started"; readonly key: string; readonly replicas: readonly Replica[] }
   | { readonly kind: "put_ended"; readonly key: string; readonly replicas: readonly Replica[] }
@@ -96,41 +96,41 @@ export type ObjectEffect =
 export interface PageQuery {
   /** 1 to 10,000. */
   readonly limit: number;
-  /** From `Page.cursor`: go on after it. */
+  /** The `cursor` of the previous page. */
   readonly cursor?: string | undefined;
 }
 
 export interface CatalogueCounts {
   readonly segments: number;
-  /** Rows, those whose segments are gone included until eviction takes them. */
+  /** Includes objects without a mounted replica until they are evicted. */
   readonly objects: number;
   readonly pending: number;
 }
 
 /**
- * Where objects lie, as a state machine: give it to `createReplicator`, write with
- * `encodeObjectOperation`, and read here. Every answer is one consistent state at or after
- * `atLeast`, which `Replicator.read` gives. Calls after `close` are `CLOSED`, reads beyond what is
- * applied `LAGGING`.
+ * A state machine that records the locations of objects. Pass it to `createReplicator`, write with
+ * `encodeObjectOperation`, and read through these methods. Each read sees one consistent state at
+ * or after `atLeast`, a position from `Replicator.read`. Calls fail with `CLOSED` after `close`,
+ * and with `LAGGING` if `atLeast` is not applied yet.
  */
 export interface ObjectCatalogue extends StateMachine {
   readonly path: string;
   getObject(key: string, atLeast: Position): Promise<StoredObject | undefined>;
-  /** Ascending by the UTF-8 bytes of the keys. */
+  /** Ordered by the UTF-8 bytes of the keys. */
   findObjects(
     query: PageQuery & { readonly prefix?: string | undefined },
     atLeast: Position,
   ): Promise<Page<StoredObject>>;
-  /** Ascending by key: for whoever revokes puts that nobody will end. */
+  /** Ordered by key. Use it to find and revoke abandoned puts. */
   pendingPuts(query: PageQuery, atLeast: Position): Promise<Page<PendingPut>>;
-  /** Ascending by name. */
+  /** Ordered by name. */
   segments(atLeast: Position): Promise<readonly Segment[]>;
-  /** What eviction may take, what was put first first. */
+  /** Eviction candidates, oldest put first. */
   evictable(query: PageQuery, atLeast: Position): Promise<Page<Evictable>>;
   counts(atLeast: Position): Promise<CatalogueCounts>;
   /**
-   * Changes with an index above `after`, oldest first, at most `limit`.
-   * @throws ReplicationError `COMPACTED` when changes after it are no longer kept
+   * Up to `limit` changes with an index above `after`, oldest first.
+   * @throws ReplicationError `COMPACTED` if those changes are no longer retained
    */
   changes(after: LogIndex, limit: number): Promise<readonly Change<ObjectEffect>[]>;
 }

@@ -4,7 +4,9 @@ import { checkPlainText } from "../graph/validate.js";
 import type { ObjectOperation } from "./catalogue.js";
 import { OBJECT_LIMITS } from "./limits.js";
 
-/** The catalogue's command numbers, from the range for state machines beside the graph. */
+/**
+ * The catalogue's command types, from the range reserved for state machines other than the graph.
+ */
 export const ObjectCommandType = {
   putStart: 128,
   putEnd: 129,
@@ -44,7 +46,7 @@ const FIELDS: Readonly<Record<Op, Readonly<Record<string, Check>>>> = {
 };
 
 /**
- * The command for one operation, for `Replicator.apply`.
+ * Encodes an operation as a command for `Replicator.apply`.
  * @throws ReplicationError `INVALID` | `TOO_LARGE` naming the field
  */
 export function encodeObjectOperation(operation: ObjectOperation): {
@@ -61,7 +63,7 @@ export function encodeObjectOperation(operation: ObjectOperation): {
   return { type: TYPES[op], data: Buffer.from(JSON.stringify(fields)) };
 }
 
-/** @throws ReplicationError when the command is none of the catalogue's */
+/** @throws ReplicationError if the command is not a valid catalogue command */
 export function readOperation(envelope: Envelope): ObjectOperation {
   const op = OPS.get(envelope.type);
   if (op === undefined) throw invalid(`unknown command type ${String(envelope.type).slice(0, 20)}`);

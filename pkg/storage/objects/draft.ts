@@ -1,13 +1,13 @@
 import type { Change } from "../graph/draft.js";
 import type { ObjectRecord, SegmentRecord } from "./records.js";
 
-/** The few reads that applying needs. */
+/** The reads that applying a command needs. */
 export interface CatalogueView {
   object(key: string): ObjectRecord | undefined;
   segment(name: string): SegmentRecord | undefined;
 }
 
-/** What one command has changed so far, in front of what was there. */
+/** One command's uncommitted changes to a table, overlaid on the stored rows. */
 class Changes<R> {
   readonly changes = new Map<string, Change<R>>();
   readonly #base: (id: string) => R | undefined;
@@ -28,7 +28,7 @@ class Changes<R> {
   }
 }
 
-/** The state as a command sees it while it is applied; dropping it leaves nothing behind. */
+/** The uncommitted changes of one command. Discarding it needs no rollback. */
 export class CatalogueDraft {
   readonly objects: Changes<ObjectRecord>;
   readonly segments: Changes<SegmentRecord>;

@@ -1,10 +1,10 @@
-/** Bounds of what the catalogue accepts; part of the format, as those of the graph. */
+/** Limits of the catalogue. Like `STORAGE_LIMITS`, they are part of the format. */
 export const OBJECT_LIMITS = {
   /** UTF-8 bytes of a key and of a segment's name. */
   keyBytesMax: 512,
   addressBytesMax: 1_024,
-  /** Copies of one object, each on a segment of its own. */
+  /** Replicas of one object, each on a different segment. */
   replicasMax: 16,
-  /** Objects that one `evict` names. */
+  /** Objects in one `evict` command. */
   evictedMax: 10_000,
 } as const;

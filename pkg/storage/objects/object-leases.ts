@@ -1,7 +1,7 @@
 import { ReplicationError } from "../../replication/errors.js";
 import type { Clock } from "../../runtime/index.js";
 
-/** Longest that a lease or a pin may last. */
+/** Maximum duration of a lease or pin. */
 const LEASE_MS_MAX = 60 * 60 * 1_000;
 /** Keys that may be leased or pinned at once. */
 const LEASES_MAX = 1_000_000;
@@ -13,14 +13,14 @@ interface Hold {
 
 export interface ObjectLeasesOptions {
   readonly clock: Clock;
-  /** Longest lease that is given; the same on every node. */
+  /** Maximum lease duration. Must be the same on every node. */
   readonly leaseMsMax: number;
 }
 
 /**
- * Who is reading what, and what had better stay: known to one node, in memory, by its own clock.
- * None of it is replicated, in a digest or in a snapshot, so that a lease costs no write and two
- * replicas never differ by one. Whoever proposes `remove` and `evict` asks here first.
+ * Read leases and soft pins, held in one node's memory and timed by its monotonic clock. They are
+ * not replicated and not part of digests or snapshots, so a lease costs no write and cannot make
+ * replicas diverge. Check them before proposing `remove` or `evict`.
  */
 export class ObjectLeases {
   readonly #clock: Clock;
@@ -38,15 +38,15 @@ export class ObjectLeases {
   }
 
   /**
-   * Call when this node begins to lead: leases that another node gave are not known here, so every
-   * object counts as leased until the longest of them is over. A new instance begins like that.
+   * Call when this node becomes leader. It does not know the previous leader's leases, so every
+   * object counts as leased for `leaseMsMax`. A new instance starts in the same grace period.
    */
   beginLeading(): void {
     this.#graceUntilMs = this.#clock.monotonicMs() + this.#leaseMsMax;
   }
 
   /**
-   * Promises that the object is neither removed nor evicted for so long. Never shortens.
+   * Protects an object from removal and eviction for `forMs`. Never shortens an existing lease.
    * @throws ReplicationError `INVALID` | `OVERLOADED`
    */
   lease(key: string, forMs: number): void {
@@ -55,7 +55,7 @@ export class ObjectLeases {
   }
 
   /**
-   * Asks eviction to take others first for so long. Never shortens.
+   * Makes eviction prefer other objects for `forMs`. Never shortens an existing pin.
    * @throws ReplicationError `INVALID` | `OVERLOADED`
    */
   pin(key: string, forMs: number): void {
@@ -72,7 +72,7 @@ export class ObjectLeases {
     return this.#clock.monotonicMs() < (this.#holds.get(key)?.pinnedUntilMs ?? 0);
   }
 
-  /** Keys that are held in memory, those whose time is over included until there is need. */
+  /** Number of tracked keys, including expired ones that have not been swept yet. */
   get size(): number {
     return this.#holds.size;
   }

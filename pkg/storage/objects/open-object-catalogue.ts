@@ -10,29 +10,30 @@ import type { CatalogueRules } from "./rules.js";
 import { catalogueModel } from "./sqlite-catalogue.js";
 
 export interface ObjectCatalogueOptions {
-  /** The database file; its folder is made if missing. */
+  /** The database file. Its directory is created if missing. */
   readonly path: string;
-  /** Refuse a file that was made for another cluster. */
+  /** If set, a file that belongs to another cluster is refused. */
   readonly clusterId?: string | undefined;
-  /** Without them each batch is committed at once. */
+  /** Enables group commit. Without timers each batch is committed immediately. */
   readonly timers?: Timers | undefined;
   readonly logger?: Logger | undefined;
-  /** Part of the state: the same on every node, and fixed when the file is made. */
+  /**
+   * The idempotency window in entries. Must be equal on all nodes; fixed when the file is created.
+   */
   readonly rememberedRequestsMax?: number | undefined;
-  /** Most that the database file may take; beyond it writes end in `STORAGE_FULL`. */
+  /** Maximum size of the database file. Writes beyond it fail with `STORAGE_FULL`. */
   readonly sizeBytesMax?: number | undefined;
 }
 
-/** The catalogue in one SQLite file, in the calling thread. */
+/** A catalogue stored in one SQLite file and run in the calling thread. */
 export interface SqliteObjectCatalogue extends ObjectCatalogue {
-  /** The digest from the stored bytes, trusting nothing that was kept while applying. */
+  /** Recomputes the digest from the stored rows, ignoring stored hashes and sums. */
   recomputeDigest(): Promise<Digest>;
 }
 
 /**
- * Opens or makes a catalogue, which holds `<path>.lock` until it is closed.
- * @throws StateMachineError `STORAGE_FAILED` naming what is wrong with the file, or the process
- * that has it open
+ * Opens or creates a catalogue. It holds `<path>.lock` until it is closed.
+ * @throws StateMachineError `STORAGE_FAILED` if the file is unusable or another process has it open
  */
 export function openObjectCatalogue(
   options: ObjectCatalogueOptions,

@@ -3,29 +3,28 @@ import type { Evictable, ObjectCatalogue, ObjectOperation } from "./catalogue.js
 import { OBJECT_LIMITS } from "./limits.js";
 import type { ObjectLeases } from "./object-leases.js";
 
-/** Objects that one plan looks at. */
+/** Maximum number of objects that one plan scans. */
 const LOOKED_AT_MAX = 100_000;
 const PAGE = 1_000;
 
 export interface EvictionWish {
-  /** Bytes to set free; 0: only what can no longer be read. */
+  /** Bytes to free. With 0, only objects without a mounted replica are evicted. */
   readonly bytes: number;
-  /** From `Replicator.read`. */
+  /** A position from `Replicator.read`. */
   readonly atLeast: Position;
 }
 
 export interface EvictionPlan {
   readonly operation: Extract<ObjectOperation, { readonly op: "evict" }>;
-  /** Bytes that it sets free if nothing is written meanwhile. */
+  /** Bytes that the plan frees if no concurrent write intervenes. */
   readonly bytes: number;
 }
 
 /**
- * Chooses what one pass of eviction takes: first what it comes upon that can no longer be read,
- * then the objects that were put first, then those with a soft pin; never one with a lease. The
- * choice is made once, here, with this node's leases and clock; the command lists it, so that every
- * replica and every replay takes the same.
- * @returns undefined: there is nothing to take
+ * Plans one eviction pass: first objects without a mounted replica, then the oldest objects, then
+ * pinned ones. Leased objects are never chosen. The plan depends on this node's leases and clock,
+ * so the command lists its victims and every replica evicts the same ones.
+ * @returns undefined if there is nothing to evict
  */
 export async function planEviction(
   catalogue: ObjectCatalogue,

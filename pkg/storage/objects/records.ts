@@ -1,17 +1,17 @@
 import { canonicalText, contentHash } from "../canonical.js";
 import type { Replica } from "./catalogue.js";
 
-/** A copy as stored: on that mounting of its segment, and on no later one. */
+/** A stored replica. It is valid only for that mount of its segment, not after a remount. */
 export interface MountedReplica extends Replica {
   readonly mount: number;
 }
 
-/** An object as stored. `replicas` is canonical JSON text, `hash` its part of the digest. */
+/** A stored object. `replicas` is canonical JSON; `hash` is its part of the digest. */
 export interface ObjectRecord {
   readonly key: string;
-  /** 1: put to its end. */
+  /** 1 once the put has completed. */
   readonly complete: 0 | 1;
-  /** Index of its `put_start`. */
+  /** Log index of the object's `put_start`. */
   readonly put: number;
   readonly startedMs: number;
   readonly replicas: string;
@@ -24,7 +24,7 @@ export interface SegmentRecord {
   readonly address: string;
   readonly bytes: number;
   readonly used: number;
-  /** Index of its `mount_segment`. */
+  /** Log index of the segment's `mount_segment`. */
   readonly mount: number;
   readonly version: number;
   readonly hash: number;
@@ -58,10 +58,10 @@ export function replicasText(replicas: readonly MountedReplica[]): string {
   );
 }
 
-/** The index at which a segment of that name was mounted; undefined: it is not. */
+/** Returns the log index at which a segment was mounted; undefined if it is not mounted. */
 export type MountOf = (segment: string) => number | undefined;
 
-/** Copies that can be read. None: the object is hidden, whatever else is stored of it. */
+/** The replicas on currently mounted segments. An object without any is invisible. */
 export function liveReplicas(object: ObjectRecord, mountOf: MountOf): readonly Replica[] {
   return (JSON.parse(object.replicas) as MountedReplica[])
     .filter(({ segment, mount }) => mountOf(segment) === mount)

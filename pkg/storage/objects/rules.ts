@@ -9,13 +9,13 @@ import { readOperation } from "./commands.js";
 import { CatalogueDraft, type CatalogueView } from "./draft.js";
 import type { ObjectRecord, SegmentRecord } from "./records.js";
 
-/** Where the catalogue is kept. `change…` is called once for each thing a command changed. */
+/** Storage of the catalogue. A `change…` method is called once for each record that was changed. */
 export interface CatalogueStore extends CatalogueView {
   changeObject(before: ObjectRecord | undefined, after: ObjectRecord | undefined): void;
   changeSegment(before: SegmentRecord | undefined, after: SegmentRecord | undefined): void;
 }
 
-/** The catalogue's rules over its store. */
+/** The command semantics of the catalogue. */
 export class CatalogueRules implements StateRules {
   readonly #store: CatalogueStore;
   #objects = 0;

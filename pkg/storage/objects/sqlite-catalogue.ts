@@ -31,11 +31,11 @@ export const OBJECT_COLUMNS =
   'key, complete, put, started_ms AS "startedMs", replicas, version, hash';
 export const SEGMENT_COLUMNS = "segment, address, bytes, used, mount, version, hash";
 
-/** One slice has at most so many rows, or keys. */
+/** Maximum rows, or keys, in one slice of a scan. */
 const SLICE_ROWS_MAX = 256;
 const SLICE_KEYS_MAX = 1_024;
 
-/** The catalogue in a SQLite file. */
+/** The catalogue's SQLite schema and rules. */
 export const catalogueModel: SqliteModel<CatalogueRules> = {
   name: "objects",
   tables: TABLES,
@@ -91,7 +91,7 @@ class SqliteCatalogueStore implements CatalogueStore {
       this.#dropObject.run(before?.key);
       return;
     }
-    // A key that is put anew goes to the end of the order in which eviction looks.
+    // Reinsert a key that is put again, which moves it to the end of the eviction order.
     if (before !== undefined && before.put !== after.put) this.#dropObject.run(before.key);
     this.#putObject.run(after);
   }
@@ -101,7 +101,7 @@ class SqliteCatalogueStore implements CatalogueStore {
     else this.#putSegment.run(after);
   }
 
-  /** Puts a thing in its place whatever is there. */
+  /** Overwrites or deletes a record unconditionally, for repair. */
   replace(key: string, thing: Thing | undefined): void {
     const id = key.slice(2);
     if (key.startsWith("o:")) {
@@ -140,7 +140,7 @@ function repair(
   return { content: totals.result(), counts };
 }
 
-/** What a connection sees, as things; statements are over before a slice is handed out. */
+/** Scans the records visible to a connection. No statement stays open between slices. */
 export class CatalogueContent implements ContentSource<Thing> {
   readonly shape: ContentShape<Thing> = catalogueShape;
   readonly #connection: Connection;

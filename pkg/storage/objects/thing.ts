@@ -9,7 +9,7 @@ import {
   segmentRecord,
 } from "./records.js";
 
-/** Whatever the digest covers, as it is stored. Leases and pins are not among it. */
+/** A stored record that the digest covers. Leases and pins are not covered. */
 export type Thing =
   | { readonly kind: "o"; readonly row: ObjectRecord }
   | { readonly kind: "s"; readonly row: SegmentRecord };
@@ -18,7 +18,7 @@ export function keyOf(thing: Thing): string {
   return thing.kind === "o" ? `o:${thing.row.key}` : `s:${thing.row.segment}`;
 }
 
-/** From the stored bytes; `row.hash` is not looked at. */
+/** Recomputes the hash from the record's fields, ignoring `row.hash`. */
 export function hashOf(thing: Thing): number {
   return thing.kind === "o" ? objectHash(thing.row) : segmentHash(thing.row);
 }
@@ -31,7 +31,10 @@ export const catalogueShape: ContentShape<Thing> = {
   toValue: ({ kind, row: { hash: _, ...row } }) => ({ kind, ...row }) as JsonValue,
 };
 
-/** @throws Error when the value is not what `toValue` makes for that key */
+/**
+ * Inverse of `toValue`.
+ * @throws Error if the value is malformed or belongs to another key
+ */
 export function fromValue(key: string, value: JsonValue): Thing | undefined {
   if (value === null) return undefined;
   const thing = toThing(value as { readonly [name: string]: JsonValue });

@@ -6,9 +6,9 @@ import { STORAGE_LIMITS } from "../limits.js";
 import { isSpace } from "./row.js";
 import { LOOK_UP_SPACE, NOTICE_SPACE, parseLookUp, parseNotice } from "./row-store.js";
 
-/** One step of a change of tables. Every `if` looks at the state before the command. */
+/** One step of a row command. Preconditions are evaluated against the state before the command. */
 export type RowStep =
-  /** `data` null: the row is deleted; missing: it is only looked at. */
+  /** Writes a row. Null `data` deletes it; without `data` only the precondition is checked. */
   | {
       readonly space: string;
       readonly key: string;
@@ -16,8 +16,8 @@ export type RowStep =
       readonly if?: Precondition;
     }
   /**
-   * Holds when the space has so many rows whose keys begin with `prefix`, and none with a version above
-   * `version`.
+   * Range precondition: exactly `count` keys of the keyspace begin with `prefix`, and none of those
+   * rows is newer than `version`.
    */
   | {
       readonly space: string;
@@ -26,10 +26,10 @@ export type RowStep =
       readonly version: number;
     };
 
-/** Rows that change together or not at all. No row is named by two steps that change it. */
+/** An atomic change of table rows. Each row may be written by at most one step. */
 export interface RowCommand {
   readonly rows: readonly RowStep[];
-  /** Spaces that go with all their rows, before anything else happens. */
+  /** Keyspaces to drop with all their rows, before any row is written. */
   readonly drop?: readonly string[];
 }
 
@@ -90,7 +90,7 @@ function checkStep(given: unknown, at: number, changed: Set<string>): void {
     throw invalid(`rows[${at}].data must be the text of a list: channel, payload, process id`);
 }
 
-/** SQLite reads items of it: one that it cannot read would end the node. */
+/** SQLite extracts indexed columns from `data`; JSON that it cannot read would stop the node. */
 function isList(data: unknown): data is string {
   if (typeof data !== "string") return false;
   try {

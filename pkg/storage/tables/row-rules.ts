@@ -30,7 +30,7 @@ function prepare(store: RowStore, command: RowCommand, version: number): Prepare
   if (refusal !== undefined) return refusedCommand(refusal);
   return {
     outcome: { ok: true, value: [] },
-    // What tables hold is no part of the graph, whose changes `/changes` tells.
+    // Row changes are not in the change stream, which carries only graph changes and notifications.
     effects: JSON.stringify(noticesOf(command)),
     commit: (digest) => commit(store, command, version, digest),
   };

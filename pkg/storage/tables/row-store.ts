@@ -1,34 +1,34 @@
 import type { NoticeEffect } from "../graph/graph.js";
 import type { RowHead, RowRecord } from "./row.js";
 
-/** Where rows of tables are kept. A space is there as long as it has rows, or was made for some. */
+/** Storage of table rows by keyspace. A keyspace is created by its first row or its declaration. */
 export interface RowStore {
   head(space: string, key: string): RowHead | undefined;
-  /** Of the rows whose keys begin so. */
+  /** Count and highest version of the rows whose keys begin with `prefix`. */
   many(space: string, prefix: string): { readonly count: number; readonly newest: number };
-  /** All of a space, in any order. */
+  /** Key, version and hash of every row in a keyspace, in any order. */
   heads(space: string): Iterable<RowHead & Pick<RowRecord, "key">>;
-  /** @param isThere - a row with that key */
+  /** @param exists - whether a row with that key is already stored */
   putRow(row: RowRecord, isThere: boolean): void;
   deleteRow(space: string, key: string): void;
-  /** With all its rows. */
+  /** Drops a keyspace with all its rows. */
   dropSpace(space: string): void;
 }
 
 /**
- * Rows of this space say by which items of their `data` the rows of another one are looked up: the key
- * is a name, `data` a list like `["t1", 0, 2]`. Without items it says that the space is there, with or
- * without rows. What is read never depends on them, only how fast.
+ * Each row of this keyspace declares a secondary index. The key is the index name, and `data` lists
+ * the indexed keyspace and its column positions, such as `["t1", 0, 2]`. A row without positions
+ * only declares the keyspace. Indexes affect speed, never results.
  */
 export const LOOK_UP_SPACE = "look_ups";
 
 /**
- * Rows of this space are told in the change stream, and not kept: `data` is a list of a channel, a text
- * and the number of the connection that sends it. The key is anything that tells them apart.
+ * Rows written to this keyspace are published in the change stream instead of being stored. `data`
+ * lists the channel, the payload and the sender's process id. Keys only need to be distinct.
  */
 export const NOTICE_SPACE = "notices";
 
-/** @returns undefined for a text that is none */
+/** @returns undefined if `data` is not a well-formed notification */
 export function parseNotice(data: string | null | undefined): NoticeEffect | undefined {
   const list: unknown = JSON.parse(data ?? "null");
   if (!Array.isArray(list) || list.length !== 3) return undefined;
@@ -44,11 +44,11 @@ const LOOK_UP_ITEMS_MAX = 32;
 
 export interface LookUp {
   readonly space: string;
-  /** Places in the rows' lists, from 0. */
+  /** Zero-based positions of the indexed columns in a row's `data`. */
   readonly items: readonly number[];
 }
 
-/** @returns undefined for a text that is none */
+/** @returns undefined if `data` is not a well-formed index declaration */
 export function parseLookUp(data: string): LookUp | undefined {
   let list: unknown;
   try {

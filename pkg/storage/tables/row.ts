@@ -1,26 +1,26 @@
 import { contentHash } from "../canonical.js";
 
 /**
- * A row of an SQL table, or what stands beside one, such as an entry of a unique constraint. Who
- * writes it decides what its `data` means.
+ * A row of an SQL table, or an auxiliary row such as an entry of a unique constraint. Storage does
+ * not interpret `data`.
  */
 export interface RowRecord {
-  /** What it is a row of: a name that `isSpace` takes. */
+  /** The row's keyspace; see `isKeyspaceName`. */
   readonly space: string;
-  /** Unique within its space. */
+  /** Unique within the keyspace. */
   readonly key: string;
-  /** A JSON list of texts, numbers and nulls. */
+  /** A JSON array of strings, numbers and nulls. */
   readonly data: string;
   readonly version: number;
   readonly hash: number;
 }
 
-/** All that a change needs to know of what it replaces. */
+/** The fields of an existing row that preconditions and the digest need. */
 export type RowHead = Pick<RowRecord, "version" | "hash">;
 
 const SPACE = /^[a-z][a-z0-9_]{0,62}$/;
 
-/** It becomes part of a table's name in SQLite. */
+/** Keyspace names are restricted because they become part of SQLite table names. */
 export function isSpace(name: unknown): name is string {
   return typeof name === "string" && SPACE.test(name);
 }
