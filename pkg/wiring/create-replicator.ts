@@ -93,6 +93,7 @@ export function createReplicatorOn(
   const stateMachine = checked ?? storage;
   const limits: ReplicationLimits = {
     ...DEFAULT_LIMITS,
+    ...(checked && { applyBatchEntriesMax: APPLY_BATCH_ENTRIES_MAX }),
     applyTimeoutMs: config.cluster.applyTimeoutMs ?? (checked ? APPLY_TIMEOUT_MS : 0),
     trailingEntries: config.logKeeping.trailingEntries,
     compactionThresholdEntries: config.logKeeping.snapshotThresholdEntries,
@@ -134,6 +135,8 @@ function listsConflicts(storage: StateMachine): storage is StateMachine & Confli
 
 /** Default for an application's state machine. The built-in stores run statements that cannot report progress. */
 const APPLY_TIMEOUT_MS = 20_000;
+/** For an application's state machine, where every batch is a round trip between two threads. */
+const APPLY_BATCH_ENTRIES_MAX = 512;
 
 /** The configuration cannot know which state machine it will be used with. */
 function warnOfSnapshotSettings({ logKeeping }: Config, logger: Logger | undefined): void {

@@ -7,7 +7,12 @@ import type {
 } from "../replication/index.js";
 import type { StateMachine } from "../replication/ports/index.js";
 import type { Cancel, Logger, Timers } from "../runtime/index.js";
-import { startThread, THREAD_LIMITS, threadProgram } from "../runtime/node/index.js";
+import {
+  startThread,
+  THREAD_LIMITS,
+  threadProgram,
+  WIDE_THREAD_LIMITS,
+} from "../runtime/node/index.js";
 import { optionalMembersOf, serveStateMachine, type WriterPortSource } from "../storage/index.js";
 import type { NodeSetup } from "./node-setup.js";
 import type { FromWorker, ReplicationWorkerData } from "./worker-messages.js";
@@ -76,7 +81,7 @@ class WorkerChannel implements NodeChannel {
       workerData,
       transferList: [port],
       name: "replication",
-      resourceLimits: THREAD_LIMITS,
+      resourceLimits: stateMachine.writerPort === undefined ? WIDE_THREAD_LIMITS : THREAD_LIMITS,
     });
     worker.on("message", (message: FromWorker) => this.#onMessage(message));
     worker.on("error", (error) => this.#onDeath(error.message));

@@ -1,5 +1,4 @@
 import { InvariantViolation, invariant, type Position } from "../../base/index.js";
-import type { Clock } from "../../runtime/index.js";
 import { ReplicationError } from "../errors.js";
 import {
   type ApplyResult,
@@ -28,7 +27,6 @@ export interface DriverListener {
 
 export interface DriverParts<E> extends WalApplierDeps {
   readonly listener: DriverListener;
-  readonly clock: Clock;
   /** The effects that only the mode knows; may call `input`, which waits for the step's end. */
   readonly carryOut: (effect: E) => void;
 }

@@ -5,7 +5,7 @@ import {
   type LogIndex,
   type Position,
 } from "../../base/index.js";
-import type { Cancel, Timers } from "../../runtime/index.js";
+import type { Cancel, Clock, Timers } from "../../runtime/index.js";
 import type { ReplicationLimits } from "../limits.js";
 import {
   type ApplyResult,
@@ -15,12 +15,14 @@ import {
   StateMachineError,
 } from "../ports/index.js";
 import type { LevelInForce } from "../upgrade/level-in-force.js";
+import { ApplyBatchSize } from "./apply-batch-size.js";
 import type { Input } from "./effects.js";
 
 export interface WalApplierDeps {
   readonly log: LogStore;
   readonly stateMachine: StateMachine;
   readonly limits: ReplicationLimits;
+  readonly clock: Clock;
   readonly timers: Timers;
   /** Whether a client waits for what is applied here. */
   readonly isAwaited: () => boolean;
@@ -45,6 +47,7 @@ interface ApplierHost {
 export class WalApplier {
   readonly #deps: WalApplierDeps;
   readonly #host: ApplierHost;
+  readonly #batchSize: ApplyBatchSize;
   #applied: Position;
   /** Handed to the state machine; not below `#applied`. */
   #handedOut: LogIndex;
@@ -64,6 +67,7 @@ export class WalApplier {
   constructor(deps: WalApplierDeps, host: ApplierHost, applied: Position) {
     this.#deps = deps;
     this.#host = host;
+    this.#batchSize = new ApplyBatchSize(deps.limits.applyBatchEntriesMax);
     this.#applied = applied;
     this.#handedOut = applied.index;
     this.#applyUpTo = applied.index;
@@ -95,7 +99,7 @@ export class WalApplier {
     const { limits, timers, isAwaited } = this.#deps;
     const count = upTo - this.#handedOut;
     const isWanted = this.#catchingUp !== undefined || isAwaited();
-    if (isWanted || count >= limits.applyBatchEntriesMax) this.#handOut();
+    if (isWanted || count >= this.#batchSize.entries) this.#handOut();
     else if (count > 0) {
       this.#gathering ??= timers.after(limits.applyGatherMs, () => void this.catchUp());
     }
@@ -142,10 +146,7 @@ export class WalApplier {
       !this.#host.hasFailed()
     ) {
       const from = (this.#handedOut + 1) as LogIndex;
-      const to = Math.min(
-        this.#applyUpTo,
-        this.#handedOut + limits.applyBatchEntriesMax,
-      ) as LogIndex;
+      const to = Math.min(this.#applyUpTo, this.#handedOut + this.#batchSize.entries) as LogIndex;
       const entries = this.#upToHalt(log.read(from, to, limits.applyBatchBytesMax));
       const last = entries.at(-1);
       invariant(last !== undefined, "committed entries can be read from the log");
@@ -175,7 +176,9 @@ export class WalApplier {
     const isHalt = this.#isHalt(last);
     let results: readonly ApplyResult[];
     try {
+      const startMs = this.#deps.clock.monotonicMs();
       results = await this.#deps.stateMachine.applyBatch(entries);
+      this.#batchSize.record(entries.length, this.#deps.clock.monotonicMs() - startMs);
       if (isHalt) await this.#atHalt(last);
       // A level may bring a command along, which has its own.
       if (isHalt && results.at(-1)?.index !== last.index) results = [...results, done(last)];

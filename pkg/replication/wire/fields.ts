@@ -20,14 +20,18 @@ export function badField(field: string, mustBe: string): ReplicationError {
 /** A payload object. Only its own properties count as fields. */
 export type PayloadRecord = { readonly [key: string]: PeerPayload | undefined };
 
-/** @throws ReplicationError `INVALID` if the value is not an object */
-export function toRecord(value: PeerPayload | undefined, where: string): PayloadRecord {
-  const isRecord =
+export function isRecord(value: PeerPayload | undefined): boolean {
+  return (
     typeof value === "object" &&
     value !== null &&
     !Array.isArray(value) &&
-    !(value instanceof Uint8Array);
-  if (!isRecord) throw badField(where, "an object");
+    !(value instanceof Uint8Array)
+  );
+}
+
+/** @throws ReplicationError `INVALID` if the value is not an object */
+export function toRecord(value: PeerPayload | undefined, where: string): PayloadRecord {
+  if (!isRecord(value)) throw badField(where, "an object");
   return value as PayloadRecord;
 }
 

@@ -2,43 +2,42 @@ import { toLogIndex, toTerm } from "../../base/index.js";
 import type { Entry, EntryKind } from "../../replication/ports/index.js";
 
 const KINDS: readonly EntryKind[] = ["command", "noop", "config", "marker", "level"];
+const HEADER_FIELDS = 3;
 
-/** Entries that follow each other, in a few buffers that can change threads without a copy each. */
+/** Consecutive entries with all payloads in one buffer, which is transferred between threads. */
 export interface PackedEntries {
   readonly firstIndex: number;
-  readonly terms: Float64Array;
-  readonly kinds: Uint8Array;
-  /** Where each payload ends in `bytes`. */
-  readonly ends: Uint32Array;
+  /**
+   * Term, kind and end offset in `bytes` of each entry. A plain array is cheaper to send than typed
+   * arrays, each of which needs an allocation outside the heap.
+   */
+  readonly headers: readonly number[];
   readonly bytes: Uint8Array;
 }
 
 export function packEntries(entries: readonly Entry[]): PackedEntries {
-  const terms = new Float64Array(entries.length);
-  const kinds = new Uint8Array(entries.length);
-  const ends = new Uint32Array(entries.length);
+  const headers: number[] = [];
+  const size = entries.reduce((sum, { payload }) => sum + payload.length, 0);
+  const bytes = new Uint8Array(Buffer.allocUnsafeSlow(size).buffer);
   let end = 0;
-  for (const [i, { term, kind, payload }] of entries.entries()) {
-    terms[i] = term;
-    kinds[i] = KINDS.indexOf(kind);
+  for (const { term, kind, payload } of entries) {
+    bytes.set(payload, end);
     end += payload.length;
-    ends[i] = end;
+    headers.push(term, KINDS.indexOf(kind), end);
   }
-  const bytes = new Uint8Array(end);
-  for (const [i, { payload }] of entries.entries()) bytes.set(payload, i && ends[i - 1]);
-  return { firstIndex: entries[0]?.index ?? 0, terms, kinds, ends, bytes };
+  return { firstIndex: entries[0]?.index ?? 0, headers, bytes };
 }
 
-export function unpackEntries(packed: PackedEntries): Entry[] {
+export function unpackEntries({ firstIndex, headers, bytes }: PackedEntries): Entry[] {
   const entries: Entry[] = [];
   let start = 0;
-  for (let i = 0; i < packed.terms.length; i += 1) {
-    const end = packed.ends[i] as number;
+  for (let at = 0; at < headers.length; at += HEADER_FIELDS) {
+    const end = headers[at + 2] as number;
     entries.push({
-      index: toLogIndex(packed.firstIndex + i),
-      term: toTerm(packed.terms[i] as number),
-      kind: KINDS[packed.kinds[i] as number] as EntryKind,
-      payload: packed.bytes.subarray(start, end),
+      index: toLogIndex(firstIndex + entries.length),
+      term: toTerm(headers[at] as number),
+      kind: KINDS[headers[at + 1] as number] as EntryKind,
+      payload: bytes.subarray(start, end),
     });
     start = end;
   }

@@ -106,13 +106,17 @@ function skipBase64(cursor: ByteCursor): boolean {
   const { bytes, end } = cursor;
   const start = cursor.at + 1;
   let at = start;
-  let last = 0;
-  while (at < end) {
-    const digit = BASE64[bytes[at] as number] as number;
-    if (digit === 64) break;
-    last = digit;
-    at += 1;
+  while (at + 4 <= end) {
+    const digits =
+      (BASE64[bytes[at] as number] as number) |
+      (BASE64[bytes[at + 1] as number] as number) |
+      (BASE64[bytes[at + 2] as number] as number) |
+      (BASE64[bytes[at + 3] as number] as number);
+    if (digits >= 64) break;
+    at += 4;
   }
+  while (at < end && BASE64[bytes[at] as number] !== 64) at += 1;
+  const last = at === start ? 0 : (BASE64[bytes[at - 1] as number] as number);
   let padding = 0;
   while (at < end && bytes[at] === 0x3d && padding < 2) {
     at += 1;
