@@ -1,4 +1,4 @@
-/** A host and a port; `host` of an IPv6 address carries no brackets. */
+/** A host and port. An IPv6 `host` has no brackets. */
 export interface HostPort {
   readonly host: string;
   readonly port: number;
@@ -17,7 +17,7 @@ function isIpv6(text: string): boolean {
   return /^[0-9A-Fa-f:.]+$/.test(text) && URL.canParse(`http://[${text}]`);
 }
 
-/** @returns undefined when the text is not `host:port`; `:port` means all interfaces */
+/** @returns undefined unless the string is `host:port`; `:port` means all interfaces */
 export function parseHostPort(text: string, portMin: 0 | 1): HostPort | undefined {
   const match = HOST_PORT.exec(text);
   if (!match) return undefined;

@@ -2,17 +2,17 @@ import type { LoadedConfig } from "./load.js";
 import { Secret } from "./secret.js";
 import { SETTING_NAMES, type SettingName, settingOf } from "./settings.js";
 
-/** What another reading of the settings changes; names only, in the order of the table. */
+/** The names of the settings that a reload changes, in table order. */
 export interface ChangedSettings {
-  /** A running node takes them. */
+  /** Applied to the running node. */
   readonly live: readonly SettingName[];
-  /** They count from the next start on. */
+  /** Take effect only after a restart. */
   readonly atStart: readonly SettingName[];
 }
 
 /**
- * @param started - as they were at the start: what only a start reads is compared with these
- * @param last - as they were read last
+ * @param started - the settings at startup, the baseline for those that need a restart
+ * @param last - the settings of the last reload, the baseline for reloadable ones
  */
 export function changedSettings(
   { started, last }: { readonly started: LoadedConfig; readonly last: LoadedConfig },
@@ -27,7 +27,7 @@ export function changedSettings(
   };
 }
 
-/** Only ever compared: a secret is in it. */
+/** For comparison only: the result contains secrets in clear. */
 function plain(value: unknown): string {
   return JSON.stringify([value], function (this: Record<string, unknown>, key, shown) {
     const held = this[key];

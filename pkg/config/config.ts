@@ -11,11 +11,11 @@ export interface EndpointConfig {
 }
 
 export interface HttpConfig extends EndpointConfig {
-  /** Whose pages browsers let read answers. */
+  /** Origins allowed by CORS. */
   readonly corsOrigins: readonly string[];
   /** Names accepted in the `Host` header. */
   readonly allowedHosts: readonly string[];
-  /** Whose `X-Forwarded-For` is believed. */
+  /** Proxies whose `X-Forwarded-For` header is trusted. */
   readonly trustedProxies: readonly string[];
 }
 
@@ -23,7 +23,7 @@ export interface BoltConfig extends EndpointConfig {
   readonly tlsLevel: "required" | "optional";
 }
 
-/** What HTTP and Bolt show their clients. */
+/** TLS for the client listeners: HTTP, Bolt and SQL. */
 export interface ClientTlsConfig {
   readonly enabled: boolean;
   readonly certFile: string | null;
@@ -36,24 +36,24 @@ export interface ClusterConfig {
   readonly bind: HostPort;
   /** Never a wildcard in a clustered mode. */
   readonly advertise: HostPort;
-  /** Folder of the replication log. */
+  /** Directory of the replication log. */
   readonly dataDir: string;
   readonly secret: Secret | null;
-  /** To be read by whoever starts the node; never given together with `secret`. */
+  /** Read at startup and on reload. Mutually exclusive with `secret`. */
   readonly secretFile: string | null;
-  /** Counts beside the secret while nodes change it one after the other. */
+  /** Also accepted during a rolling rotation of the secret. */
   readonly previousSecret: Secret | null;
   readonly previousSecretFile: string | null;
   readonly insecure: boolean;
-  /** Entries a read at `ONE` may be behind; null: any number. */
+  /** Maximum lag in entries for a read at `ONE`; null means unlimited. */
   readonly maxLagEntries: number | null;
   readonly verifyIntervalMs: number;
   readonly verifySampleRatio: number;
   /** Null: the default, which depends on the state machine. */
   readonly applyTimeoutMs: number | null;
-  /** Of storage and queries. */
+  /** Where storage and queries run. */
   readonly threads: "worker" | "single";
-  /** Replication has a thread too; otherwise it runs in the one that opens it. */
+  /** True if replication runs in a worker thread instead of the calling thread. */
   readonly isReplicationApart: boolean;
   /** If not set: the level that the mode satisfies by itself. */
   readonly writeConsistency: NonNullable<Values["cluster.write_consistency"]>;
@@ -72,13 +72,13 @@ export interface RaftConfig {
   readonly maxInflight: number;
 }
 
-/** What every mode does with its log. */
+/** Snapshot, log retention and commit settings that apply to every mode. */
 export interface LogKeepingConfig {
   readonly snapshotIntervalMs: number;
   readonly snapshotThresholdEntries: number;
   readonly trailingEntries: number;
   readonly snapshotsRetained: number;
-  /** Longest wait of a write whose caller names none. */
+  /** Default timeout of a write. */
   readonly commitTimeoutMs: number;
 }
 
@@ -109,13 +109,13 @@ export interface RegionConfig {
   readonly batchSize: number;
   readonly batchTimeoutMs: number;
   readonly conflictStrategy: "last_write_wins" | "first_write_wins" | "manual";
-  /** 0: no region is ever given up by itself. */
+  /** Changes retained for a remote region before it is given up; 0 means unlimited. */
   readonly keptChangesMax: number;
   readonly clockDriftMs: number;
   readonly tombstoneMs: number;
 }
 
-/** Between nodes. */
+/** TLS between nodes. */
 export interface TlsConfig {
   readonly enabled: boolean;
   readonly certFile: string | null;
@@ -128,12 +128,12 @@ export interface TlsConfig {
   readonly cipherSuites: readonly string[];
 }
 
-/** Everything a node is told, checked and frozen. Times are milliseconds. */
+/** The validated, frozen configuration of a node. Durations are in milliseconds. */
 export interface Config {
   readonly mode: Mode;
-  /** No node: a holder of leases. */
+  /** Run as a witness, which holds leases and no data. */
   readonly witness: boolean;
-  /** null: made at first start and kept in the data folder. */
+  /** If null, an id is generated at first startup and stored in the data directory. */
   readonly nodeId: string | null;
   readonly dataDir: string;
   readonly diskReserveBytes: number;
@@ -157,7 +157,7 @@ export interface Config {
   readonly tls: TlsConfig;
 }
 
-/** What follows from more than one setting, or from the machine. */
+/** Values derived from several settings or from the machine's interfaces. */
 export interface Derived {
   readonly advertise: HostPort;
   readonly logDir: string;

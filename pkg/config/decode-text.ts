@@ -1,8 +1,8 @@
 const SAVE_AS = "save it as UTF-8 text";
 
 /**
- * The text of a file as editors save it: UTF-8, or UTF-16 with its mark, and any line ends.
- * @throws RangeError completing "the file …" for what would be read wrongly
+ * Decodes UTF-8, or UTF-16 with a byte-order mark, and normalizes line endings.
+ * @throws RangeError for other encodings; its message completes the sentence "the file …"
  */
 export function decodeText(bytes: Uint8Array): string {
   const [first, second, third, fourth] = bytes;
@@ -17,6 +17,6 @@ export function decodeText(bytes: Uint8Array): string {
     const text = new TextDecoder(encoding, { fatal: true }).decode(bytes);
     return text.replace(/\r\n?/g, "\n");
   } catch {
-    throw new RangeError(`is not ${encoding.toUpperCase()}; ${SAVE_AS}`);
+    throw new RangeError(`is not valid ${encoding.toUpperCase()}; ${SAVE_AS}`);
   }
 }

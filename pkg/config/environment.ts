@@ -2,7 +2,7 @@ import type { Problem } from "./problem.js";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
-/** Variables with our prefix that are no settings of a node. */
+/** `NORNICDB_` variables that are not node settings. */
 export const OTHER_VARIABLES = [
   "NORNICDB_CA_FILE",
   "NORNICDB_CONFIG",
@@ -10,7 +10,10 @@ export const OTHER_VARIABLES = [
   "NORNICDB_TOKEN",
 ];
 
-/** What Kubernetes sets for a service called nornicdb or nornicdb-cluster. */
+/**
+ * Service link variables, which Kubernetes injects for a service named nornicdb or
+ * nornicdb-cluster.
+ */
 const SERVICE_LINK = /_SERVICE_HOST$|_SERVICE_PORT(_[A-Z0-9_]+)?$|_PORT_\d+_(TCP|UDP)(_\w+)?$/;
 
 /**
@@ -37,7 +40,7 @@ export function readEnvironment(env: Environment): {
   return { variables, warnings };
 }
 
-/** The names of the variables that would configure a node; those of clients are left out. */
+/** The names of the variables that would configure a node, excluding client-only ones. */
 export function nodeVariables(env: Environment): string[] {
   return [...readEnvironment(env).variables.keys()]
     .filter((name) => name === "NORNICDB_CONFIG" || !OTHER_VARIABLES.includes(name))

@@ -1,3 +1,14 @@
+/**
+ * Loads and validates the configuration of a node.
+ *
+ * One table, `SETTINGS`, defines every setting; the loader, the reference page and the JSON schema
+ * derive from it. `loadConfig` collects strings from the file, the environment, flags and options
+ * (in rising precedence), parses each by its kind, checks the constraints between settings and
+ * returns a frozen `Config`.
+ *
+ * All problems are reported at once, secrets never appear in output, and the package does no I/O.
+ */
+
 export {
   formatHostPort,
   type HostPort,

@@ -9,25 +9,25 @@ import {
 } from "./address.js";
 import { Secret } from "./secret.js";
 
-/** How one kind of value is written, read and described. */
+/** A value type: its parser, formatter and description. */
 export interface Kind<T> {
   readonly name: string;
-  /** Completes "must be …". */
+  /** Completes the message "must be …". */
   readonly allowed: string;
-  /** What the value may look like in YAML, as JSON schema. */
+  /** The JSON schema of the value in the YAML file. */
   readonly schema: Readonly<Record<string, unknown>>;
-  /** @returns undefined when the text is not of this kind */
+  /** @returns undefined if the string is not a valid value */
   parse(text: string): T | undefined;
   format(value: T): string;
-  /** An empty text is a value (an empty list). */
+  /** The empty string is a valid value (an empty list). */
   readonly emptyAllowed?: boolean;
 }
 
-/** How many milliseconds a number without a unit counts for, where one is allowed. */
+/** Milliseconds per unit, for settings that accept a number without a unit. */
 const BARE_MS = { ms: 1, s: 1_000 } as const;
 const BARE = /^\d+(?:\.\d+)?$/;
 
-/** Milliseconds in the largest unit that divides them. */
+/** Formats milliseconds in the largest unit that divides them. */
 export function formatDuration(ms: number): string {
   if (ms >= 3_600_000 && ms % 3_600_000 === 0) return `${ms / 3_600_000}h`;
   if (ms >= 60_000 && ms % 60_000 === 0) return `${ms / 60_000}m`;
@@ -41,7 +41,7 @@ export interface DurationOptions {
   readonly bare?: "ms" | "s";
 }
 
-/** Values are milliseconds. */
+/** Parses a duration to milliseconds. */
 export function duration(options: DurationOptions): Kind<number> {
   const { minMs, maxMs, bare } = options;
   const unit = bare === "ms" ? " or milliseconds" : bare === "s" ? " or seconds" : "";
@@ -60,7 +60,7 @@ export function duration(options: DurationOptions): Kind<number> {
 export function count(min: number, max: number): Kind<number> {
   return {
     name: "number",
-    allowed: `a whole number from ${min} to ${max}`,
+    allowed: `an integer from ${min} to ${max}`,
     schema: { type: "integer", minimum: min, maximum: max },
     parse(text) {
       if (!/^\d{1,16}$/.test(text)) return undefined;
@@ -98,7 +98,7 @@ export const bool: Kind<boolean> = {
   format: String,
 };
 
-/** One of a few words, in any case; the canonical spelling is what comes out. */
+/** An enum: matched case-insensitively and returned in its canonical spelling. */
 export function choice<const T extends string>(...values: readonly T[]): Kind<T> {
   return {
     name: "choice",
@@ -111,21 +111,22 @@ export function choice<const T extends string>(...values: readonly T[]): Kind<T>
 
 export const text: Kind<string> = {
   name: "text",
-  allowed: "text of 1 to 4096 characters without control characters",
+  allowed: "a string of 1 to 4096 characters without control characters",
   schema: { type: "string", minLength: 1, maxLength: 4096 },
   parse: (given) => (/^\P{Cc}{1,4096}$/u.test(given) ? given : undefined),
   format: String,
 };
 
 /**
- * What a shell would have changed: in a file of variables or settings nobody does, and the data
- * would go to a folder named `~` or `"`, outside the volume that was meant.
+ * Paths that rely on shell expansion. Env files and YAML do not expand them, so the data would land
+ * in a directory named `~` or `"`, outside the intended volume.
  */
 const MEANT_FOR_A_SHELL = /^(["'~]|\$[A-Za-z_{(]|%[A-Za-z_]+%)/;
 
 export const path: Kind<string> = {
   name: "path",
-  allowed: "a path without quotes, ~ or $NAME in front (./~ is a folder of that name)",
+  allowed:
+    "a path that does not start with a quote, ~ or $NAME (use ./~ for a directory of that name)",
   schema: { type: "string", minLength: 1, maxLength: 4096 },
   parse: (given) => (MEANT_FOR_A_SHELL.test(given) ? undefined : text.parse(given)),
   format: String,
@@ -139,7 +140,7 @@ export const name: Kind<string> = {
   format: String,
 };
 
-/** `port 0` asks the system for a free one. */
+/** Port 0 selects a free port. */
 export const listenAddress: Kind<HostPort> = {
   name: "address",
   allowed: "host:port (IPv6 in brackets, port 0 to 65535)",
@@ -173,10 +174,10 @@ export const hostName: Kind<string> = {
   format: String,
 };
 
-/** One address, or all that begin with the same bits. */
+/** An IP address or a CIDR block. */
 export const network: Kind<string> = {
   name: "network",
-  allowed: "an address or a network (like 10.0.0.1, 10.0.0.0/8 or fd00::/8)",
+  allowed: "an IP address or a CIDR block (like 10.0.0.1, 10.0.0.0/8 or fd00::/8)",
   schema: { type: "string" },
   parse(given) {
     const [address = "", bits = "0", ...rest] = given.split("/");
@@ -193,7 +194,7 @@ const LIST_ITEMS_MAX = 64;
 export function list<T>(item: Kind<T>): Kind<readonly T[]> {
   return {
     name: `list of ${item.name}`,
-    allowed: `up to ${LIST_ITEMS_MAX} of these, separated by commas: ${item.allowed}`,
+    allowed: `a comma-separated list of up to ${LIST_ITEMS_MAX} items, each ${item.allowed}`,
     schema: { anyOf: [{ type: "string" }, { type: "array", items: item.schema }] },
     emptyAllowed: true,
     parse(given) {
@@ -237,7 +238,7 @@ export const auth: Kind<Auth> = {
   schema: { type: "string" },
   parse(given) {
     if (given.toLowerCase() === "none") return { kind: "none" };
-    // A file of variables hands its quotes on: they would be part of user and password.
+    // Some env file parsers keep quotes, which would become part of the user and password.
     if (/^(["']).*\1$/.test(given)) return undefined;
     const colon = given.indexOf(":");
     if (colon < 1 || colon === given.length - 1) return undefined;
@@ -247,7 +248,7 @@ export const auth: Kind<Auth> = {
   format: (value) => (value.kind === "none" ? "none" : "(set)"),
 };
 
-/** What `sync` does without a standby. */
+/** The behaviour of `sync` mode when no standby is available. */
 export type SyncFallback =
   | { readonly kind: "refuse" }
   | { readonly kind: "async"; readonly afterMs: number };

@@ -21,17 +21,20 @@ export interface LoadOptions {
   readonly env?: Readonly<Record<string, string | undefined>>;
   /** By flag name without dashes: `mode`, `node-id`, `data-dir`. */
   readonly flags?: Readonly<Record<string, string | undefined>>;
-  /** The YAML file's text, and the path it is called by. */
+  /** The YAML file's contents, and its path for error messages. */
   readonly file?: { readonly text: string; readonly path: string };
   /** By setting name: `{ "cluster.mode": "raft" }`. */
   readonly overrides?: { readonly [Name in SettingName]?: OptionValue };
-  /** Addresses of this machine that others reach; one alone replaces a wildcard to advertise. */
+  /**
+   * The machine's external addresses. If there is exactly one, it is advertised instead of a
+   * wildcard.
+   */
   readonly interfaces?: readonly string[];
 }
 
 export interface Origin {
   readonly source: "option" | "flag" | "environment" | "file" | "default";
-  /** The variable, flag or place in the file. */
+  /** The variable, the flag, or the line and key in the file. */
   readonly detail: string;
 }
 
@@ -54,9 +57,8 @@ interface Sources {
 }
 
 /**
- * Reads all sources; an option wins over a flag, a flag over the environment, that over the file,
- * the file over the default.
- * @throws ConfigError with every problem there is
+ * Merges all sources. Precedence, highest first: option, flag, environment, file, default.
+ * @throws ConfigError listing every problem
  */
 export function loadConfig(options: LoadOptions = {}): LoadedConfig {
   const sources: Sources = { given: new Map(), problems: [], warnings: [] };
@@ -83,7 +85,8 @@ export function loadConfig(options: LoadOptions = {}): LoadedConfig {
   }
   const advertise = advertisedAddress(values, options.interfaces ?? []);
   if (!advertise && values["cluster.mode"] !== "standalone") {
-    const sentence = "names no machine that peers could dial; give host:port of this node";
+    const sentence =
+      "is a wildcard, which peers cannot connect to; set it to this node's host:port";
     sources.problems.push(
       about("cluster.advertise_addr", environmentName("cluster.advertise_addr"), sources, sentence),
     );
@@ -128,7 +131,7 @@ function gatherFile(options: LoadOptions, { given, problems, warnings }: Sources
   if (!options.file) return;
   const { text, path: file } = options.file;
   if (text.trim() === "") {
-    const sentence = "is empty, as a failed copy leaves it; it sets nothing";
+    const sentence = "is empty and sets nothing; check that it was copied completely";
     warnings.push({ setting: file, given: null, allowed: null, nearest: null, sentence });
   }
   const { values, faults } = readYaml(text, isSection);
@@ -176,7 +179,7 @@ function gatherEnvironment(options: LoadOptions, sources: Sources): void {
   for (const variable of others) takeOther(variable, variables.get(variable) ?? "", sources);
 }
 
-/** A name of NornicDB's; the one here may stand beside it if it says the same. */
+/** Accepts a NornicDB alias. The canonical variable may also be set if both values are equal. */
 function takeOther(variable: string, text: string, sources: Sources): void {
   const setting = OTHER_NAMES[variable]!;
   const own = sources.given.get(setting);
@@ -184,7 +187,7 @@ function takeOther(variable: string, text: string, sources: Sources): void {
     return { setting: variable, given: null, allowed: null, nearest: null, sentence };
   };
   if (own?.origin.source === "environment" && own.text !== text) {
-    sources.problems.push(note(`differs from ${own.origin.detail}; give only one of them`));
+    sources.problems.push(note(`differs from ${own.origin.detail}; set only one of them`));
     return;
   }
   sources.given.set(setting, { text, origin: { source: "environment", detail: variable } });
@@ -196,7 +199,7 @@ function translateWords({ given, warnings }: Sources): void {
     const own = ownWord(setting, text.trim());
     if (own === undefined) continue;
     given.set(setting, { text: own, origin });
-    const sentence = `${text.trim()} is taken as ${own}, which means the same here`;
+    const sentence = `${text.trim()} is an alias of ${own}`;
     warnings.push({ setting: origin.detail, given: text, allowed: null, nearest: null, sentence });
   }
 }
@@ -232,7 +235,7 @@ interface Parsed {
   readonly broken: ReadonlySet<SettingName>;
 }
 
-/** A broken value is replaced by its default, so that the rules can still be checked. */
+/** An invalid value is replaced by its default, so that the constraints can still be checked. */
 function parseAll({ given, problems }: Sources): Parsed {
   const texts: Record<string, string> = {};
   for (const [setting, { text }] of given) texts[setting] = text;
@@ -274,7 +277,7 @@ function badValue(name: SettingName, source: GivenText): Problem {
   const meant = nearest && isMisspelling(source.text, nearest) ? `; did you mean ${nearest}?` : "";
   const sentence =
     source.text.trim() === ""
-      ? `is empty; take it away or give ${allowed}`
+      ? `is empty; unset it or set it to ${allowed}`
       : `must be ${allowed}, not ${JSON.stringify(shown)}${meant}`;
   return { setting: source.origin.detail, given: shown, allowed, nearest, sentence };
 }

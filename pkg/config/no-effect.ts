@@ -1,8 +1,8 @@
 import { type SettingName, settingOf, type Values } from "./settings.js";
 
 /**
- * CF-26: why a setting changes nothing here; undefined: it counts.
- * @param v - all settings; one that says the same as its default is never blamed
+ * CF-26: explains why a setting has no effect; undefined if it has one.
+ * @param v - all settings; a value equal to its default is never reported
  */
 export function whyNoEffect(name: SettingName, v: Values): string | undefined {
   const { kind, default: preset, modes } = settingOf(name);
@@ -16,11 +16,11 @@ export function whyNoEffect(name: SettingName, v: Values): string | undefined {
     const text = `has no effect in mode ${mode}, only in ${modes.join(", ")}`;
     return modes.includes(mode) ? undefined : text;
   }
-  // A witness serves pairs of any cluster; what all clustered modes have it has, too.
+  // A witness uses the settings common to all clustered modes, and no mode-specific ones.
   return modes.length > 2 ? undefined : "has no effect on a witness: set it on the nodes";
 }
 
-/** A write consistency below that of the mode changes nothing. */
+/** A write consistency weaker than the mode's own has no effect. */
 function whyWeaker(v: Values): string | undefined {
   const level = v["cluster.write_consistency"];
   if (level !== "ONE" && level !== "LOCAL_ONE") return undefined;

@@ -1,16 +1,16 @@
-/** One thing that is wrong, told so that it can be mended without a manual. */
+/** One configuration problem, described well enough to fix it without the manual. */
 export interface Problem {
-  /** The setting as whoever gave it spelt it: a variable, a flag, or a path in the file. */
+  /** The setting as the user spelled it: a variable, a flag, or a key in the file. */
   readonly setting: string;
-  /** What was given; `(redacted)` for secrets, null when nothing was. */
+  /** The supplied value; `(redacted)` for a secret, null if none was supplied. */
   readonly given: string | null;
   readonly allowed: string | null;
-  /** The known name next to an unknown one. */
+  /** For an unknown name, the closest known one. */
   readonly nearest: string | null;
   readonly sentence: string;
 }
 
-/** Every problem of a configuration at once; the start must not go on. */
+/** Reports all problems of a configuration at once, and aborts startup. */
 export class ConfigError extends Error {
   override readonly name = "ConfigError";
   constructor(readonly problems: readonly Problem[]) {
@@ -18,7 +18,7 @@ export class ConfigError extends Error {
   }
 }
 
-/** One line a problem, no secrets. */
+/** Formats one line per problem, without secrets. */
 export function renderProblems(problems: readonly Problem[]): string {
   return problems.map((problem) => `${problem.setting}: ${problem.sentence}`).join("\n");
 }

@@ -1,13 +1,13 @@
 import { isAlias, isMap, isScalar, isSeq, LineCounter, type Node, parseDocument } from "yaml";
 
-/** Longest file read, in characters; a configuration needs a hundredth of it. */
+/** Maximum file length in characters, about 100 times a real configuration. */
 export const FILE_CHARACTERS_MAX = 262_144;
 const DEPTH_MAX = 8;
 const PROBLEMS_MAX = 50;
 
-/** One value of the file, still as text, and where it stood. */
+/** An unparsed value from the file, with its location. */
 export interface FileValue {
-  /** Path with dots. */
+  /** Dotted key path. */
   readonly path: string;
   readonly text: string;
   readonly line: number;
@@ -18,17 +18,17 @@ export interface FileContents {
   readonly faults: readonly { readonly path: string; readonly sentence: string }[];
 }
 
-/** Editors put them in for plain ones; they would become part of the value. */
+/** Editors substitute typographic quotes for plain ones, and YAML would keep them in the value. */
 const TYPOGRAPHIC_QUOTE = /^[\u2018-\u201f\u00ab\u2039]/;
 
 /**
- * Flattens a YAML document without building objects from it, so neither aliases nor keys like
- * `__proto__` can do anything. Never throws.
- * @param isSection - whether the path only groups settings: one with all its lines taken out is none
+ * Flattens a YAML document from its syntax tree without building objects, so aliases and keys such
+ * as `__proto__` are harmless. Never throws.
+ * @param isSection - whether a path only groups settings; an empty section is allowed
  */
 export function readYaml(text: string, isSection: (path: string) => boolean): FileContents {
   if (text.length > FILE_CHARACTERS_MAX) {
-    const sentence = `the file has ${text.length} characters; at most ${FILE_CHARACTERS_MAX} are read`;
+    const sentence = `the file has ${text.length} characters; the limit is ${FILE_CHARACTERS_MAX}`;
     return { values: [], faults: [{ path: "file", sentence }] };
   }
   try {
@@ -51,7 +51,8 @@ function readDocument(text: string, isSection: (path: string) => boolean): FileC
   const space = text.indexOf("\u00a0");
   if (faults.length > 0 && space >= 0) {
     const { line } = lines.linePos(space);
-    const sentence = "has a non-breaking space (U+00A0), as copied text does; type an ordinary one";
+    const sentence =
+      "has a non-breaking space (U+00A0), common in pasted text; replace it with an ordinary space";
     faults.unshift({ path: `line ${line}`, sentence });
   }
   if (faults.length > 0) return { values, faults };
@@ -70,15 +71,15 @@ function readDocument(text: string, isSection: (path: string) => boolean): FileC
   const visit = (node: Node | null, path: string, depth: number): void => {
     if (node === null || (isScalar(node) && node.value === null)) {
       const isLeftOut = path === "" || isSection(path);
-      if (!isLeftOut) fault(path, "has no value; give one or take the line out");
+      if (!isLeftOut) fault(path, "has no value; set one or remove the line");
     } else if (isAlias(node)) {
-      fault(path, "is an alias; write the value out");
+      fault(path, "is a YAML alias, which is not supported; repeat the value");
     } else if (depth > DEPTH_MAX) {
-      fault(path, "is nested too deep");
+      fault(path, "is nested too deeply");
     } else if (isMap(node)) {
       for (const pair of node.items) {
         const key = scalarText(pair.key);
-        if (key === undefined) fault(path, "has a key that is not text");
+        if (key === undefined) fault(path, "has a key that is not a string");
         else visit(pair.value as Node | null, path ? `${path}.${key}` : key, depth + 1);
       }
     } else if (path === "") {
@@ -86,7 +87,7 @@ function readDocument(text: string, isSection: (path: string) => boolean): FileC
     } else if (isSeq(node)) {
       const items = node.items.map(scalarText);
       const texts = items.filter((item) => item !== undefined);
-      if (texts.length < items.length) fault(path, "is a list of something else than texts");
+      if (texts.length < items.length) fault(path, "must be a list of strings");
       else values.push({ path, text: texts.join(","), line: lineOf(node) });
     } else {
       const given = scalarText(node) ?? "";

@@ -5,7 +5,9 @@ import { defaultReadLevel } from "./config.js";
 import type { LoadedConfig } from "./load.js";
 import { environmentName, SETTING_NAMES, type SettingName, settingOf } from "./settings.js";
 
-/** The values in force as YAML, without secrets; with `origins`, where each came from. */
+/**
+ * Renders the effective settings as YAML with secrets redacted; `origins` adds each value's source.
+ */
 export function renderConfig(loaded: LoadedConfig, options: { readonly origins: boolean }): string {
   const lines: string[] = [];
   let open: readonly string[] = [];
@@ -39,7 +41,7 @@ function scalar(value: string): string {
   return stringify(value, { lineWidth: 0, schema: "core" }).trimEnd().replaceAll("\n", " ");
 }
 
-/** A setting's value in force as text; `(set)` for a secret; null when it has none. */
+/** Formats a setting's effective value; `(set)` for a secret, null if unset. */
 export function shownValue(loaded: LoadedConfig, name: SettingName): string | null {
   if (name === "cluster.data_dir") return loaded.config.cluster.dataDir;
   if (name === "cluster.advertise_addr") return formatHostPort(loaded.config.cluster.advertise);
@@ -64,7 +66,7 @@ export function renderReference(): string {
     ];
     return `| ${cell.join(" | ")} |`;
   });
-  const head = ["| variable | YAML | default | allowed | what it does |", "|---|---|---|---|---|"];
+  const head = ["| variable | YAML | default | allowed | description |", "|---|---|---|---|---|"];
   return [...head, ...rows].join("\n");
 }
 
@@ -97,7 +99,7 @@ export function renderSchema(): Schema {
   return root;
 }
 
-/** What a read waits for by default, mode by mode; for the documentation. */
+/** The default read consistency of each mode, for the documentation. */
 export function readLevelDefaults(): string {
   return MODES.map((mode) => `\`${mode}\` ${defaultReadLevel(mode)}`).join(", ");
 }

@@ -1,23 +1,23 @@
 import { formatHostPort, type HostPort, isLoopback, isWildcard } from "./address.js";
 import type { SettingName, Values } from "./settings.js";
 
-/** A rule that settings break together; blamed on the one that is easiest to change. */
+/** A violated constraint between settings, attributed to the setting that is easiest to change. */
 export interface Breach {
   readonly setting: SettingName;
   readonly sentence: string;
   readonly warning?: true;
 }
 
-/** Of the secret that nodes share; the transport takes no shorter one. */
+/** Minimum length of the cluster secret; the transport enforces the same. */
 export const SECRET_BYTES_MIN = 16;
-/** Beside the own one. */
+/** Not counting the local region. */
 const REMOTE_REGIONS_MAX = 15;
-/** One primary and its standbys. */
+/** Counting the primary and its standbys. */
 const HA_NODES_MAX = 15;
 
 type Report = (setting: SettingName, sentence: string, warning?: true) => void;
 
-/** Rules between settings. `name` spells a setting as its user would. */
+/** Checks the constraints between settings. `name` formats a setting's name for messages. */
 export function checkRules(v: Values, name: (setting: SettingName) => string): Breach[] {
   const breaches: Breach[] = [];
   const report: Report = (setting, sentence, warning) =>
@@ -40,7 +40,10 @@ export function checkRules(v: Values, name: (setting: SettingName) => string): B
 function checkWitness(v: Values, report: Report, name: (s: SettingName) => string): void {
   if (v["cluster.mode"] !== "standalone") {
     const other = `${name("cluster.mode")}=${v["cluster.mode"]}`;
-    report("witness", `excludes ${other}: a witness is a process of its own, without data`);
+    report(
+      "witness",
+      `cannot be combined with ${other}: a witness is a separate process without data`,
+    );
   }
   checkReachability(v, report, name);
 }
@@ -61,21 +64,25 @@ function checkFrontends(v: Values, report: Report, name: (s: SettingName) => str
     }
     const advertise = v[`${program}.advertise_addr`];
     if (advertise && isWildcard(advertise.host)) {
-      report(`${program}.advertise_addr`, "names no machine; give an address clients can dial");
+      report(
+        `${program}.advertise_addr`,
+        "is a wildcard; set an address that clients can connect to",
+      );
     }
     const other = [...seen].find(([, taken]) => overlap(taken, address))?.[0];
-    if (other) report(setting, `is the address of ${name(other)}; give each its own`);
+    if (other)
+      report(setting, `conflicts with the address of ${name(other)}; use different addresses`);
     seen.set(setting, address);
   }
 }
 
-/** One process cannot listen on both; port 0 takes a free one. */
+/** Whether two listeners would conflict. Port 0 never does. */
 function overlap(a: HostPort, b: HostPort): boolean {
   if (a.port === 0 || a.port !== b.port) return false;
   return isWildcard(a.host) || isWildcard(b.host) || addressKey(a) === addressKey(b);
 }
 
-/** The same place spelt alike. */
+/** Normalizes an address for comparison. */
 function addressKey({ host, port }: HostPort): string {
   const known = host.toLowerCase();
   return formatHostPort({ host: known === "localhost" ? "127.0.0.1" : known, port });
@@ -84,11 +91,15 @@ function addressKey({ host, port }: HostPort): string {
 function checkSecrets(v: Values, report: Report, name: (s: SettingName) => string): void {
   if (v.auth.kind !== "none" && v.auth_tokens_file !== null) {
     const other = name("auth_tokens_file");
-    report("auth", `has no effect beside ${other}: only its tokens are taken; keep one`, true);
+    report(
+      "auth",
+      `has no effect when ${other} is set: only its tokens are accepted; keep one`,
+      true,
+    );
   }
   const secret = v["cluster.secret"];
   if (secret && v["cluster.secret_file"]) {
-    report("cluster.secret_file", `is given together with ${name("cluster.secret")}; keep one`);
+    report("cluster.secret_file", `is set together with ${name("cluster.secret")}; keep one`);
   }
   const secretBytes = new TextEncoder().encode(secret?.reveal() ?? "").length;
   if (secret && secretBytes < SECRET_BYTES_MIN) {
@@ -118,7 +129,7 @@ function checkPreviousSecret(v: Values, report: Report, name: (s: SettingName) =
   if (previous === null && file === null) return;
   if (previous !== null && file !== null) {
     const other = name("cluster.previous_secret");
-    report("cluster.previous_secret_file", `is given together with ${other}; keep one`);
+    report("cluster.previous_secret_file", `is set together with ${other}; keep one`);
   }
   if (v["cluster.secret"] === null && v["cluster.secret_file"] === null) {
     const other = name("cluster.secret_file");
@@ -155,7 +166,7 @@ function checkReachability(v: Values, report: Report, name: (s: SettingName) => 
   if (secret && !v["cluster.tls.enabled"]) {
     const place = v["cluster.secret"] === null ? "cluster.secret_file" : "cluster.secret";
     const sentence =
-      "proves who is calling and encrypts nothing: whoever can listen to the network reads all " +
+      "authenticates peers but encrypts nothing: anyone on the network path can read all\x20" +
       `writes; ${name("cluster.tls.enabled")}=true encrypts them`;
     report(place, sentence, true);
   }
@@ -164,7 +175,7 @@ function checkReachability(v: Values, report: Report, name: (s: SettingName) => 
     "cluster.bind_addr",
     `accepts remote connections without authentication; set ` +
       `${name("cluster.tls.enabled")}=true with its files and client verification, or ` +
-      `${name("cluster.secret")}, or waive it with ${name("cluster.insecure")}=true`,
+      `${name("cluster.secret")}, or allow it with ${name("cluster.insecure")}=true`,
   );
 }
 
@@ -175,7 +186,7 @@ function checkPeerList(
 ): void {
   const own = v["cluster.node_id"];
   const ownAddress = ownAddressOf(v);
-  // Only founders use the list: a renamed node may keep the one that has its old name.
+  // Raft reads the list only to bootstrap, so a renamed node may keep a list with its old name.
   const isRead = setting === "cluster.ha.peers" || v["cluster.raft.bootstrap"];
   const ids = new Set<string>();
   const addresses = new Set<string>();
@@ -186,7 +197,8 @@ function checkPeerList(
     if (isRead && peer.id !== own && address === ownAddress) {
       report(setting, `gives ${peer.id} this node's own address ${address}`);
     }
-    if (isWildcard(peer.host)) report(setting, `has ${address}, which names no machine`);
+    if (isWildcard(peer.host))
+      report(setting, `has the wildcard address ${address}, which peers cannot connect to`);
     ids.add(peer.id);
     addresses.add(address);
   }
@@ -201,28 +213,34 @@ function checkRaft(v: Values, report: Report, name: (s: SettingName) => string):
   if (election <= v["cluster.raft.heartbeat_timeout"]) {
     report(
       "cluster.raft.election_timeout",
-      `must be longer than ${name("cluster.raft.heartbeat_timeout")}, best ten times`,
+      `must be longer than ${name("cluster.raft.heartbeat_timeout")}, ideally ten times as long`,
     );
   }
   if (v["cluster.raft.leader_lease_timeout"] > election) {
     report(
       "cluster.raft.leader_lease_timeout",
-      `must not be longer than ${name("cluster.raft.election_timeout")}, or two leaders may answer`,
+      `must not be longer than ${name("cluster.raft.election_timeout")}, or two leaders could serve reads`,
     );
   }
   checkPeerList(v, "cluster.raft.peers", report);
   const peers = v["cluster.raft.peers"];
   if (v["cluster.raft.bootstrap"] && peers.length > 0 && v["cluster.node_id"] === null) {
-    report("cluster.node_id", "must be set to found a cluster, so that peers can name this node");
+    report(
+      "cluster.node_id",
+      "must be set to bootstrap a cluster, so that peers can list this node",
+    );
   }
   if (v["cluster.raft.bootstrap"] && v["cluster.raft.learner"]) {
-    report("cluster.raft.learner", `excludes ${name("cluster.raft.bootstrap")}: founders vote`);
+    report(
+      "cluster.raft.learner",
+      `cannot be combined with ${name("cluster.raft.bootstrap")}: initial members are voters`,
+    );
   }
   const own = v["cluster.node_id"];
   const voters = peers.length + (own === null || peers.some((peer) => peer.id === own) ? 0 : 1);
   if (voters > 0 && voters % 2 === 0) {
-    const fewer = `${voters} voters survive no more failures than ${voters - 1}`;
-    report("cluster.raft.peers", `${fewer}; add or take away one`, true);
+    const fewer = `${voters} voters tolerate no more failures than ${voters - 1}`;
+    report("cluster.raft.peers", `${fewer}; add or remove one`, true);
   }
 }
 
@@ -232,22 +250,22 @@ function checkHa(v: Values, report: Report, name: (s: SettingName) => string): v
   }
   const peer = v["cluster.ha.peer_addr"];
   if (peer === null && v["cluster.ha.peers"].length === 0) {
-    report("cluster.ha.peer_addr", `is missing; give it, or ${name("cluster.ha.peers")}`);
+    report("cluster.ha.peer_addr", `is missing; set it, or ${name("cluster.ha.peers")}`);
   }
   if (peer !== null && v["cluster.ha.peers"].length > 0) {
-    report("cluster.ha.peer_addr", `is given together with ${name("cluster.ha.peers")}; keep one`);
+    report("cluster.ha.peer_addr", `is set together with ${name("cluster.ha.peers")}; keep one`);
   }
   if (peer !== null && addressKey(peer) === ownAddressOf(v)) {
     report("cluster.ha.peer_addr", "is this node's own address");
   }
   checkPeerList(v, "cluster.ha.peers", report);
   if (v["cluster.ha.peers"].length > HA_NODES_MAX) {
-    report("cluster.ha.peers", `names more than ${HA_NODES_MAX} nodes`);
+    report("cluster.ha.peers", `lists more than ${HA_NODES_MAX} nodes`);
   }
   if (v["cluster.ha.failover_timeout"] <= v["cluster.ha.heartbeat_ms"]) {
     report("cluster.ha.failover_timeout", `must be longer than ${name("cluster.ha.heartbeat_ms")}`);
   }
-  // Two heartbeats and the clocks' drift must fit into one lease.
+  // A lease must cover two heartbeats plus clock drift.
   if (v["cluster.ha.lease_ttl"] < 3 * v["cluster.ha.heartbeat_ms"]) {
     const other = name("cluster.ha.heartbeat_ms");
     report("cluster.ha.lease_ttl", `must be at least three times ${other}`);
@@ -266,7 +284,7 @@ function checkHa(v: Values, report: Report, name: (s: SettingName) => string): v
     report("cluster.ha.arbiter_addr", `is missing; ${cause}`);
   }
   if (arbiter === "witness" && v["cluster.ha.arbiter_addr"].length > 1) {
-    report("cluster.ha.arbiter_addr", "names several witnesses; give exactly one");
+    report("cluster.ha.arbiter_addr", "lists several witnesses; set exactly one");
   }
   const members = [
     ownAddressOf(v),
@@ -290,7 +308,7 @@ function checkRegions(v: Values, report: Report, name: (s: SettingName) => strin
     report("cluster.remote_regions", `lists this node's own ${name("cluster.region_id")}`);
   }
   if (new Set(remotes.map(({ id }) => id)).size > REMOTE_REGIONS_MAX) {
-    report("cluster.remote_regions", `names more than ${REMOTE_REGIONS_MAX} regions`);
+    report("cluster.remote_regions", `lists more than ${REMOTE_REGIONS_MAX} regions`);
   }
   const regionOf = new Map<string, string>();
   for (const remote of remotes) {
@@ -303,7 +321,10 @@ function checkRegions(v: Values, report: Report, name: (s: SettingName) => strin
       report("cluster.remote_regions", `gives ${remote.id} this node's own address ${address}`);
     }
     if (isWildcard(remote.host)) {
-      report("cluster.remote_regions", `has ${address}, which names no machine`);
+      report(
+        "cluster.remote_regions",
+        `has the wildcard address ${address}, which peers cannot connect to`,
+      );
     }
     regionOf.set(address, remote.id);
   }
@@ -314,8 +335,8 @@ function checkRegions(v: Values, report: Report, name: (s: SettingName) => strin
 }
 
 /**
- * The address peers dial.
- * @returns undefined when it is a wildcard and the machine does not settle which one is meant
+ * The address that peers connect to.
+ * @returns undefined for a wildcard, unless the machine has exactly one external address
  */
 export function advertisedAddress(v: Values, interfaces: readonly string[]): HostPort | undefined {
   const given = v["cluster.advertise_addr"];

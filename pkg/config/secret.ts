@@ -1,6 +1,6 @@
 const inspect = Symbol.for("nodejs.util.inspect.custom");
 
-/** A value that prints, serialises and inspects as `(set)`; only `reveal` gives it away. */
+/** Prints, serializes and inspects as `(set)`; only `reveal` returns the value. */
 export class Secret {
   readonly #value: string;
 

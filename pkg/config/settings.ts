@@ -21,19 +21,21 @@ import {
   text,
 } from "./kinds.js";
 
-/** One setting; its name is its path in the YAML file, and its variable follows from that. */
+/**
+ * The definition of a setting. Its name is its YAML key path, from which the variable name derives.
+ */
 export interface Setting<T> {
   readonly kind: Kind<T>;
-  /** As it would be written; null when the setting may be left out and then has no value. */
+  /** Unparsed; null if the setting is optional and has no default. */
   readonly default: string | null;
-  /** Shown instead of `default` where the real one follows from other settings. */
+  /** Documented instead of `default` when the real default depends on other settings. */
   readonly defaultNote?: string;
   readonly doc: string;
   readonly flag?: string;
   readonly secret?: true;
-  /** A running node takes a new value on SIGHUP, and reads the file again that it names. */
+  /** Reloaded on SIGHUP, together with the file it refers to. */
   readonly live?: true;
-  /** Where it matters; everywhere when missing. */
+  /** The modes that use the setting; all if omitted. */
   readonly modes?: readonly Mode[];
 }
 
@@ -57,40 +59,62 @@ const DAY = 86_400_000;
 
 const timing = (maxMs = MINUTE) => duration({ minMs: 1, maxMs });
 
-/** Every setting there is. Loader, origins, documentation and schema are made from this table. */
+/** All settings. The loader, the reference page and the JSON schema derive from this table. */
 export const SETTINGS = {
-  data_dir: setting(path, "./data", "Folder of the log, the store and the node's identity.", {
-    flag: "data-dir",
-  }),
+  data_dir: setting(
+    path,
+    "./data",
+    "Directory for the store, the write-ahead log and the node's identity.",
+    {
+      flag: "data-dir",
+    },
+  ),
   disk_reserve_bytes: setting(
     count(0, 1e12),
     "16777216",
-    "Free space under which writes are refused, before the disk is full.",
+    "Free disk space in bytes below which writes are refused.",
   ),
   scrub_interval: setting(
     duration({ minMs: 1_000, maxMs: DAY }),
     "15m",
-    "Time between two checks of all stored data for damage.",
+    "Interval between scrubs, which check all stored data for corruption.",
   ),
-  auth: setting(auth, "none", "Who may use HTTP, Bolt and SQL: `none` or `user:password`.", {
-    secret: true,
+  auth: setting(
+    auth,
+    "none",
+    "Credentials required for HTTP, Bolt and SQL: `none` or `user:password`.",
+    {
+      secret: true,
+      live: true,
+    },
+  ),
+  auth_tokens_file: optional(path, "File with one bearer token and its permissions per line.", {
     live: true,
   }),
-  auth_tokens_file: optional(path, "File with one bearer token and its rights per line.", {
-    live: true,
-  }),
-  import_dir: optional(path, "Folder whose files `LOAD CSV` may read; without it, it reads none."),
-  witness: setting(bool, "false", "Hold the leases of standby pairs, and nothing else.", {
-    flag: "witness",
-  }),
+  import_dir: optional(path, "Directory that `LOAD CSV` may read. If unset, it can read no files."),
+  witness: setting(
+    bool,
+    "false",
+    "Run as a witness, which only holds the leases of standby pairs.",
+    {
+      flag: "witness",
+    },
+  ),
 
   "http.enabled": setting(bool, "true", "Serve HTTP."),
-  "http.addr": setting(listenAddress, "127.0.0.1:7474", "Where HTTP listens; port 0 picks one."),
-  "http.advertise_addr": optional(remoteAddress, "Where clients reach HTTP; the listen address."),
+  "http.addr": setting(
+    listenAddress,
+    "127.0.0.1:7474",
+    "HTTP listen address; port 0 selects a free port.",
+  ),
+  "http.advertise_addr": optional(
+    remoteAddress,
+    "HTTP address advertised to clients. Defaults to the listen address.",
+  ),
   "http.cors_origins": setting(
     list(origin),
     "",
-    "Origins whose web pages may use HTTP and Bolt, like https://app.example; `*` for all.",
+    "Origins whose web pages may use HTTP and Bolt (CORS), like https://app.example; `*` for all.",
   ),
   "http.allowed_hosts": setting(
     list(hostName),
@@ -100,94 +124,136 @@ export const SETTINGS = {
   "http.trusted_proxies": setting(
     list(network),
     "",
-    "Proxies, as addresses or networks, whose X-Forwarded-For says who the client is.",
+    "Addresses or CIDR blocks of the proxies whose X-Forwarded-For header is trusted.",
   ),
   "bolt.enabled": setting(bool, "true", "Serve Bolt."),
-  "bolt.addr": setting(listenAddress, "127.0.0.1:7687", "Where Bolt listens; port 0 picks one."),
-  "bolt.advertise_addr": optional(remoteAddress, "Where clients reach Bolt; the listen address."),
+  "bolt.addr": setting(
+    listenAddress,
+    "127.0.0.1:7687",
+    "Bolt listen address; port 0 selects a free port.",
+  ),
+  "bolt.advertise_addr": optional(
+    remoteAddress,
+    "Bolt address advertised to clients. Defaults to the listen address.",
+  ),
   "bolt.tls_level": setting(
     choice("required", "optional"),
     "required",
-    "With TLS: whether Bolt takes clients without it too.",
+    "With TLS enabled, `optional` also accepts unencrypted Bolt connections.",
   ),
   "sql.enabled": setting(bool, "false", "Serve SQL over the PostgreSQL protocol."),
-  "sql.addr": setting(listenAddress, "127.0.0.1:5432", "Where SQL listens; port 0 picks one."),
+  "sql.addr": setting(
+    listenAddress,
+    "127.0.0.1:5432",
+    "SQL listen address; port 0 selects a free port.",
+  ),
   "sql.advertise_addr": optional(
     remoteAddress,
-    "Where clients reach SQL, as `GET /` reports it; the listen address.",
+    "SQL address advertised to clients by `GET /`. Defaults to the listen address.",
   ),
 
-  "tls.enabled": setting(bool, "false", "TLS for clients, over HTTP, Bolt and SQL."),
-  "tls.cert_file": optional(path, "PEM certificate that clients see, and the ones it rests on.", {
-    live: true,
-  }),
-  "tls.key_file": optional(path, "PEM key of that certificate.", { live: true }),
-  "tls.min_version": setting(choice("1.2", "1.3"), "1.2", "Oldest TLS spoken with clients.", {
+  "tls.enabled": setting(bool, "false", "Enable TLS for HTTP, Bolt and SQL clients."),
+  "tls.cert_file": optional(
+    path,
+    "PEM server certificate, followed by its intermediate certificates.",
+    {
+      live: true,
+    },
+  ),
+  "tls.key_file": optional(path, "PEM private key of the server certificate.", { live: true }),
+  "tls.min_version": setting(choice("1.2", "1.3"), "1.2", "Minimum TLS version for clients.", {
     live: true,
   }),
 
-  "log.level": setting(choice("debug", "info", "warn", "error"), "info", "Least level logged.", {
-    live: true,
-  }),
+  "log.level": setting(
+    choice("debug", "info", "warn", "error"),
+    "info",
+    "Minimum level of logged messages.",
+    {
+      live: true,
+    },
+  ),
   "log.format": setting(
     choice("json", "pretty"),
     "json",
-    "One JSON object a line, or for people, which is the default at a terminal.",
+    "`json` writes one object per line. `pretty` is human-readable, and the default on a terminal.",
   ),
 
-  "cluster.mode": setting(choice(...MODES), "standalone", "How writes are replicated.", {
+  "cluster.mode": setting(choice(...MODES), "standalone", "Replication mode.", {
     flag: "mode",
   }),
-  "cluster.node_id": optional(name, "Name of this node; made once and kept in the data folder.", {
-    flag: "node-id",
-    defaultNote: "(generated)",
-  }),
-  "cluster.bind_addr": setting(listenAddress, "0.0.0.0:7688", "Where peers connect to.", {
-    modes: CLUSTERED,
-  }),
-  "cluster.advertise_addr": optional(remoteAddress, "How peers reach this node.", {
-    modes: CLUSTERED,
-    defaultNote: "(bind_addr)",
-  }),
-  "cluster.data_dir": setting(path, "./data/replication", "Folder of the replication log.", {
+  "cluster.node_id": optional(
+    name,
+    "Name of this node. If unset, it is generated at first startup and stored in the data directory.",
+    {
+      flag: "node-id",
+      defaultNote: "(generated)",
+    },
+  ),
+  "cluster.bind_addr": setting(
+    listenAddress,
+    "0.0.0.0:7688",
+    "Listen address for connections from other nodes.",
+    {
+      modes: CLUSTERED,
+    },
+  ),
+  "cluster.advertise_addr": optional(
+    remoteAddress,
+    "Address that other nodes use to connect to this node.",
+    {
+      modes: CLUSTERED,
+      defaultNote: "(bind_addr)",
+    },
+  ),
+  "cluster.data_dir": setting(path, "./data/replication", "Directory for the write-ahead log.", {
     defaultNote: "(data_dir)/replication",
   }),
   "cluster.secret": optional(
     secret,
-    "Shared by all nodes: proves peers and signs frames, but encrypts nothing.",
+    "Secret shared by all nodes. It authenticates peers and their messages, but does not encrypt.",
     {
       secret: true,
       modes: CLUSTERED,
       live: true,
     },
   ),
-  "cluster.secret_file": optional(path, "File that holds the secret.", LIVE_CLUSTERED),
+  "cluster.secret_file": optional(path, "File that contains the cluster secret.", LIVE_CLUSTERED),
   "cluster.previous_secret": optional(
     secret,
-    "Also taken from peers, while the nodes change the secret one after the other.",
+    "Previous cluster secret, also accepted from peers during a rolling rotation.",
     { secret: true, ...LIVE_CLUSTERED },
   ),
   "cluster.previous_secret_file": optional(
     path,
-    "File that holds the previous secret.",
+    "File that contains the previous cluster secret.",
     LIVE_CLUSTERED,
   ),
-  "cluster.insecure": setting(bool, "false", "Waive TLS and secret on a reachable cluster port.", {
-    modes: CLUSTERED,
-  }),
-  "cluster.max_lag": optional(count(0, 1e12), "Entries a read at ONE may be behind, at most.", {
-    defaultNote: "(no limit)",
-  }),
+  "cluster.insecure": setting(
+    bool,
+    "false",
+    "Allow a non-loopback cluster port without TLS or a secret.",
+    {
+      modes: CLUSTERED,
+    },
+  ),
+  "cluster.max_lag": optional(
+    count(0, 1e12),
+    "Maximum replication lag, in entries, at which a node serves reads at ONE.",
+    {
+      defaultNote: "(no limit)",
+    },
+  ),
   "cluster.verify_interval": setting(
     duration({ minMs: 1_000, maxMs: DAY }),
     "30s",
-    "Time between two rounds that compare replicas.",
+    "Interval between replica verification rounds.",
     { modes: CLUSTERED },
   ),
   "cluster.verify_sample_ratio": setting(
     ratio(0.001),
     "0.1",
-    "Share of the 1,024 shards whose stored data one round samples, up to 100 keys each. Digests of all shards are compared in every round.",
+    "Fraction of the 1,024 shards whose stored data one verification round samples, up to 100 keys each. Digests of all shards are compared in every round.",
     { modes: CLUSTERED },
   ),
   "cluster.apply_timeout": optional(
@@ -198,79 +264,118 @@ export const SETTINGS = {
   "cluster.threads": setting(
     choice("worker", "storage", "single"),
     "worker",
-    "Threads for replication and storage, for the storage alone, or one for all.",
+    "`worker` runs replication and storage in worker threads, `storage` only the storage, `single` neither.",
   ),
 
-  "cluster.ha.role": optional(choice("primary", "standby"), "Role at first start.", HA),
-  "cluster.ha.peer_addr": optional(remoteAddress, "The other node.", HA),
-  "cluster.ha.peers": setting(list(peer), "", "Several standbys, instead of one peer.", HA),
+  "cluster.ha.role": optional(choice("primary", "standby"), "Role at first startup.", HA),
+  "cluster.ha.peer_addr": optional(
+    remoteAddress,
+    "Cluster address of the other node of the pair.",
+    HA,
+  ),
+  "cluster.ha.peers": setting(
+    list(peer),
+    "",
+    "The other nodes, when there are several standbys. Replaces `peer_addr`.",
+    HA,
+  ),
   "cluster.ha.sync_mode": setting(
     choice("async", "semi_sync", "sync"),
     "semi_sync",
-    "What a write waits for: this disk, a standby's memory, every in-sync standby's disk.",
+    "When a write is acknowledged: `async` once on the primary's disk, `semi_sync` once also in a standby's memory, `sync` once also on the disk of every in-sync standby.",
     HA,
   ),
   "cluster.ha.sync_fallback": setting(
     syncFallback,
     "refuse",
-    "What `sync` does without a standby: refuse, or go on alone after a while.",
+    "Behaviour of `sync` without a standby: refuse writes, or fall back to `async` after a delay.",
     HA,
   ),
   "cluster.ha.heartbeat_ms": setting(
     duration({ minMs: 10, maxMs: MINUTE, bare: "ms" }),
     "1000",
-    "Time between two heartbeats.",
+    "Interval between heartbeats.",
     HA,
   ),
   "cluster.ha.failover_timeout": setting(
     duration({ minMs: 100, maxMs: 10 * MINUTE }),
     "5s",
-    "Silence after which the primary counts as lost.",
+    "Time without contact after which the primary is considered failed.",
     HA,
   ),
-  "cluster.ha.auto_failover": setting(bool, "true", "Promote without an operator.", HA),
-  "cluster.ha.wal_batch_size": setting(count(1, 100_000), "1000", "Entries a batch, at most.", HA),
+  "cluster.ha.auto_failover": setting(
+    bool,
+    "true",
+    "Promote a standby automatically when the primary fails.",
+    HA,
+  ),
+  "cluster.ha.wal_batch_size": setting(
+    count(1, 100_000),
+    "1000",
+    "Maximum entries in one batch sent to a standby.",
+    HA,
+  ),
   "cluster.ha.wal_batch_timeout": setting(
     timing(),
     "10ms",
-    "Within this long entries leave for a standby in `async`; in the other modes at once.",
+    "Maximum time to fill a batch in `async` mode. The other modes send immediately.",
     HA,
   ),
-  "cluster.ha.reconnect_interval": setting(timing(), "200ms", "First wait before a retry.", HA),
-  "cluster.ha.max_reconnect_backoff": setting(timing(), "5s", "Longest wait before a retry.", HA),
+  "cluster.ha.reconnect_interval": setting(
+    timing(),
+    "200ms",
+    "Initial delay before reconnecting to a peer.",
+    HA,
+  ),
+  "cluster.ha.max_reconnect_backoff": setting(
+    timing(),
+    "5s",
+    "Maximum delay before reconnecting to a peer.",
+    HA,
+  ),
   "cluster.ha.arbiter": setting(
     choice("peer", "witness", "etcd"),
     "peer",
-    "Who decides which node is primary.",
+    "Arbiter that grants the primary's lease.",
     HA,
   ),
-  "cluster.ha.arbiter_addr": setting(list(remoteAddress), "", "Where the arbiter is.", HA),
-  "cluster.ha.arbiter_auth": setting(auth, "none", "Login at etcd: `none` or `user:password`.", {
-    secret: true,
-    ...HA,
-  }),
+  "cluster.ha.arbiter_addr": setting(
+    list(remoteAddress),
+    "",
+    "Address of the witness, or the etcd endpoints.",
+    HA,
+  ),
+  "cluster.ha.arbiter_auth": setting(
+    auth,
+    "none",
+    "Credentials for etcd: `none` or `user:password`.",
+    {
+      secret: true,
+      ...HA,
+    },
+  ),
   "cluster.ha.lease_ttl": setting(
     duration({ minMs: 100, maxMs: MINUTE }),
     "3s",
-    "How long a primary may write on one lease.",
+    "Duration of the primary's lease. The primary stops writing when it expires.",
     HA,
   ),
   "cluster.ha.partition_policy": setting(
     choice("consistency", "availability"),
     "consistency",
-    "Two nodes and no arbiter: stop writing alone, or go on and risk two primaries.",
+    "Behaviour of two nodes without an arbiter in a partition: `consistency` stops writes, `availability` continues and risks split brain.",
     HA,
   ),
 
   "cluster.raft.cluster_id": setting(
     name,
     "nornicdb",
-    "Name of the cluster, to which the data belongs from the first start on; peers must agree.",
+    "Cluster name. It is recorded with the data at first startup and must match on all nodes.",
   ),
   "cluster.raft.bootstrap": setting(
     bool,
     "false",
-    "May found the cluster of itself and peers.",
+    "Allow this node to bootstrap a new cluster of itself and its peers.",
     RAFT,
   ),
   "cluster.raft.learner": setting(
@@ -282,57 +387,62 @@ export const SETTINGS = {
   "cluster.raft.peers": setting(
     list(peer),
     "",
-    "The voters at the founding; later, where they are if all have moved.",
+    "The initial voters at bootstrap. Later used to find the members if all their addresses have changed.",
     RAFT,
   ),
   "cluster.raft.election_timeout": setting(
     duration({ minMs: 10, maxMs: 10 * MINUTE }),
     "1s",
-    "Silence after which an election begins; each node adds up to half as much.",
+    "Time without contact from the leader before an election starts, plus up to 50% random jitter.",
     RAFT,
   ),
-  "cluster.raft.heartbeat_timeout": setting(timing(), "100ms", "Time between heartbeats.", RAFT),
+  "cluster.raft.heartbeat_timeout": setting(
+    timing(),
+    "100ms",
+    "Interval between heartbeats.",
+    RAFT,
+  ),
   "cluster.raft.leader_lease_timeout": setting(
     timing(10 * MINUTE),
     "500ms",
-    "How long a leader may answer reads on one round of heartbeats.",
+    "Time for which a leader may serve reads after a successful heartbeat round.",
     RAFT,
   ),
   "cluster.raft.snapshot_interval": setting(
     duration({ minMs: 1_000, maxMs: 7 * DAY, bare: "s" }),
     "300",
-    "Longest time between two snapshots of a `defineStateMachine` machine that has applied a command.",
+    "Maximum interval between snapshots of a `defineStateMachine` machine that has applied a command.",
   ),
   "cluster.raft.snapshot_threshold": setting(
     count(1, 1e9),
     "10000",
-    "Entries since the last snapshot that make one due.",
+    "Number of entries since the last snapshot that triggers a new one.",
   ),
   "cluster.raft.trailing_logs": setting(
     count(0, 1e9),
     "10000",
-    "Entries kept behind a snapshot for slow followers.",
+    "Entries retained in the log after a snapshot, so that slow followers can catch up.",
   ),
   "cluster.raft.max_append_entries": optional(
     count(1, 100_000),
     "Maximum entries in one append request to a follower.",
-    { ...RAFT, defaultNote: "as many as fit 1 MiB" },
+    { ...RAFT, defaultNote: "as many as fit in 1 MiB" },
   ),
   "cluster.raft.commit_timeout": setting(
     duration({ minMs: 1, maxMs: 10 * MINUTE }),
     "5s",
-    "Longest wait of a write whose caller names none.",
+    "Timeout of a write that does not specify its own.",
   ),
   "cluster.raft.max_inflight_logs": setting(
     count(1, 1_000_000),
     "512",
-    "Messages under way to one follower, at most.",
+    "Maximum in-flight append requests per follower.",
     RAFT,
   ),
   "cluster.raft.snapshot_retain": setting(
     count(1, 100),
     "3",
-    "Snapshot files that a `defineStateMachine` machine keeps.",
+    "Number of snapshot files that a `defineStateMachine` machine retains.",
   ),
 
   "cluster.region_id": optional(name, "Name of this node's region.", REGIONS),
@@ -345,33 +455,43 @@ export const SETTINGS = {
   "cluster.cross_region_mode": setting(
     choice("async", "semi_sync"),
     "async",
-    "Whether a write waits for another region.",
+    "`semi_sync` acknowledges a write only after another region has it; `async` does not wait.",
     REGIONS,
   ),
-  "cluster.cross_region_batch_size": setting(count(1, 100_000), "100", "Changes a batch.", REGIONS),
-  "cluster.cross_region_batch_timeout": setting(timing(), "100ms", "Wait for a batch.", REGIONS),
+  "cluster.cross_region_batch_size": setting(
+    count(1, 100_000),
+    "100",
+    "Maximum changes in one batch sent to another region.",
+    REGIONS,
+  ),
+  "cluster.cross_region_batch_timeout": setting(
+    timing(),
+    "100ms",
+    "Maximum time to fill a batch for another region.",
+    REGIONS,
+  ),
   "cluster.cross_region_kept_changes": setting(
     count(0, 1e12),
     "0",
-    "Changes kept for a region that does not take them before it is given up; 0: it never is.",
+    "Maximum changes retained for an unresponsive region before it is given up; 0 means unlimited.",
     REGIONS,
   ),
   "cluster.region_clock_drift": setting(
     duration({ minMs: 0, maxMs: DAY }),
     "10s",
-    "How far another region's clock may be ahead before it is reported, and not followed.",
+    "Maximum clock skew of another region. A clock further ahead is reported, and does not advance the local clock.",
     REGIONS,
   ),
   "cluster.tombstone_retention": setting(
     duration({ minMs: 0, maxMs: 365 * DAY }),
     "24h",
-    "How long what was deleted is remembered, at least; longer while a region has not seen it.",
+    "Minimum time that tombstones are retained; longer until every region has seen the delete.",
     REGIONS,
   ),
   "cluster.conflict_strategy": setting(
     choice("last_write_wins", "first_write_wins", "manual"),
     "last_write_wins",
-    "Which of two concurrent writes in two regions stays.",
+    "How concurrent writes in different regions are resolved.",
     REGIONS,
   ),
   "cluster.write_consistency": optional(
@@ -381,33 +501,33 @@ export const SETTINGS = {
   ),
   "cluster.read_consistency": optional(
     choice(...READ_LEVELS),
-    "What a read waits for when it does not say.",
+    "Consistency level of a read that does not specify its own.",
     { defaultNote: "ONE; LEADER in raft and multi_region" },
   ),
 
-  "cluster.tls.enabled": setting(bool, "false", "TLS between nodes.", { modes: CLUSTERED }),
+  "cluster.tls.enabled": setting(bool, "false", "Enable TLS between nodes.", { modes: CLUSTERED }),
   "cluster.tls.cert_file": optional(path, "PEM certificate of this node.", LIVE_CLUSTERED),
-  "cluster.tls.key_file": optional(path, "PEM key of that certificate.", LIVE_CLUSTERED),
-  "cluster.tls.ca_file": optional(
+  "cluster.tls.key_file": optional(
     path,
-    "PEM authorities that peers are checked against.",
+    "PEM private key of this node's certificate.",
     LIVE_CLUSTERED,
   ),
+  "cluster.tls.ca_file": optional(path, "PEM CA certificates that verify peers.", LIVE_CLUSTERED),
   "cluster.tls.verify_client": setting(
     bool,
     "true",
-    "Peers must show a certificate.",
+    "Require a client certificate from connecting peers.",
     LIVE_CLUSTERED,
   ),
   "cluster.tls.insecure_skip_verify": setting(
     bool,
     "false",
-    "Do not check whom we dial.",
+    "Do not verify the certificates of peers.",
     LIVE_CLUSTERED,
   ),
   "cluster.tls.server_name": optional(
     text,
-    "Name expected in peers' certificates.",
+    "Server name expected in the certificates of peers.",
     LIVE_CLUSTERED,
   ),
   "cluster.tls.min_version": setting(
@@ -419,14 +539,14 @@ export const SETTINGS = {
   "cluster.tls.cipher_suites": setting(
     list(text),
     "",
-    "Suites, in order of preference.",
+    "TLS cipher suites, in order of preference.",
     LIVE_CLUSTERED,
   ),
 } as const;
 
 export type SettingName = keyof typeof SETTINGS;
 
-/** Settings that name a file which is read again on SIGHUP. */
+/** Settings whose files are reread on SIGHUP. */
 export const LIVE_FILES = [
   "auth_tokens_file",
   "tls.cert_file",
@@ -438,7 +558,7 @@ export const LIVE_FILES = [
   "cluster.tls.ca_file",
 ] as const satisfies readonly SettingName[];
 
-/** The value of each setting, once read. */
+/** The parsed value of each setting. */
 export type Values = {
   readonly [Name in SettingName]: (typeof SETTINGS)[Name] extends Setting<infer T> ? T : never;
 };

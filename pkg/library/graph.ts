@@ -34,38 +34,38 @@ import {
 } from "../values/index.js";
 import { fieldsOf, type PlainRecord, toRecords } from "./plain-rows.js";
 
-/** What a query answers: each record is an object by column. */
+/** The result of a query. Each record is an object keyed by column name. */
 export interface QueryAnswer<R = PlainRecord> {
   readonly columns: readonly string[];
   readonly records: R[];
   readonly summary: Summary;
-  /** Hand it to a later read, on any node, and that read sees at least this much. */
+  /** Pass it to a later read, on any node, to see at least this state. */
   readonly bookmark: string;
 }
 
 export interface QueryOptions extends Omit<ReadOptions, "maxLagEntries"> {
   readonly readOnly?: boolean | undefined;
-  /** The query takes effect once under it, however often it is run. */
+  /** Idempotency key: retries with the same id take effect only once. */
   readonly requestId?: string | undefined;
 }
 
 export type Parameters = { readonly [name: string]: unknown };
 
-/** Values as JavaScript has them: `Date`, `bigint`, lists and objects among them. */
+/** Properties as JavaScript values, including `Date`, `bigint`, arrays and objects. */
 export type PlainProperties = { readonly [name: string]: unknown };
 type Shown<T, P = { readonly [name: string]: Plain }> = Omit<T, "properties"> & {
   readonly properties: P;
 };
-/** @typeParam P - what the application knows of the properties; nobody checks it */
+/** @typeParam P - the type of the properties; not checked at run time */
 export type PlainNode<P = { readonly [name: string]: Plain }> = Shown<GraphNode, P>;
 export type PlainEdge<P = { readonly [name: string]: Plain }> = Shown<GraphEdge, P>;
 type ToPlain<O> = O extends { readonly properties?: Properties }
   ? Omit<O, "properties"> & { readonly properties?: PlainProperties }
   : O;
-/** One step of `write`; see `Operation`. */
+/** One operation of `write`; see `Operation`. */
 export type PlainOperation = ToPlain<Operation>;
 
-/** A property that equals `value`, or is within the bounds. `Date` and `bigint` are values too. */
+/** An equality (`value`) or range condition on a property. `Date` and `bigint` are valid values. */
 export interface Condition {
   readonly property: string;
   readonly value?: unknown;
@@ -76,22 +76,22 @@ export interface Condition {
 }
 
 export interface FindQuery {
-  /** Only these, in this order; who is not there is left out. At most 10,000. */
+  /** Restricts the result to these ids, in this order; missing ones are skipped. At most 10,000. */
   readonly ids?: readonly string[];
   readonly label?: string;
-  /** All must hold. */
+  /** Conditions, combined with AND. */
   readonly where?: readonly Condition[];
-  /** A property; without it nodes come in the order of their ids. Who lacks it comes last. */
+  /** Sort property; nodes without it sort last. The default order is by id. */
   readonly orderBy?: string | { readonly property: string; readonly descending?: boolean };
-  /** Says in `total` how many there are on all pages. */
+  /** Also return the number of matches across all pages, in `total`. */
   readonly count?: boolean;
-  /** Of a page: 100 if missing, or all `ids`; 10,000 at most. */
+  /** Page size, at most 10,000. Defaults to the number of `ids`, or else 100. */
   readonly limit?: number;
-  /** Of the page before. */
+  /** The cursor of the previous page. */
   readonly cursor?: string | undefined;
 }
 
-/** Statements that take effect together. */
+/** Statements that commit atomically. */
 export interface Transaction {
   query<R = PlainRecord>(text: string, parameters?: Parameters): Promise<R[]>;
 }
@@ -107,21 +107,23 @@ export interface GraphParts {
 }
 
 const EXACT = { kind: "json", face: "exact" } as const;
-/** A transaction that met a rival is run so often. */
+/**
+ * Maximum attempts of a transaction that fails with a transient error, such as a write conflict.
+ */
 const TRANSACTION_RUNS_MAX = 10;
 
 /**
- * A graph in this process, on one node or as a member of a cluster. Every write is on disk, as the
- * mode says, when its promise resolves. Errors are `ReplicationError`, or `QueryError` for a query.
+ * A graph embedded in this process, standalone or as a member of a cluster. When a write resolves,
+ * it is durable as the mode requires. Methods throw `ReplicationError`, and queries `QueryError`.
  */
 export class Graph implements AsyncDisposable {
-  /** What stands behind it: roles, events, positions. */
+  /** The underlying replicator, for roles, events and log positions. */
   readonly replicator: Replicator;
-  /** Where Neo4j's drivers are served, if `openGraph` was asked to. */
+  /** The Bolt URL for Neo4j drivers; null unless Bolt is enabled. */
   readonly boltUrl: string | null;
-  /** Where HTTP is served; null unless a setting enables it. */
+  /** The HTTP URL; null unless a setting enables HTTP. */
   readonly httpUrl: string | null;
-  /** Where SQL is served; null unless `sql.enabled` is set. */
+  /** The PostgreSQL URL; null unless `sql.enabled` is set. */
   readonly sqlUrl: string | null;
   readonly #parts: GraphParts;
   #closing: Promise<void> | undefined;
@@ -134,7 +136,7 @@ export class Graph implements AsyncDisposable {
     this.sqlUrl = parts.sqlUrl ?? null;
   }
 
-  /** Creates the node or replaces it. */
+  /** Creates or replaces a node. */
   put(
     id: string,
     content: {
@@ -161,7 +163,7 @@ export class Graph implements AsyncDisposable {
     return this.write([{ op: "put_edge", id, ...content }], options);
   }
 
-  /** Changes some properties of a node; null removes one. Labels are replaced when given. */
+  /** Updates some properties of a node; null removes a property. Labels are replaced if given. */
   patch(
     id: string,
     content: {
@@ -187,7 +189,7 @@ export class Graph implements AsyncDisposable {
     return this.write([{ op: "delete_edge", id }], options);
   }
 
-  /** All operations take effect together, or none. */
+  /** Applies the operations atomically. */
   async write(operations: readonly PlainOperation[], options?: WriteOptions): Promise<WriteAnswer> {
     return this.#parts.service.write(operations.map(toStoredOperation), options);
   }
@@ -208,7 +210,7 @@ export class Graph implements AsyncDisposable {
     return value && shown<GraphEdge, P>(value);
   }
 
-  /** Nodes by what they are, in pages: hand `cursor` back for the next one. */
+  /** Finds nodes by id, label and properties. Pass the returned `cursor` to get the next page. */
   async find<P = PlainNode["properties"]>(
     query: FindQuery,
     options?: ReadOptions,
@@ -217,7 +219,7 @@ export class Graph implements AsyncDisposable {
     return { ...value, items: value.items.map((node) => shown<GraphNode, P>(node)) };
   }
 
-  /** How many nodes `find` would find on all pages. */
+  /** Counts the nodes that `find` would return across all pages. */
   async count(
     query: Pick<FindQuery, "ids" | "label" | "where"> = {},
     options?: ReadOptions,
@@ -237,9 +239,10 @@ export class Graph implements AsyncDisposable {
   }
 
   /**
-   * What was written, each change once and in order. Without `follow` it ends where the log ends now.
-   * @param options.after - the last change received, or the bookmark of a read; its index alone does
-   * until the graph is restored from a copy
+   * Streams committed changes in order, each once. Without `follow` it stops at the current end of
+   * the log.
+   * @param options.after - the last change received, or the bookmark of a read; a plain index is
+   * enough unless the graph has since been restored from a snapshot
    */
   async *changes(
     options: {
@@ -255,8 +258,9 @@ export class Graph implements AsyncDisposable {
   }
 
   /**
-   * Runs one openCypher statement. A whole `number` is an INTEGER, a `Date` a datetime.
-   * @throws QueryError with the place in the text; its `outcome` says whether anything was committed
+   * Runs one openCypher statement. An integral `number` is an INTEGER, a `Date` a datetime.
+   * @throws QueryError with the position in the statement; its `outcome` says whether anything was
+   * committed
    */
   async query<R = PlainRecord>(
     text: string,
@@ -272,7 +276,7 @@ export class Graph implements AsyncDisposable {
     return { columns, records: records as R[], summary, bookmark: toBookmark(bookmark) };
   }
 
-  /** The records of a statement one by one, however many there are. */
+  /** Streams the records of a statement without buffering the whole result. */
   async *stream<R = PlainRecord>(
     text: string,
     parameters: Parameters = {},
@@ -290,14 +294,14 @@ export class Graph implements AsyncDisposable {
     } catch (error) {
       throw result.withOutcome(error);
     } finally {
-      // What failed has ended its transaction.
+      // Ignore errors: a failed statement has already ended its transaction.
       if (!isDone) await result.discard().catch(() => {});
     }
   }
 
   /**
-   * Runs `work` as one transaction and commits it. When another one has changed what it read, `work`
-   * runs again, so it should do nothing else that counts.
+   * Runs `work` in a transaction and commits it. After a conflict with a concurrent transaction
+   * `work` is retried, so it must have no other side effects.
    */
   async transaction<T>(
     work: (transaction: Transaction) => Promise<T>,
@@ -322,7 +326,7 @@ export class Graph implements AsyncDisposable {
     return this.replicator.health();
   }
 
-  /** Finishes what is under way, flushes and lets go of the files. Idempotent. */
+  /** Waits for in-flight requests, flushes, and closes the files. Idempotent. */
   close(): Promise<void> {
     this.#closing ??= this.#parts.close();
     return this.#closing;
@@ -387,7 +391,7 @@ function toOrder(orderBy: NonNullable<FindQuery["orderBy"]>): NodeQuery["orderBy
   return { ...order, property: storedName(order.property) };
 }
 
-/** Values as they are stored. */
+/** Converts the condition's name and values to their stored form. */
 function toCondition({ property, ...values }: Condition): StoredCondition {
   const given = Object.entries(values).filter(([, value]) => value !== undefined);
   const isMixed = given.length > 1 && "value" in Object.fromEntries(given);

@@ -15,8 +15,8 @@ export interface OpenGraphOptions extends ConfigSources {
    */
   readonly dataDir?: string | undefined;
   /**
-   * Serves Neo4j's drivers over this graph too, at this address, such as `127.0.0.1:7687`; port 0
-   * picks a free one, see `Graph.boltUrl`. The settings `auth` and `tls.…` count for it.
+   * Also serve Bolt for Neo4j drivers at this address, such as `127.0.0.1:7687`. Port 0 selects a
+   * free port; see `Graph.boltUrl`. The `auth` and `tls.*` settings apply.
    */
   readonly bolt?: string | undefined;
   /** Without one, configuration warnings become process warnings and nothing else is logged. */
@@ -27,8 +27,8 @@ export interface OpenGraphOptions extends ConfigSources {
 
 /**
  * Opens a graph in this process. It is ready when the promise resolves.
- * @throws ConfigError for wrong settings; ReplicationError or StateMachineError when another process
- * has the data open, or it cannot be read
+ * @throws ConfigError for invalid settings; ReplicationError or StateMachineError if the data
+ * directory is in use or unreadable
  */
 export async function openGraph(options: OpenGraphOptions = {}): Promise<Graph> {
   const { dataDir, env, settings } = options;
@@ -62,7 +62,10 @@ async function open(
   return new Graph({ ...server, close });
 }
 
-/** A server listens for HTTP and Bolt by default; a library only if one of their settings asks. */
+/**
+ * Unlike nornicd, the library enables HTTP and Bolt only if one of their settings is set
+ * explicitly.
+ */
 function withRequestedListeners({ config, origins }: LoadedConfig): Config {
   const isEnabled = (name: "http" | "bolt") =>
     config[name].enabled &&

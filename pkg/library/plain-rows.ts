@@ -2,10 +2,10 @@ import type { JsonObject, JsonValue } from "../base/index.js";
 import type { Batch } from "../session/index.js";
 import { fromStored, type Plain, toPlain } from "../values/index.js";
 
-/** A record by column. */
+/** A record keyed by column name. */
 export type PlainRecord = { readonly [column: string]: Plain };
 
-/** @param batch - rows as JSON with exact types */
+/** @param batch - rows encoded as JSON with type tags */
 export function toRecords(columns: readonly string[], batch: Batch): PlainRecord[] {
   const text = batch.rows as string;
   let from = 0;
@@ -26,7 +26,7 @@ function plainOf(value: JsonValue): Plain {
   return fieldsOf(map);
 }
 
-/** A node, a relationship, or a path, whose parts are nodes and relationships without a tag. */
+/** Converts a node, a relationship or a path. The elements of a path carry no type tag. */
 function thingOf(thing: JsonObject): Plain {
   return Object.fromEntries(
     Object.entries(thing).map(([name, item]) => {
@@ -37,7 +37,7 @@ function thingOf(thing: JsonObject): Plain {
   );
 }
 
-/** Stored properties as a program sees them. */
+/** Converts stored properties to JavaScript values. */
 export function fieldsOf(map: JsonObject): { readonly [key: string]: Plain } {
   return Object.fromEntries(
     Object.entries(map).map(([key, item]) => [key.replace(/^\$\$/, "$"), plainOf(item)]),

@@ -1,10 +1,13 @@
 import { ReplicationError, type ReplicatorClient } from "../replication/index.js";
 import type { AdminAction, AdminActions } from "../service/index.js";
 
-/** Longest wait for an action: a change of members takes two rounds, a handover an election. */
+/**
+ * Timeout of an admin command. A membership change takes two commits, a leadership transfer an
+ * election.
+ */
 const ORDER_MS_MAX = 8_000;
 
-/** The admin API's names for what a cluster can be ordered, and the replicator's. */
+/** Maps the admin API's cluster actions to the replicator's command names. */
 const ORDERS: Readonly<Partial<Record<AdminAction, string>>> = {
   "add member": "add member",
   "remove member": "remove member",
@@ -13,7 +16,7 @@ const ORDERS: Readonly<Partial<Record<AdminAction, string>>> = {
   "step down": "step down",
 };
 
-/** What a pair can be ordered, by the same names: each goes to the node that is asked. */
+/** Standby pair actions with the same name in the replicator. Each runs on the contacted node. */
 const PAIR_ORDERS: readonly AdminAction[] = [
   "promote",
   "switch over",
@@ -24,20 +27,23 @@ const PAIR_ORDERS: readonly AdminAction[] = [
   "discard salvage",
 ];
 
-/** A promotion waits for the lease of a primary that is gone; a replay for each of its writes. */
+/**
+ * A promotion waits for the failed primary's lease to expire; a replay waits for each of its
+ * writes.
+ */
 const PAIR_ORDER_MS_MAX = 12_000;
 const REPLAY_MS_MAX = 120_000;
 
-/** Every member is asked, and a silent one waited for. */
+/** Includes the wait for unresponsive members. */
 const UPGRADE_MS_MAX = 12_000;
 
-/** Members that are gone are waited for. */
+/** Includes the wait for unresponsive members. */
 const ACCOUNTS_MS_MAX = 8_000;
 
-/** Making everything durable may take as long as a copy of everything. */
+/** Flushing the store may take as long as a full snapshot. */
 const COMPACT_MS_MAX = 120_000;
 
-/** What every mode has. */
+/** The actions of every mode. */
 export function nodeActions(replicator: ReplicatorClient): AdminActions {
   const order = (action: string, timeoutMs: number) => () =>
     replicator.order(action, {}, { timeoutMs });
@@ -49,25 +55,25 @@ export function nodeActions(replicator: ReplicatorClient): AdminActions {
   };
 }
 
-/** All data of a node is sent to it; the leader answers sooner when it has waited too long. */
+/** Covers a full snapshot transfer. The leader's own timeout is shorter. */
 const RESEED_MS_MAX = 240_000;
 
-/** What every mode with several nodes has, for whichever of them is asked. */
+/** The actions of every replicated mode, accepted on any node. */
 function replicaActions(replicator: ReplicatorClient): AdminActions {
   return {
     reseed: (args) => replicator.order("reseed", args, { timeoutMs: RESEED_MS_MAX }),
   };
 }
 
-/** NC-52: elections are what keeps a cluster writing; who asks wants something else. */
+/** NC-52: Raft needs elections to stay available, so the hint suggests a leadership transfer. */
 function refusePause(): never {
   const cause =
-    "a Raft cluster has no failover to pause: a majority elects a leader only when it has lost the old one";
+    "a Raft cluster has no failover to pause: it elects a new leader only after losing the old one";
   const hint = "to keep the leader off a machine: nornicctl transfer-leader ID";
   throw new ReplicationError("CONFLICT", cause, { hint });
 }
 
-/** Actions of a cluster, which any of its nodes takes and its leader carries out. */
+/** Raft actions. Any node accepts them and forwards them to the leader. */
 export function clusterActions(replicator: ReplicatorClient): AdminActions {
   return {
     ...replicaActions(replicator),
@@ -83,7 +89,10 @@ export function clusterActions(replicator: ReplicatorClient): AdminActions {
   };
 }
 
-/** What a region's leader can be ordered, by the same names; any of its nodes takes them. */
+/**
+ * Region actions with the same name in the replicator. Any node forwards them to the region's
+ * leader.
+ */
 const REGION_ORDERS: readonly AdminAction[] = [
   "region status",
   "promote region",
@@ -92,10 +101,10 @@ const REGION_ORDERS: readonly AdminAction[] = [
   "adopt region",
 ];
 
-/** Another region is asked, and the answer written. */
+/** Covers a round trip to another region and a commit. */
 const REGION_ORDER_MS_MAX = 12_000;
 
-/** Actions of one of several regions: those of its cluster, and those about the others. */
+/** The Raft actions plus those that manage remote regions. */
 export function regionActions(replicator: ReplicatorClient): AdminActions {
   return {
     ...clusterActions(replicator),
@@ -109,7 +118,7 @@ export function regionActions(replicator: ReplicatorClient): AdminActions {
   };
 }
 
-/** Actions of a primary and its standbys; each is for the very node that is asked. */
+/** Standby pair actions. Each runs on the contacted node. */
 export function pairActions(replicator: ReplicatorClient): AdminActions {
   const order =
     (action: AdminAction, timeoutMs: number) => (args: Parameters<ReplicatorClient["order"]>[1]) =>

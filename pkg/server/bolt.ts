@@ -7,7 +7,7 @@ import type { FrontEndAddresses } from "./front-end-addresses.js";
 const DEFAULT_PORT = 7687;
 
 export interface BoltOptions {
-  /** Runs inside an application, which asked for each listener: none of them is optional. */
+  /** Embedded in an application, which requested each listener explicitly, so none is optional. */
   readonly isEmbedded?: boolean | undefined;
   /** False: drivers get no routing table and stay on this node, which forwards their writes. */
   readonly routesDrivers?: boolean | undefined;
@@ -19,9 +19,9 @@ export function isBoltRequired({ bolt }: Config, { isEmbedded = false }: BoltOpt
 }
 
 /**
- * Serves Bolt. A second node on a machine goes on without it if the port that neither was told to
- * take is in use: nodes that know only HTTP go on as they were.
- * @returns null if it is off
+ * Starts the Bolt listener. If the default port is in use, the node continues without Bolt, so that
+ * a second HTTP-only node on a machine still starts.
+ * @returns null if Bolt is off
  */
 export async function startBolt(
   config: Config,
@@ -38,12 +38,12 @@ export async function startBolt(
     const { code } = Object((error as Error).cause) as { readonly code?: unknown };
     if (code !== "EADDRINUSE" || isBoltRequired(config, options)) throw error;
     const where = formatHostPort(config.bolt.address);
-    logger.log("warn", "bolt_off", `Bolt is off: ${where} is taken. Set NORNICDB_BOLT_ADDR`);
+    logger.log("warn", "bolt_off", `Bolt is off: ${where} is in use. Set NORNICDB_BOLT_ADDR`);
     return null;
   }
 }
 
-/** The leader takes writes; every member that can be reached answers reads. */
+/** Builds the routing table: the leader is the writer, and every healthy member is a reader. */
 async function routesOf(service: Service, addresses: FrontEndAddresses) {
   const { nodeId, leaderId, peers } = await service.health();
   const others = peers.filter(({ healthy }) => healthy).map(({ id }) => id);
@@ -51,7 +51,7 @@ async function routesOf(service: Service, addresses: FrontEndAddresses) {
     .map((id) => addresses.boltOf(id))
     .filter((address) => address !== undefined);
   const writer = leaderId === null ? undefined : addresses.boltOf(leaderId);
-  // A driver that knows one router has none once that node fails.
+  // List all members as routers: a driver that knows only one loses routing when that node fails.
   const routers = [...new Set([...readers, ...addresses.bolts()])];
   return { writer: writer ?? null, writesHere: leaderId === nodeId, readers, routers };
 }

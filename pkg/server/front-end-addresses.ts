@@ -2,17 +2,22 @@ import { deferred, type JsonValue } from "../base/index.js";
 import type { ReplicatorClient } from "../replication/index.js";
 import type { Cancel, Timers } from "../runtime/index.js";
 
-/** Members come and go and restart on other ports; what is known is asked for again after this. */
+/** Refresh interval, because members join, leave and restart on other ports. */
 const REFRESH_MS = 5_000;
-/** A member that starts does not know its own place yet: it is asked again after this, then after twice as long. */
+/**
+ * Initial retry delay, with exponential backoff: a starting member does not know its own addresses
+ * yet.
+ */
 const AGAIN_MS = 50;
 const ASK_MS_MAX = 2_000;
-/** A write that asks for the leader's place waits so long for it, and is forwarded then. */
+/**
+ * A write waits this long for the leader's address before it is forwarded instead of redirected.
+ */
 const FIND_MS_MAX = 500;
-/** A member that has not said it this often is forgotten: half a minute of refreshes (FC-151). */
+/** A member is dropped after this many missed refreshes, or 30 s (FC-151). */
 const MISSED_MAX = 6;
 
-/** Where a node serves clients; null: it does not. */
+/** A node's client addresses; null if that listener is disabled. */
 export interface FrontEnds {
   /** `http://host:port` */
   readonly http: string | null;
@@ -21,21 +26,21 @@ export interface FrontEnds {
 }
 
 interface Told extends FrontEnds {
-  /** Questions in a row that it did not answer. */
+  /** Consecutive refreshes that the member did not answer. */
   readonly missed: number;
 }
 
-/** Where the members of the cluster serve clients, as far as they have said. */
+/** A cache of the client addresses of all members, for redirects and routing tables. */
 export class FrontEndAddresses {
   readonly #replicator: Pick<ReplicatorClient, "onEvent" | "order">;
   readonly #timers: Timers;
   #own: FrontEnds = { http: null, bolt: null };
   #known: ReadonlyMap<string, Told> = new Map();
-  /** The question under way. */
+  /** The refresh in flight. */
   #asked: Promise<void> | undefined;
   #closed = false;
   #leaderId: string | undefined;
-  /** Questions in a row that not all answered who should. */
+  /** Consecutive refreshes that failed or were incomplete. */
   #tries = 0;
   #cancel: Cancel = () => {};
   #stopListening = () => {};
@@ -45,7 +50,7 @@ export class FrontEndAddresses {
     this.#timers = timers;
   }
 
-  /** Of a member's HTTP. */
+  /** A member's HTTP URL. */
   of(nodeId: string): string | undefined {
     return this.#known.get(nodeId)?.http ?? undefined;
   }
@@ -54,12 +59,12 @@ export class FrontEndAddresses {
     return this.#known.get(nodeId)?.bolt ?? undefined;
   }
 
-  /** Of all members that have said it, whether they answer now or not. */
+  /** The Bolt addresses of all known members, including currently unreachable ones. */
   bolts(): readonly string[] {
     return [...this.#known.values()].flatMap(({ bolt }) => (bolt === null ? [] : [bolt]));
   }
 
-  /** As {@link of}; a member that has not said it yet is asked, and its answer waited for a little. */
+  /** Like {@link of}, but on a cache miss triggers a refresh and waits briefly for it. */
   async find(nodeId: string): Promise<string | undefined> {
     if (!this.#known.has(nodeId)) {
       const late = deferred();
@@ -70,7 +75,7 @@ export class FrontEndAddresses {
     return this.of(nodeId);
   }
 
-  /** @param own - where this node serves */
+  /** @param own - this node's client addresses */
   start(own: FrontEnds): void {
     this.#own = own;
     this.#stopListening = this.#replicator.onEvent((event) => {
@@ -88,7 +93,7 @@ export class FrontEndAddresses {
     this.#stopListening();
   }
 
-  /** Asks once more if a question is under way: it may have come before what is asked for. */
+  /** Starts a new refresh after the one in flight, which may predate the change of interest. */
   async #renew(): Promise<void> {
     await this.#asked;
     await this.#refresh();
@@ -117,13 +122,13 @@ export class FrontEndAddresses {
       const isWhole = isLeaderThere && answered.every((id) => this.#known.has(id));
       this.#tries = isWhole ? 0 : this.#tries + 1;
     } catch {
-      // The node starts, stops or has failed; what was known still is the best guess.
+      // The node is starting, stopping or has failed: keep the cached addresses.
       this.#tries += 1;
     }
   }
 }
 
-/** A member that did not answer now keeps the address it had, for a while. */
+/** A member that did not respond keeps its cached addresses for a few refreshes. */
 function toAddresses(told: JsonValue, before: ReadonlyMap<string, Told>): Map<string, Told> {
   const answers = new Map(Object.entries(Object(told) as Record<string, unknown>));
   const addresses = new Map<string, Told>();

@@ -15,16 +15,20 @@ export interface MetricsTextParts {
   readonly replicator: Pick<ReplicatorClient, "metrics">;
 }
 
-/** What the replication thread tells; a node without one has no registry or delay of its own. */
+/** The replication thread's metrics; both fields are absent if there is no such thread. */
 interface ThreadMetrics {
   readonly registry?: MetricsJson;
   readonly loopDelay?: ReturnType<EventLoopDelay["read"]>;
 }
 
-/** This thread's metrics and those of the replication thread, with the delay of both loops. */
+/**
+ * Merges the metrics of this thread and the replication thread, and adds both event loop delays.
+ */
 export class MetricsText {
   readonly #parts: MetricsTextParts;
-  /** Shown while the thread does not answer, as when its disk hangs. */
+  /**
+   * The last metrics received, served while the thread is unresponsive, for example on a hung disk.
+   */
   #known: MetricsJson | undefined;
 
   constructor(parts: MetricsTextParts) {
@@ -36,14 +40,14 @@ export class MetricsText {
     gauges.measure();
     const delay = metrics.gauge(
       "nornicdb_event_loop_delay_seconds",
-      "How late the event loop of a thread was since the last scrape.",
+      "Event loop delay of each thread since the last scrape.",
       ["thread", "quantile"],
     );
     const asked = replicator.metrics({ timeoutMs: SERVICE_LIMITS.scrapeWaitMs });
     const thread = (await asked.catch(() => undefined)) as ThreadMetrics | undefined;
     this.#known = thread?.registry ?? this.#known;
     const main = loopDelay.read();
-    // A node that has no thread of its own is as late as this one.
+    // Without a replication thread, replication has the main thread's delay.
     const delays = { main, replication: thread && (thread.loopDelay ?? main) };
     for (const [name, summary] of Object.entries(delays)) {
       if (summary === undefined) continue;

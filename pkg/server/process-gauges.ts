@@ -5,32 +5,41 @@ import type { Gauge, Metrics } from "../runtime/index.js";
 import { freeBytes, volumeBytes } from "../runtime/node/index.js";
 import { endOf, toCertificates } from "../wiring/index.js";
 
-/** What a process tells of itself, whatever it serves: its names, its disks, its certificates. */
+/** Process-level gauges of nodes and witnesses: identity, disk space and certificate expiry. */
 export class ProcessGauges {
   readonly #folders: Readonly<Record<string, string>>;
   readonly #free: Gauge;
   readonly #size: Gauge;
   readonly #expires: Gauge;
 
-  /** Certificates are read as they are now, which is when the parts that use them read them. */
+  /**
+   * Reads the certificates now, at the same time as the listeners do, so that the gauge matches
+   * those in use.
+   */
   constructor(config: Config, nodeId: string, metrics: Metrics) {
     const { cluster, dataDir, region, mode, witness } = config;
-    // A witness has no log of its own beside its data.
+    // A witness has no WAL directory.
     this.#folders = witness ? { data: dataDir } : { data: dataDir, log: cluster.dataDir };
     const labels = ["cluster_id", "node_id", "region", "version"];
-    const info = metrics.gauge("nornicdb_node_info", "1, with the names of the node", labels);
+    const info = metrics.gauge(
+      "nornicdb_node_info",
+      "Always 1; the labels identify the node",
+      labels,
+    );
     info.set(1, {
       cluster_id: cluster.clusterId,
       node_id: nodeId,
       region: (mode === "multi_region" && region.id) || "",
       version: VERSION,
     });
-    this.#free = metrics.gauge("nornicdb_disk_free_bytes", "Free on the folder's volume", [
+    this.#free = metrics.gauge("nornicdb_disk_free_bytes", "Free bytes on the directory's volume", [
       "folder",
     ]);
-    this.#size = metrics.gauge("nornicdb_disk_size_bytes", "Size of the folder's volume", [
-      "folder",
-    ]);
+    this.#size = metrics.gauge(
+      "nornicdb_disk_size_bytes",
+      "Size of the directory's volume in bytes",
+      ["folder"],
+    );
     this.#expires = metrics.gauge(
       "nornicdb_certificate_expiry_timestamp_seconds",
       "Unix time at which a certificate in use expires",
@@ -39,20 +48,20 @@ export class ProcessGauges {
     this.readCertificates(config);
   }
 
-  /** Call when those who use them have read theirs again. */
+  /** Call after the listeners have reloaded their certificates. */
   readCertificates({ clientTls, tls, witness, mode }: Config): void {
     if (clientTls.enabled) this.#tell("clients", clientTls.certFile);
     if (tls.enabled && (witness || mode !== "standalone")) this.#tell("peers", tls.certFile);
   }
 
-  /** Call before metrics are read. */
+  /** Call before each scrape. */
   measure(): void {
     for (const [folder, path] of Object.entries(this.#folders)) {
       try {
         this.#free.set(freeBytes(path), { folder });
         this.#size.set(volumeBytes(path), { folder });
       } catch {
-        // A volume that is gone is told of no more; the node itself says what that means for it.
+        // Drop the samples of a missing volume; the node reports the failure itself.
         this.#free.forget({ folder });
         this.#size.forget({ folder });
       }

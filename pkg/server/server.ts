@@ -22,23 +22,23 @@ import { type BoltOptions, isBoltRequired, startBolt } from "./bolt.js";
 import { FrontEndAddresses } from "./front-end-addresses.js";
 import type { Monitoring } from "./monitoring.js";
 
-/** A whole server, in the order in which its parts depend on each other. */
+/** A handle on a running node or witness. */
 export interface RunningServer {
   readonly nodeId: NodeId;
   readonly httpUrl: string | null;
   readonly boltUrl: string | null;
   readonly sqlUrl: string | null;
-  /** Where peers reach it; null for a node that has none. */
+  /** The advertised cluster address; null for a standalone node. */
   readonly clusterAddress: string | null;
-  /** Why the node can no longer serve, once it cannot. */
+  /** Resolves with the reason if the node fails. */
   readonly failed: Promise<string>;
   /**
-   * Takes over what of the settings may change in a running server, with the files that they name:
-   * who may ask, and what clients and peers are shown. Connections of revoked credentials end.
-   * @throws for what cannot be used, and has changed nothing then
+   * Applies the reloadable settings and rereads their files: credentials, secrets and certificates.
+   * Connections with revoked credentials are closed.
+   * @throws if any of them is invalid; nothing has changed then
    */
   reload(config: Config): Promise<void>;
-  /** Outside in: clients, replication, storage. Idempotent. */
+  /** Closes the listeners, then replication, then storage. Idempotent. */
   close(): Promise<void>;
 }
 
@@ -47,7 +47,7 @@ export interface ServerOptions extends BoltOptions {
   readonly network?: Network | undefined;
 }
 
-/** @throws when a part cannot start; what had started is closed again */
+/** @throws if a component fails to start, after closing those that had started */
 export async function startServer(
   loaded: Config,
   parent: Logger,
@@ -56,7 +56,7 @@ export async function startServer(
   const monitoring = loaded.http.enabled
     ? new (await import("./monitoring.js")).Monitoring()
     : null;
-  // HTTP is loaded while the storage's threads start, which takes as long.
+  // Import the HTTP server while the storage threads start; both take about as long.
   if (loaded.http.enabled) loadHttp().catch(() => {});
   const node = await prepareNode(loaded, {
     logger: parent,
@@ -139,7 +139,7 @@ interface Parts extends Pick<PreparedNode, "replicator" | "storage"> {
 
 const loadHttp = () => import("../frontend/http/index.js");
 
-/** @param opened - receives a closer for each part; they run in reverse order */
+/** @param opened - receives a closer for each component; they run in reverse order */
 async function openParts(
   { config, logger, replicator, storage }: PreparedNode,
   monitoring: Monitoring | null,
@@ -195,10 +195,10 @@ async function startSql(config: Config, parts: Parts, logger: Logger, tls: HttpT
   return listenSql(config, { replicator, storage, service, tls, ...world });
 }
 
-/** A leader that is on its way down is asked no longer than this, in milliseconds. */
+/** Short, so that a failing leader does not delay health requests. */
 const LEADER_ANSWER_MS_MAX = 1_000;
 
-/** Every row of every replica is read, and what differs is put right. */
+/** Covers a full scan of every replica and the repair of differences. */
 const VERIFY_MS_MAX = 240_000;
 
 const ACTIONS = {
@@ -220,7 +220,7 @@ function clusterParts(config: Config, replicator: ReplicatorClient) {
   };
 }
 
-/** The storage's copy in its container, so that whoever keeps it can tell that it is whole. */
+/** Wraps a storage snapshot in the container format, whose checksums let a backup be verified. */
 async function containedSnapshot(config: Config, storage: SqliteStorage) {
   const reader = await storage.snapshot();
   const manifest = {
@@ -290,7 +290,9 @@ function advertisedUrl(config: Config, httpUrl: string | null): string | null {
   return `${protocol}//${advertised(config, config.http, Number(port))}`;
 }
 
-/** What clients of other nodes are told: a wildcard is no address, the cluster's host is. */
+/**
+ * The address advertised to clients. A wildcard host is replaced by the advertised cluster host.
+ */
 function advertised({ cluster }: Config, endpoint: EndpointConfig, boundPort: number): string {
   const { host, port } = endpoint.advertise ?? endpoint.address;
   const named = isWildcard(host) ? cluster.advertise.host : host;

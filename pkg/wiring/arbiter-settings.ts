@@ -3,8 +3,8 @@ import type { ArbiterSettings } from "../replication/arbiter/index.js";
 import { toPort } from "./node-setup.js";
 
 /**
- * What a node of a standby pair is told about its arbiter; plain data.
- * @throws ReplicationError `INVALID` for files of the configuration that cannot be read
+ * Builds the arbiter settings of a standby pair's node, as plain data that can cross threads.
+ * @throws ReplicationError `INVALID` if a configured file is unreadable
  */
 export function arbiterSettings(config: Config, clusterId: string): ArbiterSettings {
   const { arbiter, arbiterAddresses, arbiterAuth, leaseTtlMs } = config.ha;

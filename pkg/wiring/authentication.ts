@@ -10,9 +10,9 @@ import { readText } from "./read-text.js";
 
 const SALT_KEY_BYTES = 32;
 
-/** Who may ask this process, as the settings say; a tokens file wins over a password. */
+/** Builds the authentication policy. A tokens file takes precedence over a password. */
 export function authenticationOf({ auth, authTokensFile, sql }: Config): AuthenticationPolicy {
-  // Keys take a millisecond for each secret, and SQL alone asks for them.
+  // Deriving SCRAM keys takes about 1 ms per secret, and only SQL needs them.
   const salts = sql.enabled ? new ScramSalts(systemRandom.bytes(SALT_KEY_BYTES)) : undefined;
   if (authTokensFile !== null) {
     return parseTokens(readText(authTokensFile, "NORNICDB_AUTH_TOKENS_FILE"), salts);

@@ -46,7 +46,9 @@ export function checkStoreMode(config: Config, log: LogView): void {
   );
 }
 
-/** Opening the storage repairs a corrupt file, or reports it with its remedy. */
+/**
+ * Ignores read errors: opening the storage later repairs a corrupt file or reports it with a hint.
+ */
 function ifReadable<T>(read: () => T): T | undefined {
   try {
     return read();
@@ -58,7 +60,7 @@ function ifReadable<T>(read: () => T): T | undefined {
 function ofRegion(path: string, { mode }: Config): ReplicationError {
   return new ReplicationError(
     "INVALID",
-    `${path} belongs to one of several regions; in mode ${mode} the others would not get its writes`,
+    `${path} belongs to one of several regions; in mode ${mode} its writes would not reach the others`,
     {
       field: "NORNICDB_CLUSTER_MODE",
       hint: "set it to multi_region; if there never was another region, nornicctl region revert --force converts the directory back",

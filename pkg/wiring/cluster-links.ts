@@ -6,12 +6,14 @@ import {
   type TransportOptions,
 } from "../transport/index.js";
 
-/** The transports of one node: they prove it by the same secrets and certificates. */
+/**
+ * Tracks a node's transports, so that a reload gives all of them the same secrets and certificates.
+ */
 export class ClusterLinks {
   readonly #opened: ClusterTransport[] = [];
   #tls: TlsOptions | undefined;
 
-  /** As renewed last; undefined: as at the start. */
+  /** The TLS options of the last reload; undefined before the first. */
   get renewedTls(): TlsOptions | undefined {
     return this.#tls;
   }
@@ -22,7 +24,10 @@ export class ClusterLinks {
     return transport;
   }
 
-  /** @throws TransportError `INVALID` for what the first one cannot use; nothing has changed then */
+  /**
+   * @throws TransportError `INVALID` if the first transport rejects the credentials; nothing has
+   * changed then
+   */
   async renew(proof: PeerProof): Promise<void> {
     for (const transport of this.#opened) await transport.updateProof(proof);
     this.#tls = proof.tls;

@@ -65,7 +65,7 @@ function warnOfUnused(
 }
 
 /**
- * The configuration of a node whose front end is the application's.
+ * Loads the configuration of a node without client listeners.
  * @throws ConfigError for invalid settings, and for a key that is not a source
  */
 export function toConfig(source: Config | ConfigSources, logger: Logger | undefined): Config {

@@ -44,9 +44,12 @@ import { openWorkerChannel } from "./worker-channel.js";
 import { toWritePolicy } from "./write-policy.js";
 
 export interface CreateReplicatorOptions {
-  /** Nothing is logged without one. */
+  /** Defaults to no logging. */
   readonly logger?: Logger | undefined;
-  /** Of this thread; the replication thread has its own, see `ReplicatorClient.metrics`. */
+  /**
+   * Registry of the calling thread. The replication thread has its own; see
+   * `ReplicatorClient.metrics`.
+   */
   readonly metrics?: Metrics | undefined;
   readonly limits?: Partial<ReplicationLimits> | undefined;
   /** Replaces TCP between the members of a cluster. Replication then runs in the calling thread. */
@@ -54,9 +57,9 @@ export interface CreateReplicatorOptions {
 }
 
 /**
- * Builds the replicator of the configured mode around a state machine, which it owns from then on:
- * `shutdown` closes it. Nothing happens before `start`.
- * @throws ReplicationError `INVALID` for `multi_region` on a storage that several regions cannot write
+ * Builds the replicator of the configured mode. It takes ownership of the state machine, which
+ * `shutdown` closes. No I/O happens before `start`.
+ * @throws ReplicationError `INVALID` for `multi_region` on a storage without multi-region support
  */
 export function createReplicator(
   config: Config,
@@ -70,13 +73,16 @@ export function createReplicator(
 
 const loadHost = once(() => import("./open-host.js"));
 
-/** For simulations: loading a module takes real time, during which simulated time would run on. */
+/** For simulations: a dynamic import takes real time, during which simulated time would advance. */
 export async function preloadModes(): Promise<void> {
   const { loadHaMode, loadRaftMode } = await loadHost();
   await Promise.all([loadHaMode(), loadRaftMode()]);
 }
 
-/** The same on a machine that may be simulated; `config.cluster.threads` is `single` then. */
+/**
+ * Like `createReplicator`, on injected runtime ports. Simulations need `config.cluster.threads` to
+ * be `single`.
+ */
 export function createReplicatorOn(
   system: NodeSystem,
   config: Config,
@@ -84,10 +90,14 @@ export function createReplicatorOn(
   options: CreateReplicatorOptions,
 ): AnyReplicator {
   if (config.mode === "multi_region" && storage.regions === undefined) {
-    throw new ReplicationError("INVALID", "this storage cannot hold what several regions write", {
-      field: "storage",
-      hint: "use openReplicator, or open the storage with openRegionStorage",
-    });
+    throw new ReplicationError(
+      "INVALID",
+      "this storage does not support multi-region replication",
+      {
+        field: "storage",
+        hint: "use openReplicator, or open the storage with openRegionStorage",
+      },
+    );
   }
   const checked = isBuiltIn(storage) ? undefined : new CheckedStateMachine(storage, system.clock);
   const stateMachine = checked ?? storage;
@@ -138,7 +148,7 @@ const APPLY_TIMEOUT_MS = 20_000;
 /** For an application's state machine, where every batch is a round trip between two threads. */
 const APPLY_BATCH_ENTRIES_MAX = 512;
 
-/** The configuration cannot know which state machine it will be used with. */
+/** Checked here because the configuration does not know the type of the state machine. */
 function warnOfSnapshotSettings({ logKeeping }: Config, logger: Logger | undefined): void {
   const values = [
     ["cluster.raft.snapshot_interval", logKeeping.snapshotIntervalMs],
@@ -156,7 +166,9 @@ function isBuiltIn(storage: StateMachine & Partial<WriterPortSource>): boolean {
   return storage instanceof OfflineWrites || storage.writerPort !== undefined;
 }
 
-/** The channel exists once the data directory has said, or been told, whose it is. */
+/**
+ * Opens the channel after the node's identity has been read from, or stored in, the data directory.
+ */
 function openAfterIdentity(
   system: NodeSystem,
   config: Config,
@@ -173,7 +185,7 @@ function openAfterIdentity(
       })
       .catch(async (error: unknown) => {
         deliver({ kind: "start_failed", error: describeFailure(error) });
-        // No node has taken it over, so nobody else would let go of its files.
+        // No node has taken ownership of the storage, so close it here.
         await closeAllInOrder([() => storage.close()]).catch(() => {});
         deliver({ kind: "stopped" });
       });
@@ -202,7 +214,7 @@ async function openOn(
   if (config.cluster.isReplicationApart && !needsThisThread) {
     return openWorkerChannel({ setup, limits, stateMachine, logger, timers: system.timers });
   }
-  // Most have it in its own thread: then this one need not load it.
+  // Loaded on demand: replication usually runs in a worker, and this thread does not need the code.
   const { openHost } = await loadHost();
   const metrics = options.metrics ?? noMetrics;
   const readMetrics = async () => ({});
@@ -224,7 +236,7 @@ async function openOn(
     return {
       send: (message) => host.onMessage(message),
       close: async () => {
-        // The node has only let go of its port.
+        // The node closed only its message port, not the state machine behind it.
         if (port !== undefined) await stateMachine.close();
       },
     };

@@ -3,7 +3,7 @@ import { ReplicationError } from "../replication/index.js";
 import type { FileLock, FileSystem, Logger } from "../runtime/index.js";
 import { lockObstacle } from "../runtime/node/index.js";
 
-/** Where a node keeps what; the two folders may be on different disks. */
+/** A node's two directories, which may be on different disks. */
 export interface DataFolders {
   /** `NORNICDB_DATA_DIR`. */
   readonly dataDir: string;
@@ -17,19 +17,19 @@ export const databaseFile = ({ dataDir }: Pick<DataFolders, "dataDir">): string 
 export const logFolder = ({ replicationDir }: Pick<DataFolders, "replicationDir">): string =>
   path.join(replicationDir, "wal");
 
-/** What is wrong with a folder, and what to do about it, by the system's code. */
+/** Hints for an unusable directory, by system error code. */
 const REMEDIES: Readonly<Record<string, string>> = {
-  EROFS: "mount the volume for writing, or choose another folder",
-  EACCES: "give the user that runs the node the right to write there",
-  EPERM: "give the user that runs the node the right to write there",
-  ENOENT: "mount the volume, or choose another folder",
-  ENOTDIR: "choose another folder",
+  EROFS: "mount the volume read-write, or choose another directory",
+  EACCES: "grant the node's user write permission on the directory",
+  EPERM: "grant the node's user write permission on the directory",
+  ENOENT: "mount the volume, or choose another directory",
+  ENOTDIR: "choose another directory",
 };
 
 /**
- * Makes the folders if they are missing, and locks the data folder for this process.
- * @throws ReplicationError `STORAGE_FAILED` naming the setting of a folder that cannot be used
- * @throws Error code `ELOCKED` while another process has it
+ * Creates missing directories and locks the data directory.
+ * @throws ReplicationError `STORAGE_FAILED` naming the setting of an unusable directory
+ * @throws Error with code `ELOCKED` if another process holds the lock
  */
 export async function openFolders(
   { dataDir, replicationDir }: Pick<DataFolders, "dataDir"> & Partial<DataFolders>,
@@ -48,7 +48,7 @@ export async function openFolders(
     logger.log(
       "warn",
       "lock_not_shared",
-      `Other machines do not see the lock on ${dataDir} (${obstacle}): make sure that only one uses the folder`,
+      `Other machines do not see the lock on ${dataDir} (${obstacle}): make sure that only one machine uses the directory`,
     );
   }
   return lock;

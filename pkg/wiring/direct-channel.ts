@@ -2,7 +2,7 @@ import { type HostParts, NodeHost, type OpenChannel } from "../replication/index
 
 type Kind = { readonly kind: string };
 
-/** A node in this very thread: for simulations, tests and small machines. */
+/** Runs the node in the calling thread, for simulations, tests and small machines. */
 export function openDirectChannel<State, I extends Kind, E extends Kind>(
   parts: Omit<HostParts<State, I, E>, "deliver">,
 ): OpenChannel {

@@ -1,7 +1,7 @@
 import type { LogFields, Logger } from "../runtime/index.js";
 import type { FromWorker } from "./worker-messages.js";
 
-/** Hands lines to the thread that owns the logger. */
+/** Forwards log lines to the thread that owns the logger. */
 export function forwardingLogger(
   send: (message: FromWorker) => void,
   always: LogFields = {},

@@ -7,12 +7,12 @@ import { logFolder } from "./data-layout.js";
 import type { StoredIdentity } from "./node-identity.js";
 import { type NodeSetup, toPort } from "./node-setup.js";
 
-/** @throws ReplicationError `INVALID` for files or names that cannot be used */
+/** @throws ReplicationError `INVALID` for unreadable files or invalid node names */
 export function toHaSetup(config: Config, identity: StoredIdentity): NodeSetup {
   const directory = config.cluster.dataDir;
   const { reconnectIntervalMs: minMs, maxReconnectBackoffMs: maxMs } = config.ha;
   const port = toPort(config);
-  // NornicDB nodes can neither prove who they are nor say their name.
+  // NornicDB nodes neither authenticate nor send their node id.
   const isOpen = port.secret === undefined && port.tls === undefined;
   return {
     identity,
@@ -49,7 +49,7 @@ function haSettings(config: Config, identity: StoredIdentity): HaSettings {
   };
 }
 
-/** With one peer that is known by its address alone, both are called by their addresses. */
+/** With `peer_addr` the peer's id is unknown, so both nodes are named after their addresses. */
 function whoIsWho({ ha, cluster }: Config, nodeId: NodeId) {
   const address = formatHostPort(cluster.advertise);
   if (ha.peer !== null) {
@@ -65,14 +65,14 @@ function whoIsWho({ ha, cluster }: Config, nodeId: NodeId) {
     .map((peer): PeerAddress => {
       const id = parseNodeId(peer.id);
       if (id !== undefined) return { id, address: formatHostPort(peer) };
-      throw new ReplicationError("INVALID", `${peer.id} is not a node id`, {
+      throw new ReplicationError("INVALID", `${peer.id} is not a valid node id`, {
         field: "NORNICDB_CLUSTER_HA_PEERS",
       });
     });
   return { own: { id: nodeId, address }, peers, named: true };
 }
 
-/** `127.0.0.1:7688` is `127.0.0.1_7688`; undefined when that is too long for a name. */
+/** Converts `127.0.0.1:7688` to `127.0.0.1_7688`; undefined if that is too long for a node id. */
 export function addressAsName(address: string): NodeId | undefined {
   return parseNodeId(address.replace(/[^A-Za-z0-9.-]/g, "_"));
 }
@@ -80,8 +80,8 @@ export function addressAsName(address: string): NodeId | undefined {
 function nameOf(address: string): NodeId {
   const id = addressAsName(address);
   if (id !== undefined) return id;
-  throw new ReplicationError("INVALID", `${address} is too long for a name`, {
+  throw new ReplicationError("INVALID", `${address} is too long to serve as a node id`, {
     field: "NORNICDB_CLUSTER_HA_PEER_ADDR",
-    hint: "use NORNICDB_CLUSTER_HA_PEERS, which names the nodes",
+    hint: "use NORNICDB_CLUSTER_HA_PEERS, which assigns node ids",
   });
 }

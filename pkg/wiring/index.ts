@@ -1,3 +1,14 @@
+/**
+ * The composition root: builds a node from its configuration and assigns its components to threads.
+ *
+ * Startup locks the data directory, runs a read-only preflight check (identity, files, store, WAL,
+ * ports), opens the storage, and then starts the replicator of the configured mode. A failed
+ * preflight changes no data, and a failed start releases everything it opened.
+ *
+ * The replicator reaches its node through a message channel, so the same code runs in a worker
+ * thread in production and in one thread in simulations.
+ */
+
 export { arbiterSettings } from "./arbiter-settings.js";
 export { authenticationOf } from "./authentication.js";
 export { endOf, toCertificates } from "./certificates.js";

@@ -8,13 +8,13 @@ import type { Service } from "../service/index.js";
 import type { Queries } from "../session/index.js";
 import { originPolicyOf } from "./origin-policy.js";
 
-/** Leaders change: drivers ask again after so long. */
+/** Lifetime of a driver's routing table; short because leaders change. */
 const ROUTES_TTL_SECONDS = 10;
 
 export interface BoltParts {
   readonly service: Service;
   readonly queries: Queries;
-  /** Without them drivers stay with this node, which sends writes on to the leader. */
+  /** Without a routing table, drivers stay on this node, which forwards writes to the leader. */
   readonly routes?: (() => Promise<Omit<Routes, "ttlSeconds">>) | undefined;
   readonly tls: ServerTls | undefined;
 }
@@ -27,13 +27,16 @@ export interface ListeningBolt extends Pick<BoltServer, "reloadTls" | "close"> {
 
 const NO_ROUTES = { writer: null, readers: [] };
 
-/** @throws ReplicationError `INVALID` for an address that cannot be taken, with the system's error */
+/**
+ * @throws ReplicationError `INVALID` if the address cannot be bound, with the system error as its
+ * cause
+ */
 export async function listenBolt(
   config: Config,
   { service, queries, routes = async () => NO_ROUTES, tls }: BoltParts,
   logger: Logger,
 ): Promise<ListeningBolt> {
-  // An application that embeds the graph alone need not load it.
+  // Loaded on demand: an embedded graph without Bolt does not need it.
   const { BoltServer, QuerySessions } = await import("../frontend/bolt/index.js");
   const server = new BoltServer({
     runner: new QuerySessions({

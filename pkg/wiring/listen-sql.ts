@@ -16,9 +16,12 @@ export interface ListeningSql extends Pick<PostgresServer, "reloadTls" | "close"
   readonly url: string;
 }
 
-/** @throws ReplicationError `INVALID` for an address that cannot be taken, with the system's error */
+/**
+ * @throws ReplicationError `INVALID` if the address cannot be bound, with the system error as its
+ * cause
+ */
 export async function listenSql(config: Config, parts: SqlParts): Promise<ListeningSql> {
-  // Most nodes do without it.
+  // Loaded on demand: most nodes do not serve SQL.
   const [{ PostgresServer }, { openSql }, { POSTGRES_VERSION }] = await Promise.all([
     import("../frontend/postgres/index.js"),
     import("../session/index.js"),

@@ -12,14 +12,14 @@ export interface SettingsSources {
   readonly env: Environment;
   /** By flag name without dashes: `mode`, `node-id`, `data-dir`. */
   readonly flags?: LoadOptions["flags"];
-  /** `--config`; without it `NORNICDB_CONFIG` names the file. */
+  /** The value of `--config`; defaults to `NORNICDB_CONFIG`. */
   readonly file?: string | undefined;
   readonly overrides?: LoadOptions["overrides"];
 }
 
 /**
- * The settings that a server would start with here.
- * @throws ConfigError with everything that is wrong, also when the file cannot be read
+ * Loads the settings as a server on this machine would.
+ * @throws ConfigError listing every problem, including an unreadable file
  */
 export function loadSettings(sources: SettingsSources): LoadedConfig {
   const { env, flags, file, overrides = {} } = sources;

@@ -9,8 +9,8 @@ import type { NodeSetup } from "./node-setup.js";
 type LogSummary = Pick<LogView, "base" | "last" | "hardState" | "outline">;
 
 /**
- * WI-5: the mode may have been another when this directory was written.
- * @throws ReplicationError `INVALID` when the configured mode would misread it (FC-161)
+ * WI-5: checks that the configured mode can safely use a directory written in another mode.
+ * @throws ReplicationError `INVALID` if the configured mode would misinterpret its data (FC-161)
  */
 export function checkModeChange(
   { raft, ha, directory, identity }: NodeSetup,
@@ -22,16 +22,16 @@ export function checkModeChange(
   if (raft === undefined) {
     if (isMember) {
       throw wrongMode(
-        `${directory} is of ${identity.nodeId}, a member of cluster ${identity.clusterId}; a node alone cannot use it, because the cluster would lack its writes`,
-        "raft; to go on without the cluster, nornicctl snapshot save FILE on a running member",
+        `${directory} belongs to ${identity.nodeId}, a member of cluster ${identity.clusterId}; it cannot be used outside the cluster, which would miss its writes`,
+        "raft; to continue without the cluster, run nornicctl snapshot save FILE on a running member",
       );
     }
     const role = pairRole(ha?.settings.own.address ?? "", identity, log);
     if (ha !== undefined) checkPair(ha.settings.startsAsPrimary || role !== "none", directory, log);
     else if (role !== "none") {
       throw wrongMode(
-        `${directory} is of ${identity.nodeId}, one of a primary and its standbys; a node alone cannot use it, because the others would lack its writes`,
-        "ha_standby, or to raft to go on as a cluster; to go on alone, nornicctl snapshot save FILE on the primary",
+        `${directory} belongs to ${identity.nodeId}, a node of a standby pair; it cannot be used standalone, because the other nodes would miss its writes`,
+        "ha_standby, or to raft to convert it to a cluster; to continue standalone, run nornicctl snapshot save FILE on the primary",
       );
     }
     return;
@@ -39,14 +39,14 @@ export function checkModeChange(
   const { bootstrap, founders } = raft.settings;
   const { last, base } = log;
   if (isMember || last.index === 0) return;
-  const what = `${directory} has data up to entry ${last.index} that no cluster has`;
+  const what = `${directory} has data up to entry ${last.index} that belongs to no cluster`;
   if (bootstrap && founders.length > 1) {
     throw new ReplicationError(
       "INVALID",
-      `${what}; the other members in the list start without it, so it would be lost`,
+      `${what}; the other listed members start without it, so it would be lost`,
       {
         field: "NORNICDB_CLUSTER_RAFT_PEERS",
-        hint: "leave it empty here and start this node: it founds the cluster with its data; start the others with NORNICDB_CLUSTER_RAFT_BOOTSTRAP=false and take them in with nornicctl member add",
+        hint: "leave it empty and start this node to bootstrap the cluster with its data; start the others with NORNICDB_CLUSTER_RAFT_BOOTSTRAP=false and add them with nornicctl member add",
       },
     );
   }
@@ -55,31 +55,34 @@ export function checkModeChange(
     const { votedFor, term } = log.hardState;
     throw new ReplicationError(
       "INVALID",
-      `${directory} is not the last primary's, which was ${votedFor ?? "another node"} in epoch ${term}; a cluster founded here could lack its newest writes`,
+      `${directory} does not belong to the last primary, which was ${votedFor ?? "another node"} in epoch ${term}; a cluster bootstrapped here could miss its newest writes`,
       {
         field: "NORNICDB_CLUSTER_RAFT_BOOTSTRAP",
-        hint: "found the cluster on the node that was primary last: stop the standbys first, then the primary, so that nobody is promoted; if it is gone, start this one as ha_standby, promote it and stop it",
+        hint: "bootstrap the cluster on the last primary: stop the standbys first, then the primary, so that no standby is promoted; if the primary is lost, start this node as ha_standby, promote it and stop it",
       },
     );
   }
-  // A restored copy, which has no entries of its own, may be a head start for a new member, and so
-  // may a standby's, whose entries are the beginning of its primary's.
+  // A new member may start from a restored snapshot, which has no entries of its own, or from a
+  // standby's log, which is a prefix of its primary's.
   if (bootstrap || last.index === base.index || role === "standby") return;
   throw new ReplicationError("INVALID", `${what}; joining a cluster would delete it`, {
     field: "NORNICDB_CLUSTER_RAFT_BOOTSTRAP",
-    hint: "set it to true to found a cluster with this data, or give the node an empty directory",
+    hint: "set it to true to bootstrap a cluster with this data, or use an empty data directory",
   });
 }
 
-/** A standby's entries must be the primary's: those of another history cannot be told from them. */
+/**
+ * A standby may only hold its primary's entries: entries of another history would be
+ * indistinguishable.
+ */
 function checkPair(mayHaveEntries: boolean, directory: string, { last, base }: LogSummary): void {
   if (mayHaveEntries || last.index === base.index) return;
   throw new ReplicationError(
     "INVALID",
-    `${directory} has data up to entry ${last.index} that no pair has; a standby would delete it`,
+    `${directory} has data up to entry ${last.index} that belongs to no pair; a standby would delete it`,
     {
       field: "NORNICDB_CLUSTER_HA_ROLE",
-      hint: "set it to primary on the node whose data counts, or give the standby an empty directory",
+      hint: "set it to primary on the node whose data you want to keep, or give the standby an empty data directory",
     },
   );
 }
@@ -92,9 +95,10 @@ function wrongMode(message: string, right: string): ReplicationError {
 }
 
 /**
- * What the node was in the last epoch it knows. `none`: it never had a primary, nor was one;
- * `standby`: it took entries of that epoch, so its log is the beginning of that primary's;
- * `unclear`: it has no entry of that epoch.
+ * The node's role in the last epoch it knows.
+ * - `none`: it never was part of a pair.
+ * - `standby`: it has entries of that epoch, so its log is a prefix of that primary's.
+ * - `unclear`: it has no entry of that epoch.
  */
 function pairRole(
   address: string,
@@ -103,6 +107,6 @@ function pairRole(
 ): "none" | "primary" | "standby" | "unclear" {
   if (epoch === 0 || (votedFor === null && last.term === term)) return "none";
   if (votedFor === null || last.term !== term) return "unclear";
-  // A node whose pair knows it by its address alone has that for a name there.
+  // In a pair configured with `peer_addr`, a node's id is derived from its address.
   return votedFor === nodeId || votedFor === addressAsName(address) ? "primary" : "standby";
 }

@@ -8,14 +8,14 @@ const FORMAT = 1;
 export interface StoredIdentity {
   readonly nodeId: NodeId;
   readonly clusterId: string;
-  /** Made with the directory: a node that lost its disk is not the one its peers counted on. */
+  /** Generated with the directory, so that peers can detect a node that has lost its disk. */
   readonly diskId: string;
 }
 
 /**
- * The identity that a data directory has for ever: given or generated at the first start, stored
- * durably before the log is created, and from then on only confirmed.
- * @throws ReplicationError `INVALID` when the directory belongs to another node or cluster (FC-050)
+ * Returns the permanent identity of a data directory. At first startup it is configured or
+ * generated, and stored durably before the log is created; later it is only checked.
+ * @throws ReplicationError `INVALID` if the directory belongs to another node or cluster (FC-050)
  */
 export async function settleIdentity(
   wanted: { readonly nodeId: string | null; readonly clusterId: string },
@@ -41,10 +41,14 @@ export function resolveIdentity(
     wanted.nodeId ?? `node-${Buffer.from(random.bytes(4)).toString("hex")}`,
   );
   if (nodeId === undefined) {
-    throw new ReplicationError("INVALID", `${JSON.stringify(wanted.nodeId)} cannot be a node id`, {
-      field: "NORNICDB_CLUSTER_NODE_ID",
-      hint: "use 1 to 128 letters, digits, dots, dashes or underscores",
-    });
+    throw new ReplicationError(
+      "INVALID",
+      `${JSON.stringify(wanted.nodeId)} is not a valid node id`,
+      {
+        field: "NORNICDB_CLUSTER_NODE_ID",
+        hint: "use 1 to 128 letters, digits, dots, dashes or underscores",
+      },
+    );
   }
   const diskId = Buffer.from(random.bytes(8)).toString("hex");
   return { nodeId, clusterId: wanted.clusterId, diskId };
@@ -92,9 +96,9 @@ function readIdentity(fileSystem: FileSystem, path: string): StoredIdentity {
   } catch (cause) {
     throw new ReplicationError(
       "INVALID",
-      `${path}, which holds the name of this node, is damaged or of a newer version`,
+      `${path}, the node's identity file, is corrupt or from a newer version`,
       {
-        hint: "if nornicctl snapshot restore or region revert was interrupted, run it again; otherwise put the file back from a backup, or restore the node: nornicctl snapshot restore FILE --force",
+        hint: "if nornicctl snapshot restore or region revert was interrupted, run it again; otherwise restore the file from a backup, or restore the node: nornicctl snapshot restore FILE --force",
       },
       { cause },
     );

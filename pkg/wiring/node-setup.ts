@@ -11,46 +11,46 @@ import type { Address, TlsOptions } from "../runtime/index.js";
 import { logFolder } from "./data-layout.js";
 import type { StoredIdentity } from "./node-identity.js";
 
-/** The cluster port and how peers prove who they are. */
+/** The cluster listen address and the credentials that authenticate peers. */
 export interface ClusterPort extends PeerProof {
   readonly listen: Address;
   readonly insecure: boolean;
 }
 
-/** What a node of a pair is told. */
+/** The setup of a node in a standby pair. */
 export interface HaSetup {
   readonly settings: HaSettings;
   readonly port: ClusterPort;
   readonly arbiter: ArbiterSettings;
-  /** Between two attempts to reach a peer, at first and at most. */
+  /** Initial and maximum reconnect backoff. */
   readonly dial: { readonly minMs: number; readonly maxMs: number };
 }
 
-/** What a member of a cluster is told. */
+/** The setup of a Raft member. */
 export interface RaftSetup {
   readonly settings: RaftSettings;
   readonly port: ClusterPort;
-  /** The cluster is one of several regions. */
+  /** Set in mode `multi_region`. */
   readonly region?: MultiRegionSettings | undefined;
 }
 
-/** All that a node's thread needs to build its node; plain data, so that it can be another thread. */
+/** Everything needed to build a node, as plain data that can be sent to a worker thread. */
 export interface NodeSetup {
   readonly identity: StoredIdentity;
-  /** Folder of the log and of what else the mode keeps. */
+  /** Directory of the log and the mode's metadata files. */
   readonly directory: string;
   readonly logDirectory: string;
-  /** Where the state machine's files are expected. */
+  /** Directory of the state machine's files. */
   readonly dataDirectory: string;
-  /** Neither this nor the next: one node alone. */
+  /** A standalone node has neither `raft` nor `ha`. */
   readonly raft?: RaftSetup | undefined;
-  /** Of a primary with its standbys. */
+  /** Set in mode `ha_standby`. */
   readonly ha?: HaSetup | undefined;
 }
 
 /**
- * @param resolves - the storage decides conflicts between regions by a function of its user's
- * @throws ReplicationError `INVALID` for files of the configuration that cannot be read
+ * @param resolves - the storage has an application-defined conflict resolver
+ * @throws ReplicationError `INVALID` if a configured file is unreadable
  */
 export function toNodeSetup(config: Config, identity: StoredIdentity, resolves = false): NodeSetup {
   const directory = config.cluster.dataDir;
@@ -87,13 +87,14 @@ function regionSettings({ region }: Config): MultiRegionSettings {
 }
 
 /**
- * WI-7: nodes of two regions may have the same name, and must not push each other out of a place.
- * @throws ReplicationError `INVALID` when the two names together are too long for one
+ * WI-7: qualifies the node id with its region. Nodes of different regions may share an id, and
+ * their connections must not displace each other.
+ * @throws ReplicationError `INVALID` if the result is too long for a node id
  */
 export function nameAbroad({ self }: Pick<MultiRegionSettings, "self">, nodeId: NodeId): NodeId {
   const name = parseNodeId(`${self}.${nodeId}`);
   if (name !== undefined) return name;
-  throw new ReplicationError("INVALID", `${self}.${nodeId} is too long for a name`, {
+  throw new ReplicationError("INVALID", `${self}.${nodeId} is too long for a node id`, {
     field: "NORNICDB_CLUSTER_REGION_ID",
   });
 }
@@ -101,7 +102,7 @@ export function nameAbroad({ self }: Pick<MultiRegionSettings, "self">, nodeId: 
 function toRegion(name: string, field: string): RegionId {
   const region = parseRegionId(name);
   if (region !== undefined) return region;
-  throw new ReplicationError("INVALID", `${JSON.stringify(name)} is not a region's name`, {
+  throw new ReplicationError("INVALID", `${JSON.stringify(name)} is not a valid region name`, {
     field,
   });
 }
@@ -114,7 +115,7 @@ function raftSettings({ raft, cluster, logKeeping }: Config, identity: StoredIde
     ...others.map((peer) => {
       const id = parseNodeId(peer.id);
       if (id !== undefined) return { id, address: formatHostPort(peer) };
-      throw new ReplicationError("INVALID", `${peer.id} is not a node id`, {
+      throw new ReplicationError("INVALID", `${peer.id} is not a valid node id`, {
         field: "NORNICDB_CLUSTER_RAFT_PEERS",
       });
     }),
@@ -135,17 +136,17 @@ function raftSettings({ raft, cluster, logKeeping }: Config, identity: StoredIde
   };
 }
 
-/** @throws ReplicationError `INVALID` for files that cannot be read */
+/** @throws ReplicationError `INVALID` if a configured file is unreadable */
 export function toPort({ cluster, tls }: Config): ClusterPort {
   const proof = toPeerProof({ cluster, tls });
   const proven = proof.secret !== undefined || tls.enabled;
-  // The configuration has refused an unproven port that others can reach.
+  // Validation has already rejected an unauthenticated port on a non-loopback address.
   return { ...proof, listen: cluster.bind, insecure: cluster.insecure || !proven };
 }
 
 /**
- * What the files of the configuration hold now.
- * @throws ReplicationError `INVALID` for files that cannot be read
+ * Reads the current cluster secrets and certificates.
+ * @throws ReplicationError `INVALID` if a configured file is unreadable
  */
 export function toPeerProof({ cluster, tls }: Pick<Config, "cluster" | "tls">): PeerProof {
   const { secret, secretFile, previousSecret, previousSecretFile } = cluster;

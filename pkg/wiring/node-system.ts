@@ -7,13 +7,13 @@ import {
   systemTimers,
 } from "../runtime/node/index.js";
 
-/** What a node uses of the machine that it runs on. */
+/** The runtime ports of a node; simulations substitute their own. */
 export interface NodeSystem {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly random: Random;
   readonly fileSystem: FileSystem;
-  /** Between members of a cluster. */
+  /** Used between cluster members. */
   readonly network: Network;
 }
 

@@ -3,8 +3,8 @@ import { serveSharedWriter, type WriterWorkerData } from "../storage/index.js";
 import type { ReplicationSetup } from "./worker-messages.js";
 
 /**
- * The thread of a whole node: it writes the state and, once the node has started, the log, so that
- * an entry changes no thread on its way. What takes long is applied in another one.
+ * The worker that runs both the state machine and, once the node starts, the log, so that an entry
+ * is committed and applied without a thread switch. Long-running work is applied in another thread.
  */
 serveSharedWriter<ReplicationSetup>(
   workerData as WriterWorkerData,

@@ -11,7 +11,7 @@ import type { NodeSystem } from "./node-system.js";
 
 const HANDSHAKE_MS_MIN = 1_000;
 
-/** The transport and the arbiter are the mode's from then on. */
+/** The mode takes ownership of the transport and the arbiter. */
 export function openHaMode(
   parts: {
     readonly setup: NodeSetup;
@@ -61,7 +61,7 @@ export function openHaMode(
   });
 }
 
-/** etcd is shown the certificates that count now, not those of the start. */
+/** Makes etcd requests use the certificates of the last reload. */
 function withNewestTls(http: HttpClient, links: ClusterLinks): HttpClient {
   const renewed = (request: HttpRequest) =>
     request.tls === undefined ? request : { ...request, tls: links.renewedTls ?? request.tls };

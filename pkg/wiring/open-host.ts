@@ -30,7 +30,7 @@ export interface OpenHostParts {
   readonly deliver: (message: FromNode) => void;
 }
 
-/** A node of any mode in this thread; `start` runs it. */
+/** A node of any mode that runs in this thread. */
 export interface Host {
   start(): Promise<void>;
   onMessage(message: ToNode): void;
@@ -39,13 +39,16 @@ export interface Host {
 export const loadHaMode = once(() => import("./open-ha-mode.js"));
 export const loadRaftMode = once(() => import("./open-raft-mode.js"));
 
-/** Deletes are taken while the disk is nearly full: they are the way out. */
+/** Deletes are accepted while the disk is nearly full, because they free space. */
 export function onlyDeletes(payload: Uint8Array): boolean {
   const { operations } = decodeCommand(payload);
   return operations.length > 0 && operations.every(({ op }) => op.startsWith("delete_"));
 }
 
-/** Opens log and mode as the setup says, and loads no other mode. Rejects when either cannot be opened. */
+/**
+ * Opens the log and the configured mode, importing only that mode's code. Rejects if either fails
+ * to open.
+ */
 export async function openHost(parts: OpenHostParts): Promise<Host> {
   const { setup, logger, metrics } = parts;
   const { fileSystem, clock, timers } = parts.system;
@@ -112,7 +115,10 @@ function openWatchdog({ stateMachine, limits, system, logger }: OpenHostParts) {
   return new ApplyWatchdog(stateMachine, { ...system, logger, timeoutMs });
 }
 
-/** Other nodes can replace what is lost here; a node alone must stop and say so. */
+/**
+ * With replicas, lost state can be replaced by a peer's snapshot; a standalone node must fail
+ * instead.
+ */
 async function withReplicas(
   { setup, logger }: OpenHostParts,
   stateMachine: StateMachine,

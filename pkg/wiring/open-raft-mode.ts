@@ -18,12 +18,14 @@ export interface OpenRaftModeParts {
   readonly system: NodeSystem;
 }
 
-/** The transport is the mode's from then on. */
+/** The mode takes ownership of the transport. */
 export function openRaftMode(parts: OpenRaftModeParts, setup: RaftSetup, log: LogStore) {
   return openRaft(memberParts(parts, setup, log, {}));
 }
 
-/** One of several regions; both transports are the mode's from then on. */
+/**
+ * Opens a member of a region. The mode takes ownership of the local and the cross-region transport.
+ */
 export function openRegionMode(
   parts: OpenRaftModeParts,
   setup: RaftSetup,
@@ -85,8 +87,8 @@ const REDIAL_MS_MIN = 50;
 const HANDSHAKE_MS_MIN = 1_000;
 
 /**
- * A member that is back must be reached well within an election timeout: with a dead member, a
- * leader that does not find it has no majority and steps down.
+ * A restarted member must be reconnected well within an election timeout: if another member is
+ * down, the leader would otherwise lose its quorum and step down.
  */
 function dialLimits(electionTimeoutMs: number) {
   return {
@@ -96,10 +98,13 @@ function dialLimits(electionTimeoutMs: number) {
   };
 }
 
-/** Regions may be 2.5 s apart each way: two ways for a greeting, and as many for a sign of life. */
+/** Cross-region latency may be 2.5 s each way. The handshake needs two round trips, a ping one. */
 const FAR_GREETING_MS = 15_000;
 const FAR_PING_MS = 5_000;
-/** One way there and back; questions that were lost are repeated ever later, so it begins anew soon. */
+/**
+ * One round trip plus margin. TCP retransmits a lost SYN with growing delays, so a new attempt is
+ * faster.
+ */
 const FAR_CONNECT_MS = 6_000;
 const FAR_REDIAL_MS_MAX = 500;
 

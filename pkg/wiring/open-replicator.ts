@@ -12,11 +12,11 @@ import { checkThreadPrograms, type PreflightOptions, preflight } from "./preflig
 
 /** One node of the replicated graph, without front ends. */
 export interface ReplicatorNode extends AsyncDisposable {
-  /** Takes writes, and decides when a read may run. */
+  /** Accepts writes and enforces the consistency level of reads. */
   readonly replicator: ReturnType<typeof createReplicator>;
   /** This node's replica. Read it at the position that `replicator.read` returns. */
   readonly storage: SqliteStorage;
-  /** The configuration in force, with the node id. */
+  /** The effective configuration, including the node id. */
   readonly config: Config;
   /** Shuts the replicator down, closes the storage and unlocks the data directory. Idempotent. */
   close(): Promise<void>;

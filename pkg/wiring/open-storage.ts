@@ -10,9 +10,10 @@ import { firstIndexOf } from "../wal/index.js";
 import { databaseFile, logFolder } from "./data-layout.js";
 
 /**
- * The storage of the configured mode. Data that cannot be read is set aside when the log still holds
- * everything, which the start then applies anew, and in a cluster, whose other nodes send a copy.
- * @throws ReplicationError `STORAGE_FAILED` for damaged data of a node alone
+ * Opens the storage of the configured mode. A corrupt store is moved aside if it can be rebuilt,
+ * either by replaying a complete log or from another node's snapshot.
+ * @throws ReplicationError `STORAGE_FAILED` for a corrupt store on a standalone node whose log is
+ * compacted
  */
 export async function openStorage(config: Config, logger: Logger): Promise<SqliteStorage> {
   try {
@@ -22,18 +23,21 @@ export async function openStorage(config: Config, logger: Logger): Promise<Sqlit
     const directory = logFolder({ replicationDir: config.cluster.dataDir });
     const isInLog = firstIndexOf({ directory, fileSystem: nodeFileSystem() }) === 1;
     if (config.mode === "standalone" && !isInLog) {
-      const hint = "nornicctl damage list says what is left and how to go on";
+      const hint = "nornicctl damage list shows the corrupt data and the next step";
       throw new ReplicationError("STORAGE_FAILED", error.message, { hint }, { cause: error });
     }
     const kept = setAside(databaseFile(config), systemClock.wallMs());
     const source = isInLog ? "the log" : "another node";
-    const text = `[storage] The data cannot be read and is made anew from ${source}`;
+    const text = `[storage] The store is corrupt and is rebuilt from ${source}`;
     logger.log("error", "storage_set_aside", text, { reason: error.message, kept });
     return open(config, logger);
   }
 }
 
-/** Only the newest is kept: each is as large as all the data. @returns where it is now */
+/**
+ * Moves a corrupt store aside. Only the newest is kept, because each is as large as the database.
+ * @returns its new path
+ */
 export function setAside(path: string, nowMs: number): string {
   const [folder, name] = [dirname(path), basename(path)];
   for (const old of readdirSync(folder)) {

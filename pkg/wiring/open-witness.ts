@@ -17,23 +17,23 @@ import { toPeerProof, toPort } from "./node-setup.js";
 export interface RunningWitness {
   readonly nodeId: NodeId;
   readonly address: Address;
-  /** Clusters that have a record. */
+  /** Number of clusters with a lease record. */
   clusters(): number;
   /**
-   * Shows nodes the secrets and certificates that the settings name now.
-   * @throws for what cannot be used; nothing has changed then
+   * Reloads the cluster secrets and certificates.
+   * @throws if they are invalid; nothing has changed then
    */
   renew(config: Config): Promise<void>;
-  /** Why it can no longer answer, once it cannot. */
+  /** Resolves with the reason if the witness fails. */
   readonly failed: Promise<string>;
-  /** Links first, then what is on its way to the disk. Idempotent. */
+  /** Closes the connections, then flushes pending lease writes. Idempotent. */
   close(): Promise<void>;
 }
 
-/** Its name towards nodes; their own ids must differ from it. */
+/** The witness's default node id, which no node may use. */
 const DEFAULT_NAME = "witness";
 
-/** @throws ReplicationError `INVALID` for files of the configuration that cannot be read */
+/** @throws ReplicationError `INVALID` if a configured file is unreadable */
 export async function openWitness(
   config: Config,
   { logger, metrics }: { readonly logger: Logger; readonly metrics: Metrics },
@@ -80,7 +80,7 @@ export async function openWitness(
   }
 }
 
-/** Of each cluster a primary and its standbys, with two connections each, and some to spare. */
+/** Per cluster: a primary and its standbys with two connections each, plus headroom. */
 const CONNECTIONS_MAX = 8 * ARBITER_LIMITS.clustersMax;
 
 function explainListening(cause: NodeJS.ErrnoException): never {

@@ -19,13 +19,16 @@ const PROTOCOLS = { bolt: "Bolt", sql: "SQL", http: "HTTP" } as const;
 const ADDRESS_ERRORS: readonly unknown[] = ["EADDRINUSE", "EACCES", "EADDRNOTAVAIL"];
 
 export interface PreflightOptions {
-  /** The client listeners without which the start fails; undefined if no clients are served. */
+  /** The client listeners that startup requires; undefined if no clients are served. */
   readonly listeners: readonly (keyof typeof PROTOCOLS)[] | undefined;
   /** False if the cluster port is on an injected network. */
   readonly bindsClusterPort: boolean;
 }
 
-/** Call before the data directory is created. @throws Error if the package's thread programs are missing */
+/**
+ * Call before the data directory is created.
+ * @throws Error if the package's worker scripts are missing
+ */
 export function checkThreadPrograms({ cluster }: Config): void {
   if (cluster.threads === "worker") threadProgram("node-worker", import.meta.url);
 }
@@ -60,7 +63,7 @@ export async function preflight(config: Config, options: PreflightOptions): Prom
   return identity.nodeId;
 }
 
-/** All ports are held together, so that two listeners with one address fail too. */
+/** Holds all ports at once, so that two listeners on one address are detected too. */
 async function checkPorts(
   config: Config,
   setup: NodeSetup,

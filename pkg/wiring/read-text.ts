@@ -2,8 +2,8 @@ import { readFileSync } from "node:fs";
 import { ConfigError, decodeText } from "../config/index.js";
 
 /**
- * A text file that a setting names, however an editor saved it.
- * @param setting - as whoever gave it spelt it
+ * Reads a configured text file, in UTF-8 or UTF-16.
+ * @param setting - the setting's name as the user spelled it
  * @throws ConfigError naming the setting and the file
  */
 export function readText(path: string, setting: string): string {

@@ -5,8 +5,8 @@ import { runReplication } from "./run-replication.js";
 import type { ReplicationWorkerData } from "./worker-messages.js";
 
 /**
- * The replication thread: log, driver and core, where neither the application's code nor a slow
- * statement can stall them.
+ * The replication thread. It runs the log, the driver and the protocol core, so that neither
+ * application code nor a slow statement can stall them.
  */
 invariant(parentPort !== null, "this file runs as a worker thread");
 const data = workerData as ReplicationWorkerData;

@@ -8,7 +8,7 @@ import { nodeSystem } from "./node-system.js";
 import { openHost } from "./open-host.js";
 import type { FromWorker, ReplicationSetup } from "./worker-messages.js";
 
-/** A node in this thread, for the client at the other end of the port. */
+/** Runs a node in this thread and serves the replicator at the other end of `port`. */
 export async function runReplication(
   { setup, limits }: ReplicationSetup,
   stateMachine: StateMachine,

@@ -18,8 +18,8 @@ import type { NodeSetup } from "./node-setup.js";
 import type { FromWorker, ReplicationWorkerData } from "./worker-messages.js";
 
 /**
- * A worker that has not said anything after this long cannot be created (FC-193). On a busy machine a
- * thread may take minutes, and a start that is given up and tried again makes it busier.
+ * Startup timeout for a worker's first message (FC-193). It is long because a worker can take
+ * minutes to start on an overloaded machine, and retrying would add load.
  */
 const WORKER_START_MS_MAX = 600_000;
 
@@ -31,15 +31,16 @@ export interface WorkerChannelParts {
   readonly timers: Timers;
 }
 
-/** A thread with a node in it, as the channel sees it. */
+/** The channel's handle on the thread that hosts the node. */
 interface Place {
   readonly port: Pick<MessagePort, "postMessage">;
   end(): Promise<unknown>;
 }
 
 /**
- * A node in another thread: in that of the state machine, if it has room. Otherwise in one of its own, which
- * is connected with the state machine's directly, or with this one.
+ * Runs the node in the state machine's thread if that can host it. Otherwise it starts a
+ * replication worker, which reaches the state machine through its writer port or through the
+ * calling thread.
  */
 export function openWorkerChannel(parts: WorkerChannelParts): OpenChannel {
   return (deliver) => new WorkerChannel(parts, deliver);
@@ -85,13 +86,13 @@ class WorkerChannel implements NodeChannel {
     });
     worker.on("message", (message: FromWorker) => this.#onMessage(message));
     worker.on("error", (error) => this.#onDeath(error.message));
-    worker.on("exit", (code) => this.#onDeath(`it ended with ${code}`));
+    worker.on("exit", (code) => this.#onDeath(`it exited with code ${code}`));
     return { port: worker, end: () => worker.terminate() };
   }
 
   #join(port: MessagePort): Place {
     port.on("message", (message: FromWorker) => this.#onMessage(message));
-    port.on("close", () => this.#onDeath("the thread that writes has ended"));
+    port.on("close", () => this.#onDeath("the writer thread has exited"));
     return { port, end: async () => port.close() };
   }
 
@@ -123,7 +124,7 @@ class WorkerChannel implements NodeChannel {
     this.#deliver(message);
   }
 
-  /** FC-191: a dead thread is a failed node, never a silent one. */
+  /** FC-191: the death of the thread is always reported as a node failure. */
   #onDeath(reason: string): void {
     if (this.#over) return;
     this.#over = true;

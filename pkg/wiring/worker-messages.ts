@@ -4,13 +4,13 @@ import type { LogFields, LogLevel } from "../runtime/index.js";
 import type { OptionalMembers } from "../storage/index.js";
 import type { NodeSetup } from "./node-setup.js";
 
-/** What a node in another thread is made of. */
+/** The data needed to build a node in another thread. */
 export interface ReplicationSetup {
   readonly setup: NodeSetup;
   readonly limits: ReplicationLimits;
 }
 
-/** What the replication worker is told at birth. */
+/** The `workerData` of the replication worker. */
 export interface ReplicationWorkerData extends ReplicationSetup {
   /** The other end serves the state machine. */
   readonly stateMachine: MessagePort;
@@ -18,7 +18,7 @@ export interface ReplicationWorkerData extends ReplicationSetup {
   readonly members: OptionalMembers;
 }
 
-/** Beside the node's own messages, its log lines: they are written by the thread that owns the logger. */
+/** The node's messages plus its log lines, which the thread that owns the logger writes. */
 export type FromWorker =
   | FromNode
   | {
