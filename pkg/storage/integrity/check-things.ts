@@ -1,10 +1,10 @@
 import { isDamage } from "../damage.js";
 import { type ContentSource, ContentTotals, type Pause } from "./inspect-content.js";
 
-/** Keys of damaged things that a check names. */
+/** Maximum number of corrupt record keys that a check reports. */
 export const DAMAGED_NAMED_MAX = 100;
 
-/** What a check has found so far; see `ContentCheck`. */
+/** The findings of an integrity check in progress; see `ContentCheck`. */
 export interface Findings {
   things: number;
   readonly damaged: string[];
@@ -17,7 +17,10 @@ export function noFindings(): Findings {
   return { things: 0, damaged: [], damagedCount: 0, lookUps: 0, other: [] };
 }
 
-/** Things as they are against the hashes they were written with. @returns the sums of what is there */
+/**
+ * Verifies every record against its stored hash and its index entries.
+ * @returns the recomputed digest shards
+ */
 export async function checkThings<Thing>(
   source: ContentSource<Thing>,
   found: Findings,
@@ -49,7 +52,7 @@ export async function checkThings<Thing>(
   return totals.result().sums;
 }
 
-/** Damage of the file ends what was read, and is a finding; anything else goes on its way. */
+/** Records a corruption error as a finding. Rethrows any other error. */
 export function noteDamage(error: unknown, found: Findings): void {
   if (!isDamage(error)) throw error;
   const message = error instanceof Error ? error.message : String(error);

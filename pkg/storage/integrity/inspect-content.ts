@@ -12,44 +12,44 @@ import { STORAGE_LIMITS } from "../limits.js";
 import type { AppliedRow } from "../state-engine.js";
 import { bucketOfPlace, placeOf, shardOfPlace } from "./place.js";
 
-/** What the things of one kind of state have in common. */
+/** Accessors for the records of one model. */
 export interface ContentShape<Thing> {
-  /** Its kind, a colon and its id. */
+  /** The record key: kind, colon, id. */
   keyOf(thing: Thing): string;
-  /** From the stored bytes: a hash that is stored with it is not looked at. */
+  /** Recomputes the hash from the record's fields, ignoring the stored hash. */
   hashOf(thing: Thing): number;
-  /** The hash it was written with. */
+  /** The hash that was stored when the record was written. */
   keptHashOf(thing: Thing): number;
-  /** Index of the last write to it. */
+  /** Log index of the last write to the record. */
   versionOf(thing: Thing): number;
-  /** As JSON for another replica. */
+  /** Serializes the record for another replica. */
   toValue(thing: Thing): JsonValue;
 }
 
-/** A store to be looked through, in slices: nothing is held open between two of them. */
+/** A store that can be scanned in slices. No cursor stays open between slices. */
 export interface ContentSource<Thing> {
   readonly shape: ContentShape<Thing>;
-  /** Everything, each once, in any order. */
+  /** Every record exactly once, in any order. */
   things(): Iterable<readonly Thing[]>;
-  /** The keys of everything, each once, in any order. */
+  /** Every record key exactly once, in any order. */
   keys(): Iterable<readonly string[]>;
   thing(key: string): Thing | undefined;
-  /** False: a look-up that should lead to it does not. Missing: there are none to go wrong. */
+  /** Whether all secondary indexes lead to the record. Omitted by stores without such indexes. */
   isFindable?(thing: Thing): boolean;
-  /** How many entries of look-ups no thing has, slice by slice; once `isFindable` was asked of everything. */
+  /** Counts orphaned index entries, slice by slice. Call after `isFindable` for every record. */
   strayEntries?(): Iterable<number>;
   appliedRow(index: number): AppliedRow | undefined;
 }
 
-/** Gives others their turn; throws when what is looked at is gone. */
+/** Yields to other work on the thread. Throws if the snapshot was closed meanwhile. */
 export type Pause = () => Promise<void>;
 
 const SHARDS = STORAGE_LIMITS.digestShards;
 const MODULUS = 2 ** 48;
-/** Things looked up one by one in one turn: each may be as large as a thing can be. */
+/** Point reads between two yields. Few, because each record may have the maximum size. */
 const LOOK_UPS_MAX = 16;
 
-/** Answers a question about the content. */
+/** Answers a content query, which replicas use to compare their data. */
 export async function inspectContent<Thing>(
   source: ContentSource<Thing>,
   query: ContentQuery,
@@ -76,7 +76,7 @@ export async function inspectContent<Thing>(
   }
 }
 
-/** Sums and numbers of things, while they are gone through. */
+/** Accumulates per-shard hash sums and record counts during a scan. */
 export class ContentTotals {
   readonly #sums = new Array<number>(SHARDS).fill(0);
   readonly #counts = new Array<number>(SHARDS).fill(0);
@@ -147,7 +147,7 @@ interface Ranked {
   readonly key: string;
 }
 
-/** Spreads a seed over 32 bits, so that each gives another order. */
+/** Mixes a seed over 32 bits, so that each seed yields a different sample order. */
 function spread(seed: number): number {
   return Math.imul(seed ^ (seed >>> 15), 0x9e3779b1) >>> 0;
 }
@@ -189,7 +189,7 @@ function firstOf(ranked: readonly Ranked[], keysMax: number): Ranked[] {
   return inOrder.slice(0, keysMax);
 }
 
-/** A key without its thing is damage too: it is left out, and so counts as missing. */
+/** A key whose record cannot be read is omitted, so the comparison reports it as missing. */
 function toSample<Thing>(
   { keyOf, hashOf }: ContentShape<Thing>,
   shard: number,
@@ -213,7 +213,7 @@ function idOf(key: string): string {
 
 const PREFIX_BYTES = 8;
 
-/** CRC32 of the first 8 bytes of the id, bytes and not characters. */
+/** CRC32 of the first 8 UTF-8 bytes of the id. */
 export function prefixHash(id: string): number {
   return crc32(Buffer.from(id, "utf8").subarray(0, PREFIX_BYTES));
 }

@@ -1,10 +1,10 @@
-/** Longer texts are not tried: each bit costs a hash over all of it. */
+/** Longer values are not searched, because each candidate bit costs a hash of the whole value. */
 export const MENDED_BYTES_MAX = 4_096;
 
 /**
- * Disks and memory change single bits more than anything else, and a hash tells which one it was.
- * @param isRight - whether the bytes are what was written; called for each bit
- * @returns true: `bytes` are right now; false: as they were
+ * Corrects a single-bit error, the most common kind, by trying each bit against a checksum.
+ * @param isRight - whether the bytes match their checksum; called once per bit
+ * @returns true if `bytes` was corrected in place; false if it is unchanged
  */
 export function findOneBit(bytes: Uint8Array, isRight: (bytes: Uint8Array) => boolean): boolean {
   if (bytes.length > MENDED_BYTES_MAX) return false;
@@ -18,7 +18,7 @@ export function findOneBit(bytes: Uint8Array, isRight: (bytes: Uint8Array) => bo
   return false;
 }
 
-/** True when two whole numbers below 2^53 differ in one bit. */
+/** Whether two integers below 2^53 differ in exactly one bit. */
 export function isOneBitOff(one: number, other: number): boolean {
   const difference = BigInt(one) ^ BigInt(other);
   return difference !== 0n && (difference & (difference - 1n)) === 0n;

@@ -1,7 +1,9 @@
 import { crc32 } from "node:zlib";
 import { STORAGE_LIMITS } from "../limits.js";
 
-/** Where a key belongs: its low ten bits are the shard, the next ten the bucket. */
+/**
+ * A key's 20-bit slot in the digest tree: the low 10 bits are the shard, the next 10 the bucket.
+ */
 export function placeOf(key: string): number {
   return crc32(key) % (STORAGE_LIMITS.digestShards * STORAGE_LIMITS.digestShards);
 }

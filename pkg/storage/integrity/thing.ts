@@ -14,7 +14,7 @@ import {
 import { type RowRecord, rowHash, rowId, rowRecord } from "../tables/row.js";
 import type { ContentShape } from "./inspect-content.js";
 
-/** Whatever the digest covers, as it is stored. */
+/** A stored record that the digest covers: a node, an edge, an index or a table row. */
 export type Thing =
   | { readonly kind: "n"; readonly row: NodeRecord }
   | { readonly kind: "e"; readonly row: EdgeRecord }
@@ -31,7 +31,7 @@ function idOf({ kind, row }: Thing): string {
   return kind === "t" ? rowId(row) : row.id;
 }
 
-/** From the stored bytes; `row.hash` is not looked at. */
+/** Recomputes the hash from the record's fields, ignoring `row.hash`. */
 export function hashOf(thing: Thing): number {
   if (thing.kind === "n") return nodeHash(thing.row);
   if (thing.kind === "t") return rowHash(thing.row);
@@ -45,20 +45,23 @@ export interface ParsedKey {
 
 const KINDS: readonly ThingKind[] = ["n", "e", "i", "t"];
 
-/** @throws Error for a text that is no key */
+/** @throws Error if the string is not a record key */
 export function parseKey(key: string): ParsedKey {
   const [kind, colon] = [key[0], key[1]];
   if (colon !== ":" || !KINDS.includes(kind as ThingKind)) throw new Error(`${key} is not a key`);
   return { kind: kind as ThingKind, id: key.slice(2) };
 }
 
-/** A thing as JSON for another replica; it brings no hash along. */
+/** Serializes a record for another replica, without its hash. */
 export function toValue(thing: Thing): JsonValue {
   const { hash: _, ...row } = thing.row;
   return { kind: thing.kind, ...row } as JsonValue;
 }
 
-/** @throws Error when the value is not what `toValue` makes for that key */
+/**
+ * Inverse of `toValue`.
+ * @throws Error if the value is malformed or belongs to another key
+ */
 export function fromValue(key: string, value: JsonValue): Thing | undefined {
   if (value === null) return undefined;
   const thing = toThing(value as { readonly [name: string]: JsonValue });
@@ -92,7 +95,7 @@ function toThing(v: { readonly [name: string]: JsonValue }): Thing | undefined {
   return undefined;
 }
 
-/** The graph's things, to be looked through. */
+/** Accessors for the records of the graph model. */
 export const graphShape: ContentShape<Thing> = {
   keyOf,
   hashOf,

@@ -10,7 +10,7 @@ import type { AppliedRow } from "../state-engine.js";
 import { replaceRow } from "../tables/replace-row.js";
 import type { MemoryStore } from "./memory-store.js";
 
-/** What a store held when this was made. */
+/** A snapshot of a memory store's records, taken at construction. */
 export class MemoryContent implements ContentSource<Thing> {
   readonly shape = graphShape;
   readonly #things: ReadonlyMap<string, Thing>;

@@ -15,7 +15,7 @@ import { MemoryStore } from "./memory-store.js";
 
 const FORMAT = "nornic-memory-1";
 
-/** One JSON text a line: a header, a line for each thing, and the checksum of all before it. */
+/** Encodes JSON Lines: a header, one line per record, and a checksum of all preceding lines. */
 export function encodeSnapshot(store: MemoryStore, state: EngineState): Buffer {
   const { position, counts, horizonMs, changesFrom, level, histories, forks } = state;
   const digest = Buffer.from(state.digest).toString("base64");

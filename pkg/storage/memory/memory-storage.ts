@@ -34,11 +34,11 @@ import { decodeSnapshot, encodeSnapshot } from "./memory-snapshot.js";
 import { MemoryStore } from "./memory-store.js";
 
 export interface MemoryStorageOptions {
-  /** Part of the state: the same on every node. */
+  /** The idempotency window in entries. Must be equal on all nodes. */
   readonly rememberedRequestsMax?: number | undefined;
 }
 
-/** A storage without a disk: gone with the process. For tests, and to show what one must do. */
+/** Creates a volatile in-memory storage, for tests and as a reference implementation. */
 export function createMemoryStorage(options: MemoryStorageOptions = {}): MemoryStorage {
   return new MemoryStorage(options.rememberedRequestsMax ?? STORAGE_LIMITS.rememberedRequestsMax);
 }
@@ -98,7 +98,7 @@ export class MemoryStorage extends OfflineWrites implements Storage {
     return this.#engine.format;
   }
 
-  /** Nothing here survives the process, so a log under it must never be cut. */
+  /** Nothing survives the process, so the log must never be truncated. */
   durablePosition(): Position {
     return NO_POSITION;
   }
@@ -116,7 +116,7 @@ export class MemoryStorage extends OfflineWrites implements Storage {
     return { position: this.#engine.position, shards: this.#engine.shards() };
   }
 
-  /** The digest from the content, for comparison. */
+  /** Recomputes the digest from the records, ignoring stored hashes and sums. */
   recomputeDigest(): Digest {
     const { nodes, edges, indexes, tableRows } = this.#store;
     const content = {

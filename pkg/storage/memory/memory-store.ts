@@ -9,7 +9,9 @@ import { type EdgeRecord, type IndexRecord, indexId, type NodeRecord } from "../
 import type { AppliedRow, AppliedRows } from "../state-engine.js";
 import { MemoryTableRows } from "./memory-table-rows.js";
 
-/** Everything in maps; what is not deterministic about their order is sorted on the way out. */
+/**
+ * A graph store in maps. Results are sorted wherever insertion order could differ between replicas.
+ */
 export class MemoryStore implements GraphStore, AppliedRows {
   readonly nodes = new Map<string, NodeRecord>();
   readonly edges = new Map<string, EdgeRecord>();

@@ -1,7 +1,7 @@
 import type { RowHead, RowRecord } from "../tables/row.js";
 import type { RowStore } from "../tables/row-store.js";
 
-/** Rows of tables in maps, by space and key. Look-ups are nothing to it. */
+/** Table rows in maps, by keyspace and key. Index declarations are stored but not used. */
 export class MemoryTableRows implements RowStore {
   readonly #spaces = new Map<string, Map<string, RowRecord>>();
 

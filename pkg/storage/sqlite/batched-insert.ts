@@ -1,6 +1,6 @@
 import type { Connection, Statement } from "./connection.js";
 
-/** Rows per statement; more saved nothing. */
+/** Rows per statement. Larger statements were no faster. */
 const ROWS = 16;
 
 /** Inserts into one table. Inside `batch`, multi-row statements save a third of the cost per row. */

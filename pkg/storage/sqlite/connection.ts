@@ -6,31 +6,31 @@ import { toStateMachineError } from "./sqlite-error.js";
 export type Connection = Database.Database;
 export type Statement = Database.Statement<unknown[]>;
 
-/** Two connections on one WAL file are safe from here on: older ones may corrupt it (FC-049). */
+/** Older SQLite versions can corrupt a WAL file that two connections share (FC-049). */
 const VERSION_MIN = [3, 51, 3] as const;
 
-/** Of each connection that reads, and a node has two or more. */
+/** Page cache of each read connection. A node has two or more of them. */
 const READ_CACHE_KIB = 4 * 1024;
-/** Of the one that writes. What it must read again is in the system's memory. */
+/** Page cache of the writer. It can be small because the OS page cache serves misses. */
 const WRITE_CACHE_KIB = 4 * 1024;
 /**
- * Changed pages stay beyond that, up to this many (16 MiB), until they are committed. Each relationship
- * changes a page in each of six trees: of 100,000 nodes and 300,000 relationships a quarter of the time went
- * into reading and spilling pages that 4 MiB do not hold. 64 MiB bring no more. SQLite takes a multiple of 256
- * for "never".
+ * Dirty pages that stay in memory until commit, beyond the page cache: 16 MiB. Each edge dirties a
+ * page in six B-trees. With 4 MiB, loading 100,000 nodes and 300,000 edges spent a quarter of its
+ * time spilling and rereading pages; 64 MiB gained nothing. SQLite treats a multiple of 256 as
+ * "never spill".
  */
 const CHANGED_PAGES_MAX = 4095;
-/** Mapped pages made nothing faster, and each connection's would be part of what a node weighs. */
+/** mmap gave no speedup, and each connection's mapping would add to the resident set size. */
 const MMAP_BYTES = 0;
 const BUSY_MS = 5_000;
 
 /**
- * SQLite looks at a bare parameter of LIMIT to choose its plan, and prepares the statement anew for every
- * value: two thirds of what a look-up takes. A sum it leaves alone.
+ * A LIMIT clause that avoids replanning. SQLite re-prepares a statement for each value of a bare
+ * LIMIT parameter, which takes two thirds of a lookup's time. It does not for an expression.
  */
 export const limitedBy = (parameter: "?" | "@limit") => `LIMIT ${parameter} + 0`;
 
-/** Set at every open and read back: a new file and a reopened one have different defaults. */
+/** Set and verified on every open, because new and reopened files have different defaults. */
 const PRAGMAS: Readonly<Record<string, string | number>> = {
   journal_mode: "wal",
   synchronous: 1,
@@ -45,9 +45,9 @@ const PRAGMAS: Readonly<Record<string, string | number>> = {
 };
 
 /**
- * Opens the file with every pragma as it must be.
- * @throws StateMachineError `STORAGE_FAILED` when SQLite is too old or a pragma did not take,
- * `STORAGE_DAMAGED` for a file that is no database
+ * Opens a connection, then sets and verifies its pragmas.
+ * @throws StateMachineError `STORAGE_FAILED` if SQLite is too old or a pragma has no effect;
+ * `STORAGE_DAMAGED` if the file is not a database
  */
 export function openConnection(path: string, mode: "write" | "read"): Connection {
   let connection: Connection | undefined;
@@ -74,9 +74,9 @@ export function openConnection(path: string, mode: "write" | "read"): Connection
 }
 
 /**
- * Closes the last connection that writes and leaves the -wal file as it is. SQLite would move it
- * into the database, on a full disk until no byte is left; but never while one that only reads is
- * open, nor when that one closes.
+ * Closes the last write connection without the checkpoint that SQLite runs on close, which could
+ * use up a nearly full disk. SQLite skips it while a read-only connection is open, and read-only
+ * connections never checkpoint.
  */
 export function closeWithoutMoving(connection: Connection, path: string): void {
   const reader = new Database(path, { readonly: true });
@@ -106,8 +106,8 @@ export function readStore<T>(path: string, read: (connection: Connection) => T):
 }
 
 /**
- * Whether a process other than this has the database open, also one in another container.
- * Takes an exclusive lock and releases it, without checkpointing the -wal file.
+ * Whether another process has the database open, even in another container. Briefly takes an
+ * exclusive lock, without checkpointing the -wal file.
  */
 export function isOpenElsewhere(path: string): boolean {
   const hasWal = existsSync(`${path}-wal`);
@@ -122,14 +122,16 @@ export function isOpenElsewhere(path: string): boolean {
     if (hasWal) closeWithoutMoving(connection, path);
     return false;
   } catch (error) {
-    // Whatever else is wrong with it, opening it says better.
+    // Any other problem is reported more precisely by the real open.
     return `${(error as { readonly code?: unknown }).code}`.startsWith("SQLITE_BUSY");
   } finally {
     connection.close();
   }
 }
 
-/** @throws StateMachineError `STORAGE_FAILED` when it is too old, the loader's error when it is not there */
+/**
+ * @throws StateMachineError `STORAGE_FAILED` if SQLite is too old; a loader error if it is missing
+ */
 export function sqliteVersion(): string {
   const connection = new Database(":memory:");
   try {
@@ -141,7 +143,7 @@ export function sqliteVersion(): string {
   }
 }
 
-/** @throws StateMachineError `STORAGE_FAILED` for one that may corrupt a shared WAL file */
+/** @throws StateMachineError `STORAGE_FAILED` for a version that can corrupt a shared WAL file */
 export function checkSqliteVersion(version: string): void {
   const parts = version.split(".").map(Number);
   for (const [i, least] of VERSION_MIN.entries()) {

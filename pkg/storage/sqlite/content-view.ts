@@ -11,19 +11,19 @@ import { type Connection, openConnection } from "./connection.js";
 import type { SqliteModel } from "./model.js";
 import { readState } from "./schema.js";
 
-/** A check rests this long after each slice, which takes about a millisecond. */
+/** Pause between the slices of a scrub. A slice takes about 1 ms. */
 export const CHECK_REST_MS = 4;
-/** A view reads most pages once, and the memory of a cache stays with its thread. */
+/** Small, because a scan reads most pages once and the thread never returns cache memory. */
 const CACHE_KIB = 512;
 
-/** A connection of its own that goes on seeing what was committed when it was told to look. */
+/** A read snapshot on a dedicated connection, for integrity checks and replica comparison. */
 export class ContentView {
   readonly #model: SqliteModel<StateRules>;
   readonly #path: string;
   readonly #soon: ((run: () => void) => void) | undefined;
   #connection: Connection | undefined;
 
-  /** @param soon - lets others run between two slices; without it a question is answered in one go */
+  /** @param soon - yields between slices; without it a query runs to completion */
   constructor(model: SqliteModel<StateRules>, path: string, soon?: (run: () => void) => void) {
     this.#model = model;
     this.#path = path;
@@ -54,7 +54,9 @@ export class ContentView {
     return answer as ContentAnswers[Kind];
   }
 
-  /** See `ComparableContent.check`: fixes what is committed, reads all of it, and lets go. */
+  /**
+   * See `ComparableContent.check`. Opens a snapshot, verifies all data, and closes the snapshot.
+   */
   async check(): Promise<ContentCheck> {
     this.fix();
     const connection = this.#opened();

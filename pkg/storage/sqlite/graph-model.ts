@@ -32,15 +32,15 @@ CREATE TABLE index_entries (
 `;
 
 /**
- * A step along edges of one type, or between two nodes, reads just those edges: of a hub with
- * 100,000 others it took 2,000 times as long without.
+ * Let a traversal by edge type, or between two nodes, read only the matching edges. Without them it
+ * was 2,000 times slower on a node with 100,000 other edges.
  */
 const INDEXES = `
 CREATE INDEX IF NOT EXISTS edges_by_from_type ON edges (from_id, type, to_id, id);
 CREATE INDEX IF NOT EXISTS edges_by_to_type ON edges (to_id, type, from_id, id);
 `;
 
-/** The graph in a SQLite file. */
+/** The graph's SQLite schema and rules. */
 export const graphModel: SqliteModel<GraphRules> = {
   name: "graph",
   tables: TABLES,

@@ -4,11 +4,11 @@ import type { GraphSource } from "../graph-source.js";
 import { type Connection, openConnection, type Statement } from "./connection.js";
 import { SqliteSource } from "./sqlite-source.js";
 
-/** The graph as it was at `position`, until it is closed. */
+/** A read snapshot of the graph at `position`, valid until it is closed. */
 export interface GraphSnapshot {
   readonly source: GraphSource;
   readonly position: Position;
-  /** Idempotent. What was read stays valid, the source does not. */
+  /** Idempotent. Data already read stays valid, but `source` must not be used afterwards. */
   close(): void;
 }
 
@@ -19,12 +19,12 @@ interface Opened {
   readonly commit: Statement;
 }
 
-/** Connections that stay open for the next snapshot. */
+/** Maximum number of idle connections in the pool. */
 const IDLE_MAX = 4;
 
 /**
- * Snapshots of a file that is written by somebody else. Each has a connection of its own, since a
- * connection sees one state at a time. A long one keeps the -wal file from beginning anew.
+ * A pool of read snapshots of a file that another thread writes. Each snapshot needs its own
+ * connection. A long-lived snapshot prevents the -wal file from being reset.
  */
 export class GraphSnapshots {
   readonly #path: string;
@@ -35,7 +35,7 @@ export class GraphSnapshots {
     this.#path = path;
   }
 
-  /** Of what is committed in the file now. */
+  /** Opens a snapshot of the latest committed state. */
   open(): GraphSnapshot {
     const opened = this.#idle.pop() ?? this.#connect();
     this.#used.add(opened);
@@ -55,7 +55,7 @@ export class GraphSnapshots {
     return { source, position, close };
   }
 
-  /** Lets go of the file, which is about to be replaced; snapshots in use fail at their next read. */
+  /** Closes all connections before the file is replaced. Open snapshots fail at their next read. */
   release(): void {
     for (const { connection } of [...this.#idle, ...this.#used]) connection.close();
     this.#idle.length = 0;
@@ -68,7 +68,7 @@ export class GraphSnapshots {
     return { connection, source: new SqliteSource(connection), begin, commit };
   }
 
-  /** After a release there is nothing to give back. */
+  /** Returns a connection to the pool, unless `release` has closed it. */
   #giveBack(opened: Opened): void {
     if (!this.#used.delete(opened)) return;
     opened.commit.run();

@@ -8,16 +8,16 @@ import { type Connection, limitedBy, type Statement } from "./connection.js";
 import type { Work } from "./model.js";
 
 export interface FillSizes {
-  /** Nodes, or entries, that one step looks at: writes wait for a step at most. */
+  /** Nodes or entries processed per backfill step. A write waits for at most one step. */
   readonly step: number;
   /**
-   * Entries that are gathered and sorted before they are written. Written as the nodes come, each of
-   * them would change another page.
+   * Entries that are collected and sorted before insertion. Inserted in node order, each entry
+   * would dirty a different page.
    */
   readonly batch: number;
 }
 
-/** Of properties that one step reads. */
+/** Maximum characters of properties that one step reads. */
 const STEP_CHARS = 1024 * 1024;
 
 const SIZES: FillSizes = { step: 500, batch: 50_000 };
@@ -27,15 +27,16 @@ export interface StoredIndex extends IndexRecord {
 }
 
 /**
- * Entries of an index: those by equal values have its id, those in the order of values the same below zero.
+ * One of an index's two entry sets. Equality entries are stored under the index id, and ordered
+ * entries for range scans under the negated id.
  */
 interface EntrySet extends Pick<IndexRecord, "label" | "property"> {
   readonly id: number;
 }
 
 /**
- * By the id of a set: the last node whose entry is there; null: all are. A set by equal values that is not named
- * has all, one in order does not exist.
+ * Backfill progress by entry set id: the last indexed node id, or null when complete. An unlisted
+ * equality set is complete; an unlisted ordered set does not exist.
  */
 type Fills = ReadonlyMap<number, string | null>;
 
@@ -45,19 +46,20 @@ function keyOf(set: EntrySet, properties: Properties): string | Buffer | undefin
 
 interface Batch {
   readonly set: EntrySet;
-  /** The last node that was read; undefined: all were. */
+  /** The last node id scanned; undefined once the label is exhausted. */
   end: string | undefined;
-  /** Key and node, with a zero byte between them, which no key has: those in order are written as digits. */
+  /** Entries as key, NUL, node id. Keys contain no NUL: ordered keys are hex-encoded. */
   readonly found: string[];
-  /** How many of them are written. Until the first one is, more are gathered. */
+  /** Entries of `found` inserted so far. Scanning continues only while this is 0. */
   written: number;
-  /** Nodes that were written to since they were read. */
+  /** Nodes modified since they were scanned, which must be indexed again. */
   readonly changed: Set<string>;
 }
 
 /**
- * The entries of all declared indexes. A new index of many nodes is filled in steps beside other writes,
- * in the order of the nodes' ids; those of a dropped one go in steps, too.
+ * Maintains the entries of all property indexes. A new index on a large label is backfilled
+ * incrementally between writes, in node id order. Entries of a dropped index are deleted
+ * incrementally too.
  */
 export class IndexEntries implements Work {
   readonly #connection: Connection;
@@ -66,7 +68,7 @@ export class IndexEntries implements Work {
   #sets: readonly EntrySet[] = [];
   readonly #fills = new Map<number, string | null>();
   #isSaved = true;
-  /** Of dropped indexes. */
+  /** Ids of dropped entry sets whose entries have yet to be deleted. */
   #leftOver: number[] = [];
   #batch: Batch | undefined;
 
@@ -79,7 +81,7 @@ export class IndexEntries implements Work {
     return this.#leftOver.length > 0 || this.#sets.some((set) => !this.isFilled(set));
   }
 
-  /** Reads again what is kept in memory. */
+  /** Reloads the in-memory state from the database. */
   reload(indexes: readonly StoredIndex[]): void {
     this.#batch = undefined;
     this.#fills.clear();
@@ -98,14 +100,14 @@ export class IndexEntries implements Work {
     this.#isSaved = fills !== undefined;
   }
 
-  /** Writes down how far indexes are filled, before a commit. */
+  /** Persists the backfill progress. Call before each commit. */
   save(): void {
     if (this.#isSaved) return;
     this.#prepared("INSERT OR REPLACE INTO meta VALUES (?, ?)").run(KEY, textOf(this.#fills));
     this.#isSaved = true;
   }
 
-  /** Above all that are or were there, so that entries of a dropped index are never taken for another's. */
+  /** An id above all current and dropped ones, so that leftover entries cannot join a new index. */
   newId(): number {
     const ids = [...this.#sets.map(({ id }) => id), ...this.#leftOver];
     return Math.max(0, ...ids.map(Math.abs)) + 1;
@@ -115,7 +117,7 @@ export class IndexEntries implements Work {
     return (this.#fills.get(id) ?? null) === null;
   }
 
-  /** Whether there are indexes without entries in the order of values. */
+  /** Whether any index lacks its ordered entry set. */
   get lacksOrders(): boolean {
     return this.#sets.some(({ id }) => id > 0 && !this.#fills.has(-id));
   }
@@ -144,16 +146,16 @@ export class IndexEntries implements Work {
     return this.#prepared(sql).pluck().get(id, label) === 1;
   }
 
-  /** @param isGradual - `step` fills it, unless it is small */
+  /** @param isGradual - backfill in the background through `step`, unless the label is small */
   add(index: StoredIndex, isGradual: boolean): void {
     this.#sets = [...this.#sets, index];
     this.#setFill(index.id, "");
     if (!isGradual || this.#isSmall(index)) this.complete(index);
-    // At once, or the index would be reported online before range seeks can use it.
+    // Immediately, or the index would be reported online before range scans can use it.
     if (isGradual) this.addOrders();
   }
 
-  /** The entries of the one are those of the other from now on. */
+  /** Transfers the entries of one index to the index that replaces it. */
   rename(before: StoredIndex, after: StoredIndex): void {
     this.#sets = this.#sets.map((set) => {
       if (Math.abs(set.id) !== before.id) return set;
@@ -162,7 +164,7 @@ export class IndexEntries implements Work {
     this.#batch = undefined;
   }
 
-  /** @param isGradual - `step` removes its entries */
+  /** @param isGradual - delete the entries in the background through `step` */
   drop(index: StoredIndex, isGradual: boolean): void {
     const dropped = this.#sets.filter(({ id }) => Math.abs(id) === index.id);
     this.#sets = this.#sets.filter((set) => !dropped.includes(set));
@@ -175,13 +177,13 @@ export class IndexEntries implements Work {
     this.#isSaved = false;
   }
 
-  /** Fills it to its end at once. */
+  /** Finishes the backfill synchronously. */
   complete(set: EntrySet): void {
     if (this.#batch?.set.id !== set.id) this.#batch = undefined;
     while (!this.isFilled(set)) this.#fill(set);
   }
 
-  /** Makes all entries anew. */
+  /** Rebuilds all entries from the nodes. */
   rebuild(): void {
     this.#connection.exec("DELETE FROM index_entries");
     this.#leftOver = [];
@@ -208,7 +210,7 @@ export class IndexEntries implements Work {
       const filledTo = this.#fills.get(set.id) ?? null;
       const isDue = filledTo === null || compareUtf8(id, filledTo) <= 0;
       if (isDue && isSameKey(key, next)) continue;
-      // Also where it has none yet: a step before the last stop may have left it.
+      // Also beyond the backfill cursor: a step before the last restart may have inserted an entry.
       this.#remove(set, id, key);
       if (isDue) this.#insert(set, id, next);
       else if (this.#batch?.set.id === set.id) {
@@ -307,7 +309,7 @@ export class IndexEntries implements Work {
     this.#isSaved = false;
   }
 
-  /** Of which indexes there are entries; jumps from one to the next. */
+  /** The distinct entry set ids in the table, found with a skip scan. */
   #ids(): readonly number[] {
     const next = this.#prepared("SELECT min(index_id) FROM index_entries WHERE index_id > ?");
     const ids: number[] = [];
@@ -328,7 +330,9 @@ export class IndexEntries implements Work {
   }
 }
 
-/** From format level 2 on indexes are in order, too; those that are there already are made so. */
+/**
+ * Background index maintenance. From format level 2 it also adds ordered entries to old indexes.
+ */
 export function workOf(entries: IndexEntries, rules: { readonly level: number }): Work {
   const lacksOrders = () => isInForce("gradualIndexes", rules.level) && entries.lacksOrders;
   return {
@@ -355,7 +359,9 @@ function parsed(node: NodeRecord | undefined) {
   return { labels, properties: JSON.parse(node.properties) as Properties };
 }
 
-/** Beside the state in `meta`: a checksum, then JSON. Missing: all indexes are whole. */
+/**
+ * `meta` key of the backfill progress: a checksum, then JSON. If absent, all indexes are complete.
+ */
 const KEY = "index_fills";
 
 function textOf(fills: Fills): string {
@@ -363,20 +369,20 @@ function textOf(fills: Fills): string {
   return `${crc32(text)} ${text}`;
 }
 
-/** @returns undefined when it is damaged: then nothing is known of any index */
+/** @returns undefined if the record is corrupt; the progress of every index is then unknown */
 function fillsOf(stored: unknown): Fills | undefined {
   if (stored === undefined) return new Map();
   const [sum, text = ""] = String(stored).split(/ (.*)/s);
   return sum === String(crc32(text)) ? new Map(JSON.parse(text)) : undefined;
 }
 
-/** Entries of an index as readers see them. */
+/** An entry set and its backfill progress, as visible to a reader. */
 export interface ReadableEntries extends EntrySet {
-  /** The last node that they have, while they are being made: nothing can be looked up in them yet. */
+  /** The last indexed node id. Set only during the backfill, when the set cannot serve lookups. */
   readonly filledTo?: string;
 }
 
-/** The key that a node must have among the entries by now. */
+/** The key under which a node must be indexed, given the backfill progress; undefined if none. */
 export function dueKey(
   entries: ReadableEntries,
   node: {
@@ -393,7 +399,7 @@ export function isWithin({ filledTo }: ReadableEntries, nodeId: string): boolean
   return filledTo === undefined || compareUtf8(nodeId, filledTo) <= 0;
 }
 
-/** Which indexes a connection sees. */
+/** Lists the indexes visible to a connection. */
 export class IndexList {
   readonly #indexes: Statement;
   readonly #fills: Statement;
@@ -408,7 +414,7 @@ export class IndexList {
     return fillsOf(this.#fills.get(KEY));
   }
 
-  /** By label and property; those in order behind those by equal values. */
+  /** Equality sets first, then ordered sets, each sorted by label and property. */
   all(): readonly ReadableEntries[] {
     const indexes = this.#indexes.all() as EntrySet[];
     if (indexes.length === 0) return [];

@@ -3,7 +3,7 @@ import { damaged, isDamage } from "../damage.js";
 import type { Connection } from "./connection.js";
 import { isWithin, type ReadableEntries } from "./index-entries.js";
 
-/** How many entries there must be, by what they are made from. */
+/** The expected number of entries in each kind of secondary index. */
 export interface LookUpCounts {
   nodes: number;
   edges: number;
@@ -11,7 +11,7 @@ export interface LookUpCounts {
   values: number;
 }
 
-/** What things are looked up by, each with its columns in its own order: reading those reads nothing else. */
+/** Each secondary index with its key columns, so that checking it is an index-only scan. */
 const LOOK_UPS = [
   ["nodes", "nodes", "id"],
   ["edges", "edges", "id"],
@@ -28,9 +28,9 @@ const SLICE_ENTRIES_MAX = 1_024;
 type Entry = readonly (string | number | Buffer)[];
 
 /**
- * Reads all look-ups. With every thing found by its own entries, the right number of entries in the
- * right order means that no other is there, and that none is passed over.
- * @returns slice by slice, how many are too many or too few; 1 for a look-up that cannot be read to its end
+ * Scans all secondary indexes. The caller has verified that every record has its entries, so a
+ * correct count and order prove that no entry is extra or unreachable.
+ * @returns per slice, the number of extra or missing entries; 1 for an index that cannot be scanned
  */
 export function* strayEntries(
   connection: Connection,
@@ -38,7 +38,7 @@ export function* strayEntries(
   declared: readonly ReadableEntries[],
 ): Iterable<number> {
   const byId = new Map(declared.map((entries) => [entries.id, entries]));
-  // Of dropped indexes, and of those that are being filled, there may be more.
+  // Dropped indexes and backfills in progress may legitimately have extra entries.
   const isCounted = ([id, , node]: Entry) => {
     const entries = byId.get(id as number);
     return entries !== undefined && isWithin(entries, node as string);
@@ -47,7 +47,7 @@ export function* strayEntries(
   for (const [counted, name, columns] of LOOK_UPS) {
     try {
       const type = found.get(name);
-      // Copies of older versions lack some, which opening adds.
+      // Snapshots from older versions lack some indexes, which are created on open.
       if (type === undefined) continue;
       const from = type === "index" ? `edges INDEXED BY ${name}` : name;
       let entries = 0;

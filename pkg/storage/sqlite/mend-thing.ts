@@ -9,18 +9,18 @@ import { isSoundRow, nextRow } from "./sqlite-rows.js";
 import { spacesOf, tableOfSpace } from "./table-rows.js";
 
 /**
- * Where things of a kind are, and how their hash is made: the head, then the columns and the version,
- * with a zero byte between each two. See `graph/records.ts` and `regions/region-store.ts`.
+ * The table of one record kind, and the input of its hash: `head`, then the columns and the
+ * version, separated by NUL. Must match the hashes of graph and region records.
  */
 interface Place {
   readonly table: string;
   readonly head: string;
-  /** What the key names, as SQL. */
+  /** SQL expression for the id part of the record key. */
   readonly id: string;
   readonly columns: readonly string[];
-  /** How many of the columns, from the first, an index of the table is made of. */
+  /** Number of leading columns that are covered by an index of the table. */
   readonly indexed: number;
-  /** Where that begins in the key of a thing; missing: behind its kind. */
+  /** Offset of the id in the record key. Default: after the kind prefix. */
   readonly named?: number;
 }
 
@@ -47,7 +47,7 @@ const PLACES: Readonly<Record<string, Place>> = {
 /** Versions are below 2^53. */
 const VERSION_BITS = 53;
 
-/** Rows of SQL tables: each space has a table of its own. */
+/** The layout of an SQL table row. Each keyspace has its own SQLite table. */
 function placeOfRow(connection: Connection, key: string): Place | undefined {
   const end = key.indexOf("\0");
   const space = key.slice(2, end);
@@ -61,33 +61,33 @@ interface RawRow {
   readonly rowid: number;
   readonly version: number;
   readonly hash: number;
-  /** The columns' bytes: damaged text need not be text. */
+  /** Raw column bytes, because corrupt text may not be valid UTF-8. */
   readonly parts: readonly Buffer[];
 }
 
 /**
- * Puts one thing right, if its hash then fits.
- * @returns false: it stays as it is
+ * Repairs one record from local data. A repair is written only if the record's hash confirms it.
+ * @returns false if the record is left unchanged
  */
 export function mendThing(connection: Connection, key: string): boolean {
   const place = key.startsWith("t:") ? placeOfRow(connection, key) : PLACES[key[0] as string];
   if (place === undefined) return false;
   const { table, id, columns, indexed } = place;
   const raw = columns.map((column) => `CAST(${column} AS BLOB)`).join(", ");
-  // Not by the index: it may know the thing by the name that it had.
+  // Bypass the index, which may still hold the record's id from before the corruption.
   const rows = connection
     .prepare(`SELECT rowid, version, hash, ${raw} FROM ${table} NOT INDEXED WHERE +${id} = ?`)
     .raw()
     .all(key.slice(place.named ?? 2)) as [number, number, number, ...Buffer[]][];
   return rows.some(([rowid, version, kept, ...parts]) => {
-    // A row of another table may stand here.
+    // A misplaced page may put a row of another table here.
     if (!Number.isSafeInteger(version) || !Number.isSafeInteger(kept)) return false;
     if (!parts.every(Buffer.isBuffer)) return false;
     const before = parts.slice(0, indexed).map((part) => part.toString("hex"));
     const right = rightRow(connection, place, { rowid, version, hash: kept, parts });
     if (right === undefined) return false;
     const isMoved = before.some((part, at) => part !== right.parts[at]?.toString("hex"));
-    // The index knows it by its right name already, and would have two of it.
+    // The index still has the correct key, so the update would create a duplicate entry.
     if (isMoved) connection.exec(`REINDEX ${table}`);
     const set = columns.map((column) => `${column} = ?`).join(", ");
     const texts = right.parts.map((part) => part.toString("utf8"));
@@ -120,7 +120,9 @@ function hashOf({ head }: Place, { parts, version }: Pick<RawRow, "parts" | "ver
 
 const ZERO = Buffer.alloc(1);
 
-/** As the command that wrote it last left it, while that is kept for the change stream. */
+/**
+ * Recovers a node or edge from the effects of its last write, if the change stream retains them.
+ */
 function remembered(connection: Connection, place: Place, row: RawRow): RawRow | undefined {
   if (place.table !== "nodes" && place.table !== "edges") return undefined;
   const applied = nextRow(connection, row.version - 1);

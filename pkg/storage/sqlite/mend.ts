@@ -10,14 +10,15 @@ import { SqliteStore } from "./sqlite-store.js";
 import { spacesOf, tableOfSpace } from "./table-rows.js";
 
 /**
- * See `ComparableContent.mend`; outside of a transaction. A thing is put right only if its hash then fits.
- * @returns what was
+ * Repairs the findings of a check from local data; see `ComparableContent.mend`. A record is
+ * repaired only if its hash confirms the result. Must be called outside a transaction.
+ * @returns descriptions of the repaired items
  */
 export function mendStore(connection: Connection, found: ContentCheck): readonly string[] {
   try {
     return connection.transaction(() => mendFound(connection, found))();
   } catch (error) {
-    // Beyond single things: the file itself does not hold together, and nothing of this has happened.
+    // The file structure itself is corrupt, and the transaction has been rolled back.
     if (isDamage(error)) return [];
     throw error;
   }
@@ -41,8 +42,8 @@ function mendFound(connection: Connection, found: ContentCheck): readonly string
 }
 
 /**
- * Makes all look-ups anew, whatever they hold; outside of a transaction.
- * @returns what was put right; nothing: the rows themselves do not hold together
+ * Rebuilds all secondary indexes. Must be called outside a transaction.
+ * @returns descriptions of the repaired items; empty if the tables themselves are corrupt
  */
 export function mendLookUps(connection: Connection): readonly string[] {
   const nothing = { position: NO_POSITION, things: 0, shards: [], damaged: [], damagedCount: 0 };
@@ -50,8 +51,8 @@ export function mendLookUps(connection: Connection): readonly string[] {
 }
 
 /**
- * Puts right what keeps a file from being opened.
- * @returns what was put right; nothing: it cannot be
+ * Repairs corruption that prevents a store from opening.
+ * @returns descriptions of the repaired items; empty if no repair was possible
  */
 export function mendFile(path: string): readonly string[] {
   const connection = openConnection(path, "write");
@@ -66,10 +67,12 @@ export function mendFile(path: string): readonly string[] {
   }
 }
 
-/** Each bit of each is tried, and nobody writes meanwhile; more than a few are no single bits. */
+/**
+ * Applied rows to try. The bit search blocks writes, and more corrupt rows suggest a larger fault.
+ */
 const TRIED_MAX = 4;
 
-/** Remembered requests have checksums, too. */
+/** Repairs single-bit errors in applied rows, using their checksums. */
 function mendRows(connection: Connection): readonly string[] {
   const mended: string[] = [];
   let tried = 0;
@@ -106,7 +109,7 @@ function mendRow(connection: Connection, lastIndex: number): boolean {
   return true;
 }
 
-/** Everything that follows from nodes and edges, made from them anew. */
+/** Rebuilds every structure that is derived from the nodes, edges and table rows. */
 function rebuildLookUps(connection: Connection): void {
   connection.exec(`
     REINDEX nodes;

@@ -10,59 +10,64 @@ import type { Pause } from "../integrity/inspect-content.js";
 import type { Counts, StateRules } from "../state-engine.js";
 import type { Connection } from "./connection.js";
 
-/** A kind of state that a SQLite file can hold: its tables, its rules, and how to compare it. */
+/** A kind of state machine that a SQLite file can hold: its schema, rules and integrity checks. */
 export interface SqliteModel<Rules extends StateRules> {
-  /** Stands in the file; one that holds something else is refused. */
+  /** Stored in the file. A file of another model is refused. */
   readonly name: string;
-  /** SQL for an empty file. The tables `meta` and `applied` are there already. */
+  /** DDL for a new file. The tables `meta` and `applied` already exist. */
   readonly tables: string;
   /**
-   * SQL that adds what only makes reading faster, run at every open: files from before it, and
-   * copies from such nodes, get it too.
+   * Idempotent DDL for indexes that only speed up reads. It runs on every open, so that files and
+   * snapshots from older versions get them too.
    */
   readonly indexes?: string | undefined;
-  /** A file that holds this becomes one of the model by these tables; position and content stay. */
+  /** A model whose files are converted on open by adding `tables`. Data and position are kept. */
   readonly growsFrom?: Pick<SqliteModel<StateRules>, "name" | "tables" | "check"> | undefined;
-  /** One command may be hundreds of changes: the writer gets a larger heap, and commits a backlog less often. */
+  /**
+   * A command may hold hundreds of changes: give the writer a larger heap and commit less often.
+   */
   readonly hasLargeCommands?: true;
   open(connection: Connection): ModelStore<Rules>;
-  /** Answers from what `connection` sees, in slices; see `ComparableContent`. */
+  /** Answers a content query from the connection's snapshot, in slices; see `ComparableContent`. */
   inspect(
     connection: Connection,
     query: ContentQuery,
     pause: Pause,
   ): Promise<ContentAnswers[keyof ContentAnswers]>;
-  /** Adds what is wrong with the things that `connection` sees. @returns their sums */
+  /**
+   * Verifies all records and adds any corruption to `found`.
+   * @returns the recomputed digest shards
+   */
   check(connection: Connection, found: Findings, pause: Pause): Promise<readonly number[]>;
 }
 
-/** The writer's end of a model. Whoever owns the connection owns transactions. */
+/** The write side of a model. The owner of the connection manages transactions. */
 export interface ModelStore<Rules extends StateRules> {
   readonly rules: Rules;
   /** See `StateMachine.regions`. */
   readonly regions?: RegionLog | undefined;
-  /** Reads again what is kept in memory, after a rollback. */
+  /** Reloads cached state from the database after a rollback. */
   reload(): void;
-  /** What was damaged, and put right when a command used it; each is told once. */
+  /** Returns and clears the list of records that were repaired while commands were applied. */
   takeMended?(): readonly string[];
-  /** Writes down what is kept in memory, before a commit. */
+  /** Writes cached state to the database before a commit. */
   flush?(): void;
   readonly work?: Work;
   /**
-   * Puts the records in their places and makes every stored hash that of its row. Called inside
-   * the transaction that also keeps the sums.
-   * @throws Error for a record that is none
+   * Overwrites the given records and recomputes every stored hash. Runs in the transaction that
+   * also stores the new digest.
+   * @throws Error for a malformed record
    */
   repair(records: readonly ContentRecord[]): Repaired;
 }
 
-/** What may wait while entries are applied, and is done in small steps inside transactions. */
+/** Deferrable maintenance, done in small transactional steps between applied entries. */
 export interface Work {
   readonly isLeft: boolean;
   step(): void;
 }
 
-/** Sums and counts as the content itself says. */
+/** The digest and record counts, recomputed from the data. */
 export interface Repaired {
   readonly content: ContentSums;
   readonly counts: Counts;

@@ -15,12 +15,12 @@ import { nodeFileSystem, systemTimers } from "../../runtime/node/index.js";
 import { isOpenElsewhere } from "./connection.js";
 import { removeLeftovers } from "./snapshot-file.js";
 
-/** An older version that has just taken the lock has the file open by then. */
+/** Time for an older version that has just taken the lock to open the database. */
 const OLDER_VERSION_OPENS_MS = 2_000;
 
 /**
- * Takes `<path>.lock` for whoever opens the file, and gives it back when that fails.
- * @throws StateMachineError `STORAGE_FAILED` naming the process that has it open
+ * Takes `<path>.lock` and passes it to `open`. Releases the lock if `open` fails.
+ * @throws StateMachineError `STORAGE_FAILED` naming the process that has the file open
  */
 export async function openFile<T>(
   path: string,
@@ -43,8 +43,8 @@ export async function openFile<T>(
 }
 
 /**
- * A lock that an older version left names a process, which may run in another container, where its
- * pid says nothing. Whether it runs is seen by SQLite's own locks on the database.
+ * Lock files of older versions hold only a pid, which is meaningless across containers. SQLite's
+ * own file locks show whether that process is still running.
  */
 async function refuseOlderVersion(path: string): Promise<void> {
   if (!existsSync(path) || !isOfOlderVersion(`${path}.lock`)) return;
@@ -65,18 +65,18 @@ function isOfOlderVersion(lock: string): boolean {
   }
 }
 
-/** SQLite gives the files beside the database its mode. */
+/** Restricts the files to their owner. SQLite copies the database's mode to -wal and -shm. */
 function makePrivate(path: string): void {
   try {
     closeSync(openSync(path, "wx", 0o600));
   } catch {
-    // It is there already, or SQLite says better what is wrong with it.
+    // The file exists already, or SQLite will report the problem more precisely.
   }
   for (const file of [path, `${path}-wal`, `${path}-shm`]) {
     try {
       chmodSync(file, 0o600);
     } catch {
-      // It is not there, or belongs to another user, who decides.
+      // The file is missing, or another user owns it and controls its mode.
     }
   }
 }

@@ -1,6 +1,6 @@
 import { type RegionLog, StateMachineError } from "../../replication/ports/index.js";
 
-/** That of whoever writes now: a restore puts another writer in its place. */
+/** Delegates to the current writer's region log, because a restore replaces the writer. */
 export function latestRegionLog(latest: () => RegionLog | undefined): RegionLog {
   const current = () => {
     const log = latest();

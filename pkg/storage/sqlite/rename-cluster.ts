@@ -3,9 +3,9 @@ import { openFile } from "./open-file.js";
 import { writeClusterId } from "./schema.js";
 
 /**
- * For a copy of a state that another cluster begins with. Durable on return.
- * @param path - of a file that nobody has open
- * @throws StateMachineError `STORAGE_FAILED` naming the process that has it open
+ * Changes the cluster id of a store, so that a new cluster can start from it. Durable on return.
+ * @param path - a store that no process has open
+ * @throws StateMachineError `STORAGE_FAILED` naming the process that has the file open
  */
 export function renameCluster(path: string, clusterId: string): Promise<void> {
   return openFile(path, (lock) => {

@@ -31,7 +31,10 @@ export function repairStore(
   return { content: totals.result(), counts: { nodes: counts.n, edges: counts.e } };
 }
 
-/** @throws StateMachineError `STORAGE_DAMAGED`: the content is not the one whose sums these are */
+/**
+ * @throws StateMachineError `STORAGE_DAMAGED` if the recomputed digest differs from the expected
+ * one
+ */
 export function checkProof(sums: readonly number[], proof: readonly number[]): void {
   const differing = sums.filter((sum, shard) => sum !== proof[shard]).length;
   if (differing === 0) return;

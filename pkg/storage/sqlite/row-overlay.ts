@@ -5,10 +5,10 @@ import { LOOK_UP_SPACE, parseLookUp } from "../tables/row-store.js";
 import type { Connection, Statement } from "./connection.js";
 import { itemOfRow, spacesOf, tableOfSpace } from "./table-rows.js";
 
-/** A row as a transaction sees it; `data` null: it is not there. */
+/** A row as a transaction sees it. Null `data` means that it does not exist. */
 export interface SeenRow {
   readonly data: string | null;
-  /** Of the state that the transaction reads; 0: it was not there. */
+  /** The row's version in the transaction's read snapshot; 0 if it did not exist. */
   readonly version: number;
 }
 
@@ -17,65 +17,67 @@ export interface OwnRow extends SeenRow {
   readonly key: string;
 }
 
-/** What a transaction has written so far, beside its rows. */
+/** The preconditions and keyspace drops in a transaction's write set. */
 export interface OwnSteps {
   readonly guards: readonly RowStep[];
   readonly drop: readonly string[];
 }
 
-/** Where the rows of a space stand that a transaction has changed; statements read it by this name. */
+/**
+ * Name of the temporary table with a transaction's uncommitted rows. Generated SQL refers to it.
+ */
 const ownTable = (space: string) => `own_${space}`;
 
 interface RowBefore extends Pick<OwnRow, "space" | "key"> {
-  /** undefined: the transaction had not changed it. */
+  /** The previous uncommitted row; undefined if the transaction had not written it. */
   readonly own: SeenRow | undefined;
 }
 
-/** What a savepoint goes back to. */
+/** The undo log of a savepoint. */
 interface Savepoint {
   readonly number: number;
-  /** Rows that were changed after it, as they were. */
+  /** Before images of the rows written since the savepoint. */
   readonly before: Map<string, RowBefore>;
-  /** Of those in `steps`. */
+  /** The last rowid of the `steps` table at the savepoint. */
   readonly steps: number;
 }
 
-/** Tables for transactions' own rows that a connection keeps for the next one. */
+/** Temporary tables that a connection keeps for reuse by later transactions. */
 const OWN_TABLES_MAX = 100;
-/** Prepared for the rows of spaces. */
+/** Size limit of the prepared statement cache. */
 const STATEMENTS_MAX = 500;
 
 /**
- * Rows of tables as one transaction sees them: those of the state, and in front of them its own. Its own are in
- * temporary tables of a connection that only reads, which outlive the state that is looked at.
+ * Overlays a transaction's uncommitted rows on a read snapshot. The rows are held in temporary
+ * tables of a read-only connection, so they survive a switch to a newer snapshot.
  */
 export class RowOverlay {
   readonly #connection: Connection;
   readonly #statements = new Map<string, Statement>();
   #state: ReadonlySet<string> | undefined;
-  /** Of spaces of the state; see `stampOf`. */
+  /** Cached results of `stampOf` for the current snapshot. */
   readonly #stamps = new Map<string, string>();
   readonly #own = new Set<string>();
-  /** Spaces that have a temporary table, with or without rows. */
+  /** Keyspaces that have a temporary table, possibly empty. */
   readonly #made = new Set<string>();
-  /** Spaces that the state did not have: an empty table stands for theirs. */
+  /** Keyspaces that the snapshot lacks. An empty temporary table stands in for each. */
   readonly #missing = new Set<string>();
-  /** By which items the rows of the temporary tables are found. */
+  /** Fingerprint of the index declarations with which the temporary tables were created. */
   #lookUps = "";
   #savepoints: Savepoint[] = [];
-  /** What must hold beside the rows, and what goes as a whole, is in a temporary table, too. */
+  /** Whether the temporary `steps` table holds preconditions or keyspace drops. */
   #hasSteps = false;
 
   constructor(connection: Connection) {
     this.#connection = connection;
   }
 
-  /** Spaces in which the transaction has rows of its own. */
+  /** Keyspaces in which the transaction has uncommitted rows. */
   get spaces(): ReadonlySet<string> {
     return this.#own;
   }
 
-  /** The same as long as no row of the space is another one. */
+  /** A fingerprint of a keyspace that changes whenever one of its rows does. */
   stampOf(space: string): string {
     if (this.#own.has(space)) return [...this.rows(space)].join();
     if (!this.#isThere(space)) return "";
@@ -87,7 +89,7 @@ export class RowOverlay {
     return stamp;
   }
 
-  /** Another state is looked at; the transaction's own rows stay in front of it. */
+  /** Call after switching to another snapshot. Uncommitted rows are kept. */
   begin(): void {
     this.#state = undefined;
     this.#stamps.clear();
@@ -95,7 +97,7 @@ export class RowOverlay {
       if (this.#isThere(space)) this.#write(() => this.#forgetMissing(space));
   }
 
-  /** The transaction has ended, and its rows with it. */
+  /** Ends the transaction and discards its uncommitted rows. */
   end(): void {
     this.#savepoints = [];
     if (this.#own.size > 0 || this.#hasSteps) this.#write(() => this.#clear());
@@ -114,7 +116,7 @@ export class RowOverlay {
     return found === undefined ? { data: null, version: 0 } : sound(space, found);
   }
 
-  /** All rows of a space, its own versions first. */
+  /** All rows of a keyspace, uncommitted ones first. */
   *rows(space: string): Iterable<readonly [key: string, data: string, version: number]> {
     const hasOwn = this.#own.has(space);
     if (hasOwn) {
@@ -130,7 +132,7 @@ export class RowOverlay {
     }
   }
 
-  /** Rows whose keys begin so. */
+  /** The rows whose keys begin with `prefix`. */
   *under(space: string, prefix: string): Iterable<readonly [key: string, data: string]> {
     const hasOwn = this.#own.has(space);
     const begins = "key >= @prefix AND key < @prefix || char(1114111)";
@@ -143,7 +145,7 @@ export class RowOverlay {
     if (this.#isThere(space)) yield* all(state);
   }
 
-  /** Of the state alone; see `RowStep`. */
+  /** Count and highest version of the committed rows with a key prefix; see `RowStep`. */
   many(space: string, prefix: string): { readonly count: number; readonly version: number } {
     if (!this.#isThere(space)) return { count: 0, version: 0 };
     const sql = `SELECT count(*) AS count, coalesce(max(version), 0) AS version FROM ${tableOfSpace(space)}
@@ -171,7 +173,7 @@ export class RowOverlay {
     });
   }
 
-  /** All that was kept. */
+  /** The transaction's whole write set. */
   all(): OwnSteps & { readonly rows: readonly OwnRow[] } {
     const rows = [...this.#own].flatMap((space) => {
       const found = this.#prepared(`SELECT key, data, version FROM ${ownTable(space)}`).all();
@@ -188,7 +190,7 @@ export class RowOverlay {
     };
   }
 
-  /** The transaction goes on here, with all that it has there. */
+  /** Adopts the write set and savepoints of a transaction from another connection. */
   takeOver(other: RowOverlay): void {
     const { rows, ...steps } = other.all();
     this.keep(rows, steps);
@@ -202,7 +204,7 @@ export class RowOverlay {
     this.#savepoints.push({ number, before: new Map(), steps });
   }
 
-  /** What was written since counts as written since the savepoint before it. */
+  /** Releases a savepoint, merging its undo log into the enclosing savepoint. */
   release(number: number): void {
     const at = this.#savepoints.findIndex((one) => one.number === number);
     if (at < 0) return;
@@ -242,10 +244,10 @@ export class RowOverlay {
     before.set(id, { space, key, own: own.get(key) as SeenRow | undefined });
   }
 
-  /** Into temporary tables alone: the file was opened for reading. */
+  /** Permits writes to temporary tables. The database file itself stays read-only. */
   #write(run: () => void): void {
     const connection = this.#connection;
-    // Cursors of the transaction may be open.
+    // Unsafe mode permits writes while the transaction has open cursors.
     connection.unsafeMode(true);
     connection.pragma("query_only = 0");
     try {
@@ -276,7 +278,7 @@ export class RowOverlay {
     this.#statements.clear();
   }
 
-  /** A table that the transaction has created can be read before it has rows. */
+  /** Makes a table created by this transaction readable before it has rows. */
   #makeNew({ data }: OwnRow): void {
     const space = data === null ? undefined : parseLookUp(data)?.space;
     if (space !== undefined && !this.#own.has(space) && !this.#isThere(space)) this.#make(space);
@@ -288,7 +290,7 @@ export class RowOverlay {
       if (lookUps !== this.#lookUps) this.#dropTables();
       this.#lookUps = lookUps;
     }
-    // Statements read the state's table too, whether it is there or not.
+    // Generated SQL also reads the committed table, so it must exist.
     if (!this.#isThere(space) && !this.#missing.has(space)) {
       this.#connection.exec(`CREATE TEMP TABLE ${tableOfSpace(space)} (key, data, version, hash)`);
       this.#missing.add(space);

@@ -8,13 +8,10 @@ import type { Connection, Statement } from "./connection.js";
 import type { SqliteModel } from "./model.js";
 import { spacesOf, tableOfSpace } from "./table-rows.js";
 
-/**
- * `format` of a file is the level of its state, so that a program which cannot apply at that level
- * refuses the file.
- */
+/** `meta` key of the format level. A version that cannot apply that level refuses the file. */
 const FORMAT_KEY = "format";
 
-/** In every file, whatever else it holds. */
+/** Tables that the file of every model has. */
 const COMMON_TABLES = `
 CREATE TABLE meta (key TEXT PRIMARY KEY, value) WITHOUT ROWID;
 CREATE TABLE applied (
@@ -23,9 +20,9 @@ CREATE TABLE applied (
 );
 `;
 
-/** What a file was made for; it cannot change afterwards. */
+/** Settings that are fixed when a file is created, and checked on every open. */
 export interface StoreIdentity {
-  /** Of which state machine it is. */
+  /** Name of the file's `SqliteModel`. */
   readonly model: string;
   readonly clusterId: string | undefined;
   readonly rememberedRequestsMax: number;
@@ -34,8 +31,8 @@ export interface StoreIdentity {
 type Tables = Pick<SqliteModel<StateRules>, "tables" | "indexes" | "growsFrom">;
 
 /**
- * Makes the tables in an empty file, those of the state machine too, or checks that an old one is ours.
- * @throws StateMachineError `STORAGE_FAILED` naming both sides of the difference
+ * Creates the schema in an empty file, or checks that an existing file matches `identity`.
+ * @throws StateMachineError `STORAGE_FAILED` naming the stored and the expected value
  */
 export function prepareSchema(
   connection: Connection,
@@ -91,7 +88,7 @@ export function openProblem(
   );
 }
 
-/** @returns what keeps a graph's file from becoming one of another model, if anything */
+/** @returns the reason why a graph store cannot be converted to another model, if any */
 function growthProblem(connection: Connection): string | undefined {
   const hasRows = (space: string) =>
     connection.prepare(`SELECT 1 FROM ${tableOfSpace(space)} LIMIT 1`).get() !== undefined;
@@ -99,15 +96,15 @@ function growthProblem(connection: Connection): string | undefined {
   return "the state has SQL tables, which several regions cannot keep; drop them in the mode that it was in";
 }
 
-/** Files from before there were others hold the graph. */
+/** Files from the first release record no model, and hold a graph. */
 export function storedModel(connection: Connection): unknown {
   return readMeta(connection, "model") ?? "graph";
 }
 
-/** @returns what speaks against using the file for `identity`, if anything */
+/** @returns the reason why the file does not match `identity`, if any */
 function identityProblem(connection: Connection, identity: StoreIdentity): string | undefined {
   const format = readMeta(connection, FORMAT_KEY);
-  // Every version writes one.
+  // Every version writes the format, so a missing one is corruption.
   if (!Number.isInteger(format)) throw damaged("the record of what the file was made for");
   if (Number(format) < LEVEL_FIRST || Number(format) > LEVEL_NEWEST) {
     return `the state has format ${String(format)}, this program reads ${LEVEL_FIRST} to ${LEVEL_NEWEST}`;
@@ -117,7 +114,7 @@ function identityProblem(connection: Connection, identity: StoreIdentity): strin
     return otherModel(String(model), identity.model);
   }
   const window = readMeta(connection, "remembered_requests_max");
-  // Nobody ever wrote such a number.
+  // No version writes a non-integer here.
   if (!Number.isInteger(window)) throw damaged("the record of what the file was made for");
   if (window !== identity.rememberedRequestsMax) {
     return `the state remembers ${String(window)} requests, the settings say ${identity.rememberedRequestsMax}; it cannot change`;
@@ -133,12 +130,12 @@ function identityProblem(connection: Connection, identity: StoreIdentity): strin
 
 const otherModel = (stored: string, wanted: string) => `the file holds ${stored}, not ${wanted}`;
 
-/** Whether a graph's storage refused a file or a snapshot because it is a region's, and for no other reason. */
+/** Whether graph storage refused a file or snapshot only because it belongs to a region. */
 export function isRegionFileError(error: unknown): boolean {
   return error instanceof StateMachineError && error.message === otherModel("region", "graph");
 }
 
-/** How many entries the file keeps rows of. */
+/** The file's idempotency window, in log entries. */
 export function rememberedRequests(connection: Connection): number {
   return readMeta(connection, "remembered_requests_max") as number;
 }
@@ -159,7 +156,7 @@ function writeMeta(connection: Connection, key: string, value: unknown): void {
   connection.prepare("INSERT OR REPLACE INTO meta VALUES (?, ?)").run(key, value);
 }
 
-/** Asked at every commit and by every query. */
+/** Cached per connection, because every commit and every query reads `meta`. */
 const metaReaders = new WeakMap<Connection, Statement>();
 
 function readMeta(connection: Connection, key: string): unknown {
@@ -174,7 +171,7 @@ function readMeta(connection: Connection, key: string): unknown {
 const STATE_KEY = "state";
 const DIGEST_KEY = "digest";
 
-/** Call inside the transaction that holds what the state describes. */
+/** Must run in the same transaction as the changes that `state` describes. */
 export function writeState(connection: Connection, state: EngineState): void {
   const { digest, ...rest } = state;
   const { level = LEVEL_FIRST } = state;
@@ -198,11 +195,11 @@ function readStateRows(connection: Connection): readonly unknown[] {
   return statement.get(STATE_KEY, DIGEST_KEY) as unknown[];
 }
 
-/** Written last; versions before it read over it. */
+/** The checksum is the last JSON field. Versions without checksums ignore it. */
 const SUM = /,"sum":(\d+)\}$/;
 
 /**
- * @returns undefined for a store that nothing was written to
+ * @returns undefined if the store has never been written
  * @throws StateMachineError `STORAGE_DAMAGED`
  */
 export function readState(connection: Connection): EngineState | undefined {
@@ -216,8 +213,8 @@ export function readState(connection: Connection): EngineState | undefined {
 }
 
 /**
- * The first record is written right after the tables are made.
- * @throws StateMachineError `STORAGE_DAMAGED`: there is none, and something is stored
+ * Checks a store that has no state record. That record is written right after the schema.
+ * @throws StateMachineError `STORAGE_DAMAGED` if the store has data, so that the record was lost
  */
 export function assertNothingStored(connection: Connection): void {
   const sql = "SELECT name FROM sqlite_schema WHERE type = 'table' AND name <> 'meta'";
@@ -228,8 +225,8 @@ export function assertNothingStored(connection: Connection): void {
 }
 
 /**
- * Outside of `readState`, which refuses what is damaged.
- * @returns true: it was damaged by a single bit, and is right again
+ * Repairs a single-bit error in the state record or the digest, which `readState` would refuse.
+ * @returns whether a bit was corrected
  */
 export function mendState(connection: Connection): boolean {
   const raw = "SELECT CAST(value AS BLOB) FROM meta WHERE key = ?";

@@ -9,7 +9,7 @@ import { type MachineOptions, SqliteMachine } from "./sqlite-machine.js";
 import type { SqliteReader } from "./sqlite-reader.js";
 import type { SqliteStorage } from "./sqlite-storage.js";
 
-/** Rules of a graph, whatever else they keep with it. */
+/** Rules that accept graph commands: those of a plain graph or of a region. */
 export interface GraphCommandRules extends StateRules {
   readonly counts: Counts & GraphCounts;
   prepareCommand(command: DecodedCommand, version: number): Prepared;
@@ -20,7 +20,9 @@ export type SingleThreadOptions<
   Reader extends SqliteReader,
 > = Omit<MachineOptions<Rules, Reader>, "lock">;
 
-/** The graph, everything in the calling thread: for simulation, tests and small machines. */
+/**
+ * Graph storage that runs entirely in the calling thread, for simulation, tests and small machines.
+ */
 export class SingleThreadStorage<
     Rules extends GraphCommandRules = GraphCommandRules,
     Reader extends SqliteReader = SqliteReader,
@@ -142,7 +144,7 @@ export class SingleThreadStorage<
     return this.#machine.rules;
   }
 
-  /** A reader that sees everything applied. */
+  /** Commits, and returns a reader that sees all applied entries. */
   protected latest(): Reader {
     return this.#machine.latest().reader;
   }

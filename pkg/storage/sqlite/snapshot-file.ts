@@ -19,7 +19,7 @@ import { openProblem, readState, type StoreIdentity, storedModel } from "./schem
 
 const CHUNK_BYTES = 1024 * 1024;
 
-/** Where a copy is written, and where an incoming one gathers; both beside the database. */
+/** Temporary files for outgoing and incoming snapshots, next to the database. */
 export function snapshotPath(path: string, number: number): string {
   return `${path}.snapshot-${number}`;
 }
@@ -28,7 +28,7 @@ export function restorePath(path: string): string {
   return `${path}.restoring`;
 }
 
-/** Removes what a crash left behind; such files are never read. */
+/** Removes temporary snapshot files left by a crash. They are never read. */
 export function removeLeftovers(path: string): void {
   const folder = dirname(path);
   const name = basename(path);
@@ -40,8 +40,8 @@ export function removeLeftovers(path: string): void {
 }
 
 /**
- * Copies what is committed to a new file, while others go on writing.
- * @throws StateMachineError `STORAGE_DAMAGED`: a copy would carry the damage on (FC-126)
+ * Copies the committed state to a new file without blocking the writer, and verifies the copy.
+ * @throws StateMachineError `STORAGE_DAMAGED`, so that corruption does not spread (FC-126)
  */
 export async function copyDatabase(
   connection: Connection,
@@ -64,7 +64,7 @@ export async function copyDatabase(
   }
 }
 
-/** Reads a copy in chunks; closing removes it. */
+/** Streams a snapshot file in chunks. Closing the reader deletes the file. */
 export function openSnapshot(file: string, position: Position): SnapshotReader {
   return {
     position,
@@ -88,7 +88,7 @@ async function* readChunks(file: string): AsyncIterable<Uint8Array> {
   }
 }
 
-/** Writes an incoming copy to disk, durably. */
+/** Writes an incoming snapshot to disk and syncs it. */
 export async function receiveSnapshot(
   chunks: AsyncIterable<Uint8Array>,
   target: string,
@@ -103,8 +103,8 @@ export async function receiveSnapshot(
 }
 
 /**
- * A copy of the model that ours grows from will do as well: opening makes it into one of ours.
- * @throws StateMachineError `SNAPSHOT_INVALID` saying why the copy cannot be used
+ * Verifies a received snapshot. One of the `growsFrom` model is accepted: opening converts it.
+ * @throws StateMachineError `SNAPSHOT_INVALID` with the reason
  */
 export async function checkSnapshot(
   file: string,
@@ -144,9 +144,9 @@ async function snapshotProblem(
 }
 
 /**
- * Puts the checked copy in the place of the database, which everyone has closed: its -wal file was
- * emptied into it, so that a crash before the rename leaves the old state whole and one after it
- * the new one, and no old -wal file meets a new database.
+ * Atomically replaces the database with a verified snapshot. All connections must be closed and the
+ * -wal file checkpointed. A crash then leaves either the old or the new state, and never an old
+ * -wal file next to the new database.
  */
 export function installSnapshot(file: string, path: string): void {
   syncFileNow(file);

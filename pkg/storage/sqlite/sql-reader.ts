@@ -10,7 +10,7 @@ import { SqliteSource } from "./sqlite-source.js";
 
 type SqlValue = bigint | number | string | Uint8Array | null;
 
-/** What statements find beside SQLite's own functions. */
+/** User-defined scalar, aggregate and table-valued functions to register with SQLite. */
 export interface SqlExtensions {
   readonly functions: readonly {
     readonly name: string;
@@ -37,26 +37,26 @@ export interface SqlExtensions {
       }
     >
   >;
-  /** Called for each row that is looked at; what it throws ends the statement. */
+  /** Called for each scanned row. Throwing cancels the statement. */
   readonly watch: () => void;
 }
 
-/** A statement that gives its rows one after the other. */
+/** A cursor over the rows of a statement. */
 export interface SqlRows {
-  /** @throws ReplicationError `STORAGE_FAILED` for damaged rows */
+  /** @throws ReplicationError `STORAGE_FAILED` for a corrupt row */
   next(): readonly SqlValue[] | undefined;
   /** Idempotent. */
   close(): void;
 }
 
-/** Statements that this many connections have prepared stay ready. */
+/** Size limit of the prepared statement cache. */
 const PREPARED_MAX = 200;
-/** What a statement sorts goes to a file where it is much. */
+/** `temp_store` value that lets large sorts spill to disk. */
 const TEMPORARY_FILES = 1;
 
 /**
- * Runs SQL that reads over a file that somebody else writes. SQLite itself refuses writes: the
- * connection was opened for reading. Every row of the graph is compared with its hash.
+ * Runs read-only SQL on a file that another thread writes. The connection is read-only, so SQLite
+ * itself refuses writes. Every row read is verified against its hash.
  */
 export class SqlReader {
   readonly #connection: Connection;
@@ -65,7 +65,7 @@ export class SqlReader {
   readonly #begin: Statement;
   readonly #commit: Statement;
   readonly #source: SqliteSource;
-  /** Rows of tables, and what the view's transaction changes of them. */
+  /** Table rows, with the uncommitted changes of this reader's transaction. */
   readonly rows: RowOverlay;
 
   constructor(path: string, extensions: SqlExtensions) {
@@ -83,7 +83,7 @@ export class SqlReader {
     return this.#source;
   }
 
-  /** Everything is read as it is now, until `rest` or `end`. */
+  /** Opens a read snapshot that lasts until `rest` or `end`. */
   begin(): Position {
     this.#begin.run();
     if (this.#source.begin()) this.rows.begin();
@@ -93,24 +93,24 @@ export class SqlReader {
     throw new ReplicationError("LAGGING", "the storage is not ready yet", { retryAfterMs: 100 });
   }
 
-  /** Something is still read. */
+  /** Whether any cursor is open. */
   get isReading(): boolean {
     return this.#open.size > 0;
   }
 
-  /** Lets go of the state, and ends what is still read. Rows that were changed stay in front of the next one. */
+  /** Closes all cursors and the snapshot. Uncommitted rows are kept for the next snapshot. */
   rest(): void {
     for (const rows of [...this.#open]) rows.close();
     if (this.#connection.inTransaction) this.#commit.run();
   }
 
-  /** The same, and forgets what was changed. Idempotent. */
+  /** Like `rest`, but also discards the uncommitted rows. Idempotent. */
   end(): void {
     this.rest();
     this.rows.end();
   }
 
-  /** @param parameters - by name */
+  /** @param parameters - values of the named parameters */
   query(sql: string, parameters: Readonly<Record<string, SqlValue>>): SqlRows {
     return readable(() => {
       const statement = this.#statement(sql);
@@ -128,9 +128,9 @@ export class SqlReader {
   }
 
   /**
-   * Some nodes with a label, ascending by id, without those that are damaged.
-   * @param after - the last one that was looked at
-   * @param key - only nodes whose properties have it, in capitals or not
+   * Samples nodes with a label in id order, skipping corrupt ones.
+   * @param after - the last id of the previous sample
+   * @param key - only nodes that have this property, compared case-insensitively
    */
   sample(
     { label, after = "", key = "" }: { label: string; after?: string; key?: string },
@@ -154,7 +154,7 @@ export class SqlReader {
     this.#connection.close();
   }
 
-  /** One that is being read cannot be started a second time. */
+  /** Returns a cached statement, or a new one if the cached one has an open cursor. */
   #statement(sql: string): Statement {
     const known = this.#prepared.get(sql);
     if (known !== undefined && !known.busy) return known;

@@ -17,7 +17,7 @@ const COLUMNS = {
 } as const;
 const TABLE = { n: "nodes", e: "edges" } as const;
 
-/** One slice has at most so many rows, keys, and bytes of properties. */
+/** Limits of one scan slice: rows, keys, and characters of properties. */
 const SLICE_ROWS_MAX = 256;
 const SLICE_KEYS_MAX = 1_024;
 const SLICE_CHARS_MAX = 256 * 1024;
@@ -25,14 +25,14 @@ const SLICE_CHARS_MAX = 256 * 1024;
 type Row = (NodeRecord | EdgeRecord) & { readonly rowid: number };
 type TableRow = RowRecord & { readonly rowid: number };
 
-/** What a connection sees, as things; statements are over before a slice is handed out. */
+/** Scans the records visible to a connection. No statement stays open between slices. */
 export class SqliteContent implements ContentSource<Thing> {
   readonly shape = graphShape;
   readonly #connection: Connection;
   readonly #statements = new Map<string, Statement>();
-  /** Of the things that were looked for. */
+  /** Index entries expected so far, counted by `isFindable`. */
   readonly #entries: LookUpCounts = { nodes: 0, edges: 0, labels: 0, values: 0 };
-  /** Read once: a view does not change. */
+  /** Cached, because the snapshot does not change. */
   #declared: readonly ReadableEntries[] | undefined;
 
   constructor(connection: Connection) {
@@ -68,7 +68,7 @@ export class SqliteContent implements ContentSource<Thing> {
     return strayEntries(this.#connection, this.#entries, this.#allDeclared());
   }
 
-  /** By its id; a node by its labels and declared indexes too, an edge by both ends. */
+  /** Checks the id index, a node's label and property indexes, and an edge's endpoint indexes. */
   isFindable(thing: Thing): boolean {
     try {
       return this.#isFound(thing);
@@ -82,7 +82,7 @@ export class SqliteContent implements ContentSource<Thing> {
     if (kind === "i") return true;
     if (kind === "t") return this.#tableRow(rowId(row))?.row.hash === row.hash;
     this.#entries[TABLE[kind]] += 1;
-    // The row behind an entry, not the entry alone: it may lead to another one.
+    // Follow the entry to its row: a corrupt entry may point to another row.
     const leadsHere = (sql: string, ...values: readonly unknown[]) =>
       this.#prepared(sql)
         .pluck()
@@ -161,12 +161,12 @@ export class SqliteContent implements ContentSource<Thing> {
       for (const row of slice.iterate(after) as IterableIterator<Row>) {
         after = row.rowid;
         things.push(toThing(kind, row));
-        // Where a page of another table stands there may be none.
+        // The column may be missing if a page of another table is misplaced here.
         chars += row.properties?.length ?? 0;
         if (chars > SLICE_CHARS_MAX) break;
       }
       if (things.length === 0) return;
-      // Pages that changed places would lead in circles.
+      // Swapped pages could make the scan loop forever.
       if (after <= before) throw damaged(`the order of ${TABLE[kind]}`);
       yield things;
     }

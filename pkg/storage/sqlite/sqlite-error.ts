@@ -3,10 +3,10 @@ import { isNoSpace } from "../../base/index.js";
 import { StateMachineError } from "../../replication/ports/index.js";
 import { isDamagedFile } from "../damage.js";
 
-/** More than a file system keeps inside its own tables. */
+/** Large enough that no file system stores it inline in its metadata. */
 const PROBE_BYTES = 64 * 1024;
 
-/** What SQLite threw, in the words of the port. */
+/** Converts a SQLite error to a `StateMachineError`. Other errors are returned unchanged. */
 export function toStateMachineError(
   error: unknown,
   path: string,
@@ -22,8 +22,8 @@ export function toStateMachineError(
 }
 
 /**
- * SQLite knows a full disk by ENOSPC alone: the end of a quota, and a full disk met on some other
- * way, is an I/O error to it. Only a write tells, as quotas show in no number.
+ * Probes for a full disk with a test write. SQLite recognizes only some ENOSPC cases, and reports
+ * the rest and exceeded quotas as I/O errors. Free space figures do not reflect quotas.
  */
 function refusesBytes(path: string, write: (path: string) => void): boolean {
   try {

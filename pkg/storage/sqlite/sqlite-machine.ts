@@ -36,11 +36,11 @@ import { openWriter, type SqliteWriter, type WriterOptions } from "./sqlite-writ
 export interface MachineOptions<Rules extends StateRules, Reader> extends WriterOptions<Rules> {
   /** Released by `close`. */
   readonly lock: FileLock;
-  /** @param connection - only reads, and sees what is committed */
+  /** @param connection - a read-only connection, which sees committed data */
   readonly newReader: (connection: Connection) => Reader;
 }
 
-/** A state machine in one SQLite file, everything in the calling thread. */
+/** A state machine stored in one SQLite file and run in the calling thread. */
 export class SqliteMachine<Rules extends StateRules, Reader> implements StateMachine {
   readonly path: string;
   readonly content: ComparableContent;
@@ -94,8 +94,8 @@ export class SqliteMachine<Rules extends StateRules, Reader> implements StateMac
   }
 
   /**
-   * Others have their turn while a copy is looked through; any call of the disk gives them one. Without
-   * timers nobody else is there, and a simulated clock must not run ahead of a real disk.
+   * Yields to the event loop, through a file system call, while a snapshot is verified. Without
+   * timers it does not yield: a simulated clock must not advance during real disk I/O.
    */
   readonly #pause = async (): Promise<void> => {
     if (this.#options.timers !== undefined) await stat(this.path);
@@ -106,7 +106,7 @@ export class SqliteMachine<Rules extends StateRules, Reader> implements StateMac
     return this.#writer.applyBatch(entries);
   }
 
-  /** Those that apply now; a restore puts others in their place. */
+  /** The current writer's rules. A restore replaces them. */
   get rules(): Rules {
     this.#assertOpen();
     return this.#writer.rules;
@@ -177,8 +177,8 @@ export class SqliteMachine<Rules extends StateRules, Reader> implements StateMac
   }
 
   /**
-   * Changes with an index above `after`, oldest first, at most `limit`.
-   * @throws ReplicationError `COMPACTED` when changes after it are no longer kept
+   * Up to `limit` changes with an index above `after`, oldest first.
+   * @throws ReplicationError `COMPACTED` if those changes are no longer retained
    */
   async readChanges<E>(after: LogIndex | Position, limit: number): Promise<readonly Change<E>[]> {
     this.#assertOpen();
@@ -187,7 +187,7 @@ export class SqliteMachine<Rules extends StateRules, Reader> implements StateMac
     return readChanges<E>(this.#readConnection, rememberedRequestsMax, after, limit);
   }
 
-  /** Writes without a log. */
+  /** Performs an offline write, bypassing the log. */
   write(prepare: (rules: Rules, version: number) => Prepared): Outcome {
     this.#assertOpen();
     return this.#writer.write(prepare);
@@ -198,14 +198,14 @@ export class SqliteMachine<Rules extends StateRules, Reader> implements StateMac
     return this.#closing;
   }
 
-  /** A reader that sees everything applied, and where that is. */
+  /** Commits, and returns a reader that sees all applied entries, with its position. */
   latest(): { readonly reader: Reader; readonly position: Position } {
     this.#assertOpen();
     const position = this.#writer.commit();
     return { reader: this.#reader, position };
   }
 
-  /** A reader that sees `atLeast`. */
+  /** Returns a reader that sees at least `atLeast`, committing first if necessary. */
   readerAt(atLeast: Position): Reader {
     this.committed(atLeast);
     return this.#reader;
@@ -217,7 +217,9 @@ export class SqliteMachine<Rules extends StateRules, Reader> implements StateMac
     return () => void this.#outsiders.delete(release);
   }
 
-  /** See `SqliteStorage.committed`; offline writes have no position, so they are always committed. */
+  /**
+   * See `SqliteStorage.committed`. Offline writes have no position, so they always force a commit.
+   */
   committed(atLeast: Position): Position {
     this.#assertOpen();
     checkApplied(this.#writer.applied, atLeast);

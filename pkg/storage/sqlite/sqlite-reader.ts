@@ -33,8 +33,8 @@ const NODE = "id, labels, properties, version, hash";
 const EDGE = 'id, from_id AS "from", to_id AS "to", type, properties, version, hash';
 
 /**
- * Reads what is committed. Every call is one consistent state. Each row that is looked at is compared
- * with its hash; a damaged one ends the call with `STORAGE_FAILED`.
+ * Reads committed graph data. Each call sees one consistent state. Every row read is verified
+ * against its hash, and a corrupt row fails the call with `STORAGE_FAILED`.
  */
 export class SqliteReader {
   readonly #connection: Connection;
@@ -66,7 +66,7 @@ export class SqliteReader {
     return this.#atOnce(() => selectNodes(sound(this.#candidates(query), soundNode), query));
   }
 
-  /** True when `findNodes` would look at every node, or every node of a label, in the worst case. */
+  /** Whether `findNodes` may have to scan all nodes, or all nodes of a label. */
   isScan(query: NodeQuery): boolean {
     const { ids, where = [], ranges = [] } = query;
     if (ids !== undefined) return false;
@@ -76,7 +76,7 @@ export class SqliteReader {
 
   findEdges(query: EdgeQuery): Page<GraphEdge> {
     checkLimit(query.limit);
-    // Ids alone are sorted: the edges themselves may be large.
+    // Sort only the ids, because the edges may be large.
     const side = (column: string) =>
       `SELECT id FROM edges WHERE ${column} = @node AND id > @after
        AND (@type IS NULL OR type = @type)`;
@@ -91,7 +91,7 @@ export class SqliteReader {
     });
   }
 
-  /** Bytes of the properties of things that are there, by `ComparableContent`'s keys; a sum. */
+  /** Total bytes of properties of the existing nodes and edges with these record keys. */
   storedBytes(keys: readonly string[]): number {
     let bytes = 0;
     for (const key of keys) {
@@ -127,8 +127,8 @@ export class SqliteReader {
   }
 
   /**
-   * The digest from the stored bytes, trusting no stored hash or sum.
-   * @param read - its first number grows with the rows
+   * Recomputes the digest from the stored rows, ignoring stored hashes and sums.
+   * @param read - progress counter: element 0 is incremented for each row
    */
   recomputeShards(read?: Int32Array): readonly number[] {
     return this.#atOnce(() =>
@@ -145,7 +145,7 @@ export class SqliteReader {
     return this.#connection.prepare(sql).iterate() as IterableIterator<R>;
   }
 
-  /** Begins to read when it is asked for the first: who stops before leaves nothing open. */
+  /** A generator, so that no statement is opened until the first node is requested. */
   *#candidates(query: NodeQuery): Iterable<NodeRecord> {
     if (query.ids !== undefined) {
       yield* this.#nodesOf(idsLeft(query));
@@ -195,7 +195,7 @@ export class SqliteReader {
     return undefined;
   }
 
-  /** All reads of `body` see one state. */
+  /** Runs `body` in one read transaction. */
   #atOnce<T>(body: () => T): T {
     return readable(this.#connection.transaction(body));
   }
@@ -210,7 +210,7 @@ export class SqliteReader {
   }
 }
 
-/** Rows one by one, each compared with its hash before anybody looks at it. */
+/** Verifies each row against its hash before yielding it. */
 function* sound<R>(rows: Iterable<R>, check: (row: R) => R): Iterable<R> {
   for (const row of rows) yield check(row);
 }

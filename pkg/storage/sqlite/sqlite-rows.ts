@@ -10,14 +10,16 @@ import { readState } from "./schema.js";
 const COLUMNS =
   'first_index AS "firstIndex", last_index AS "lastIndex", requests, results, effects';
 
-/** Ids, results and effects of applied commands, in the file of whatever state machine. */
+/** The `applied` table: request ids, results and effects of applied commands, for any model. */
 export class SqliteRows implements AppliedRows {
   readonly #connection: Connection;
   readonly #append: Statement;
   readonly #covering: Statement;
   readonly #drop: Statement;
   readonly #newest: Statement;
-  /** Where the newest row ends. Not asked of the table with each row: it may have lost its end. */
+  /**
+   * Last index of the newest row. Tracked separately, so that a lost tail of the table is detected.
+   */
   #lastRow = 0;
 
   constructor(connection: Connection) {
@@ -34,7 +36,7 @@ export class SqliteRows implements AppliedRows {
     return this.#lastRow;
   }
 
-  /** @param lastRow - as it was committed; undefined by versions that did not write it down */
+  /** @param lastRow - from the committed engine state; undefined if an older version wrote it */
   reload(lastRow: number | undefined): void {
     this.#lastRow = lastRow ?? (this.#newest.get() as number | null) ?? 0;
   }
@@ -50,7 +52,7 @@ export class SqliteRows implements AppliedRows {
     return row && soundRow(row);
   }
 
-  /** Rows with anything above the index, oldest first, without what only the change stream needs. */
+  /** Rows that end after the index, oldest first, with request ids only. */
   *requestRows(above: number): Iterable<AppliedRow> {
     const rows = this.#connection
       .prepare(
@@ -69,7 +71,7 @@ export class SqliteRows implements AppliedRows {
 const SLICE_ROWS_MAX = 17;
 
 /**
- * All rows in slices, each compared with its checksums and its neighbours.
+ * Scans all rows in slices, verifying their checksums and their links to the previous row.
  * @throws StateMachineError `STORAGE_DAMAGED`
  */
 export function* checkedRows(
@@ -79,7 +81,7 @@ export function* checkedRows(
   const slice = connection.prepare(
     `SELECT ${COLUMNS} FROM applied WHERE last_index >= ? ORDER BY last_index LIMIT ${SLICE_ROWS_MAX}`,
   );
-  // Slices overlap by a row, so that one that is gone between two of them is missed too.
+  // Slices overlap by one row, so that a row lost between two slices is detected.
   let from = -1;
   for (;;) {
     const rows = slice.all(from) as AppliedRow[];
@@ -92,7 +94,7 @@ export function* checkedRows(
   }
 }
 
-/** The next row behind the index, whatever it holds. */
+/** The first row that ends after the index, unverified. */
 export function nextRow(connection: Connection, after: number): AppliedRow | undefined {
   return connection
     .prepare(`SELECT ${COLUMNS} FROM applied WHERE last_index > ? ORDER BY last_index LIMIT 1`)
@@ -100,7 +102,7 @@ export function nextRow(connection: Connection, after: number): AppliedRow | und
 }
 
 /**
- * The change stream from what is committed, as one consistent state.
+ * Reads the committed change stream in one read transaction.
  * @throws ReplicationError `COMPACTED`
  */
 export function readChanges<E = Effect>(
@@ -124,9 +126,9 @@ export function readChanges<E = Effect>(
 }
 
 /**
- * The checksums of a row, and the last index of the row before it, are the last item of `requests`, whose
- * readers take three items for each command and stop there: so rows need no further column, and
- * versions without checksums read them.
+ * The trailer of a row: two checksums and the last index of the previous row. It is appended to the
+ * `requests` array, where readers consume complete triples only. So it needs no extra column, and
+ * versions without checksums ignore it.
  */
 const SEAL = /,"=([0-9a-f]{8}):([0-9a-f]{8}):(\d+)"\]$/;
 
@@ -141,7 +143,7 @@ function hex(sum: number): string {
   return sum.toString(16).padStart(8, "0");
 }
 
-/** Rows of versions before the checksums have none: they must make sense, no more can be said. */
+/** Verifies `requests`. A row from a version without checksums is only checked for valid JSON. */
 function soundRequests<R extends AppliedRow>(row: R): R {
   const found = SEAL.exec(row.requests);
   if (found === null) {
@@ -154,7 +156,7 @@ function soundRequests<R extends AppliedRow>(row: R): R {
   return row;
 }
 
-/** @throws StateMachineError `STORAGE_DAMAGED`: the row is not what was written */
+/** @throws StateMachineError `STORAGE_DAMAGED` if the row does not match its checksums */
 export function soundRow(row: AppliedRow): AppliedRow {
   const found = SEAL.exec(soundRequests(row).requests);
   if (found === null) {
@@ -173,7 +175,7 @@ export function isSoundRow(row: AppliedRow): boolean {
   }
 }
 
-/** True: it has checksums, and they fit. */
+/** Whether the row has checksums and matches them. */
 export function isProvenRow(row: AppliedRow): boolean {
   return SEAL.test(row.requests) && isSoundRow(row);
 }
@@ -195,15 +197,17 @@ export function areRowsSound(connection: Connection, kept: RowsKept): boolean {
   }
 }
 
-/** Which rows must be there. */
+/** The range of applied rows that must exist. */
 interface RowsKept {
-  /** Rows that end here or before may have been dropped, none behind it. */
+  /** Rows that end at or before this index may have been pruned. */
   readonly floor: number;
-  /** Where the newest ends; missing: not known. */
+  /** Last index of the newest row; undefined if unknown. */
   readonly lastRow: number | undefined;
 }
 
-/** @throws StateMachineError `STORAGE_DAMAGED` also where a row is gone: before, between or behind the others */
+/**
+ * @throws StateMachineError `STORAGE_DAMAGED` for a corrupt row, or a missing one at any position
+ */
 function* soundRows(rows: Iterable<AppliedRow>, { floor, lastRow = 0 }: RowsKept) {
   let last: number | undefined;
   for (const row of rows) {

@@ -28,20 +28,20 @@ import { readState } from "./schema.js";
 const NODE = "id, labels, properties, version, hash";
 const EDGE = 'id, from_id AS "from", to_id AS "to", type, properties, version, hash';
 const FIRST: EdgePlace = { limit: 1 };
-/** Texts of label lists that were parsed; a graph has few different ones. */
+/** Size limit of the cache of parsed label lists. A graph has few distinct ones. */
 const LABELS_KEPT_MAX = 1_000;
 
-/** Pairs of nodes with the same values that are named. */
+/** Maximum number of duplicate node pairs that `indexed` reports. */
 const EQUAL_MAX = 3;
 
-/** The property that an index finds nodes by; undefined: there are several, or it finds none. */
+/** The property of a single-property index; undefined for a composite or existence constraint. */
 function onlyProperty(index: SourceIndex): string | undefined {
   if (!isDefinition(index)) return index.property;
   const { type, properties } = definitionOf(index);
   return type === "exists" || properties.length > 1 ? undefined : properties[0];
 }
 
-/** What a connection sees. Whoever owns the connection keeps it on one snapshot. */
+/** A `GraphSource` on a SQLite connection. The connection's owner holds the read transaction. */
 export class SqliteSource implements GraphSource {
   readonly #connection: Connection;
   readonly #statements = new Map<string, Statement>();
@@ -50,7 +50,7 @@ export class SqliteSource implements GraphSource {
   readonly #list: IndexList;
   #indexes: readonly ReadableEntries[] | undefined;
   #state: EngineState | undefined;
-  /** Changes whenever another connection has written; undefined: not looked at yet. */
+  /** SQLite's `data_version`, which changes when another connection commits. */
   #version: number | undefined;
 
   constructor(connection: Connection) {
@@ -59,8 +59,8 @@ export class SqliteSource implements GraphSource {
   }
 
   /**
-   * The connection sees another state from here on, or the same again if nobody wrote meanwhile.
-   * @returns whether it is another one
+   * Call at the start of a read transaction. Drops cached metadata if the database has changed.
+   * @returns whether it has changed
    */
   begin(): boolean {
     const version = this.#prepared("PRAGMA data_version").pluck().get() as number;
@@ -71,7 +71,7 @@ export class SqliteSource implements GraphSource {
     return true;
   }
 
-  /** Of what the connection sees; undefined: nothing was written to it yet. */
+  /** The engine state of the current snapshot; undefined if the store has never been written. */
   get state(): EngineState | undefined {
     this.#state ??= readState(this.#connection);
     return this.#state;
@@ -154,7 +154,7 @@ export class SqliteSource implements GraphSource {
     return this.#count("SELECT count(*) FROM edges WHERE type = ?", type);
   }
 
-  /** Jumps from label to label in the table's own order, whatever the number of nodes. */
+  /** Uses a skip scan, so the cost does not depend on the number of nodes. */
   labels(): readonly string[] {
     return this.#texts(
       `WITH RECURSIVE found(label) AS (
@@ -176,7 +176,7 @@ export class SqliteSource implements GraphSource {
   }
 
   usesProperty(key: string): boolean {
-    // As it stands in the stored text; a nested map that has it counts too.
+    // A substring search in the stored JSON, so a key of a nested map matches too.
     const text = `${JSON.stringify(storedName(key))}:`;
     const has = (table: string) => `EXISTS (SELECT 1 FROM ${table} WHERE instr(properties, @text))`;
     const sql = `SELECT ${has("nodes")} OR ${has("edges")}`;
@@ -265,7 +265,7 @@ export class SqliteSource implements GraphSource {
     return (100 * filled) / Math.max(1, this.countNodes(label));
   }
 
-  /** Each index once, by its entries for equal values. */
+  /** The equality entry sets: one per index. */
   #declared(): readonly ReadableEntries[] {
     return this.#entries().filter(({ id }) => id > 0);
   }
@@ -296,7 +296,7 @@ export class SqliteSource implements GraphSource {
     return rows.map(toEdge);
   }
 
-  /** By its shape: making and finding the text took as long as a third of the look-up. */
+  /** Caches statements by shape. Building and hashing the SQL took a third of a lookup's time. */
   #sideOf(shape: Side): Statement {
     const { direction, isTyped, hasOther, but } = shape;
     const at =
@@ -345,11 +345,11 @@ interface Side {
   readonly direction: "out" | "in";
   readonly isTyped: boolean;
   readonly hasOther: boolean;
-  /** Always the same condition, or none. */
+  /** An extra SQL condition. There is only one, so the cache tests only for its presence. */
   readonly but: string;
 }
 
-/** The relationships at one side of a node: those of a type by their other ends, others by their ids. */
+/** SQL for a node's edges in one direction, ordered as `GraphSource.edgesOf` specifies. */
 function sideText({ direction, isTyped, hasOther, but }: Side): string {
   const [own, end] = direction === "out" ? ["from_id", "to_id"] : ["to_id", "from_id"];
   const isOrderedByEnd = isTyped && !hasOther;

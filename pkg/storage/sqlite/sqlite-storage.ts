@@ -3,44 +3,46 @@ import type { Digest } from "../../replication/ports/index.js";
 import type { Logger, Timers } from "../../runtime/index.js";
 import type { Storage } from "../storage.js";
 
-/** The graph in one SQLite file. */
+/** Graph storage in one SQLite file. */
 export interface SqliteStorage extends Storage {
   readonly path: string;
   /**
-   * Commits what is applied, so that a connection of the caller's own sees it.
-   * @returns what such a connection sees at least
-   * @throws ReplicationError `LAGGING` when `atLeast` is not applied yet
+   * Commits applied entries if necessary, so that the caller's own connections see `atLeast`.
+   * @returns the committed position
+   * @throws ReplicationError `LAGGING` if `atLeast` is not applied yet
    */
   committed(atLeast: Position): Promise<Position>;
   /**
-   * For owners of such connections: `release` closes them all, since a restore is about to replace
-   * the file. They may connect again once `committed` resolves.
-   * @returns how to end it
+   * Registers a callback that must close the caller's own connections before a restore replaces the
+   * file. The caller may reconnect once `committed` resolves.
+   * @returns a function that unregisters the callback
    */
   onRelease(release: () => Awaitable<void>): () => void;
-  /** The digest from the stored bytes, trusting nothing that was kept while applying. */
+  /** Recomputes the digest from the stored rows, ignoring stored hashes and sums. */
   recomputeDigest(read?: Int32Array): Awaitable<Digest>;
 }
 
 export interface SqliteStorageOptions {
-  /** The database file; its folder is made if missing. */
+  /** The database file. Its directory is created if missing. */
   readonly path: string;
-  /** `worker`: writing and long reads in threads of their own. `single`: all in this one. */
+  /** `worker` runs writes and long reads in worker threads; `single` uses the calling thread. */
   readonly threads: "worker" | "single";
-  /** `worker`: the program of the thread that writes, if it is to do more; see `serveSharedWriter`. */
+  /** With `worker`: a custom entry point that shares the writer thread; see `serveSharedWriter`. */
   readonly writerProgram?: URL | undefined;
-  /** Refuse a file that was made for another cluster. */
+  /** If set, a file that belongs to another cluster is refused. */
   readonly clusterId?: string | undefined;
   /**
-   * `single`: without them each batch is committed at once. `worker`: they bound the start; the
-   * writing thread has its own.
+   * With `single`: enables group commit; otherwise each batch is committed immediately. With
+   * `worker`: used only for the startup timeout, since the writer thread has its own timers.
    */
   readonly timers?: Timers | undefined;
-  /** `worker`: one of the threads has died; every call fails from now on. */
+  /** With `worker`: called when a thread dies. All later calls fail. */
   readonly onFailure?: ((error: Error) => void) | undefined;
   readonly logger?: Logger | undefined;
-  /** Part of the state: the same on every node, and fixed when the file is made. */
+  /**
+   * The idempotency window in entries. Must be equal on all nodes; fixed when the file is created.
+   */
   readonly rememberedRequestsMax?: number | undefined;
-  /** Most that the database file may take; beyond it writes end in `STORAGE_FULL`. */
+  /** Maximum size of the database file. Writes beyond it fail with `STORAGE_FULL`. */
   readonly sizeBytesMax?: number | undefined;
 }

@@ -30,20 +30,20 @@ import { TableRows } from "./table-rows.js";
 
 const EDGE = 'id, from_id AS "from", to_id AS "to", type, properties, version, hash';
 
-/** A node as it was read, and its row: the way there by the id is twice as long. */
+/** A node with its rowid. An update by rowid costs half as much as one by id. */
 interface StoredNode extends NodeRecord {
   readonly row: number;
 }
 
 /**
- * The graph in SQLite as the engine changes it. Whoever owns the connection owns transactions. What a
- * command builds on is compared with its hash first: a change of a damaged row would give the damage
- * a hash that fits.
+ * The write side of the graph in SQLite. The owner of the connection manages transactions. Records
+ * are verified before a command uses them, because updating a corrupt row would give it a valid
+ * hash.
  */
 export class SqliteStore implements GraphStore {
-  /** The writer's may change what it reads; others only look. */
+  /** Whether a corrupt record is repaired when read. Set only for the writer's store. */
   mends = false;
-  /** Things that were put right while a command used them. */
+  /** Records that were repaired while commands were applied. */
   readonly mended: string[] = [];
   readonly entries: IndexEntries;
   readonly tableRows: TableRows;
@@ -72,7 +72,7 @@ export class SqliteStore implements GraphStore {
     this.reload();
   }
 
-  /** Reads again what is kept in memory, after a rollback. */
+  /** Reloads cached state from the database after a rollback. */
   reload(): void {
     const rows = this.#connection
       .prepare("SELECT id, label, property, version, hash FROM indexes")
@@ -112,7 +112,10 @@ export class SqliteStore implements GraphStore {
     );
   }
 
-  /** What a hash proves is put right where it is used, and the command goes on. */
+  /**
+   * Reads and verifies a record. A corrupt one is repaired in place if its hash confirms the
+   * repair.
+   */
   #sound<R extends { readonly id: string }>(
     key: string,
     read: () => R | undefined,
@@ -174,7 +177,7 @@ export class SqliteStore implements GraphStore {
     const index = this.#indexes.get(indexId({ label, property }));
     const key = valueKey(value);
     if (index !== undefined) {
-      // What the check answers must not depend on how far this node is.
+      // The result must not depend on this replica's backfill progress.
       this.entries.complete(index);
       return this.#prepared(
         `SELECT n.version FROM index_entries e JOIN nodes n ON n.id = e.node_id
@@ -217,7 +220,7 @@ export class SqliteStore implements GraphStore {
     this.#addNode.batch(body);
   }
 
-  /** @param before - what `node` gave */
+  /** @param before - the object returned by `node`, which carries the rowid */
   changeNode(id: string, before: NodeRecord | undefined, after: NodeRecord | undefined): void {
     if (before?.labels !== after?.labels) this.#changeLabels(id, before?.labels, after?.labels);
     this.entries.change(id, before, after);
@@ -228,7 +231,7 @@ export class SqliteStore implements GraphStore {
       const { row } = before as StoredNode;
       const { labels, properties, version, hash } = after;
       const { changes } = this.#setNode.run(labels, properties, version, hash, row);
-      invariant(changes === 1, "a node is changed by the row it was read from");
+      invariant(changes === 1, "a node is updated through the rowid it was read from");
     }
   }
 
@@ -239,7 +242,7 @@ export class SqliteStore implements GraphStore {
     }
     const { from, to, type, properties, version, hash } = after;
     if (before?.from === from && before.to === to && before.type === type) {
-      // SQLite writes every look-up anew whose columns a statement names, changed or not.
+      // SQLite rewrites every index on a column in the SET list, even if the value is unchanged.
       this.#prepared("UPDATE edges SET properties = ?, version = ?, hash = ? WHERE id = ?").run(
         properties,
         version,
@@ -281,13 +284,13 @@ export class SqliteStore implements GraphStore {
         hash,
       );
       this.#indexes.set(indexId(after), index);
-      // A constraint's entries decide what is rejected, so they are complete from the start.
+      // A constraint's entries decide which commands are rejected, so it is built synchronously.
       this.entries.add(index, isGradual && !isConstraint(after));
     }
     this.#listDefinitions();
   }
 
-  /** What was made ready as an index becomes a constraint. */
+  /** Replaces an index while keeping its entries, as when a prebuilt index becomes a constraint. */
   #renameIndex(known: StoredIndex, after: IndexRecord): void {
     const { property, version, hash } = after;
     const index = { ...after, id: known.id };
@@ -304,7 +307,7 @@ export class SqliteStore implements GraphStore {
     this.#listDefinitions();
   }
 
-  /** Puts a thing in its place whatever is there: what stands there is not trusted, nor read. */
+  /** Overwrites or deletes a record for repair, without reading the possibly corrupt old one. */
   replace({ kind, id }: ParsedKey, thing: Thing | undefined): void {
     if (kind === "t") replaceRow(this.tableRows, id, thing);
     else if (kind === "i") {

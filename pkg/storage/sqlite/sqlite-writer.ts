@@ -43,51 +43,51 @@ export interface WriterOptions<Rules extends StateRules> {
   readonly model: SqliteModel<Rules>;
   readonly path: string;
   readonly identity: StoreIdentity;
-  /** Without them every batch is committed at once, and made durable by `flush` alone. */
+  /** Without timers every batch is committed immediately, and only `flush` makes it durable. */
   readonly timers: Timers | undefined;
   readonly logger: Logger;
-  /** Most that the file may take; missing: as much as the disk has. */
+  /** Maximum size of the database file; undefined for no limit. */
   readonly sizeBytesMax: number | undefined;
-  /** Asks another thread to move the -wal file into the database; missing: done here. */
+  /** Requests a checkpoint from another thread. If undefined, the writer checkpoints itself. */
   readonly requestCheckpoint: (() => void) | undefined;
 }
 
-/** Longest that applied entries stay in an open transaction. */
+/** Group commit interval: the longest time that applied entries stay in an open transaction. */
 const COMMIT_EVERY_MS = 100;
 /**
- * The same while a region applies a backlog, where every commit rewrites the same index pages.
- * Reads do not wait for it: they force a commit.
+ * Commit interval while a region applies a backlog, where every commit rewrites the same index
+ * pages. Reads are not delayed, because they force a commit.
  */
 const BACKLOG_COMMIT_EVERY_MS = 500;
-/** Size from which a command of such a model counts as part of a backlog. */
+/** With `hasLargeCommands`, an entry of this size indicates a backlog. */
 const BACKLOG_ENTRY_BYTES = 32 * 1024;
-/** Entries in one transaction at most. */
+/** Maximum number of entries in one transaction. */
 const COMMIT_ENTRIES_MAX = 16_384;
-/** How often it is looked whether there is room again for what can wait. */
+/** Retry interval for index backfill while disk space is low. */
 const WORK_WITHOUT_ROOM_MS = 5_000;
-/** Longest that a commit waits for its `fdatasync`. */
+/** Maximum delay between a commit and its `fdatasync`. */
 const SYNC_EVERY_MS = 1_000;
-/** Pages in the -wal file from which on it is moved into the database. */
+/** Size of the -wal file, in pages, that triggers a checkpoint. */
 const WAL_PAGES_TARGET = 16_384;
-/** Pages that this thread moves itself, so that the -wal file can begin anew. */
+/** The writer checkpoints up to this many remaining pages itself, so that the -wal file resets. */
 const WAL_PAGES_SMALL = 2_048;
-/** Pages from which on this thread moves them whatever it costs. */
+/** Size of the -wal file, in pages, at which the writer checkpoints even if that blocks writes. */
 const WAL_PAGES_MAX = 262_144;
 /**
- * Free space under which each batch is committed and moved into the database at once: what still
- * has to be written for applied entries then stays far below the disk's reserve.
+ * Below this much free space every batch is committed immediately and checkpoints are frequent.
+ * That keeps the pending writes of applied entries well within the disk reserve.
  */
 const SHORT_OF_ROOM_BYTES = 256 * 1024 * 1024;
-/** Longest that a close waits for other programs that read the file. */
+/** How long `close` waits for other processes that are reading the file. */
 const READER_MS_MAX = 1_000;
-/** Left free when the -wal file is moved into the database; a start needs some. */
+/** Free space that a checkpoint must leave, so that the node can still start. */
 const LEFT_FREE_BYTES_MIN = 1024 * 1024;
-/** Share of the remembered requests that may lie around forgotten before they are deleted. */
+/** Expired applied rows are pruned once they exceed this fraction of the idempotency window. */
 const FORGOTTEN_SHARE = 0.05;
 
 /**
- * Opens the one that writes, after putting right what keeps it from that, if that can be proven.
- * @throws StateMachineError `STORAGE_DAMAGED`: it cannot
+ * Opens the writer. On corruption, tries a local repair and retries once.
+ * @throws StateMachineError `STORAGE_DAMAGED` if the repair fails
  */
 export function openWriter<Rules extends StateRules>(
   options: WriterOptions<Rules>,
@@ -118,8 +118,8 @@ function tryToMend(path: string): readonly string[] {
 }
 
 /**
- * The one that writes. Entries gather in a transaction that spans many batches; its position
- * commits with them. A lost commit is no loss, the log is durable and replays it.
+ * The single writer of a SQLite store. One transaction spans many batches and commits the applied
+ * position with them. Losing a commit is harmless, because the durable log replays its entries.
  */
 export class SqliteWriter<Rules extends StateRules> {
   readonly #options: WriterOptions<Rules>;
@@ -138,7 +138,7 @@ export class SqliteWriter<Rules extends StateRules> {
   #cancelSync: Cancel | undefined;
   #cancelWork: Cancel | undefined;
   #syncing: Promise<void> | undefined;
-  /** A commit that failed with no caller to tell; the next one is told. */
+  /** An error from a background commit or sync, thrown to the next caller. */
   #failure: unknown;
   #closed = false;
   #shortOfRoom = false;
@@ -200,7 +200,7 @@ export class SqliteWriter<Rules extends StateRules> {
     return this.#pragma("freelist_count") * this.#pragma("page_size");
   }
 
-  /** Writes without a log that are not committed yet; no position tells them apart. */
+  /** Whether offline writes are uncommitted. They do not advance the position. */
   get hasOfflineWrites(): boolean {
     return !this.#owned && this.#uncommitted > 0;
   }
@@ -209,7 +209,7 @@ export class SqliteWriter<Rules extends StateRules> {
     return { position: this.applied, shards: this.#engine.shards() };
   }
 
-  /** @throws StateMachineError as the port says */
+  /** @throws StateMachineError as specified by `StateMachine.applyBatch` */
   applyBatch(entries: readonly Entry[]): ApplyResult[] {
     this.#begin(entries);
     return this.#end(
@@ -218,10 +218,10 @@ export class SqliteWriter<Rules extends StateRules> {
     );
   }
 
-  /** See `StateEngine.applyIfShort`. From the first slice to the last nothing else may be called. */
+  /** See `StateEngine.applyIfShort`. No other method may be called until the last slice ends. */
   applyIfShort(entries: readonly Entry[]): ApplyResult[] | Slices<ApplyResult[]> | undefined {
     this.#begin(entries);
-    // What is made ready in steps could be needed at once.
+    // A command might have to finish a pending index backfill synchronously.
     if (this.#store.work?.isLeft) return undefined;
     const results = this.#applyMending(entries, () => this.#engine.applyIfShort(entries));
     if (Array.isArray(results)) return this.#end(entries, results);
@@ -229,7 +229,7 @@ export class SqliteWriter<Rules extends StateRules> {
   }
 
   *#inSlices(entries: readonly Entry[], slices: Slices<ApplyResult[]>): Slices<ApplyResult[]> {
-    // No timer may be left that would commit half a command; the next commit sets them again.
+    // Cancel all timers that could commit a partial command. The next commit restarts them.
     this.commit();
     this.#cancelWork?.();
     this.#cancelWork = undefined;
@@ -287,9 +287,10 @@ export class SqliteWriter<Rules extends StateRules> {
   }
 
   /**
-   * Look-ups that contradict the rows would stop the same entries at every start. They are made anew, and
-   * the entries are applied again: here, or by the log's side when more than they was undone.
-   * @throws the error, if that was not its cause
+   * Rebuilds secondary indexes that contradict their tables, which would otherwise fail the same
+   * entries after every restart. The batch is then retried: by the caller, or by the replicator if
+   * earlier batches were rolled back too.
+   * @throws the original error if it has another cause
    */
   #mendLookUps(entries: readonly Entry[], error: unknown): void {
     if (!isKnownDamage(error) || !isDamagedFile(error.cause)) throw error;
@@ -307,7 +308,7 @@ export class SqliteWriter<Rules extends StateRules> {
     });
   }
 
-  /** Ends the open transaction, so that readers see everything applied. */
+  /** Commits the open transaction, so that readers see all applied entries. */
   commit(): Position {
     this.#cancelCommit?.();
     this.#cancelCommit = undefined;
@@ -331,7 +332,7 @@ export class SqliteWriter<Rules extends StateRules> {
     return this.#committed;
   }
 
-  /** Commits, and waits until that is on the disk. */
+  /** Commits, and waits until the commit is durable. */
   async flush(): Promise<Position> {
     this.commit();
     while (this.#syncing !== undefined) await this.#syncing;
@@ -339,7 +340,7 @@ export class SqliteWriter<Rules extends StateRules> {
     return this.#durable;
   }
 
-  /** @throws ReplicationError when a log drives this storage */
+  /** @throws ReplicationError `READ_ONLY` once log entries have been applied */
   write(prepare: (rules: Rules, version: number) => Prepared): Outcome {
     if (this.#owned) throw ownedByLog();
     const outcome = this.#inTransaction(() => this.#engine.write(prepare));
@@ -362,7 +363,10 @@ export class SqliteWriter<Rules extends StateRules> {
     return this.applied;
   }
 
-  /** Without them it is not known what requests came to, nor what changed: both are refused from here on. */
+  /**
+   * Discards all applied rows if any is corrupt. Retries and change stream reads from before this
+   * point are then refused.
+   */
   #giveUpDamagedRows(): void {
     const { changesFrom, position } = this.#engine.state();
     const window = this.#options.identity.rememberedRequestsMax;
@@ -393,7 +397,7 @@ export class SqliteWriter<Rules extends StateRules> {
     this.commit();
   }
 
-  /** Lets go of the file for a writer in another thread; what is applied is on the disk. */
+  /** Flushes and closes without a checkpoint, so that a writer in another thread can take over. */
   async leave(): Promise<void> {
     await this.flush();
     this.#closed = true;
@@ -404,9 +408,10 @@ export class SqliteWriter<Rules extends StateRules> {
   }
 
   /**
-   * Closes and leaves one file without a -wal beside it, if the disk has room for that. Idempotent.
-   * @param options.discard - the state is to be replaced: nothing open is kept
-   * @throws StateMachineError when the -wal file of a state to be replaced cannot be emptied
+   * Closes the store. If disk space permits, checkpoints first so that no -wal file remains.
+   * Idempotent.
+   * @param options.discard - the store is about to be replaced: roll back instead of committing
+   * @throws StateMachineError if `discard` is set and the checkpoint cannot complete
    */
   async close(options: { readonly discard?: boolean } = {}): Promise<void> {
     if (this.#closed) return;
@@ -426,7 +431,7 @@ export class SqliteWriter<Rules extends StateRules> {
     }
   }
 
-  /** What the disk has no room for is in the log, which brings it back at the next start. */
+  /** Tolerates a full disk: the unflushed entries are replayed from the log at the next start. */
   async #flushAtEnd(): Promise<void> {
     try {
       await this.flush();
@@ -463,7 +468,7 @@ export class SqliteWriter<Rules extends StateRules> {
     }
   }
 
-  /** One step, then entries have their turn. On a disk that is nearly full it waits for room. */
+  /** Schedules one step of background work between batches. Backs off while disk space is low. */
   #workSoon(): void {
     const { timers } = this.#options;
     if (timers === undefined || this.#closed || !this.#store.work?.isLeft) return;
@@ -500,8 +505,8 @@ export class SqliteWriter<Rules extends StateRules> {
   }
 
   /**
-   * A commit is in the -wal file, not yet safe from a power cut; after this it is. Should a
-   * checkpoint begin the -wal file anew meanwhile, it has synced everything itself.
+   * Syncs the -wal file, which makes commits survive a power failure. A concurrent checkpoint that
+   * resets the file is safe, because it syncs the database itself.
    */
   async #sync(): Promise<void> {
     const upTo = this.#committed;
@@ -510,7 +515,7 @@ export class SqliteWriter<Rules extends StateRules> {
       await this.#syncing;
       this.#durable = upTo;
     } catch (error) {
-      // Never tried again: the pages may be marked clean although they were lost.
+      // A failed fsync is never retried: the kernel may have marked the lost pages clean.
       const failed = new StateMachineError("STORAGE_FAILED", "a sync of the state failed", {
         cause: error,
       });
@@ -522,8 +527,8 @@ export class SqliteWriter<Rules extends StateRules> {
   }
 
   /**
-   * The state went back to its last commit after this batch was sent: a batch before it failed, or
-   * a reader or timer whose commit failed took the news. The log's side must go back too.
+   * Detects a batch that was sent before a rollback, caused by an earlier batch or by a commit for
+   * a reader or timer. `STORAGE_FULL` makes the replicator rewind to the applied position.
    */
   #throwFallback(first: Entry | undefined): void {
     if (first === undefined || first.index <= this.applied.index + 1) return;
@@ -540,7 +545,7 @@ export class SqliteWriter<Rules extends StateRules> {
     throw failure;
   }
 
-  /** Runs `body`; when it fails, everything since the last commit is undone. */
+  /** Runs `body`. On failure, rolls back everything since the last commit. */
   #guard<T>(body: () => T): T {
     try {
       return body();
@@ -590,7 +595,7 @@ export class SqliteWriter<Rules extends StateRules> {
     this.#droppedTo = upTo;
   }
 
-  /** A full disk is no failure here: what is committed stays in the -wal file. */
+  /** A full disk is not an error here: committed data stays in the -wal file. */
   #checkpoint(): void {
     try {
       this.#shortOfRoom = freeBytes(dirname(this.#options.path)) < SHORT_OF_ROOM_BYTES;
@@ -617,7 +622,9 @@ export class SqliteWriter<Rules extends StateRules> {
     else this.#connection.pragma("wal_checkpoint(PASSIVE)");
   }
 
-  /** Empties the -wal file, unless somebody reads from it just now; the next commit tries again. */
+  /**
+   * Checkpoints and truncates the -wal file without waiting for readers. The next commit retries.
+   */
   #giveRoomBack(): void {
     const patience = this.#connection.pragma("busy_timeout", { simple: true });
     this.#connection.pragma("busy_timeout = 0");
@@ -628,7 +635,7 @@ export class SqliteWriter<Rules extends StateRules> {
     }
   }
 
-  /** Whether the database can take all that is only in the -wal file yet. */
+  /** Whether the disk has enough free space for the database to grow by a checkpoint. */
   #fits(): boolean {
     const { path } = this.#options;
     const sizeBytes = this.#pragma("page_count") * this.#pragma("page_size");
@@ -662,7 +669,7 @@ function isFull(error: unknown): boolean {
 }
 
 async function syncWal(path: string): Promise<void> {
-  // Windows syncs no read-only handle.
+  // Windows cannot sync a read-only handle.
   const file = await open(`${path}-wal`, "r+");
   try {
     await file.datasync();
@@ -671,9 +678,9 @@ async function syncWal(path: string): Promise<void> {
   }
 }
 
-/** What an earlier process wrote and did not sync counts as durable only after this. */
+/** Makes the unsynced writes of a previous process durable before they are reported as such. */
 function syncFilesNow(path: string): void {
-  // Never the database itself: closing any descriptor of it drops SQLite's locks on it.
+  // Do not open the database file: closing any descriptor of it drops SQLite's POSIX locks.
   syncFileNow(`${path}-wal`);
   syncDirectoryNow(dirname(path));
 }

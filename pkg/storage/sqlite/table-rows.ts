@@ -2,13 +2,13 @@ import type { RowHead, RowRecord } from "../tables/row.js";
 import { LOOK_UP_SPACE, parseLookUp, type RowStore } from "../tables/row-store.js";
 import type { Connection, Statement } from "./connection.js";
 
-/** In front of the name of a space's table. */
+/** Name prefix of the SQLite tables that hold keyspaces. */
 const PREFIX = "rows_";
 
-/** What the table of a space is called; nothing in it needs quotes. */
+/** The SQLite table of a keyspace. The name needs no quoting. */
 export const tableOfSpace = (space: string): string => PREFIX + space;
 
-/** Spaces whose tables the connection sees, in order. */
+/** The keyspaces visible to the connection, sorted by name. */
 export function spacesOf(connection: Connection): readonly string[] {
   const names = connection
     .prepare(`SELECT name FROM sqlite_schema WHERE type = 'table' AND name GLOB '${PREFIX}*'`)
@@ -25,8 +25,8 @@ export function* allTableRows(connection: Connection): Iterable<RowRecord> {
 }
 
 /**
- * An item of the list in `data`, by which rows may be looked up: SQLite uses the index of an expression
- * that a statement has in the same words. A damaged text must not keep its row from being replaced.
+ * SQL expression for one column of a row's `data`. SQLite uses an expression index only if a query
+ * repeats the expression exactly. The `json_valid` guard lets a corrupt row be overwritten.
  */
 export const itemOfRow = (data: string, place: number): string =>
   `iif(json_valid(${data}), json_extract(${data}, '$[${place}]'), NULL)`;
@@ -38,17 +38,19 @@ interface SpaceStatements {
   readonly delete: Statement;
 }
 
-/** Rows of tables in SQLite, each space in a table of its own. Whoever owns the connection owns transactions. */
+/**
+ * Stores each keyspace in its own SQLite table. The owner of the connection manages transactions.
+ */
 export class TableRows implements RowStore {
   readonly #connection: Connection;
-  /** Spaces that are there, with their statements once they are needed. */
+  /** Existing keyspaces, with lazily prepared statements. */
   #spaces = new Map<string, SpaceStatements | undefined>();
 
   constructor(connection: Connection) {
     this.#connection = connection;
   }
 
-  /** Looks which spaces there are: first of all, and after a rollback. */
+  /** Reloads the list of keyspaces. Call before first use and after a rollback. */
   reload(): void {
     this.#spaces = new Map(spacesOf(this.#connection).map((space) => [space, undefined]));
   }
@@ -91,7 +93,9 @@ export class TableRows implements RowStore {
     if (this.#spaces.delete(space)) this.#connection.exec(`DROP TABLE ${tableOfSpace(space)}`);
   }
 
-  /** Rows stay in the order in which they were made, as in PostgreSQL: keys have their own index. */
+  /**
+   * Creates a rowid table with a separate key index, so rows keep insertion order as in PostgreSQL.
+   */
   #make(space: string): void {
     if (this.#spaces.has(space)) return;
     this.#connection.exec(
@@ -114,7 +118,7 @@ export class TableRows implements RowStore {
     );
   }
 
-  /** @returns undefined for a space that is not there */
+  /** @returns undefined if the keyspace does not exist */
   #statements(space: string): SpaceStatements | undefined {
     const known = this.#spaces.get(space);
     if (known !== undefined || !this.#spaces.has(space)) return known;

@@ -12,9 +12,9 @@ import type { Slices } from "../slices.js";
 import { APPLY_AHEAD_MAX } from "./state-machine-port.js";
 import type { Reading, Writing } from "./writing.js";
 
-/** The writer comes back after so long. */
+/** Time after which the writer migrates back to the shared thread. */
 const REST_MS = 10_000;
-/** Each further time it takes twice as long, up to this. */
+/** The delay doubles with each migration, up to this limit. */
 const REST_MS_MAX = 640_000;
 
 type Results = readonly ApplyResult[];
@@ -27,23 +27,24 @@ interface OwnPlace extends Place {
   applyIfShort(entries: readonly Entry[]): Results | Slices<Results> | undefined;
 }
 
-/** Where the writer may be; each is made anew, and not open. */
+/** Creates writers for either thread. Each call returns a new, unopened writer. */
 export interface Places {
   here(): OwnPlace;
   apart(): Place;
-  /** @param commit - of the writer, wherever it is */
+  /** @param commit - commits the active writer, in whichever thread it runs */
   reading(commit: () => Awaitable<Position>): Pick<Reading, "content" | "snapshot">;
   readonly timers: Timers;
-  /** Runs once nothing is left that only waits for its turn on this thread. */
+  /** Runs a callback after the thread's other queued work. */
   later(run: () => void): void;
 }
 
 type Ask<T> = (writing: Writing) => Awaitable<T>;
 
 /**
- * The writer of a thread that has other things to do. A large batch is applied in slices. Before
- * anything longer it moves to a thread of its own, and comes back later. Calls wait for slices and for
- * a move, and keep their order. What keeps it from moving is told to the call that asked for it.
+ * A writer that shares its thread with latency-sensitive work. Short batches run inline and large
+ * ones in slices. For anything longer the writer migrates to a worker thread, and returns later.
+ * Calls wait in order for slices and migrations. A failed migration fails the call that required
+ * it.
  */
 export class MovableWriting implements Writing {
   readonly machine: StateMachine;
@@ -51,12 +52,12 @@ export class MovableWriting implements Writing {
   #here: OwnPlace | undefined;
   #apart: Place | undefined;
   #isShared = false;
-  /** A move, or a batch in slices. Never rejects. */
+  /** The migration or sliced batch in progress. Never rejects. */
   #busy: Promise<void> | undefined;
-  /** Calls that have not ended: the writer stays where it is. */
+  /** Calls in flight. The writer does not migrate until they finish. */
   #running = 0;
   #idle: Deferred<void> | undefined;
-  /** Of them, those that others need not wait for. */
+  /** Long calls in flight. They postpone the return, so that other calls need not wait for them. */
   #long = 0;
   #restMs = REST_MS;
   #cancelReturn: Cancel | undefined;
@@ -71,7 +72,7 @@ export class MovableWriting implements Writing {
     return this.#here?.open();
   }
 
-  /** From now on something else waits for this thread. */
+  /** Marks the thread as shared, which enables slicing and migration. */
   share(): void {
     this.#isShared = true;
   }
@@ -125,10 +126,12 @@ export class MovableWriting implements Writing {
     };
   }
 
-  /** What the thread has to send or to write to the log comes first: others wait for that. */
+  /**
+   * Lets the thread's pending sends and log writes run first, because peers are waiting for them.
+   */
   async #applySoon(entries: readonly Entry[]): Promise<Results> {
     if (this.#isShared) await new Promise<void>((resolve) => this.#places.later(resolve));
-    // In this one function, so that batches that waited differently long still end in order.
+    // Wait in this function only, so that batches finish in order however long each waited.
     while (this.#busy !== undefined) await this.#busy;
     const ask: Ask<Results> = ({ machine }) => machine.applyBatch(entries);
     if (!this.#isShared || this.#here === undefined) return this.#ask(ask);
@@ -179,7 +182,9 @@ export class MovableWriting implements Writing {
     }
   }
 
-  /** @returns a promise that settles before those do that wait for it */
+  /**
+   * Runs `task` with all other calls blocked. The result settles before the blocked calls resume.
+   */
   #exclusively<T>(go: () => Promise<T>): Promise<T> {
     const done = this.#whenIdle().then(go);
     const end = () => {

@@ -13,19 +13,21 @@ import { serveCalls } from "./thread-calls.js";
 import { threadModel, threadReader, threadRegionReader } from "./thread-models.js";
 import type { ReaderWorkerData } from "./worker-messages.js";
 
-/** A thread for statements that may take seconds: scans in one, copies and checkpoints in another. */
+/**
+ * Worker for long-running statements. One instance runs scans, another snapshots and checkpoints.
+ */
 const { settings, ports } = workerData as ReaderWorkerData;
 
 let connection: Connection | undefined;
 const view = new ContentView(threadModel(settings), settings.path, (run) => systemTimers.soon(run));
 
-/** Beside the other: what replicas are compared by must stay while this one goes through everything. */
+/** A separate snapshot for scrubs, so that they do not disturb a replica comparison. */
 const checkView = new ContentView(threadModel(settings), settings.path, (run) =>
   systemTimers.after(CHECK_REST_MS, run),
 );
 
 function opened(): Connection {
-  // Checkpoints write, so that this connection may; nothing else here does.
+  // Opened for writing only because checkpoints require it.
   connection ??= openConnection(settings.path, "write");
   return connection;
 }
@@ -63,7 +65,7 @@ const handlers = {
   inspect: (query: ContentQuery) => view.inspect(query),
   unfix: () => view.close(),
   check: () => checkView.check(),
-  /** Lets go of the file; the next call opens it anew. */
+  /** Closes all connections. The next call reopens them. */
   release: () => {
     view.close();
     checkView.close();

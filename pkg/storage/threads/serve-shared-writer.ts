@@ -8,8 +8,8 @@ import { Reading, WritingHere } from "./writing.js";
 import { WritingApart } from "./writing-apart.js";
 
 /**
- * For the program of a thread that writes and has room for more; see `WriterPortSource.lodge`.
- * @param lodge - what shares the thread from then on; the port leads to whoever asked for it
+ * Entry point of a writer thread that also hosts other work; see `WriterPortSource.lodge`.
+ * @param lodge - starts the hosted work. `port` is connected to the caller that requested it.
  */
 export function serveSharedWriter<Setup>(
   data: WriterWorkerData,

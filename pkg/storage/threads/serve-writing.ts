@@ -7,7 +7,7 @@ import { CallClient, type Handlers, serveCalls } from "./thread-calls.js";
 import type { WorkerLogLine, WriterWorkerData } from "./worker-messages.js";
 import type { Writing, WritingParts } from "./writing.js";
 
-/** For a thread whose lines are written by the one that started it. */
+/** Forwards log lines to the parent thread. */
 const logger: Logger = {
   log: (level, event, message, fields) =>
     parentPort?.postMessage({ level, event, message, fields } satisfies WorkerLogLine),
@@ -19,9 +19,9 @@ export function toWritingParts({ settings, owner, keeper }: WriterWorkerData): W
 }
 
 /**
- * Answers the owner of a storage in the thread that writes. Whoever has a port to it drives it, without
- * passing the owner's thread.
- * @param further - calls of a program that does more than that
+ * Serves the storage owner's calls in the writer thread. Other threads get their own ports, so
+ * their calls bypass the owner's thread.
+ * @param extraHandlers - additional methods to serve
  */
 export function serveWriting(control: MessagePort, writing: Writing, further: Handlers): void {
   serveCalls(control, {

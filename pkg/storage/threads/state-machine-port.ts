@@ -27,18 +27,18 @@ import { systemClock } from "../../runtime/node/index.js";
 import { type PackedEntries, packEntries, unpackEntries } from "./packed-entries.js";
 import { CallClient, sendProgress, serveCalls } from "./thread-calls.js";
 
-/** Batches on their way to the writer or in it: while it applies one, the next is there already. */
+/** Batches in flight to the writer. With two, the next one is queued while one is applied. */
 export const APPLY_AHEAD_MAX = 2;
 const PROGRESS_INTERVAL_MS = 50;
 
-/** A state machine that other threads can reach without passing through this one. */
+/** A state machine that other threads can call directly, bypassing this thread. */
 export interface WriterPortSource {
-  /** A fresh port to hand to `connectStateMachine` in another thread. */
+  /** A new port to pass to `connectStateMachine` in another thread. */
   writerPort(): MessagePort;
   /**
-   * Gives the program of the writer's thread something to do beside writing.
-   * @param setup - plain data, for that program
-   * @returns a port to what it does; undefined: it only writes
+   * Starts additional work in the writer thread.
+   * @param setup - structured-cloneable data for the thread's `writerProgram`
+   * @returns a port to that work; undefined if the storage has no `writerProgram`
    */
   lodge?(setup: unknown): MessagePort | undefined;
   /** See `StateMachine.applyAheadMax`. */
@@ -64,7 +64,7 @@ export function optionalMembersOf({ content, regions }: StateMachine): OptionalM
   };
 }
 
-/** Lets the other end of `port` drive `stateMachine`, which lives here. */
+/** Serves a state machine of this thread to `connectStateMachine` at the other end of `port`. */
 export function serveStateMachine(port: MessagePort, stateMachine: StateMachine): void {
   const snapshots = new Map<
     number,
@@ -146,9 +146,9 @@ function regionsOf({ regions }: StateMachine): RegionLog {
 }
 
 /**
- * The other end: a state machine that lives in the thread behind `port`.
- * @param applyAheadMax - that of the machine there; batches under way hide the way to its thread
- * @param members - `optionalMembersOf` the machine there; by default it has all of them
+ * Returns a proxy for the state machine that `serveStateMachine` serves on `port`.
+ * @param applyAheadMax - the remote machine's value; pipelined batches hide the thread latency
+ * @param members - `optionalMembersOf` the remote machine. Default: all of them.
  */
 export function connectStateMachine(
   port: MessagePort,
@@ -266,7 +266,7 @@ interface RemoteSnapshot {
   readonly sizeBytes: number;
 }
 
-/** Chunks pushed by one side and pulled by the other; a push is over when its chunk was taken. */
+/** A rendezvous channel of snapshot chunks: `push` resolves when the chunk has been consumed. */
 class IncomingChunks implements AsyncIterable<Uint8Array> {
   readonly #queue = new BoundedQueue<{ chunk: Uint8Array; taken: Deferred<void> }>(1);
   #arrived = deferred();
@@ -289,13 +289,13 @@ class IncomingChunks implements AsyncIterable<Uint8Array> {
     this.#arrived.resolve();
   }
 
-  /** The reader has finished without reading to the end. */
+  /** Drops further chunks, because the consumer finished without reading to the end. */
   discard(): void {
     this.#isDiscarding = true;
     for (const { taken } of this.#queue.drain()) taken.resolve();
   }
 
-  /** Nobody takes chunks any more. */
+  /** Rejects pending and further chunks, because the consumer has failed. */
   stop(reason: unknown): void {
     this.#failure ??= reason;
     for (const { taken } of this.#queue.drain()) taken.reject(reason);

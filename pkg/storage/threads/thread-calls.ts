@@ -9,7 +9,7 @@ import {
 import { StateMachineError } from "../../replication/ports/index.js";
 
 interface Call {
-  /** Undefined: nobody waits for an answer. */
+  /** Undefined for a one-way call, which gets no reply. */
   readonly id: number | undefined;
   readonly method: string;
   readonly args: readonly unknown[];
@@ -20,7 +20,7 @@ type Reply =
   | { readonly id: number; readonly value: unknown }
   | { readonly id: number; readonly error: Thrown };
 
-/** An error as data; the two kinds that callers look into keep what they carry. */
+/** A serialized error. `StateMachineError` and `ReplicationError` keep their class and code. */
 interface Thrown {
   readonly kind: "state" | "replication" | "other";
   readonly data: ErrorData | { readonly code: StateMachineError["code"]; readonly message: string };
@@ -28,7 +28,7 @@ interface Thrown {
 
 export type Handlers = Readonly<Record<string, (...args: never[]) => unknown>>;
 
-/** Answers the calls that come in through `port`; synchronous handlers run in order of arrival. */
+/** Serves RPC calls that arrive on `port`. Synchronous handlers run in order of arrival. */
 export function serveCalls(port: MessagePort, handlers: Handlers): void {
   port.on("message", (call: Call) => void answer(port, handlers, call));
 }
@@ -44,12 +44,12 @@ async function answer(port: MessagePort, handlers: Handlers, call: Call): Promis
   }
 }
 
-/** Tells the `CallClient` behind `port` that a long call is advancing. */
+/** Notifies the `CallClient` at the other end of `port` that a long call is making progress. */
 export function sendProgress(port: MessagePort): void {
   port.postMessage({ progress: true } satisfies Reply);
 }
 
-/** Hands on whatever comes in through `port`, and the answers. */
+/** Proxies every call that arrives on `port` to another thread, and relays the replies. */
 export function relayCalls(port: MessagePort, to: CallClient): void {
   port.on("message", (call: Call) => {
     const { method } = call;
@@ -58,7 +58,7 @@ export function relayCalls(port: MessagePort, to: CallClient): void {
   });
 }
 
-/** Calls into another thread. Every call settles: with the answer, or with the end of the thread. */
+/** RPC client for another thread. Every call settles, at the latest when that thread exits. */
 export class CallClient {
   readonly #port: MessagePort;
   readonly #pending = new Map<number, Deferred<unknown>>();
@@ -84,12 +84,12 @@ export class CallClient {
     return waiting.promise as Promise<T>;
   }
 
-  /** For what cannot fail: nobody hears of it. A thread that is gone needs not be told. */
+  /** Sends a one-way call, whose handler must not fail. Does nothing if the thread has exited. */
   tell(method: string, args: readonly unknown[]): void {
     if (this.#failure === undefined) this.#port.postMessage({ id: undefined, method, args });
   }
 
-  /** Rejects what is pending and what is to come. The first reason stays. */
+  /** Rejects all pending and future calls. The first reason is kept. */
   fail(reason: Error): void {
     this.#failure ??= reason;
     for (const waiting of this.#pending.values()) waiting.reject(this.#failure);

@@ -9,11 +9,11 @@ import type { GraphCommandRules } from "../sqlite/single-storage.js";
 import { SqliteReader } from "../sqlite/sqlite-reader.js";
 import type { StoreSettings } from "./worker-messages.js";
 
-/** What the threads of a storage work on. Both only know what crosses to them: names, no functions. */
+/** Resolves a model by name in a worker, because functions cannot be passed between threads. */
 export function threadModel({ identity }: StoreSettings): SqliteModel<GraphCommandRules> {
   if (identity.model === graphModel.name) return graphModel;
   const model = regionModel(REGIONAL);
-  invariant(identity.model === model.name, "a thread is started for a model that it knows");
+  invariant(identity.model === model.name, "a worker is started only for a known model");
   return model;
 }
 

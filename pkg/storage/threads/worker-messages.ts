@@ -2,7 +2,7 @@ import type { MessagePort } from "node:worker_threads";
 import type { LogFields, LogLevel } from "../../runtime/index.js";
 import type { StoreIdentity } from "../sqlite/schema.js";
 
-/** What both workers start with. */
+/** Startup settings of both the writer and the reader workers. */
 export interface StoreSettings {
   readonly path: string;
   readonly identity: StoreIdentity;
@@ -11,7 +11,7 @@ export interface StoreSettings {
 
 export interface WriterWorkerData {
   readonly settings: StoreSettings;
-  /** Calls from the owner; `control` and `machine` are answered, `owner` is called. */
+  /** The writer serves `control`. It calls the storage owner and the maintenance thread. */
   readonly control: MessagePort;
   readonly owner: MessagePort;
   readonly keeper: MessagePort;
@@ -19,11 +19,11 @@ export interface WriterWorkerData {
 
 export interface ReaderWorkerData {
   readonly settings: StoreSettings;
-  /** Each is answered; all share one connection. */
+  /** Ports to serve. They share one connection. */
   readonly ports: readonly MessagePort[];
 }
 
-/** What a worker tells its owner unasked. */
+/** A log line that a worker sends to its parent thread. */
 export interface WorkerLogLine {
   readonly level: LogLevel;
   readonly event: string;

@@ -52,19 +52,24 @@ import type {
   WriterWorkerData,
 } from "./worker-messages.js";
 
-/** A thread that has not opened the file after this long counts as one that cannot be made. */
+/** Startup timeout: time for the threads to open the file. */
 const START_MS_MAX = 600_000;
 
-/** Call before any file is created. @throws Error if the programs of the threads are missing */
+/**
+ * Call before any file is created.
+ * @throws Error if the worker scripts are missing
+ */
 export function checkStorageThreads(): void {
   for (const name of ["writer-worker", "reader-worker"]) threadProgram(name, import.meta.url);
 }
 
 export interface WorkerStorageOptions {
   readonly settings: StoreSettings;
-  /** Calls `serveSharedWriter`; missing: the thread that writes does nothing else. */
+  /**
+   * An entry point that calls `serveSharedWriter`. By default the writer has a dedicated thread.
+   */
   readonly writerProgram?: URL | undefined;
-  /** Held by this thread: one that a thread took would outlive it. Released by `close`. */
+  /** Held by this thread, because a terminated worker could not release it. Released by `close`. */
   readonly lock: FileLock;
   readonly logger: Logger;
   readonly timers: Timers | undefined;
@@ -72,8 +77,9 @@ export interface WorkerStorageOptions {
 }
 
 /**
- * Writing in one thread, copies and checkpoints in a second, scans in a third, which starts with the
- * first of them; point reads here, on a connection that only reads.
+ * SQLite storage with three worker threads: the writer, a maintenance thread for snapshots and
+ * checkpoints, and a lazily started one for scans. Point reads run in the calling thread on a
+ * read-only connection.
  */
 export class WorkerStorage extends OfflineWrites implements SqliteStorage, WriterPortSource {
   readonly path: string;
@@ -89,12 +95,12 @@ export class WorkerStorage extends OfflineWrites implements SqliteStorage, Write
   #reader: SqliteReader | undefined;
   #committed: Position = NO_POSITION;
   readonly #outsiders = new Set<() => Awaitable<void>>();
-  /** Offline writes are not told apart by position: the next read commits them. */
+  /** Offline writes do not advance the position, so this flag makes the next read commit them. */
   #dirty = false;
-  /** The commit that has been asked for and not begun; reads that come meanwhile share it. */
+  /** A requested commit that has not started yet. Concurrent reads share it. */
   #nextCommit: Promise<Position> | undefined;
   #lastCommit: Promise<unknown> = Promise.resolve();
-  /** Settles when a restore has put its copy in place; nothing is read until then. */
+  /** Blocks reads while a restore replaces the file. */
   #suspension: Deferred<void> | undefined;
   #failure: Error | undefined;
   /** The first uncaught error of any thread. */
@@ -272,13 +278,13 @@ export class WorkerStorage extends OfflineWrites implements SqliteStorage, Write
     return this.#control.call("write", [command]);
   }
 
-  /** Asks the writing thread, which answers between two batches. */
+  /** Calls the writer thread, which responds between batches. */
   protected async askWriter<T>(method: string, ...question: readonly unknown[]): Promise<T> {
     this.live();
     return this.#control.call(method, question);
   }
 
-  /** Asks the thread for long reads, once what is applied is committed. */
+  /** Commits all applied entries, then calls the scan thread. */
   protected async scan<T>(method: string, ...question: readonly unknown[]): Promise<T> {
     await this.#commit();
     return this.#scanner().call(method, question);
@@ -286,7 +292,7 @@ export class WorkerStorage extends OfflineWrites implements SqliteStorage, Write
 
   #scanner(): CallClient {
     if (this.#scans === undefined) {
-      this.live(); // what is closed meanwhile starts no thread
+      this.live(); // do not start a thread if the storage was closed meanwhile
       const { port1, port2 } = new MessageChannel();
       this.#workers.push(
         this.#start("reader", { settings: this.#options.settings, ports: [port2] }),
@@ -323,7 +329,7 @@ export class WorkerStorage extends OfflineWrites implements SqliteStorage, Write
     return this.#reader;
   }
 
-  /** Commits what is applied at the time of the call; calls that wait for the same one share it. */
+  /** Commits all entries applied before this call. Concurrent calls share one commit. */
   #commit(): Promise<Position> {
     this.live();
     this.#nextCommit ??= this.#lastCommit
@@ -341,14 +347,14 @@ export class WorkerStorage extends OfflineWrites implements SqliteStorage, Write
     return this.#nextCommit;
   }
 
-  /** The writing thread's end, unless the storage is closed or has failed. */
+  /** The proxy of the writer thread. Throws if the storage is closed or has failed. */
   protected live(): StateMachine {
     if (this.#closing !== undefined) throw new ReplicationError("CLOSED", "the storage is closed");
     if (this.#failure !== undefined) throw this.#failure;
     return this.#machine;
   }
 
-  /** Lets go of the file everywhere but in the writer. */
+  /** Closes every connection except the writer's, before a restore. */
   async #suspend(): Promise<void> {
     this.#suspension ??= deferred();
     this.#readConnection?.close();
@@ -408,7 +414,7 @@ export class WorkerStorage extends OfflineWrites implements SqliteStorage, Write
     return worker;
   }
 
-  /** FC-191: without one of its threads the storage is failed, and says so. */
+  /** FC-191: the loss of any thread fails the storage and is reported to its owner. */
   #onDeath(reason: string): void {
     if (this.#failure !== undefined || this.#closing !== undefined) return;
     const error = new StateMachineError("STORAGE_FAILED", reason);

@@ -9,7 +9,7 @@ import { CallClient, relayCalls } from "./thread-calls.js";
 import type { WorkerLogLine, WriterWorkerData } from "./worker-messages.js";
 import type { Writing, WritingParts } from "./writing.js";
 
-/** The one that writes, in a thread below this one. Owner and keeper of the storage are reached through here. */
+/** A writer in a child worker thread. Its calls to the owner and maintenance thread are relayed. */
 export class WritingApart implements Writing {
   readonly machine: StateMachine;
   readonly #worker: Worker;
@@ -69,7 +69,7 @@ export class WritingApart implements Writing {
     return this.#end("close");
   }
 
-  /** This thread goes on. */
+  /** Stops the worker, so that a writer in this thread can take over. */
   leave(): Promise<void> {
     return this.#end("leave");
   }

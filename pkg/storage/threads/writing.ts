@@ -30,10 +30,13 @@ import type { CallClient } from "./thread-calls.js";
 import { threadModel } from "./thread-models.js";
 import type { StoreSettings } from "./worker-messages.js";
 
-/** What the owner of a storage asks of whoever writes, beside the state machine's own calls. */
+/** The storage's writer: the state machine plus the control calls of the storage owner. */
 export interface Writing {
   readonly machine: StateMachine;
-  /** Before anything else. @throws StateMachineError naming what is wrong with the file */
+  /**
+   * Must be called first.
+   * @throws StateMachineError if the file is unusable
+   */
   open(): Awaitable<void>;
   commit(): Awaitable<Position>;
   write(command: DecodedCommand): Awaitable<OperationResult>;
@@ -44,9 +47,9 @@ export interface Writing {
 
 export interface WritingParts {
   readonly settings: StoreSettings;
-  /** Of the storage: lets go of the file everywhere else while a copy is put in place. */
+  /** The storage owner, which closes all other connections while a snapshot is installed. */
   readonly owner: CallClient;
-  /** Of the thread for copies and checkpoints. */
+  /** The maintenance thread, which runs snapshots, scrubs and checkpoints. */
   readonly keeper: CallClient;
   readonly logger: Logger;
 }
@@ -55,7 +58,7 @@ function soon(): Promise<void> {
   return new Promise((resolve) => void systemTimers.soon(resolve));
 }
 
-/** What another thread reads, once all that is applied is committed: the writer goes on meanwhile. */
+/** Long reads that commit first and then run in the maintenance thread, without blocking writes. */
 export class Reading {
   readonly #parts: WritingParts;
   readonly #commit: () => Awaitable<unknown>;
@@ -90,7 +93,7 @@ export class Reading {
   }
 }
 
-/** The one that writes, in this thread. */
+/** A writer that runs in the current thread. */
 export class WritingHere implements Writing {
   readonly machine: StateMachine;
   readonly #parts: WritingParts;
@@ -117,7 +120,7 @@ export class WritingHere implements Writing {
       digest: (): Digest => opened().digest(),
       snapshot: () => reading.snapshot(),
       restore: (chunks) => this.#restore(chunks),
-      // The owner of the storage closes it; whoever drives it only makes sure that all is on disk.
+      // Only the owner closes the storage. A replicator's `close` just flushes it.
       close: async () => {
         await this.#writer?.flush();
       },
@@ -152,7 +155,7 @@ export class WritingHere implements Writing {
 
   conflictNews(after: number) {
     const { rules } = this.#opened();
-    invariant(rules instanceof RegionalRules, "only a region is asked for conflicts");
+    invariant(rules instanceof RegionalRules, "only region storage has conflicts");
     return rules.conflictNews(after);
   }
 
@@ -164,7 +167,7 @@ export class WritingHere implements Writing {
     await this.#writer?.close();
   }
 
-  /** Another thread goes on. */
+  /** Closes the writer, so that one in another thread can take over. */
   async leave(): Promise<void> {
     await this.#opened().leave();
     this.#writer = undefined;
@@ -203,7 +206,9 @@ export class WritingHere implements Writing {
     return this.applied;
   }
 
-  /** Every other connection lets go first: only then is the -wal file emptied and removed. */
+  /**
+   * All other connections must close first, or the -wal file cannot be checkpointed and removed.
+   */
   async #install(file: string): Promise<void> {
     const { owner, settings } = this.#parts;
     await owner.call("suspend", []);
