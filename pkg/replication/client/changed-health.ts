@@ -1,6 +1,6 @@
 import type { Health, ReplicatorEvent } from "../replicator.js";
 
-/** What the node said last, brought up to date by what it says now. */
+/** Applies an event to the cached health report. */
 export function changedHealth(health: Health, event: ReplicatorEvent): Health {
   if (event.kind === "members") return health;
   if (event.kind === "role") return { ...health, role: event.role, term: event.term };

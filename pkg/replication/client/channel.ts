@@ -7,8 +7,8 @@ import type { PeerProof } from "../peer-proof.js";
 import type { Durability, Health, ReplicatorEvent } from "../replicator.js";
 
 /**
- * From the client to the node. The client numbers its calls, and each answer names its call. The
- * writes of a `propose` are `firstCall`, `firstCall + 1`, …
+ * Messages from the client to the node. The client numbers its calls, and each response echoes that
+ * number. The writes of a `propose` are numbered `firstCall`, `firstCall + 1`, and so on.
  */
 export type ToNode =
   | { readonly kind: "propose"; readonly firstCall: number; readonly packed: PackedPayloads }
@@ -16,11 +16,11 @@ export type ToNode =
   | { readonly kind: "order"; readonly call: number; readonly order: Order }
   | { readonly kind: "health"; readonly call: number }
   | { readonly kind: "metrics"; readonly call: number }
-  /** Answered like an order. */
+  /** Replaces the peer credentials. The response is that of an admin command. */
   | { readonly kind: "renew"; readonly call: number; readonly proof: PeerProof }
   | { readonly kind: "stop" };
 
-/** One answered write: `value` as the state machine gave it. */
+/** The response to one write. `value` is the state machine's result. */
 export type AnswerData =
   | {
       readonly call: number;
@@ -32,14 +32,14 @@ export type AnswerData =
     }
   | { readonly call: number; readonly error: ErrorData };
 
-/** From the node to the client. */
+/** Messages from the node to the client. */
 export type FromNode =
   | { readonly kind: "started"; readonly health: Health }
   | { readonly kind: "start_failed"; readonly error: ErrorData }
   | { readonly kind: "answers"; readonly answers: readonly AnswerData[] }
   | { readonly kind: "position"; readonly call: number; readonly position: Position }
   | { readonly kind: "ordered"; readonly call: number; readonly result: JsonValue }
-  /** A read or an order was refused. */
+  /** A read or an admin command failed. */
   | { readonly kind: "refused"; readonly call: number; readonly error: ErrorData }
   | { readonly kind: "health"; readonly call: number; readonly health: Health }
   | { readonly kind: "metrics"; readonly call: number; readonly metrics: JsonValue }
@@ -47,10 +47,10 @@ export type FromNode =
   | { readonly kind: "failed"; readonly error: ErrorData }
   | { readonly kind: "stopped"; readonly error?: ErrorData };
 
-/** The way to a node, in this thread or another one. Messages keep their order. */
+/** An ordered message channel to a node in this thread or another. */
 export interface NodeChannel {
   send(message: ToNode): void;
-  /** Ends the way, not the node; for after `stopped`. */
+  /** Closes the channel without stopping the node. Call after `stopped`. */
   close(): Promise<void>;
 }
 

@@ -2,8 +2,8 @@ import { describe, expect, it } from "vitest";
 import { DURABILITIES, MODES } from "../replicator.js";
 import { durabilityRefusal } from "./durability.js";
 
-describe("the durability that a write asks for", () => {
-  it("CL-6 is refused by field where the mode can never give it", () => {
+describe("requested durability", () => {
+  it("CL-6 is rejected with INVALID if the mode cannot provide it", () => {
     const given = MODES.map((mode) => [
       mode,
       DURABILITIES.filter((durability) => durabilityRefusal(mode, durability) === undefined),
@@ -23,7 +23,7 @@ describe("the durability that a write asks for", () => {
     });
   });
 
-  it("CL-6 is one of those there are", () => {
+  it("CL-6 is rejected if it is not a known level", () => {
     expect(durabilityRefusal("raft", "everywhere" as never)).toMatchObject({ code: "INVALID" });
   });
 });

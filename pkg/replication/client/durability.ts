@@ -1,7 +1,7 @@
 import { ReplicationError } from "../errors.js";
 import { DURABILITIES, type Durability, type Mode } from "../replicator.js";
 
-/** The most that an acknowledgement can promise in each mode. */
+/** The strongest durability that each mode can provide. */
 const MOST: Readonly<Record<Mode, Durability>> = {
   standalone: "local",
   ha_standby: "persisted",
@@ -9,7 +9,7 @@ const MOST: Readonly<Record<Mode, Durability>> = {
   multi_region: "region",
 };
 
-/** @returns the refusal of a durability that the mode can never give; undefined: it can */
+/** @returns an `INVALID` error if the mode can never provide this durability */
 export function durabilityRefusal(
   mode: Mode,
   durability: Durability,

@@ -7,7 +7,9 @@ import { GatheredWrites } from "./gathered-writes.js";
 
 const TWO_UNDER_WAY = { ...DEFAULT_LIMITS, messagesUnderWayMax: 2 };
 
-/** Writes without data, one at a time or many in one turn, and the calls of each message. */
+/**
+ * Returns a batcher, a function that adds writes in one turn, and the calls of each sent message.
+ */
 function open(limits = TWO_UNDER_WAY) {
   const time = new VirtualTime();
   const sent: number[][] = [];
@@ -28,14 +30,14 @@ function open(limits = TWO_UNDER_WAY) {
   return { time, sent, writes, write };
 }
 
-describe("gathered writes", () => {
-  it("CL-1 writes of one turn travel in one message", async () => {
+describe("WriteBatcher", () => {
+  it("CL-1 sends the writes of one event loop turn in one message", async () => {
     const { sent, write } = open();
     await write(3);
     expect(sent).toEqual([[1, 2, 3]]);
   });
 
-  it("CL-9 while two messages are under way, writes gather until the next answers", async () => {
+  it("CL-9 batches writes while two messages are in flight, until the next response", async () => {
     const { time, sent, writes, write } = open();
     await write();
     await write();
@@ -48,7 +50,7 @@ describe("gathered writes", () => {
     expect(time.pending()).toBe(0);
   });
 
-  it("CL-9 writes that answers lead to travel with those that have gathered", async () => {
+  it("CL-9 adds writes triggered by a response to the waiting batch", async () => {
     const { sent, writes, write } = open();
     await write();
     await write();
@@ -58,7 +60,7 @@ describe("gathered writes", () => {
     expect(sent).toEqual([[1], [2], [3, 4, 5]]);
   });
 
-  it("CL-9 a client that waits for each answer is never held up", async () => {
+  it("CL-9 never delays a sequential client", async () => {
     const { time, sent, writes, write } = open();
     for (let round = 1; round <= 10; round += 1) {
       await write();
@@ -68,7 +70,7 @@ describe("gathered writes", () => {
     expect(time.monotonicMs()).toBe(0);
   });
 
-  it("CL-9 without answers a write is sent 5 ms after the first one that gathered", async () => {
+  it("CL-9 without a response, sends a batch 5 ms after its first write", async () => {
     const { time, sent, write } = open();
     await write();
     await write();
@@ -86,7 +88,7 @@ describe("gathered writes", () => {
     expect(sent.at(-1)).toEqual([5]);
   });
 
-  it("CL-9 many writes, or many bytes of them, are sent at once", async () => {
+  it("CL-9 sends a batch immediately at the count or byte limit", async () => {
     const { sent, write } = open({ ...TWO_UNDER_WAY, gatheredWritesMax: 4 });
     await write();
     await write();
@@ -103,7 +105,7 @@ describe("gathered writes", () => {
     expect(large.sent.at(-1)).toEqual([3, 4]);
   });
 
-  it("CL-9 what is flushed or discarded leaves no timer behind", async () => {
+  it("CL-9 flush and discard cancel the timer", async () => {
     const { time, sent, writes, write } = open();
     await write();
     await write();

@@ -6,7 +6,7 @@ import { PayloadPacker } from "../payload.js";
 import type { Durability } from "../replicator.js";
 import type { ToNode } from "./channel.js";
 
-/** A command with all that the log will hold of it. */
+/** A command with all the fields of its log entry. */
 export interface Write extends Command {
   readonly requestId: RequestId;
   readonly timestamp: string;
@@ -14,9 +14,9 @@ export interface Write extends Command {
 }
 
 /**
- * Writes on their way to the node. Those of one turn of the event loop travel in one message. Each
- * message costs every node of a cluster a chain of work, so while enough of them are under way,
- * what comes gathers until the next answers, or until it is old or large enough.
+ * Batches writes from the client to the node. Writes of one event loop turn share one message. Each
+ * message costs an append, a sync and a round trip on every node, so while enough messages are in
+ * flight, new writes wait for the next response or for the batch's time or size limit.
  */
 export class GatheredWrites {
   readonly #timers: Timers;
@@ -24,7 +24,7 @@ export class GatheredWrites {
   readonly #send: (message: ToNode) => void;
   readonly #packer = new PayloadPacker();
   #firstCall = 0;
-  /** Messages sent since the last answers. */
+  /** Messages sent since the last response. */
   #underWay = 0;
   #turnEnds = false;
   #cancelLatest: Cancel | undefined;
@@ -35,7 +35,7 @@ export class GatheredWrites {
     this.#send = send;
   }
 
-  /** @param call - the one after that of the write before, unless `flush` was called since */
+  /** @param call - must follow the previous write's number, unless `flush` was called in between */
   add(call: number, { type, data, timestamp, requestId, durability }: Write): void {
     if (this.#packer.count === 0) this.#firstCall = call;
     this.#packer.add(type, data, timestamp, requestId, durability);
@@ -62,7 +62,7 @@ export class GatheredWrites {
     );
   }
 
-  /** Sends what there is: whatever is asked of the node next comes after it. */
+  /** Sends the current batch, so that any later request is ordered after it. */
   flush(): void {
     this.#cancelLatest?.();
     this.#cancelLatest = undefined;
@@ -71,13 +71,15 @@ export class GatheredWrites {
     this.#send({ kind: "propose", firstCall: this.#firstCall, packed: this.#packer.take() });
   }
 
-  /** What has gathered goes at the end of this turn, with the writes that the answers lead to. */
+  /**
+   * Sends the batch at the end of this turn, together with the writes that the responses trigger.
+   */
   onAnswers(): void {
     this.#underWay = 0;
     if (this.#packer.count > 0) this.#lookSoon();
   }
 
-  /** @returns the calls of writes that were not sent, and never will be */
+  /** Drops the unsent batch and returns its call numbers. */
   discard(): number[] {
     const { ends } = this.#packer.take();
     this.flush();

@@ -30,7 +30,7 @@ export interface RegionConflict {
   /** The write that reads return. */
   readonly winner: ConflictSide;
   readonly losers: readonly ConflictSide[];
-  /** How an ended conflict ended; missing while it is open. */
+  /** How the conflict ended; undefined while it is open. */
   readonly how?: "overwritten" | "resolved";
 }
 

@@ -15,14 +15,14 @@ type Kind = { readonly kind: string };
 
 export interface HostParts<State, I extends Kind, E extends Kind>
   extends Omit<NodeParts<State, I, E>, "listener"> {
-  /** The metrics of this thread, as plain data. */
+  /** Returns this thread's metrics as plain data. */
   readonly readMetrics: () => Promise<JsonValue>;
-  /** From now on peers are shown these secrets and certificates; a node alone has none. */
+  /** Replaces the secrets and certificates used with peers. Undefined in standalone mode. */
   readonly renew?: ((proof: PeerProof) => Promise<void>) | undefined;
   readonly deliver: (message: FromNode) => void;
 }
 
-/** The node's end of a channel: starts a node and speaks for it. */
+/** The node's end of a channel: starts the node and translates between its calls and messages. */
 export class NodeHost<State, I extends Kind, E extends Kind> {
   readonly #parts: HostParts<State, I, E>;
   #node: ReplicationNode<State, I, E> | undefined;
@@ -153,7 +153,7 @@ function toAnswerData({ call, answer }: ClientAnswer): AnswerData {
   return { call, error: { code, message, details: replayed ? { replayed } : {} } };
 }
 
-/** Any error as one of ours; the hint survives, the stack does not. */
+/** Converts any error to `ErrorData`. The hint is kept, but not the stack trace. */
 export function describeFailure(error: unknown): ErrorData {
   if (error instanceof ReplicationError) return toErrorData(error);
   const message = error instanceof Error ? error.message : String(error);

@@ -18,7 +18,7 @@ function open() {
 }
 
 describe("pending writes", () => {
-  it("CL-2 a wait ends at its deadline with an unknown outcome (FC-144, FC-192)", async () => {
+  it("CL-2 a timeout rejects with an unknown outcome (FC-144, FC-192)", async () => {
     const { time, pending } = open();
     const late = pending.wait(1, 200);
     const assertion = expect(late).rejects.toMatchObject({
@@ -30,7 +30,7 @@ describe("pending writes", () => {
     expect(pending.size).toBe(0);
   });
 
-  it("CL-2 a late answer is dropped, and still moves what reads must see", async () => {
+  it("CL-2 a late response is dropped, but still advances the read position", async () => {
     const { time, pending } = open();
     const late = pending.wait(1, 100);
     const assertion = expect(late).rejects.toMatchObject({ code: "COMMIT_UNKNOWN" });
@@ -40,7 +40,7 @@ describe("pending writes", () => {
     expect(pending.lastAnswered).toEqual({ index: 9, term: 1 });
   });
 
-  it("CL-2 an aborted signal ends the wait, never the write", async () => {
+  it("CL-2 an abort ends the wait with an unknown outcome", async () => {
     const { pending } = open();
     const controller = new AbortController();
     const wait = pending.wait(1, 1_000, controller.signal);
@@ -49,7 +49,7 @@ describe("pending writes", () => {
     expect(pending.size).toBe(0);
   });
 
-  it("CL-2 a signal that many share ends those that still wait, and no others", async () => {
+  it("CL-2 a shared signal aborts only its own pending writes", async () => {
     const { pending } = open();
     const controller = new AbortController();
     const answered = pending.wait(1, 1_000, controller.signal);
@@ -63,7 +63,7 @@ describe("pending writes", () => {
     expect(await other).toMatchObject({ index: 5 });
   });
 
-  it("CL-5 closing ends every wait", async () => {
+  it("CL-5 closing rejects every pending write", async () => {
     const { pending } = open();
     const waits = [pending.wait(1, 1_000), pending.wait(2, 1_000)].map((wait) =>
       expect(wait).rejects.toMatchObject({ code: "COMMIT_UNKNOWN" }),

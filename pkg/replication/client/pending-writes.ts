@@ -9,22 +9,22 @@ interface Waiter {
   readonly reject: (error: ReplicationError) => void;
   readonly deadlineMs: number;
   readonly timeoutMs: number;
-  /** All calls that end with the same signal, this one among them. */
+  /** The calls that share this write's abort signal, including this one. */
   readonly watched: Set<number> | undefined;
 }
 
-/** Deadlines are looked at this often; a wait may end that much late. */
+/** Interval of the deadline check, and thus the maximum delay of a timeout. */
 const SWEEP_INTERVAL_MS = 50;
 
-/** Who waits for which write. Every wait ends: with an answer, at its deadline, or at the close. */
+/** The promises of in-flight writes. Each settles on a response, at its deadline, or on close. */
 export class PendingWrites {
   readonly #clock: Clock;
   readonly #timers: Timers;
   readonly #waiters = new InFlightMap<number, Waiter>();
-  /** One listener a signal, however many writes wait under it: a connection has one for all. */
+  /** One listener per signal, because a connection uses one signal for all its writes. */
   readonly #signals = new WeakMap<AbortSignal, Set<number>>();
   #sweep: Cancel | undefined;
-  /** The highest position of an answered write. */
+  /** The highest position of an acknowledged write. */
   lastAnswered: Position = NO_POSITION;
 
   constructor(clock: Clock, timers: Timers) {
@@ -57,7 +57,7 @@ export class PendingWrites {
     this.#take(call)?.reject(error);
   }
 
-  /** Ends every wait: these writes may or may not have happened. */
+  /** Rejects every pending write with `COMMIT_UNKNOWN`. */
   abandon(reason: string, cause?: Error): void {
     for (const { call } of this.#waiters.values()) this.reject(call, unknown(reason, cause));
     this.#sweep?.();

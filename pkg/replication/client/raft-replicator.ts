@@ -80,7 +80,7 @@ export abstract class RaftGroupReplicator<
     return this.admin("transfer leadership", { target: options.target }, options);
   }
 
-  /** The leader resigns, even if no voter is ready to take over. */
+  /** Transfers leadership to the best voter. Refused if no other voter is responding. */
   stepDown(options?: OperationOptions): Promise<TransferResult> {
     return this.admin("step down", {}, options);
   }

@@ -1,7 +1,7 @@
 import type { JsonValue } from "../../base/index.js";
 import type { Health, Mode, RegionHealth } from "../replicator.js";
 
-/** How far one other node or region has come. */
+/** The replication progress of one other node or region. */
 export interface ReplicaProgress {
   readonly name: string;
   readonly isReachable: boolean;
@@ -15,7 +15,7 @@ export interface ReplicaStatus {
   readonly durableIndex: number;
   /** The other voters, or the standbys. */
   readonly nodes: readonly ReplicaProgress[];
-  /** Without those that were given up. */
+  /** Excludes the regions that were declared lost. */
   readonly regions: readonly ReplicaProgress[];
   /** The number of changes that this region has made. */
   readonly regionSeq: number;
@@ -28,7 +28,7 @@ interface RegionStatusResponse {
 }
 
 /**
- * Asks the leader, with admin commands that every released version answers.
+ * Queries the leader, using admin commands that every released version supports.
  * @returns undefined if no leader responded
  */
 export async function fetchReplicaStatus(
@@ -38,7 +38,8 @@ export async function fetchReplicaStatus(
   let ofRegions: RegionStatusResponse | undefined;
   let leader: Health;
   try {
-    // Regions first: if the term is still a write's term afterwards, its leader gave both responses.
+    // Query regions first: if the term is then still the write's term, one leader sent both
+    // responses.
     if (mode === "multi_region") ofRegions = (await request("region status")) as never;
     leader = (await request("describe")) as never;
   } catch {

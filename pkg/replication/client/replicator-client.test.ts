@@ -17,7 +17,7 @@ const partsOn = (clock: Clock & Timers) =>
     limits: DEFAULT_LIMITS,
   }) as const;
 
-/** A client whose node answers reads at once, and what it was sent. */
+/** Returns a client whose node responds to reads immediately, and the read requests it received. */
 async function follower(maxLagEntries: number | null) {
   const clock = new VirtualTime().clock();
   const sent: ToNode[] = [];
@@ -44,7 +44,7 @@ async function follower(maxLagEntries: number | null) {
 }
 
 describe("replicator client in a cluster", () => {
-  it("CL-4 a read that names no lag gets the node's own bound, one that does keeps it", async () => {
+  it("CL-4 a read uses the node's maximum lag unless it specifies its own", async () => {
     const { client, asked } = await follower(50);
     await client.read("ONE");
     await client.read("ONE", { maxLagEntries: 3 });
@@ -54,7 +54,7 @@ describe("replicator client in a cluster", () => {
     expect(open.asked()[0]?.maxLagEntries).toBeNull();
   });
 
-  it("CL-7 writes and reads of a node that still starts wait for it, as long as they may", async () => {
+  it("CL-7 requests wait for a starting node, up to their timeout", async () => {
     const time = new VirtualTime();
     const clock = time.clock();
     let deliver: (message: FromNode) => void = () => {};
@@ -87,7 +87,7 @@ describe("replicator client in a cluster", () => {
     expect(await write).toMatchObject({ index: 8 });
   });
 
-  /** Two writes are under way, a third one gathers. */
+  /** Returns a client with two writes in flight and a third waiting in a batch. */
   async function busy() {
     const time = new VirtualTime();
     const clock = time.clock();
@@ -113,7 +113,7 @@ describe("replicator client in a cluster", () => {
     return { time, client, sent, fates, deliver: (message: FromNode) => deliver(message) };
   }
 
-  it("CL-9 what has gathered is sent before a question and before a stop", async () => {
+  it("CL-9 flushes the batch before a read and before a stop", async () => {
     const asked = await busy();
     void asked.client.read("LEADER").catch(() => {});
     expect(asked.sent.slice(2)).toMatchObject([
@@ -129,7 +129,7 @@ describe("replicator client in a cluster", () => {
     expect(await Promise.all(stopped.fates)).toEqual(Array(3).fill("COMMIT_UNKNOWN"));
   });
 
-  it("CL-5 when the node fails, a write that was not sent yet did not happen", async () => {
+  it("CL-5 on node failure, an unsent write is reported as not applied", async () => {
     const { time, sent, fates, deliver } = await busy();
     const error = { code: "STORAGE_FAILED", message: "the disk is gone", details: {} } as const;
     deliver({ kind: "failed", error });

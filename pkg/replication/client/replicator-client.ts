@@ -37,38 +37,38 @@ import { WriteConsistency, type WritePolicy } from "./write-consistency.js";
 
 export interface ClientParts {
   readonly mode: Mode;
-  /** Null: known once the node has started. */
+  /** Null if the id is known only after startup. */
   readonly nodeId: NodeId | null;
   readonly open: OpenChannel;
   readonly clock: Clock;
   readonly timers: Timers;
   readonly createRequestId: () => RequestId;
   readonly limits: ReplicationLimits;
-  /** Of a read at `ONE` that names none; null or missing: any. */
+  /** Default maximum lag of a read at `ONE`; unlimited if null or undefined. */
   readonly maxLagEntries?: number | null;
-  /** Missing: writes wait only for the rule of the mode. */
+  /** If undefined, writes wait only for the mode's own acknowledgement. */
   readonly writePolicy?: WritePolicy | undefined;
   /**
-   * Gives up on a call into the application's state machine that has made no progress for `idleMs`.
-   * @returns which call that is; undefined if there is none
+   * Abandons a call into the application's state machine that has made no progress for `idleMs`.
+   * @returns a description of that call; undefined if there is none
    */
   readonly abandonStateMachine?: ((idleMs: number) => string | undefined) | undefined;
 }
 
-/** Beyond the time for writes under way: to make all durable and close. */
+/** Time allowed after the drain timeout for flushing and closing. */
 const STOP_EXTRA_MS = 3_000;
-/** Of that time: left to close the log and release its lock after a state machine was abandoned. */
+/** The part of that time reserved for closing the log after a state machine is abandoned. */
 const CLOSE_LOG_MS = 1_000;
 const STOP_POLL_MS = 250;
 
-/** So often a request may be refused and sent again under one id. */
+/** Maximum number of times that a rejected request can be resubmitted under one id. */
 const ROUNDS_MAX = 32;
-/** An id of more characters has no room for a round. */
+/** The longest request id that leaves space for a `~N` suffix. */
 const RENAMED_LENGTH_MAX = 125;
 
 type Asked = Position | Health | JsonValue;
 
-/** The application's end of a node: packs writes, matches answers, keeps deadlines. */
+/** The application's end of a node: batches writes, matches responses and enforces timeouts. */
 export class ReplicatorClient implements Replicator {
   readonly #parts: ClientParts;
   readonly #gathered: GatheredWrites;
@@ -85,7 +85,7 @@ export class ReplicatorClient implements Replicator {
   #health: Health | undefined;
   #stamp = { atMs: -1, text: "" };
   #closing: Promise<void> | undefined;
-  /** Calls that wait for the start. */
+  /** Number of calls waiting for startup. */
   #early = 0;
 
   constructor(parts: ClientParts) {
@@ -114,7 +114,10 @@ export class ReplicatorClient implements Replicator {
     return this.#parts.mode;
   }
 
-  /** @throws ReplicationError `NO_LEADER` for an id that is only made or read at the start */
+  /**
+   * @throws ReplicationError `NO_LEADER` if the id is assigned at startup and the node has not
+   * started
+   */
   nodeId(): NodeId {
     const id = this.#health?.nodeId ?? this.#parts.nodeId;
     if (id === null) throw new ReplicationError("NO_LEADER", "the node has no id before it starts");
@@ -169,9 +172,10 @@ export class ReplicatorClient implements Replicator {
   }
 
   /**
-   * The state remembers refusals, too, so that a late copy of a refused request does nothing. Who
-   * sends a request again after its refusal means it anew: it goes on under the next name of its id,
-   * which is the same for everybody who does so, so that it is applied once all the same.
+   * Rejections are cached too, so a delayed duplicate of a rejected request has no effect. A
+   * deliberate retry after a rejection must be evaluated again, so it moves on to the id `id~2`,
+   * `id~3` and so on. Every client derives the same sequence, so the write is still applied at most
+   * once.
    */
   async #applyOnce(
     command: Command,
@@ -190,7 +194,8 @@ export class ReplicatorClient implements Replicator {
         const isOld = error instanceof ReplicationError && error.details.replayed === true;
         if (!isOld || options.signal?.aborted === true) throw error;
         if (round < ROUNDS_MAX && id.length <= RENAMED_LENGTH_MAX) continue;
-        const hint = "this id was refused before, and its first answer is repeated: use a new one";
+        const hint =
+          "this request id was refused before and its cached error was returned: use a new id";
         throw new ReplicationError(error.code, error.message, { ...error.details, hint });
       }
     }
@@ -217,8 +222,8 @@ export class ReplicatorClient implements Replicator {
   }
 
   /**
-   * A node listens while it still recovers its log: what comes then waits, as it does for a leader.
-   * @throws ReplicationError `NO_LEADER` when the start takes longer than the caller waits
+   * Holds a call that arrives during log recovery until the node has started.
+   * @throws ReplicationError `NO_LEADER` if startup outlasts the caller's timeout
    */
   async #onceStarted<O extends ApplyOptions, T>(options: O, ask: (left: O) => Promise<T>) {
     const { clock, timers, limits } = this.#parts;
@@ -249,14 +254,14 @@ export class ReplicatorClient implements Replicator {
     if (this.#phase === "closed") return new ReplicationError("CLOSED", "the node was shut down");
     const waiting = this.#pending.size + (this.#consistency?.size ?? 0);
     if (waiting >= this.#parts.limits.pendingProposalsMax) {
-      return new ReplicationError("OVERLOADED", `${waiting} writes are waiting already`, {
+      return new ReplicationError("OVERLOADED", `${waiting} writes are already waiting`, {
         retryAfterMs: this.#parts.limits.applyRetryMs,
       });
     }
     return undefined;
   }
 
-  /** The text is made once a millisecond. */
+  /** Formats the timestamp at most once per millisecond. */
   #timestamp(): string {
     const nowMs = this.#parts.clock.wallMs();
     if (nowMs !== this.#stamp.atMs) {
@@ -270,7 +275,7 @@ export class ReplicatorClient implements Replicator {
     if (this.#failure !== undefined) throw this.#failure;
     if (this.#phase !== "open" && this.#phase !== "closing") throw this.#refusal();
     const after = options.after?.index ?? 0;
-    // One node alone has answered every write itself: a read at any level must see those, no more.
+    // A standalone node acknowledged every write itself, so the last one satisfies any read level.
     const seen = this.#pending.lastAnswered;
     if (this.#parts.mode === "standalone" && after <= seen.index) return seen;
     const timeoutMs = options.timeoutMs || this.#parts.limits.commitTimeoutMs;
@@ -286,12 +291,12 @@ export class ReplicatorClient implements Replicator {
       `the bookmark is at ${after}, this node at ${reached.index}`,
       {
         retryAfterMs: 100,
-        hint: "the bookmark may be of another cluster or from before a restore",
+        hint: "the bookmark may be from another cluster or from before a restore",
       },
     );
   }
 
-  /** Asks the node for an action of the admin API. */
+  /** Sends an admin command to the node. */
   async order(action: string, args: Order["args"], options: ApplyOptions = {}): Promise<JsonValue> {
     if (this.#failure !== undefined) throw this.#failure;
     if (this.#phase !== "open" && this.#phase !== "closing") throw this.#refusal();
@@ -300,8 +305,8 @@ export class ReplicatorClient implements Replicator {
   }
 
   /**
-   * Has the node prove itself to its peers by these secrets and certificates from now on.
-   * @throws ReplicationError `INVALID` for what cannot be used; nothing has changed then
+   * Replaces the secrets and certificates with which the node authenticates to its peers.
+   * @throws ReplicationError `INVALID` if they are unusable; the old ones then stay in effect
    */
   async renew(proof: PeerProof): Promise<void> {
     if (this.#failure !== undefined) throw this.#failure;
@@ -343,7 +348,7 @@ export class ReplicatorClient implements Replicator {
       asked.reject(
         isLeaderless
           ? new ReplicationError(late, `no leader confirmed the read ${within}`, {
-              hint: "nornicctl explain leader says who is missing",
+              hint: "find the missing nodes: nornicctl explain leader",
             })
           : new ReplicationError(late, `the node did not answer ${within}`),
       );
@@ -435,7 +440,7 @@ export class ReplicatorClient implements Replicator {
       return;
     }
     const { call, index, term, durability, replayed, value } = answer;
-    invariant(index > 0, "an answered write has a position");
+    invariant(index > 0, "an acknowledged write must have a position");
     this.#pending.resolve(call, {
       index: index as Receipt["index"],
       term: term as Term,
@@ -451,7 +456,9 @@ export class ReplicatorClient implements Replicator {
     for (const listener of this.#listeners) listener(event);
   }
 
-  /** Writes under way may be in the log: nobody can say. Those that were not sent are not. */
+  /**
+   * Unsent writes fail definitely. In-flight writes may be in the log, so their outcome is unknown.
+   */
   #fail(error: ErrorData): void {
     this.#failure ??= fromErrorData(error);
     const failure = this.#failure;
@@ -480,7 +487,7 @@ export class ReplicatorClient implements Replicator {
     this.#gathered.flush();
     this.#channel?.send({ kind: "stop" });
     const { timers, abandonStateMachine } = this.#parts;
-    // A node on a disk that hangs may never say that it has stopped.
+    // A node with a hung disk may never report `stopped`.
     const cancel = timers.after(stopMs, () => this.#stopped.reject(notClosed(stopMs, stuck)));
     const cancelAbandon =
       abandonStateMachine &&
@@ -524,7 +531,7 @@ export class ReplicatorClient implements Replicator {
   }
 }
 
-/** A large command takes longer on every disk that it goes to, and to be applied. */
+/** Extra timeout for a large command, which takes longer to write and to apply. */
 function sizeMs(bytes: number): number {
   return Math.floor(bytes / 65_536) * 250;
 }

@@ -12,7 +12,7 @@ import {
 import { PendingWrites } from "./pending-writes.js";
 import { fetchReplicaStatus, type ReplicaProgress, type ReplicaStatus } from "./replica-status.js";
 
-/** What every write of a node waits for, beyond the rule of its mode. */
+/** The write consistency required of every write, in addition to the mode's own rule. */
 export interface WritePolicy {
   /** The configured level, for messages. */
   readonly level: string;
@@ -27,7 +27,7 @@ export interface WriteConsistencyDeps {
   readonly policy: WritePolicy;
   readonly clock: Clock;
   readonly timers: Timers;
-  /** Replicates by the rule of the mode. */
+  /** Replicates a write with the mode's own acknowledgement rule. */
   submit(command: Command, timeoutMs: number, options: WriteOptions): Promise<Receipt>;
   request(action: string, timeoutMs: number): Promise<JsonValue>;
 }
@@ -153,7 +153,7 @@ export class WriteConsistency {
     try {
       return await confirmed;
     } catch (error) {
-      // Still waiting: the deadline, the signal or a shutdown ended it.
+      // If the waiter is still registered, a timeout, an abort or a shutdown ended the wait.
       throw this.#waiters.delete(waiter) ? this.#unconfirmed(waiter) : error;
     }
   }
@@ -175,7 +175,7 @@ export class WriteConsistency {
     this.#isPolling = false;
   }
 
-  /** @returns whether the wait is over */
+  /** @returns true if the wait is over */
   #settle(waiter: Waiter, status: ReplicaStatus): boolean {
     const { call, receipt } = waiter;
     if (!this.#waiters.has(waiter)) return true;
@@ -227,7 +227,7 @@ export class WriteConsistency {
     return [...this.#shortfall(nodes, passes), ...namesFailing(regions, passes)];
   }
 
-  /** The nodes that fail the test; none if enough others pass it. */
+  /** Returns the nodes that fail the predicate, or none if enough others pass it. */
   #shortfall(nodes: readonly ReplicaProgress[], passes: (node: ReplicaProgress) => boolean) {
     const { replicas } = this.#deps.policy;
     const failing = namesFailing(nodes, passes);

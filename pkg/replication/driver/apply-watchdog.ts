@@ -96,7 +96,7 @@ export class ApplyWatchdog extends ForwardingStateMachine {
     this.#timer ??= timers.after(timeoutMs, () => this.#check());
     if (this.#stall === undefined) return;
     this.#stall = undefined;
-    logger.log("info", "apply_resumed", "[replication] The state machine makes progress again");
+    logger.log("info", "apply_resumed", "[replication] The state machine is making progress again");
   };
 
   #check(): void {

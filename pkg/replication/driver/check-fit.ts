@@ -3,21 +3,22 @@ import { ReplicationError } from "../errors.js";
 import type { LogStore } from "../ports/index.js";
 
 /**
- * FC-017, FC-042: the two copies of the history must meet.
+ * FC-017, FC-042: checks that the state machine's position lies within the log and has the same
+ * term.
  * @throws ReplicationError `STORAGE_FAILED`
  */
 export function checkFit(log: LogStore, applied: Position): void {
   if (applied.index > log.last.index) {
     throw new ReplicationError(
       "STORAGE_FAILED",
-      `the log ends at ${log.last.index}, but the storage is at ${applied.index}: the log was lost or put back from an old copy`,
+      `the log ends at ${log.last.index}, but the storage is at ${applied.index}: the log was lost or restored from an old backup`,
       { hint: "restore both from one snapshot: nornicctl snapshot restore FILE" },
     );
   }
   if (applied.index + 1 < log.firstIndex) {
     throw new ReplicationError(
       "STORAGE_FAILED",
-      `the log begins at ${log.firstIndex}, but the storage is at ${applied.index}: entries between them are gone`,
+      `the log begins at ${log.firstIndex}, but the storage is at ${applied.index}: the entries in between are missing`,
       { hint: "restore from a snapshot: nornicctl snapshot restore FILE" },
     );
   }
@@ -25,7 +26,7 @@ export function checkFit(log: LogStore, applied: Position): void {
   if (applied.index > 0 && term !== undefined && term !== applied.term) {
     throw new ReplicationError(
       "STORAGE_FAILED",
-      `entry ${applied.index} has term ${term} in the log and ${applied.term} in the storage: they are of different histories`,
+      `entry ${applied.index} has term ${term} in the log and ${applied.term} in the storage: they belong to different histories`,
       { hint: "restore both from one snapshot: nornicctl snapshot restore FILE" },
     );
   }

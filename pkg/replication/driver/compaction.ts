@@ -8,14 +8,17 @@ export interface CompactionParts {
   readonly stateMachine: StateMachine;
   readonly limits: ReplicationLimits;
   readonly logger: Logger;
-  /** What only the log held is kept elsewhere; tells how far it may be cut. */
+  /**
+   * Lets the mode save state that only the log holds. Returns the index up to which it may be
+   * compacted.
+   */
   beforeCut(upTo: LogIndex): Promise<LogIndex>;
   cut(base: Position): void;
-  /** The state machine may have fallen back; before its position is taken for durable. */
+  /** Detects a state machine rollback. Called before its durable position is trusted. */
   noticeFallback(): Promise<void>;
 }
 
-/** A smaller log is left alone, however full the disk is. */
+/** A smaller log is not compacted to free disk space. */
 const LOG_BYTES_WORTH_DROPPING = 1024 * 1024;
 
 /** Drops the log's oldest segments once the state machine holds them durably (FC-039). */
@@ -29,20 +32,20 @@ export class Compaction {
     this.#parts = parts;
   }
 
-  /** Cuts when it is worth it; never rejects. */
+  /** Compacts if enough entries can be removed. Never rejects. */
   async tend(): Promise<void> {
     const { limits, logger } = this.#parts;
     if (this.#waiting > 0 || this.#ended) return;
     try {
       await this.#inTurn(() => this.#cut(limits.compactionThresholdEntries));
     } catch (error) {
-      logger.log("warn", "compaction_failed", `The log could not be shortened: ${String(error)}`);
+      logger.log("warn", "compaction_failed", `Log compaction failed: ${String(error)}`);
     }
   }
 
   /**
-   * For a disk that is nearly full: drops all that the state machine holds, also what is kept for
-   * others who may be behind; those get a copy of the state instead. Never rejects.
+   * Frees space on a nearly full disk by dropping all applied entries, including the trailing ones
+   * kept for lagging followers, which then need a snapshot. Never rejects.
    */
   async makeRoom(): Promise<void> {
     const { log, stateMachine, logger } = this.#parts;
@@ -54,13 +57,13 @@ export class Compaction {
         await this.#cut(1, 0);
       });
     } catch (error) {
-      logger.log("warn", "compaction_failed", `The log could not be shortened: ${String(error)}`);
+      logger.log("warn", "compaction_failed", `Log compaction failed: ${String(error)}`);
     }
   }
 
   /**
-   * Makes all that is applied durable in the state machine and cuts what need not be kept.
-   * @returns what the state machine holds durably
+   * Flushes the state machine and compacts the log, regardless of the threshold.
+   * @returns the state machine's durable position
    */
   now(): Promise<Position> {
     return this.#inTurn(async () => {
@@ -70,7 +73,7 @@ export class Compaction {
     });
   }
 
-  /** Nothing begins any more; resolves when what is under way has ended. */
+  /** Stops background compaction and waits for the run in progress. */
   async end(): Promise<void> {
     this.#ended = true;
     await this.#last;

@@ -13,34 +13,36 @@ import { WalApplier, type WalApplierDeps } from "./wal-applier.js";
 
 export type TicketAnswer = Answer & { readonly ticket: number };
 
-/** Where the driver reports to; called between steps, never from inside one. */
+/**
+ * The driver's callbacks. Notes are delivered as their effect executes; responses after the step.
+ */
 export interface DriverListener {
   onAnswers(answers: readonly TicketAnswer[]): void;
   onNote(event: string, reason: string): void;
   /** The core's view may have changed. */
   onStep(): void;
-  /** The log was synced, which took so long. */
+  /** A log sync completed in `ms` milliseconds. */
   onSync(ms: number): void;
-  /** The log or the state machine broke: nothing more is acknowledged, the node must end. */
+  /** The log or the state machine failed. Nothing more is acknowledged, and the node must exit. */
   onFailure(error: Error): void;
 }
 
 export interface DriverParts<E> extends WalApplierDeps {
   readonly listener: DriverListener;
-  /** The effects that only the mode knows; may call `input`, which waits for the step's end. */
+  /** Executes a mode-specific effect. It may call `input`, which is queued until the step ends. */
   readonly carryOut: (effect: E) => void;
 }
 
-/** Inputs that must be handled before any other that waits. */
+/** Inputs that go to the front of the queue. */
 const AT_ONCE: ReadonlySet<string> = new Set(["persist_refused", "sent", "installed"]);
 
 type EffectOf<Kind extends Effect["kind"]> = Extract<Effect, { kind: Kind }>;
 
 /**
- * The effect loop that every mode shares. It owns the order of things: an effect is carried out
- * before the next one, one sync is under way at a time, and what gathers meanwhile shares the next
- * (group commit); committed entries go to the `WalApplier`. A failure of the log or of the state
- * machine ends it: from then on inputs are ignored and no answer is given.
+ * The effect loop shared by all modes. It executes effects in order and keeps one sync in flight;
+ * entries appended meanwhile share the next sync (group commit). Committed entries go to the
+ * `WalApplier`. A log or state machine failure is fatal: later inputs are ignored and no further
+ * response is sent.
  */
 export class Driver<
   State,
@@ -59,7 +61,7 @@ export class Driver<
   /** `seq` of the newest `persist`. */
   #persistSeq = 0;
   #syncWanted = false;
-  /** By ticket: applied, and not to be answered yet. */
+  /** Results of applied writes whose acknowledgement is deferred, by ticket. */
   readonly #held = new Map<number, { readonly result: ApplyResult; readonly term: number }>();
   #answers: TicketAnswer[] = [];
   #failure: Error | undefined;
@@ -88,7 +90,7 @@ export class Driver<
     return this.#failure;
   }
 
-  /** True when no sync and no apply is under way. */
+  /** True when no sync or apply is in flight. */
   get idle(): boolean {
     return !this.#syncing && !this.applier.isBusy;
   }
@@ -97,7 +99,9 @@ export class Driver<
     return this.#state;
   }
 
-  /** Steps the core; effects of this input are carried out before the call returns. */
+  /**
+   * Steps the core and executes its effects. Queues the input during another step or `exclusively`.
+   */
   input(input: Input | I): void {
     if (this.#failure !== undefined || this.#ended) return;
     if (AT_ONCE.has(input.kind)) this.#inputs.unshift(input);
@@ -119,9 +123,9 @@ export class Driver<
     this.#report();
   }
 
-  /** Runs `body` between two steps: what happens meanwhile waits for its end. */
+  /** Runs `body` between two steps. Inputs are queued until it ends. */
   async exclusively(body: () => Promise<void>): Promise<void> {
-    invariant(!this.#paused, "one exclusive piece of work at a time");
+    invariant(!this.#paused, "exclusive sections must not overlap");
     this.#paused = true;
     try {
       await body();
@@ -136,7 +140,7 @@ export class Driver<
     this.#core.assertInvariants(step.state);
     this.#state = step.state;
     for (const effect of step.effects) this.#carryOut(effect);
-    // Whoever waited for these results has been answered by now.
+    // The step has consumed every result that a write was waiting for.
     if (input.kind === "applied") this.applier.clearResults();
   }
 
@@ -224,7 +228,7 @@ export class Driver<
 
   #settle({ ticket, durability }: EffectOf<"settle">): void {
     const held = this.#held.get(ticket);
-    invariant(held !== undefined, "what is settled was held");
+    invariant(held !== undefined, "only a held write can be settled");
     this.#held.delete(ticket);
     this.#answers.push({ ticket, ...held, durability });
   }
@@ -240,14 +244,14 @@ export class Driver<
     }
   }
 
-  /** Takes nothing in any more: from here on log and state machine may be closed. */
+  /** Ignores all further inputs, so that the log and the state machine can be closed. */
   end(): void {
     this.#ended = true;
     this.applier.dropGathered();
     this.#inputs.length = 0;
   }
 
-  /** Ends everything: nothing more is applied or answered. */
+  /** Fails the node: nothing more is applied or acknowledged. */
   fail(error: unknown): void {
     this.#fail(error);
     this.#report();
@@ -274,8 +278,8 @@ function save(log: LogStore, hard: HardState | undefined, entries: readonly Entr
 }
 
 /**
- * True when a full log could not take entries, and no promise is among what it lacks: what is
- * committed may be told later, a term or vote that has no room ends the node.
+ * True if a full log rejected only entries, which is recoverable. The commit index can be saved
+ * later, but failing to save a term, vote or epoch is fatal.
  */
 function isRefusal(error: unknown, wanted: HardState | undefined, kept: HardState): boolean {
   if (!(error instanceof LogError && error.code === "LOG_FULL")) return false;

@@ -3,44 +3,45 @@ import type { ErrorCode } from "../errors.js";
 import type { Entry, HardState } from "../ports/index.js";
 import type { Durability, Health } from "../replicator.js";
 
-/** One write in a core: the ticket of whoever waits (`TicketBook`), and the bytes for the log. */
+/** A write as the core sees it: a ticket from the `TicketBook` and the entry payload. */
 export interface Proposal {
   readonly ticket: number;
-  /** Missing: a command. The others are answered with null once they were applied. */
+  /** Defaults to a command. Other kinds have the result null once they are applied. */
   readonly kind?: "marker" | "level" | undefined;
   readonly payload: Uint8Array;
-  /** It may wait for more than the mode asks; missing: for that. */
+  /** A durability stronger than the mode's default. */
   readonly durability?: Durability | undefined;
 }
 
 /**
- * What may happen to the core of any mode; a mode adds its own, `recovered` among them. Completions
- * (`persisted`, `applied`, …) answer effects; they carry enough to be recognised when they come late.
+ * The inputs common to all cores; each mode adds its own, including `recovered`. Completions such
+ * as `persisted` and `applied` report on effects, and carry enough data to be recognized when they
+ * are stale.
  */
 export type Input =
   | { readonly kind: "propose"; readonly proposals: readonly Proposal[] }
-  /** Every `persist` up to `seq` survives a power cut; the log is durable up to `upTo`. */
+  /** Every `persist` up to `seq` is durable, and so is the log up to `upTo`. */
   | { readonly kind: "persisted"; readonly seq: number; readonly upTo: LogIndex }
   /**
-   * The log had no room for the entries of `seq`, which begin at `from`. What else that `persist`
-   * held was taken, and `persisted` follows for it.
+   * The log had no space for the entries of `seq`, which start at `from`. The rest of that
+   * `persist` was accepted, and `persisted` follows for it.
    */
   | { readonly kind: "persist_refused"; readonly seq: number; readonly from: LogIndex }
   | { readonly kind: "applied"; readonly upTo: Position }
-  /** The state machine had no room; what it holds now. */
+  /** The state machine ran out of space and is now at `position`. */
   | { readonly kind: "apply_refused"; readonly position: Position }
-  /** Time to try again what the state machine refused. */
+  /** Retry the apply that ran out of space. */
   | { readonly kind: "apply_retry" }
-  /** Free space on the disk fell under the reserve, or is above it again. */
+  /** Free disk space fell below the reserve, or rose above it again. */
   | { readonly kind: "disk"; readonly low: boolean }
   | { readonly kind: "stop" };
 
 /**
- * What a core asks for; a mode adds its own. The driver carries effects out in list order; whatever
- * depends on the durability of a `persist` is only asked for after its `persisted` input.
+ * The effects common to all cores; each mode adds its own. The driver executes them in list order.
+ * A core emits an effect that depends on a `persist` only after its `persisted` input.
  */
 export type Effect =
-  /** First cut the log from `truncateFrom` on, then save `hard`, then append. */
+  /** Truncate the log from `truncateFrom` on, then save `hard`, then append. */
   | {
       readonly kind: "persist";
       readonly seq: number;
@@ -57,8 +58,8 @@ export type Effect =
       readonly durability: Durability;
     }
   /**
-   * The write was applied and may not be answered yet: its result, which is only there in the step
-   * of its `applied`, is kept until `settle` or `refuse`.
+   * The write was applied but cannot be acknowledged yet. Its result is available only in the
+   * `applied` step, so the driver keeps it until `settle` or `refuse`.
    */
   | {
       readonly kind: "hold";
@@ -72,18 +73,18 @@ export type Effect =
       readonly tickets: readonly number[];
       readonly code: ErrorCode;
       readonly reason: string;
-      /** What whoever asked can type or change next. */
+      /** The suggested next command or setting. */
       readonly hint?: string | undefined;
     }
   | { readonly kind: "note"; readonly event: string; readonly reason: string };
 
-/** What every core can be asked, between two steps. */
+/** The status that every core exposes between steps. */
 export interface CoreView {
   readonly role: string;
   readonly state: Health["state"];
   readonly reason: string | null;
   readonly isLeader: boolean;
-  /** Who leads, as far as this node knows; missing where only it can. */
+  /** The leader known to this node. Undefined in standalone mode. */
   readonly leaderId?: NodeId | null;
   /** The leader's commit index as last received; null or missing: no leader is in contact. */
   readonly leaderCommit?: LogIndex | null;
@@ -103,13 +104,13 @@ export interface Step<State, E = Effect> {
 }
 
 /**
- * A mode's rules: deterministic, no I/O, no clock, no randomness of its own. `I` and `E` are the
- * inputs and effects that it knows beyond those of every mode.
+ * A mode's protocol as a deterministic function without I/O, clock or external randomness. `I` and
+ * `E` are its mode-specific inputs and effects.
  */
 export interface Core<State, I, E> {
   readonly initial: State;
   step(state: State, input: Input | I): Step<State, Effect | E>;
   view(state: State): CoreView;
-  /** @throws InvariantViolation when the state breaks a rule of the mode */
+  /** @throws InvariantViolation if the state is inconsistent */
   assertInvariants(state: State): void;
 }

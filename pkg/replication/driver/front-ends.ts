@@ -11,8 +11,8 @@ export interface FrontEndsParts {
 }
 
 /**
- * Where the front ends of the members serve, by name of the front end. Each node is told its own
- * by its host program and asks the others; nothing of it is kept.
+ * Collects the client-facing addresses of all members, by front-end name. Each node gets its own
+ * from its host program and queries the others on demand, without caching.
  */
 export class FrontEnds {
   readonly #parts: FrontEndsParts;
@@ -26,7 +26,7 @@ export class FrontEnds {
     return this.#own;
   }
 
-  /** @returns what each member answers, by node id; who does not answer is missing */
+  /** @returns the addresses by node id, omitting members that did not respond */
   async collect(own: Order["args"]): Promise<JsonValue> {
     this.#own = own;
     const { self, peers, call } = this.#parts;
@@ -38,7 +38,7 @@ export class FrontEnds {
           const { payload } = await call(id, message);
           found.push([id, new PayloadFields(payload, "orderResponse").json("result")]);
         } catch {
-          // It is away, or of a version that does not say: the others are known all the same.
+          // Skip a member that is unreachable or too old to know the request.
         }
       }),
     );

@@ -23,7 +23,7 @@ const core: Core<null, Commit, Nothing> = {
   assertInvariants: () => {},
 };
 
-/** A driver with 100 entries in its log, and the sizes of the batches that it applies. */
+/** Starts a driver with 100 log entries, and records the size of each applied batch. */
 async function start(isAwaited: boolean) {
   const time = new VirtualTime();
   const fileSystem = new SimDisk({ time, random: seededRandom(1) });
@@ -69,7 +69,7 @@ async function start(isAwaited: boolean) {
   return { time, driver, batches, commit, refuse };
 }
 
-test("DR-13 what nobody waits for is applied together, after a moment or when it is asked for", async () => {
+test("DR-13 batches unawaited entries until a timeout, a catch-up or a full batch", async () => {
   const { time, driver, batches, commit } = await start(false);
   for (const upTo of [1, 2, 3]) await commit(upTo);
   expect(batches).toEqual([]);
@@ -85,7 +85,7 @@ test("DR-13 what nobody waits for is applied together, after a moment or when it
   expect(batches).toEqual([3, 2, DEFAULT_LIMITS.applyBatchEntriesMax]);
 });
 
-test("DR-13 what is committed while gathered entries are applied does not gather anew", async () => {
+test("DR-13 does not delay entries that are committed during a catch-up", async () => {
   const { driver, batches, commit } = await start(false);
   await commit(1);
   const caughtUp = driver.applier.catchUp();
@@ -95,7 +95,7 @@ test("DR-13 what is committed while gathered entries are applied does not gather
   expect(batches).toEqual([1, 1]);
 });
 
-test("DR-13 whoever waits for gathered entries goes on when they cannot be applied", async () => {
+test("DR-13 a catch-up resolves even if the entries cannot be applied", async () => {
   const { driver, commit, refuse } = await start(false);
   await commit(1);
   refuse();
@@ -104,7 +104,7 @@ test("DR-13 whoever waits for gathered entries goes on when they cannot be appli
 });
 
 test.each(["end", "fail"] as const)(
-  "DR-13 after `%s` nothing that has gathered is applied",
+  "DR-13 does not apply delayed entries after `%s`",
   async (how) => {
     const { time, driver, batches, commit } = await start(false);
     await commit(1);
@@ -115,7 +115,7 @@ test.each(["end", "fail"] as const)(
   },
 );
 
-test("DR-13 what somebody waits for is applied at once", async () => {
+test("DR-13 applies awaited entries immediately", async () => {
   const { batches, commit } = await start(true);
   for (const upTo of [1, 2, 3]) await commit(upTo);
   expect(batches).toEqual([1, 1, 1]);

@@ -21,7 +21,7 @@ const hard = (term: number, commit: number): HardState => ({
   epoch: 0,
 });
 
-/** A driver whose core asks for what the test says and keeps a list of what comes back. */
+/** Starts a driver whose core emits the given `persist` effects and records its inputs. */
 async function start() {
   const time = new VirtualTime();
   const disk = new SimDisk({ time, random: seededRandom(1) });
@@ -71,14 +71,14 @@ async function start() {
   return { disk, log, seen, persist };
 }
 
-describe("a log without room", () => {
-  test("DR-5 entries are refused also where what is committed cannot be noted with them (FC-036)", async () => {
+describe("a full log", () => {
+  test("DR-5 refuses entries without failing when the commit index cannot be saved either (FC-036)", async () => {
     const { disk, log, seen, persist } = await start();
     persist(1, 0);
     await settle();
     disk.capacityBytes = 0;
     persist(1, 1);
-    // Before the cut of the first refusal is durable the log takes nothing at all.
+    // The log accepts nothing until the truncation after the first refusal is durable.
     persist(1, 1);
     expect(seen).toEqual(["persisted", "persist_refused", "persist_refused"]);
     await settle();
@@ -87,7 +87,7 @@ describe("a log without room", () => {
     expect(log.hardState).toEqual(hard(1, 0));
   });
 
-  test("DR-5 a promise that has no room ends the node: nobody may believe it was made", async () => {
+  test("DR-5 fails the node when a new term cannot be saved", async () => {
     const { disk, log, seen, persist } = await start();
     persist(1, 0);
     await settle();

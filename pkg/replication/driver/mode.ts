@@ -7,89 +7,89 @@ import type { Core, CoreView, Input } from "./effects.js";
 import type { PaceMinute } from "./pace.js";
 import type { TicketBook, Write } from "./tickets.js";
 
-/** Ends a read with the position that it must see. */
+/** Completes a read with the position that it must see, or with an error. */
 export type SettleRead = (outcome: Position | ReplicationError) => void;
 export type SettleOrder = (outcome: JsonValue | ReplicationError) => void;
 
-/** What a node lets its mode do. */
+/** The node's services for its mode. */
 export interface ModeHost<State, I> {
   readonly tickets: TicketBook;
   input(input: Input | I): void;
-  /** Into this node's core, as far as the disk has room. */
+  /** Proposes writes to the local core, subject to the free space check. */
   append(writes: readonly Write[]): void;
   state(): State;
   view(): CoreView;
   applied(): Position;
   health(): Health;
-  /** Of the last hour. */
+  /** Per-minute latencies of the last hour. */
   pace(): readonly PaceMinute[];
-  /** The mode has replaced the state; only while no apply is under way. */
+  /** Reports that the mode restored a snapshot. Call only with no apply in flight. */
   restored(position: Position): void;
-  /** Applies what is committed at once, until `work` has ended (DR-13). */
+  /** DR-13: disables apply batching until `work` ends. */
   applyingAtOnce<T>(work: () => Promise<T>): Promise<T>;
   /** Runs `body` between two steps of the core. */
   exclusively(body: () => Promise<void>): Promise<void>;
-  /** Tells whoever listens to this node's events. */
+  /** Emits an event to this node's listeners. */
   tell(event: ReplicatorEvent): void;
-  /** Nothing more is acknowledged; the process must end. */
+  /** Fails the node: nothing more is acknowledged, and the process must exit. */
   fail(error: unknown): void;
 }
 
-/** What the health page says beyond what every node knows of itself. */
+/** The mode-specific part of the health report. */
 export type ModeHealth = Pick<Health, "address" | "leaderAddr" | "peers" | "lagMs"> &
   Partial<Pick<Health, "region" | "regions" | "reason" | "healthy" | "catchingUp">>;
 
-/** What an operator asks of a node: an action of the admin API with its arguments. */
+/** An action of the admin API with its arguments. */
 export interface Order {
   readonly action: string;
   readonly args: { readonly [name: string]: JsonValue };
 }
 
 /**
- * How a mode is bound to the node that runs it. The node calls `bind` once, then feeds
- * `recovered` to the core, then `started` once the core serves. Calls never overlap a step, but for
- * `carryOut`, which comes from inside one.
+ * Connects a replication mode to the node that runs it. The node calls `bind` once, feeds
+ * `recovered` to the core, and calls `started` when the core is ready. Effects are executed from
+ * inside a step; the request methods are called between steps.
  */
 export interface Mode<State, I, E> {
   readonly core: Core<State, I, E>;
   bind(host: ModeHost<State, I>): void;
-  /** The first input: what the disk held. */
+  /** Builds the core's first input from the state on disk. */
   recovered(applied: Position): I;
-  /** From here on peers may be talked to. Rejects when the mode cannot serve at all. */
+  /** Starts communicating with peers. Rejects if the mode cannot serve. */
   started(): Promise<void>;
   carryOut(effect: E): void;
-  /** Writes of this node's clients, for whichever node leads. */
+  /** Routes writes from this node's clients to the leader. */
   propose(writes: readonly Write[]): void;
-  /** Adds to a refusal of the core what the core does not know. */
+  /** Adds details that the core lacks to one of its errors. */
   explain?(refusal: ReplicationError): ReplicationError;
-  /** @param key - the one thing that the read looks at, if it is one */
+  /** @param key - the key that is read, for a single-key read */
   read(level: ReadLevel, key: string | undefined, settle: SettleRead): void;
-  /** Inputs have been handled, and something may have been applied. */
+  /** Called after inputs were handled and entries may have been applied. */
   stepped?(): void;
   /**
-   * A marker was applied: state machine and log stand exactly there until the promise resolves.
-   * Never rejects but for what must end the node.
+   * Called when a marker was applied. Applying pauses at the marker until the promise resolves. A
+   * rejection is fatal to the node.
    */
   atMarker?(marker: Entry): Promise<void>;
-  /** Data on this node's disk is damaged and cannot be put right here; undefined: not any more. */
+  /** Reports corruption that cannot be repaired locally, or undefined once it is gone. */
   damaged?(found: ContentCheck | undefined): void;
   /** A defect of the state machine that verification found; the node is not ready while it has one. */
   defect?(): string | undefined;
-  /** The state machine is stalled on this leader: another node should lead. */
+  /** Asks to transfer leadership because this leader's state machine is stalled. */
   abdicate?(): void;
   order(order: Order, settle: SettleOrder): void;
   describe(note: string): { readonly level: LogLevel; readonly text: string };
-  /** The core noted that; after it is in the log of the program. */
+  /** Called for each core event, after it is logged. */
   noted?(note: string, reason: string): void;
   health(): ModeHealth;
   /**
-   * The log is about to be cut up to the index; what only it held must be kept elsewhere first.
-   * @returns how far it may be cut
+   * Called before compaction up to `upTo`, to save state that only the log holds.
+   * @returns the index up to which the log may be compacted
    */
   beforeCut(upTo: LogIndex): Promise<LogIndex>;
   cut(base: Position): void;
-  /** Hands over what can be handed over; called after `stop` was fed to the core. */
+  /** Waits for a leadership transfer, if any. Called after `stop` was fed to the core. */
   leaving(): Promise<void>;
-  /** Peers first. Idempotent. */
+  /** Closes the mode, starting with its peer connections. Idempotent. */
   close(): Promise<void>;
 }

@@ -10,8 +10,8 @@ export type Outcome = JsonValue | ReplicationError;
 type Call = (message: PeerMessage) => Promise<PeerMessage>;
 
 /**
- * Has another node carry an order out; resolves with its answer, whatever it is.
- * @param name - what people call that node
+ * Runs an admin command on another node. Resolves with the result or the error; never rejects.
+ * @param name - the node's display name
  */
 export async function orderAt(name: string, order: Order, call: Call): Promise<Outcome> {
   try {
@@ -22,7 +22,7 @@ export async function orderAt(name: string, order: Order, call: Call): Promise<O
   }
 }
 
-/** As `orderAt`, for an order that only a leader carries out: one that was never sent did not happen. */
+/** Like `callAdminCommand`, for a leader-only command. An unsent one fails with `NO_LEADER`. */
 export async function orderAtLeader(name: string, order: Order, call: Call): Promise<Outcome> {
   try {
     return await answerTo(order, call);
@@ -40,7 +40,7 @@ async function answerTo({ action, args }: Order, call: Call): Promise<Outcome> {
   return fromErrorData(error as never as ErrorData);
 }
 
-/** Carries out an order that another node sent here, and puts the answer into words. */
+/** Decodes and executes an admin command from another node, and encodes the response. */
 export async function answerOrder(
   message: PeerMessage,
   carryOut: (order: Order) => Promise<Outcome>,
@@ -55,7 +55,7 @@ export async function answerOrder(
   return { type: MessageType.orderResponse, payload };
 }
 
-/** What a failed order is answered with. */
+/** Converts any failure of an admin command to a `ReplicationError`. */
 export function toReplicationError(error: unknown): ReplicationError {
   if (error instanceof ReplicationError) return error;
   const reason = error instanceof Error ? error.message : String(error);

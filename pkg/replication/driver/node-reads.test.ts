@@ -6,7 +6,7 @@ import { NodeReads } from "./node-reads.js";
 
 const at = (index: number): Position => ({ index: index as LogIndex, term: 1 as Term });
 
-it("DR-13 a read waits for what had gathered, and counts until it is answered", async () => {
+it("DR-13 a read waits for delayed entries, and is pending until it completes", async () => {
   const caughtUp = deferred();
   let applied = at(1);
   const asked: SettleRead[] = [];
@@ -26,7 +26,7 @@ it("DR-13 a read waits for what had gathered, and counts until it is answered", 
   caughtUp.resolve();
   await caughtUp.promise;
   expect(asked).toHaveLength(1);
-  // The mode may hold it until the state is further: meanwhile entries must not gather.
+  // The mode may hold the read until more is applied, so apply batching must stay off.
   expect(reads.areOpen).toBe(true);
   asked[0]?.(at(6));
   expect(reads.areOpen).toBe(true);

@@ -10,14 +10,14 @@ export interface NodeReadsParts {
   readonly pendingReadsMax: number;
   view(): CoreView;
   applied(): Position;
-  /** Applies what waits to be applied with more; undefined: nothing does. */
+  /** Applies the entries delayed for batching. Returns undefined if there are none. */
   catchUp(): Promise<void> | undefined;
-  /** Into the mode. */
+  /** Asks the mode for the position that the read must see. */
   ask(request: ReadRequest, settle: SettleRead): void;
   answer(call: number, outcome: Position | ReplicationError): void;
 }
 
-/** Reads from their question to the moment when this node has what they must see. */
+/** Tracks each read from its arrival until this node has applied the position it must see. */
 export class NodeReads {
   readonly #parts: NodeReadsParts;
   /** Reads that the mode has not settled yet. */
@@ -29,14 +29,14 @@ export class NodeReads {
     this.#waiting = new WaitingReads(parts.pendingReadsMax);
   }
 
-  /** Every read sees what this node knew to be committed when it came (DR-13). */
+  /** DR-13: every read sees the entries that this node knew to be committed when it arrived. */
   begin(call: number, request: ReadRequest): void {
     const caughtUp = this.#parts.catchUp();
     if (caughtUp === undefined) this.#begin(call, request);
     else void caughtUp.then(() => this.#begin(call, request));
   }
 
-  /** Whether any read has not been answered. */
+  /** True while any read is pending. */
   get areOpen(): boolean {
     return this.#askedCount > 0 || this.#waiting.size > 0;
   }
@@ -60,7 +60,7 @@ export class NodeReads {
     });
   }
 
-  /** The mode knows what the read must see. */
+  /** Continues a read once the mode has determined its position. */
   #settled(call: number, request: ReadRequest, outcome: Position | ReplicationError): void {
     const { answer, applied, clock } = this.#parts;
     this.#askedCount -= 1;
@@ -84,7 +84,7 @@ export class NodeReads {
     for (const call of this.#waiting.reached(applied.index)) this.#parts.answer(call, applied);
   }
 
-  /** Ends the reads whose time is over; called now and then. */
+  /** Fails the reads whose deadline has passed. Call periodically. */
   expire(): void {
     for (const call of this.#waiting.expired(this.#parts.clock.monotonicMs())) {
       this.#parts.answer(call, lagging(this.#parts.applied()));

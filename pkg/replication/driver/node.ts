@@ -38,16 +38,16 @@ export interface NodeParts<State, I extends Kind, E extends Kind> {
   readonly mode: Mode<State, I, E>;
   readonly log: LogStore;
   readonly stateMachine: StateMachine;
-  /** Of the state machine; missing: it has none. */
+  /** The state machine's format level, if it has one. */
   readonly level?: LevelInForce | undefined;
-  /** Missing: the state machine may take any time. */
+  /** If undefined, applies have no timeout. */
   readonly watchdog?: Pick<ApplyWatchdog, "stall"> | undefined;
   readonly fileSystem: FileSystem;
-  /** Its volume's free space is watched. */
+  /** The free space of its volume is monitored. */
   readonly logDirectory: string;
-  /** Also watched, if given: where the state machine keeps its files. */
+  /** The state machine's directory. If given, its volume is monitored too. */
   readonly dataDirectory?: string | undefined;
-  /** Whether a command only deletes, and so is taken while the disk is nearly full; missing: none. */
+  /** Identifies commands that only delete, which are accepted on a nearly full disk. */
   readonly onlyDeletes?: ((payload: Uint8Array) => boolean) | undefined;
   readonly clock: Clock;
   readonly timers: Timers;
@@ -57,7 +57,7 @@ export interface NodeParts<State, I extends Kind, E extends Kind> {
   readonly listener: NodeListener;
 }
 
-/** A write of this node's client. `call` is the client's own number for it, as for reads and orders. */
+/** A write from this node's client. `call` is the client's request number. */
 export interface ClientWrite extends Pick<Write, "payload" | "durability"> {
   readonly call: number;
 }
@@ -75,21 +75,20 @@ export interface NodeListener {
   onFailure(error: Error): void;
 }
 
-/**
- * What a write may take on the disk, for each of its bytes: in the log, in the state machine's own
- * journal, and in its place there.
- */
+/** Assumed write amplification: the log, the state machine's journal and its data file. */
 const DISK_BYTES_PER_BYTE = 3;
-/** With less than this even a delete could end up in the log and find no room in the state. */
+/** With less free space, even a delete could be logged and then fail to apply. */
 const DELETE_BYTES_MIN = 1024 * 1024;
-/** Of writes: others fill the disk, too. */
+/**
+ * Free space is rechecked after this many written bytes, since other processes use the disk too.
+ */
 const LOOK_EVERY_BYTES = 1024 * 1024;
 /** An entry that stalls every replica must not cause an election each second. */
 const ABDICATION_INTERVAL_MS = 5_000;
 
 /**
- * One replication node on one thread: recovery, the driver, admission, and the housekeeping that
- * cuts the log and watches the disk. It owns the log and the state machine it was given.
+ * One replication node on one thread: recovery, the driver, admission control, log compaction and
+ * disk monitoring. It owns the log and the state machine it is given.
  */
 export class ReplicationNode<State, I extends Kind, E extends Kind> {
   readonly #parts: NodeParts<State, I, E>;
@@ -100,25 +99,27 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   readonly #scrubbing: Scrubbing;
   #pendingCount = 0;
   #pendingBytes = 0;
-  /** Pieces of work of other nodes that wait for the state here. */
+  /** Number of requests from other nodes that wait for the local state. */
   #urgentCount = 0;
   readonly #tickets = new TicketBook();
-  /** For the client, which gets those of one moment in one message. */
+  /** Responses buffered for the client, which receives them in one message. */
   #answers: ClientAnswer[] = [];
   readonly #pace: Pace;
   #drained: Deferred | undefined;
   #lastView: CoreView;
   #housekeeping: Cancel | undefined;
   #retry: Cancel | undefined;
-  /** As last looked at; the first write looks. */
+  /** Free space at the last check. Starts at 0, so that the first write triggers a check. */
   #freeBytes = 0;
-  /** As last asked for, while the disk is short. */
+  /** The state machine's reusable space, refreshed only while disk space is low. */
   #reusableBytes = 0;
-  /** Of writes that came since then. */
+  /** Payload written since the last free space check. */
   #bytesSinceLook = 0;
-  /** What refused writes need beyond the reserve: until it is there the disk counts as short. */
+  /**
+   * Space above the reserve needed by the largest refused write. The disk counts as low until then.
+   */
   #bytesWanted = 0;
-  /** As last announced to listeners. */
+  /** The outage last announced to listeners. */
   #lastOutage: string | undefined;
   #nextAbdicationMs = Number.NEGATIVE_INFINITY;
   #closing: Promise<void> | undefined;
@@ -178,9 +179,9 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   }
 
   /**
-   * Recovers: everything that survived in the log is made durable and, as far as it is committed,
-   * applied; then the node serves. Resolves when it does.
-   * @throws ReplicationError `STORAGE_FAILED` when log and state machine do not fit together
+   * Recovers the node: syncs the log and replays its committed entries. Resolves when the node is
+   * serving.
+   * @throws ReplicationError `STORAGE_FAILED` if the log and the state machine do not match
    */
   static async start<State, I extends Kind, E extends Kind>(
     parts: NodeParts<State, I, E>,
@@ -191,7 +192,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     const node = new ReplicationNode(parts, applied);
     const behind = log.last.index - applied.index;
     if (behind > 0) {
-      logger.log("info", "replay_started", "Bringing the state machine up to the log", {
+      logger.log("info", "replay_started", "Replaying the log into the state machine", {
         entries: behind,
       });
     }
@@ -203,7 +204,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     return node;
   }
 
-  /** Takes writes; each is answered once, through the listener. */
+  /** Submits writes. Each gets exactly one response through the listener. */
   propose(writes: readonly ClientWrite[]): void {
     const accepted: Write[] = [];
     const sinceMs = this.#parts.clock.monotonicMs();
@@ -224,14 +225,16 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     if (accepted.length > 0) this.#parts.mode.propose(accepted);
   }
 
-  /** Answered through the listener with a position that the read must see and this node has. */
+  /**
+   * Responds through the listener once this node has applied the position that the read must see.
+   */
   read(call: number, request: ReadRequest): void {
     const failure = this.#failureError() ?? this.#lostError();
     if (failure !== undefined) this.#parts.listener.onRead(call, failure);
     else this.#reads.begin(call, request);
   }
 
-  /** Answered through the listener. */
+  /** Runs an admin command and responds through the listener. */
   order(call: number, order: Order): void {
     const failure = this.#failureError();
     if (failure !== undefined) this.#parts.listener.onOrder(call, failure);
@@ -246,7 +249,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       listener.onOrder(call, { index, term, first_index: log.firstIndex });
     } catch (error) {
       const reason = error instanceof Error ? error.message : String(error);
-      const message = `the log could not be shortened: ${reason}`;
+      const message = `log compaction failed: ${reason}`;
       listener.onOrder(call, new ReplicationError("STORAGE_FAILED", message));
     }
   }
@@ -262,7 +265,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     if (lost === undefined) return undefined;
     return new ReplicationError(
       "LAGGING",
-      `this node's data is damaged, and it waits for a copy from another node: ${lost}`,
+      `this node's data is damaged, and it is waiting for a snapshot from another node: ${lost}`,
       { retryAfterMs: 1_000, hint: "read from another node" },
     );
   }
@@ -275,13 +278,13 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     if (bytes > commandBytesMax) {
       return new ReplicationError(
         "TOO_LARGE",
-        `the command has ${bytes} bytes; the most is ${commandBytesMax}`,
+        `the command has ${bytes} bytes; the limit is ${commandBytesMax}`,
       );
     }
     if (this.#pendingCount >= pendingProposalsMax || this.#pendingBytes + bytes > pendingBytesMax) {
       return new ReplicationError(
         "OVERLOADED",
-        `${this.#pendingCount} writes are waiting already`,
+        `${this.#pendingCount} writes are already waiting`,
         {
           retryAfterMs: applyRetryMs,
         },
@@ -299,7 +302,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     if (this.#pendingCount === 0) this.#drained?.resolve();
   }
 
-  /** Every write enters the core here: those of this node's client, of other nodes and of the mode. */
+  /** The single entry point into the core for client, forwarded and internal writes. */
   #append(writes: readonly Write[]): void {
     const proposals = this.#withRoom(writes).map(({ kind, payload, durability, onAnswer }) => {
       return { ticket: this.#tickets.issue(onAnswer), kind, payload, durability };
@@ -317,7 +320,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     return refused === undefined ? answer : { ticket: answer.ticket, refused };
   }
 
-  /** Answers that do not come from the core, such as a leader's, leave when their caller is done. */
+  /** Buffers a response. A microtask flushes those from outside the core, such as a leader's. */
   #answer(call: number, answer: Answer): void {
     if (this.#answers.length === 0) void Promise.resolve().then(() => this.#sendAnswers());
     this.#answers.push({ call, answer });
@@ -330,7 +333,9 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     this.#parts.listener.onAnswers(answers);
   }
 
-  /** A leader's entries are its clients'; a follower's are applied when somebody asks for them, or soon. */
+  /**
+   * DR-13: true if entries must be applied without delay: on a leader, or while a request waits.
+   */
   #isAwaited(): boolean {
     const { state, leaderId, isLeader } = this.#driver.view();
     const leads = isLeader || leaderId === this.#parts.identity.nodeId;
@@ -427,7 +432,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     return watchdog?.stall ?? stateMachine.lost ?? mode.defect?.();
   }
 
-  /** DR-15 */
+  /** DR-15: announces state machine outages, and transfers leadership during a stall. */
   #watchStateMachine(): void {
     const { watchdog, mode, clock, listener, identity } = this.#parts;
     if (this.#driver.failure !== undefined) return;
@@ -445,7 +450,10 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     mode.abdicate?.();
   }
 
-  /** Others may lack what a leader's log holds; who has no room hands the role over first. */
+  /**
+   * Compacts the log. A leader with a full disk keeps its trailing entries, which followers may
+   * need.
+   */
   async #tendRoom(): Promise<void> {
     const { identity, stateMachine } = this.#parts;
     if (this.#lastView.state !== "read_only") {
@@ -458,11 +466,14 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     try {
       this.#reusableBytes = (await stateMachine.reusableBytes?.()) ?? 0;
     } catch {
-      // The driver meets the same failure, and ends the node.
+      // The driver will hit the same error and fail the node.
     }
   }
 
-  /** DR-12: refuses what would leave less than the reserve, which a stop, a start and deletes need. */
+  /**
+   * DR-12: refuses writes that would use the disk reserve, which shutdown, startup and deletes
+   * need.
+   */
   #withRoom(writes: readonly Write[]): readonly Write[] {
     const { limits, onlyDeletes } = this.#parts;
     const bytes = writes.reduce((sum, { payload }) => sum + payload.byteLength, 0);
@@ -499,7 +510,9 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     return fitting;
   }
 
-  /** For writes: down to half of the reserve where deletes have left room in the state's files. */
+  /**
+   * Space available to writes. Reusable space in the state's files offsets up to half the reserve.
+   */
   #spareBytes(): number {
     const { freeBytesMin } = this.#parts.limits;
     const withReuse = this.#freeBytes + this.#reusableBytes - freeBytesMin;
@@ -563,15 +576,15 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   }
 
   /**
-   * Refuses new writes, waits for those under way (at most `drainTimeoutMs`), makes everything
-   * durable and closes state machine and log. Writes without an answer by then stay unknown.
+   * Refuses new writes, drains in-flight ones for at most `drainTimeoutMs`, then flushes and closes
+   * the state machine and the log. Writes still pending at that point have an unknown outcome.
    */
   stop(): Promise<void> {
     this.#closing ??= this.#stop();
     return this.#closing;
   }
 
-  /** A full disk does not spoil a stop: the log has it all, and the next start goes on from there. */
+  /** Tolerates a full disk at shutdown, because the next start replays the log. */
   async #flushAtEnd(): Promise<void> {
     try {
       await this.#parts.stateMachine.flush();

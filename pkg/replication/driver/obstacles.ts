@@ -1,10 +1,10 @@
-/** Why writes are refused at the moment; several may hold at once. */
+/** The disk conditions that currently restrict writes. Several may hold at once. */
 export interface Obstacles {
-  /** Free space is under the reserve: the node lets only deletes through to the core. */
+  /** Free space is below the reserve, so the node admits only deletes. */
   readonly diskLow: boolean;
-  /** The log had no room for the last batch. Tried again when the disk is looked at next. */
+  /** The log had no space for the last batch. Cleared by the next disk check. */
   readonly logFull: boolean;
-  /** The state machine had no room and is behind the log. */
+  /** The state machine ran out of space and is behind the log. */
   readonly storageFull: boolean;
 }
 
@@ -14,7 +14,7 @@ export const NEARLY_FULL =
   "the disk is nearly full: writes wait for space, reads and deletes go on";
 export const FULL = "the disk is full: writes wait for space, reads go on";
 
-/** What keeps the node from taking any write, deletes included. */
+/** Returns why all writes are refused, including deletes; null if they are not. */
 export function fullnessOf({ logFull, storageFull }: Obstacles): string | null {
   return logFull || storageFull ? FULL : null;
 }

@@ -16,8 +16,8 @@ function world() {
   return { open, pass };
 }
 
-describe("open questions", () => {
-  it("RB-1 one answer goes to the oldest question and tells those it covers that they were heard", async () => {
+describe("PendingPeerRequests", () => {
+  it("RB-1 a response completes the oldest request and acknowledges the others it covers", async () => {
     const { open } = world();
     const asked = [5, 9, 12].map((upTo) => open.ask(n1, "append_response", upTo));
     expect(open.answer(n1, "append_response", message(4), 9)).toBe(true);
@@ -27,7 +27,7 @@ describe("open questions", () => {
     expect(open.answer(n1, "append_response", message(4), 12)).toBe(false);
   });
 
-  it("RB-1 a refusal answers one question; kinds and peers are strangers to each other", async () => {
+  it("RB-1 a rejection completes one request, and only of the same kind and peer", async () => {
     const { open } = world();
     const first = open.ask(n1, "append_response", 5);
     const second = open.ask(n1, "append_response", 9);
@@ -39,7 +39,7 @@ describe("open questions", () => {
     expect(await second).toEqual(message(8));
   });
 
-  it("RB-2 a question nobody waits for any more is dropped, and so are all at the end", async () => {
+  it("RB-2 fails requests on timeout and on close", async () => {
     const { open, pass } = world();
     const old = open.ask(n1, "vote_response", 0);
     const oldFate = old.catch((error: { code: string }) => error.code);

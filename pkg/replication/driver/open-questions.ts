@@ -3,19 +3,19 @@ import type { Clock } from "../../runtime/index.js";
 import { ReplicationError } from "../errors.js";
 import { MessageType, type PeerMessage } from "../ports/index.js";
 
-/** Questions of one peer and kind that have no answer yet; one more drops the oldest. */
+/** Maximum number of pending requests per peer and kind. One more evicts the oldest. */
 const OPEN_QUESTIONS_MAX = 4_096;
-/** The answer to a message that needs none of its own. */
+/** The empty response to a message that needs no response of its own. */
 export const TAKEN: PeerMessage = { type: MessageType.taken, payload: null };
 
 interface Question {
   readonly answer: Deferred<PeerMessage>;
-  /** Last entry it brought; 0 when it brought none. */
+  /** The last index that the request carried; 0 if it had no entries. */
   readonly upTo: number;
   readonly sinceMs: number;
 }
 
-/** Messages of other nodes that wait for what the core will say to them. */
+/** Requests from peers that are waiting for the core's response. */
 export class OpenQuestions {
   readonly #clock: Clock;
   readonly #timeoutMs: number;
@@ -36,16 +36,17 @@ export class OpenQuestions {
       questions = [];
       this.#open.push({ from, kind, questions });
     }
-    if (questions.length >= OPEN_QUESTIONS_MAX) drop(questions.shift(), "too many questions");
+    if (questions.length >= OPEN_QUESTIONS_MAX)
+      drop(questions.shift(), "too many pending requests");
     const answer = deferred<PeerMessage>();
     questions.push({ answer, upTo, sinceMs: this.#clock.monotonicMs() });
     return answer.promise;
   }
 
   /**
-   * Answers the oldest, and tells those behind it that `upTo` covers that they were heard: one sync
-   * may answer many appends.
-   * @returns false when nothing was open
+   * Sends `message` to the oldest request, and an empty acknowledgement to later ones that `upTo`
+   * covers, since one sync may acknowledge many appends.
+   * @returns false if no request was pending
    */
   answer(to: NodeId, kind: string, message: PeerMessage, upTo: number): boolean {
     const questions = this.#of(to, kind);
@@ -63,12 +64,12 @@ export class OpenQuestions {
     return this.#open.find((one) => one.kind === kind && one.from === from)?.questions;
   }
 
-  /** Drops what nobody waits for any more; called now and then. */
+  /** Fails the requests whose caller has timed out. Call periodically. */
   sweep(): void {
     const beforeMs = this.#clock.monotonicMs() - this.#timeoutMs;
     for (const { questions } of this.#open) {
       while (questions[0] !== undefined && questions[0].sinceMs < beforeMs) {
-        drop(questions.shift(), "the question had no answer");
+        drop(questions.shift(), "the request timed out");
       }
     }
   }

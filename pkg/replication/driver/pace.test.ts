@@ -4,7 +4,7 @@ import { Pace } from "./pace.js";
 
 const MINUTE_MS = 60_000;
 
-it("keeps the sums and the slowest of each minute with writes or syncs, for an hour", async () => {
+it("keeps per-minute totals and maxima of write and sync latency for an hour", async () => {
   const time = new VirtualTime();
   const pace = new Pace(time);
   pace.write(2);

@@ -1,11 +1,11 @@
 import type { Clock } from "../../runtime/index.js";
 
-/** How long writes and disk syncs took that ended within one minute. */
+/** Latencies of the writes and log syncs that completed within one minute. */
 export interface PaceMinute {
-  /** When the minute began, in wall-clock milliseconds. */
+  /** Start of the minute, in wall clock milliseconds. */
   readonly at: number;
   readonly writes: number;
-  /** All writes together: for the mean. */
+  /** Total latency of all writes, for computing the mean. */
   readonly writeMs: number;
   readonly writeMsMax: number;
   readonly syncs: number;
@@ -18,7 +18,7 @@ type Minute = { -readonly [Key in keyof PaceMinute]: PaceMinute[Key] };
 const MINUTE_MS = 60_000;
 const MINUTES_MAX = 60;
 
-/** The last hour's minutes in which something was written, so that slow writes can be explained later. */
+/** Per-minute write and sync latencies of the last hour, for diagnosing slow writes afterwards. */
 export class Pace {
   readonly #clock: Clock;
   readonly #minutes: Minute[] = [];
@@ -27,7 +27,7 @@ export class Pace {
     this.#clock = clock;
   }
 
-  /** A write that came in through this node got its answer. */
+  /** Records the latency of a write submitted through this node. */
   write(ms: number): void {
     const minute = this.#minute();
     minute.writes += 1;
@@ -35,7 +35,7 @@ export class Pace {
     minute.writeMsMax = Math.max(minute.writeMsMax, ms);
   }
 
-  /** A sync of this node's log ended. */
+  /** Records the latency of a log sync. */
   sync(ms: number): void {
     const minute = this.#minute();
     minute.syncs += 1;

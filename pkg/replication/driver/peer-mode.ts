@@ -14,7 +14,7 @@ import type { Outcome } from "./node-orders.js";
 import { TickClock } from "./tick-clock.js";
 import type { Question, Refusal, Write } from "./tickets.js";
 
-/** Copies and questions are looked after this often, in milliseconds. */
+/** Interval of snapshot, verification and request housekeeping, in milliseconds. */
 const SLOW_TICK_MS = 100;
 
 export interface PeerModeParts {
@@ -24,11 +24,11 @@ export interface PeerModeParts {
   readonly timers: Timers;
   /** All in milliseconds. */
   readonly timing: {
-    /** One tick of the core. */
+    /** Tick length. */
     readonly tickMs: number;
-    /** A loop that stood still for longer drops its lease. */
+    /** An event loop stall longer than this revokes the lease. */
     readonly stallMs: number;
-    /** Longest wait for a successor at shutdown. */
+    /** How long a stopping leader waits for its successor. */
     readonly handOverMs: number;
   };
 }
@@ -37,8 +37,8 @@ type PeerState = LogState & { readonly lead: { readonly readyIndex: LogIndex } |
 type TickInput = { readonly kind: "tick" } | { readonly kind: "stalled" };
 
 /**
- * What binds any mode with peers to its node: the time of the core, questions to other nodes, the
- * comparison of replicas, the format level and the account of what happened.
+ * Base class of the modes with peers. It provides the core's ticks, peer calls, replica
+ * verification, format upgrades and diagnostics.
  */
 export abstract class PeerMode<State extends PeerState, I> {
   readonly #parts: PeerModeParts;
@@ -60,18 +60,18 @@ export abstract class PeerMode<State extends PeerState, I> {
     this.#slowMs = clock.monotonicMs();
   }
 
-  /** Who leads, as far as this node knows. */
+  /** The leader known to this node. */
   protected abstract leader(): NodeId | null;
   protected abstract connection(id: NodeId): PeerConnection | undefined;
   protected abstract copies(): Copies | undefined;
-  /** Whose content is compared, and whose is the right one. */
+  /** The members that verification compares, and which of them are authoritative. */
   protected abstract compared(): ReturnType<VerificationHost["members"]>;
   protected abstract position(): ReplicaPosition;
-  /** The core has taken a step: what others must know of its new state. */
+  /** Propagates the core's new state to the mode's other components after a step. */
   protected abstract follow(): void;
   protected abstract onTick(nowMs: number): void;
   protected abstract onSlowTick(nowMs: number): void;
-  /** Peers first. */
+  /** Closes the mode's components, starting with its peer connections. */
   protected abstract closeParts(): Promise<void>;
 
   bind(host: ModeHost<State, I>): void {
@@ -107,7 +107,7 @@ export abstract class PeerMode<State extends PeerState, I> {
     return index <= (this.#catchUp.target ?? 0);
   }
 
-  /** Into this node's own core. */
+  /** Proposes writes to the local core. */
   protected append(writes: readonly Write[]): void {
     if (this.#closing !== undefined) return;
     this.#passTime();
@@ -115,7 +115,9 @@ export abstract class PeerMode<State extends PeerState, I> {
     this.follow();
   }
 
-  /** FC-060: a loop that stood still knows nothing of what happened meanwhile, its lease included. */
+  /**
+   * FC-060: delivers elapsed ticks, or a stall, before any input, so that no expired lease is used.
+   */
   #passTime(): void {
     const ticks = this.#ticks.advance();
     const host: ModeHost<State, I | TickInput> = this.bound();
@@ -123,12 +125,12 @@ export abstract class PeerMode<State extends PeerState, I> {
     else for (let tick = 0; tick < ticks; tick += 1) host.input({ kind: "tick" });
   }
 
-  /** Gives the core a read or an order, under a new ticket. */
+  /** Submits a read or an admin request to the core under a new ticket. */
   protected ask<T>(question: Question<I>, owner: (answer: T | Refusal) => void): void {
     this.input({ ...question, ticket: this.bound().tickets.issue(owner) } as I);
   }
 
-  /** From now on peers are talked to. */
+  /** Starts the tick timer and the background work that involves peers. */
   protected begin(): void {
     this.verification.start();
     this.#ticks.restart();
@@ -187,7 +189,7 @@ export abstract class PeerMode<State extends PeerState, I> {
     return { at, health: host.health(), failovers: failovers.list(), pace: host.pace() };
   }
 
-  /** @returns false when the order is not about the format level */
+  /** @returns false if the command is not an upgrade command */
   protected beginUpgrade(order: Order, settle: SettleOrder): boolean {
     const leader = this.leader();
     const isElsewhere = leader !== null && leader !== this.#parts.own.id;
@@ -197,7 +199,7 @@ export abstract class PeerMode<State extends PeerState, I> {
     return work !== undefined;
   }
 
-  /** @throws ReplicationError what that node answers when it is none of success */
+  /** Runs an admin command on `node` and throws its error, if any. */
   async #demand(node: NodeId, order: Order): Promise<JsonValue> {
     const outcome = await this.orders.at(node, order);
     if (outcome instanceof ReplicationError) throw outcome;
@@ -205,8 +207,8 @@ export abstract class PeerMode<State extends PeerState, I> {
   }
 
   /**
-   * This mode as the comparison of replicas sees it.
-   * @param handOver - the order that makes another node lead
+   * Adapts this mode for replica verification.
+   * @param transferAction - the admin action that transfers leadership
    */
   protected verificationHost(handOver: string): VerificationHost {
     const self = this.#parts.own.id;
@@ -229,7 +231,7 @@ export abstract class PeerMode<State extends PeerState, I> {
     };
   }
 
-  /** While a successor is on its way, or until it takes too long. */
+  /** Waits while a successor is expected, up to the transfer timeout. */
   protected async waitForSuccessor(isExpected: () => boolean): Promise<void> {
     const { clock, timers, timing } = this.#parts;
     const untilMs = clock.monotonicMs() + timing.handOverMs;

@@ -21,22 +21,24 @@ export interface ScrubbingParts {
   readonly timers: Timers;
   readonly logger: Logger;
   readonly metrics: Metrics;
-  /** Between the end of a check and the next, in milliseconds. */
+  /** Pause between scrubs, in milliseconds. */
   readonly intervalMs: number;
-  /** What is damaged here and could not be put right; undefined: nothing any more. */
+  /** Reports corruption that could not be repaired, or undefined once it is gone. */
   onDamage(found: ContentCheck | undefined): void;
 }
 
-/** Before the first check, and before the next while damage is known, in milliseconds. */
+/** Delay before the first scrub, and between scrubs while corruption is known, in milliseconds. */
 const SOON_MS = 2_000;
-/** While damage is known checks take at most one part in so many of the time. */
+/**
+ * While corruption is known, the pause after a scrub also includes this multiple of its duration.
+ */
 const REST_SHARE = 4;
 
 const RESULTS = ["sound", "mended", "damaged"] as const;
 
 /**
- * Looks through everything that is stored, again and again, and has what is damaged put right (DR-10).
- * A check rests after each slice, so that it takes about a fifth of one processor while it runs.
+ * DR-10: periodically verifies all stored data and repairs corruption. A scrub pauses after each
+ * slice, so it uses about a fifth of one CPU while it runs.
  */
 export class Scrubbing {
   readonly #parts: ScrubbingParts;
@@ -61,7 +63,7 @@ export class Scrubbing {
     );
   }
 
-  /** What is damaged here, as far as it is known. */
+  /** Describes the known corruption on this node, if any. */
   get damage(): string | undefined {
     return this.#parts.stateMachine.lost ?? this.#known;
   }
@@ -89,12 +91,12 @@ export class Scrubbing {
       if (this.#parts.stateMachine.lost === undefined) await this.#check();
       else this.#things.set(1);
     } catch (error) {
-      // The state was replaced or closed meanwhile; the next check sees the new one.
+      // The state was replaced or closed during the scrub. The next one sees the new state.
       const reason = error instanceof Error ? error.message : String(error);
       logger.log(
         "debug",
         "storage_check_ended",
-        "[storage] A check of the stored data was not finished",
+        "[storage] A scrub of the stored data was interrupted",
         { reason },
       );
     }
@@ -109,7 +111,7 @@ export class Scrubbing {
     if (found === undefined || this.#closed) return;
     let result: (typeof RESULTS)[number] = "sound";
     if (!isSound(found)) {
-      // Trying takes the writer's time: what could not be put right before cannot be now.
+      // A repair blocks the writer, so do not retry one that already failed on the same corruption.
       const isNews = damageText(found) !== this.#known;
       const mended = isNews ? ((await content?.mend?.(found)) ?? []) : [];
       if (mended.length > 0) found = (await content?.check?.()) ?? found;
@@ -128,11 +130,12 @@ export class Scrubbing {
     else if (before !== undefined) onDamage(undefined);
     if (this.#known === before) return;
     if (this.#known === undefined) {
-      logger.log("info", "storage_sound", "[storage] The data on this disk is sound again");
+      logger.log("info", "storage_sound", "[storage] The data on this disk is valid again");
       return;
     }
     const text = "[storage] Data on this node's disk is damaged";
-    const hint = "a cluster repairs it; on a node alone, stop it and run nornicctl damage list";
+    const hint =
+      "a cluster repairs it automatically; on a single node, stop it and run nornicctl damage list";
     const { index } = found.position;
     logger.log("error", "storage_damaged", text, { what: this.#known, index, hint });
   }

@@ -14,8 +14,8 @@ const at = (index: number): Entry => ({
   payload: new Uint8Array(MIB),
 });
 
-describe("entries for a standby", () => {
-  it("HB-51 are read no more while as many bytes as are allowed wait for an answer", () => {
+describe("sendEntries", () => {
+  it("HB-51 stops reading entries at the limit of unacknowledged bytes", () => {
     const unanswered = new Unanswered();
     const batches: WalBatch[] = [];
     const answered: (() => void)[] = [];

@@ -4,15 +4,15 @@ import type { Entry, LogStore } from "../ports/index.js";
 import { payloadBytes } from "./unanswered.js";
 
 export interface EntriesReceiver<Message> {
-  /** False while so much is under way to it already that no more is read for it. */
+  /** False while the limit of in-flight bytes to the peer is reached. */
   hasRoom(to: NodeId): boolean;
   send(to: NodeId, message: Message): void;
 }
 
 /**
- * Reads what the core wants sent out of the log.
- * @param toMessage - puts the entries into the mode's message; undefined: there is nothing to say
- * @returns what the core is told of it, at once
+ * Executes a `send_entries` effect: reads the entries from the log and sends them.
+ * @param toMessage - builds the mode's message, or returns undefined to send nothing
+ * @returns the `sent` input, which must be the core's next input
  */
 export function sendEntries<Message>(
   effect: SendEntries,

@@ -8,7 +8,7 @@ function atZero() {
 }
 
 describe("TickClock", () => {
-  it("RA-15 timers that always come late delay no tick, so no lease outlives its time", () => {
+  it("RA-15 late timers lose no ticks, so a lease never outlasts its duration", () => {
     const { time, ticks } = atZero();
     let counted = 0;
     while (time.nowMs < 10_000) {
@@ -18,7 +18,7 @@ describe("TickClock", () => {
     expect(counted).toBe(Math.floor(time.nowMs / 20));
   });
 
-  it("RA-15 what comes between two ticks is in neither twice", () => {
+  it("RA-15 carries over the time between ticks without counting it twice", () => {
     const { time, ticks } = atZero();
     const counts = [19, 1, 19, 21, 0].map((ms) => {
       time.nowMs += ms;
@@ -27,7 +27,7 @@ describe("TickClock", () => {
     expect(counts).toEqual([0, 1, 0, 2, 0]);
   });
 
-  it("RA-15 a gap beyond the limit is a stall, and its ticks are not made up (FC-060)", () => {
+  it("RA-15 reports a long gap as a stall and drops its ticks (FC-060)", () => {
     const { time, ticks } = atZero();
     time.nowMs = 250;
     expect(ticks.advance()).toBe(12);
@@ -37,7 +37,7 @@ describe("TickClock", () => {
     expect(ticks.advance()).toBe(1);
   });
 
-  it("RA-15 a restart forgets the time before it", () => {
+  it("RA-15 a restart discards the elapsed time", () => {
     const { time, ticks } = atZero();
     time.nowMs = 5_000;
     ticks.restart();

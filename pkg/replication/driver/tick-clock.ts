@@ -2,15 +2,15 @@ import type { Clock } from "../../runtime/index.js";
 
 export interface TickClockParts {
   readonly clock: Clock;
-  /** One tick, in milliseconds. */
+  /** Tick length in milliseconds. */
   readonly tickMs: number;
-  /** Nobody having looked for longer, in milliseconds, is a stall. */
+  /** A longer gap between two calls of `advance` is a stall, in milliseconds. */
   readonly stallMs: number;
 }
 
 /**
- * Counts the ticks of the monotonic clock. Timers of a busy process come late: were each of them one
- * tick, a leader's lease would last longer than it promises, and elections, too (RA-15).
+ * RA-15: derives ticks from the monotonic clock. Timers fire late in a busy process, so counting
+ * timer callbacks would stretch leases and election timeouts.
  */
 export class TickClock {
   readonly #parts: TickClockParts;
@@ -23,13 +23,13 @@ export class TickClock {
     this.#tickedMs = this.#seenMs;
   }
 
-  /** From now on, whatever passed before. */
+  /** Discards the time elapsed so far. */
   restart(): void {
     this.#seenMs = this.#parts.clock.monotonicMs();
     this.#tickedMs = this.#seenMs;
   }
 
-  /** Call before everything that depends on time. @returns the ticks since the last call */
+  /** Returns the ticks since the last call. Call before anything that depends on time. */
   advance(): number | "stalled" {
     const { clock, tickMs, stallMs } = this.#parts;
     const nowMs = clock.monotonicMs();

@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { TicketBook } from "./tickets.js";
 
-it("DR-14 an answer reaches the owner of its ticket once, in any order", () => {
+it("DR-14 delivers each response to its ticket's callback once, in any order", () => {
   const book = new TicketBook();
   const heard: string[] = [];
   const [write, read] = [
@@ -12,7 +12,7 @@ it("DR-14 an answer reaches the owner of its ticket once, in any order", () => {
   expect(heard).toEqual(["read", "write"]);
 });
 
-it("DR-14 a late answer never reaches an owner that came after it", () => {
+it("DR-14 never delivers a stale response to a later ticket", () => {
   const book = new TicketBook();
   const heard: unknown[] = [];
   let retry = 0;

@@ -14,34 +14,37 @@ export interface Applied {
   readonly durability: Durability;
 }
 
-/** What became of one write. */
+/** The result of one write. */
 export type Answer = Applied | Refusal;
 
-/** A write on its way to the core, which knows it by a ticket instead of `onAnswer`. */
+/** A write before it enters the core, where a ticket replaces `onAnswer`. */
 export interface Write extends Omit<Proposal, "ticket"> {
-  /** Called once, unless the node ends first. */
+  /** Called once, unless the node stops first. */
   readonly onAnswer: (answer: Answer) => void;
 }
 
-/** The reads and orders among a core's inputs, before they have a ticket. */
+/** A core's read and admin inputs, without their ticket. */
 export type Question<I> = I extends { readonly ticket: number } ? Omit<I, "ticket"> : never;
 
 /**
- * DR-14: who waits for which answer of the core. A core's state is plain data and holds no
- * callback, so each write, read and order gets a number as it enters the core. A node has one book.
+ * DR-14: maps tickets to callbacks. A core's state is plain data and cannot hold callbacks, so each
+ * write, read and admin command gets a ticket number when it enters the core. Each node has one
+ * book.
  */
 export class TicketBook {
   readonly #owners = new InFlightMap<number, (answer: never) => void>();
   #last = 0;
 
-  /** @param owner - gets a refusal, or the effect `T` with which the core ends such an input */
+  /**
+   * @param callback - receives a refusal, or the effect `T` with which the core completes the input
+   */
   issue<T>(owner: (answer: T | Refusal) => void): number {
     this.#last += 1;
     this.#owners.set(this.#last, owner);
     return this.#last;
   }
 
-  /** Hands the answer to the owner of its ticket, and forgets the ticket. */
+  /** Calls the ticket's callback and releases the ticket. */
   settle(answer: { readonly ticket: number }): void {
     this.#owners.take(answer.ticket)?.(answer as never);
   }

@@ -2,21 +2,21 @@ import type { NodeId } from "../../base/index.js";
 import type { Entry } from "../ports/index.js";
 
 /**
- * Payload of entries sent to one peer and not answered: a core's window, and once more for what
- * it has given up and sends again while the link still carries the first.
+ * Maximum unacknowledged payload per peer. Twice the core's window, to allow for a retransmission
+ * while the connection still carries the original.
  */
 export const UNANSWERED_BYTES_MAX = 16_777_216;
 
-/** How much of the log is under way to each peer. */
+/** Counts the entry bytes in flight to each peer. */
 export class Unanswered {
   readonly #bytes = new Map<NodeId, number>();
 
-  /** False: as much as is allowed is under way to that peer; nothing more is read for it. */
+  /** False while the peer is at the limit, so that no more entries are read for it. */
   hasRoom(to: NodeId): boolean {
     return (this.#bytes.get(to) ?? 0) < UNANSWERED_BYTES_MAX;
   }
 
-  /** @returns what to call when these entries were answered, or never will be */
+  /** @returns a function to call when these entries are acknowledged or their call fails */
   sent(to: NodeId, entries: readonly Entry[]): () => void {
     const bytes = payloadBytes(entries);
     this.#bytes.set(to, (this.#bytes.get(to) ?? 0) + bytes);

@@ -2,16 +2,16 @@ import type { LogIndex, Position } from "../../base/index.js";
 import { ReplicationError } from "../errors.js";
 import type { ReadLevel } from "../replicator.js";
 
-/** What a reader asks of its node. */
+/** A read barrier request from the client. */
 export interface ReadRequest {
   readonly level: ReadLevel;
-  /** The state must have reached this index (a bookmark); 0: none. */
+  /** A bookmark: the index that must be applied first, or 0. */
   readonly after: number;
-  /** `ONE` only: refused when this node is further behind. */
+  /** Level `ONE` only: fail if this node lags by more entries. */
   readonly maxLagEntries: number | null;
-  /** After so many milliseconds nobody waits any more. */
+  /** The caller's timeout in milliseconds. */
   readonly timeoutMs: number;
-  /** The one thing that is looked at; missing: many. */
+  /** The key that is read, for a single-key read. */
   readonly key?: string | undefined;
 }
 
@@ -21,7 +21,7 @@ interface Waiter {
   readonly deadlineMs: number;
 }
 
-/** Reads that wait until this node has applied what they must see. */
+/** Reads that wait for an index to be applied on this node. */
 export class WaitingReads {
   readonly #max: number;
   #waiters: Waiter[] = [];
@@ -34,10 +34,10 @@ export class WaitingReads {
     return this.#waiters.length;
   }
 
-  /** @returns an error when too many wait already */
+  /** @returns an `OVERLOADED` error if too many reads are waiting */
   add(call: number, index: number, deadlineMs: number): ReplicationError | undefined {
     if (this.#waiters.length >= this.#max) {
-      return new ReplicationError("OVERLOADED", `${this.#max} reads are waiting already`, {
+      return new ReplicationError("OVERLOADED", `${this.#max} reads are already waiting`, {
         retryAfterMs: 100,
       });
     }
@@ -45,7 +45,7 @@ export class WaitingReads {
     return undefined;
   }
 
-  /** @returns those that wait for nothing more */
+  /** Removes and returns the reads whose index is applied. */
   reached(applied: LogIndex): readonly number[] {
     if (this.#waiters.length === 0) return [];
     const ready = this.#waiters.filter(({ index }) => index <= applied);
@@ -54,7 +54,7 @@ export class WaitingReads {
     return ready.map(({ call }) => call);
   }
 
-  /** @returns those whose time is over */
+  /** Removes and returns the reads whose deadline has passed. */
   expired(nowMs: number): readonly number[] {
     const late = this.#waiters.filter(({ deadlineMs }) => deadlineMs <= nowMs);
     if (late.length > 0) {
@@ -64,14 +64,14 @@ export class WaitingReads {
   }
 }
 
-/** A read that this node is too far behind for. */
+/** Builds the error for a read that timed out waiting for this node to catch up. */
 export function lagging(applied: Position): ReplicationError {
   return new ReplicationError(
     "LAGGING",
-    `this node is at entry ${applied.index} and did not reach what the read must see in time`,
+    `this node is at entry ${applied.index} and did not reach the position that the read requires in time`,
     {
       retryAfterMs: 100,
-      hint: "ask again, or another node; a bookmark may also be of another cluster or from before a restore",
+      hint: "retry, or read from another node; a bookmark may also be from another cluster or from before a restore",
     },
   );
 }

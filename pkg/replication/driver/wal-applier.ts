@@ -24,15 +24,15 @@ export interface WalApplierDeps {
   readonly limits: ReplicationLimits;
   readonly clock: Clock;
   readonly timers: Timers;
-  /** Whether a client waits for what is applied here. */
+  /** True if a request is waiting for entries to be applied on this node. */
   readonly isAwaited: () => boolean;
   /** Called when a marker was applied; later entries wait until this resolves. Optional. */
   readonly atMarker?: ((marker: Entry) => Promise<void>) | undefined;
-  /** Of the state machine; missing: it has none. */
+  /** The state machine's format level, if it has one. */
   readonly level?: LevelInForce | undefined;
 }
 
-/** The driver, as its applier sees it. */
+/** The driver's interface for its applier. */
 interface ApplierHost {
   input(input: Input): void;
   hasFailed(): boolean;
@@ -49,18 +49,21 @@ export class WalApplier {
   readonly #host: ApplierHost;
   readonly #batchSize: ApplyBatchSize;
   #applied: Position;
-  /** Handed to the state machine; not below `#applied`. */
+  /** The last index submitted to the state machine; at least `#applied`. */
   #handedOut: LogIndex;
-  /** Asked for by the core. */
+  /** The last index requested by the core. */
   #applyUpTo: LogIndex;
-  /** Nobody waits for what was asked for: it waits for more (DR-13). */
+  /** DR-13: set while unawaited entries are delayed to form a larger batch. */
   #gathering: Cancel | undefined;
-  /** What had gathered is being applied, and all that is asked for meanwhile. */
+  /** Resolves when the delayed entries, and any requested meanwhile, are applied. */
   #catchingUp: Deferred | undefined;
   #applyCalls = 0;
-  /** The last batch handed out ends in a halt: nothing more is until that is dealt with. */
+  /**
+   * The last submitted batch ends in a barrier entry, so nothing more is submitted until it is
+   * handled.
+   */
   #standing = false;
-  /** A batch found no room: nothing more is handed out until the position is known. */
+  /** A batch ran out of space, so nothing more is submitted until the position is known. */
   #applyRefused = false;
   #results = new Map<number, ApplyResult>();
 
@@ -82,8 +85,8 @@ export class WalApplier {
   }
 
   /**
-   * Asks the state machine where it is: its last commit may have failed while nobody applied, and
-   * then the log must bring it forward again.
+   * Checks the state machine's position. Its last commit may have failed while no apply was in
+   * flight, in which case the log must be replayed.
    */
   async noticeFallback(): Promise<void> {
     const expected = this.#applied;
@@ -106,8 +109,9 @@ export class WalApplier {
   }
 
   /**
-   * Applies what has gathered.
-   * @returns a promise that resolves once that is done, or cannot be; undefined: nothing had gathered
+   * Applies the entries that were delayed for batching.
+   * @returns a promise that resolves when they are applied or cannot be; undefined if there were
+   * none
    */
   catchUp(): Promise<void> | undefined {
     if (this.#gathering === undefined) return this.#catchingUp?.promise;
@@ -126,7 +130,7 @@ export class WalApplier {
     this.#catchingUp = undefined;
   }
 
-  /** What has gathered is not applied any more, or is asked for anew. */
+  /** Cancels the delayed batch and releases its waiters. The core must request it again. */
   dropGathered(): void {
     this.#gathering?.();
     this.#gathering = undefined;
@@ -149,7 +153,7 @@ export class WalApplier {
       const to = Math.min(this.#applyUpTo, this.#handedOut + this.#batchSize.entries) as LogIndex;
       const entries = this.#upToHalt(log.read(from, to, limits.applyBatchBytesMax));
       const last = entries.at(-1);
-      invariant(last !== undefined, "committed entries can be read from the log");
+      invariant(last !== undefined, "committed entries must be readable from the log");
       this.#standing = this.#isHalt(last);
       this.#handedOut = last.index;
       this.#applyCalls += 1;
@@ -157,7 +161,7 @@ export class WalApplier {
     }
   }
 
-  /** The mode looks at the state exactly there, or everything behind it is applied differently. */
+  /** Applying pauses after a marker, for verification, and after a format level change. */
   #isHalt({ kind }: Entry): boolean {
     return kind === "level" || (kind === "marker" && this.#deps.atMarker !== undefined);
   }
@@ -180,7 +184,7 @@ export class WalApplier {
       results = await this.#deps.stateMachine.applyBatch(entries);
       this.#batchSize.record(entries.length, this.#deps.clock.monotonicMs() - startMs);
       if (isHalt) await this.#atHalt(last);
-      // A level may bring a command along, which has its own.
+      // Add an empty result, unless a `level` entry carried a command with a result of its own.
       if (isHalt && results.at(-1)?.index !== last.index) results = [...results, done(last)];
     } catch (error) {
       this.#applyCalls -= 1;
@@ -195,7 +199,7 @@ export class WalApplier {
 
   #onApplied(results: readonly ApplyResult[], last: Position): void {
     try {
-      invariant(!this.#applyRefused, "nothing behind a refused batch is applied");
+      invariant(!this.#applyRefused, "no batch may be applied after a refused one");
       for (const result of results) this.#results.set(result.index, result);
       this.#applied = { index: last.index, term: last.term };
       this.#host.input({ kind: "applied", upTo: this.#applied });
@@ -227,18 +231,18 @@ export class WalApplier {
 
   /** The state machine moved to another position. Call only with no apply in flight. */
   restored(position: Position): void {
-    invariant(this.#applyCalls === 0, "nothing is applied while the state is replaced");
+    invariant(this.#applyCalls === 0, "no apply may be in flight during a restore");
     this.#applied = position;
     this.#handedOut = position.index;
     this.#applyUpTo = position.index;
     this.dropGathered();
-    // Whatever is wrong with the state machine, its next batch will say.
+    // Ignore errors: a failed state machine reports them on its next batch.
     this.#deps.level?.look().catch(() => {});
   }
 
   resultAt(index: LogIndex): ApplyResult {
     const result = this.#results.get(index);
-    invariant(result !== undefined, "an applied command has a result");
+    invariant(result !== undefined, "an applied command must have a result");
     return result;
   }
 
