@@ -18,7 +18,7 @@ describe("docs/reference/cypher.md", () => {
     expect(page).toContain(renderPlan(session.run(query).execution.plan));
   });
 
-  it("CY-20 shows an error as the engine writes it", () => {
+  it("CY-20 shows an error as the engine formats it", () => {
     const query = /^"(MATCH .*)"$/m.exec(page)?.[1] ?? "";
     expect(() => session.run(query)).toThrow(CypherError);
     expect(() => session.run(query)).toThrow(/^Variable/);

@@ -10,8 +10,8 @@ const engine = new CypherEngine();
 const text = (rows: readonly (readonly Value[])[]) =>
   rows.map((row) => row.map((value) => canonical(value)).join(" | "));
 
-describe("running", () => {
-  it("CY-23 nesting and length have a limit, not the stack", () => {
+describe("execution", () => {
+  it("CY-23 excessive nesting or length gives a query error, not a stack overflow", () => {
     const failure = (query: string) => {
       try {
         engine.prepare(query);
@@ -26,7 +26,7 @@ describe("running", () => {
     expect(failure(`RETURN [${Array(20_000).fill("1").join(", ")}]`)).toBe("prepared");
   });
 
-  it("CY-30 a query pauses in time and can be left at any pause", () => {
+  it("CY-30 a query yields regularly and can be closed at any yield point", () => {
     const session = new Session(engine);
     const steps = 100 * CYPHER_LIMITS.stepsPerPause;
     const { pauses } = session.run(`UNWIND range(1, ${steps}) AS x WITH x WHERE x < 0 RETURN x`);
@@ -39,7 +39,7 @@ describe("running", () => {
     expect(execution.advance()).toBe("end");
   });
 
-  it("CY-30 inside an expression cancelling is asked for", () => {
+  it("CY-30 a long expression checks for cancellation", () => {
     const cancelled = new CypherError("Cancelled", "Cancelled", "cancelled");
     const session = new Session(engine, undefined, {
       checkCancelled: () => {
@@ -49,7 +49,7 @@ describe("running", () => {
     expect(() => session.run("RETURN [x IN range(1, 100000) | x]")).toThrow(cancelled);
   });
 
-  it("CY-31 an index changes the way, not the rows", () => {
+  it("CY-31 an index changes the access path, not the rows", () => {
     const build = (isIndexed: boolean) => {
       const session = new Session(engine);
       if (isIndexed) session.graph.addIndex("P", "k");
@@ -78,7 +78,7 @@ describe("running", () => {
     expect(renderPlan(plan)).toContain("NodeIndexSeek");
   });
 
-  it("CY-31 a named end is asked for, not looked for among a hub's relationships", () => {
+  it("CY-31 seeks a bound endpoint instead of scanning a hub's relationships", () => {
     const session = new Session(engine);
     session.graph.addIndex("P", "k");
     session.run("CREATE (h:Hub) WITH h UNWIND range(1, 2000) AS i CREATE (h)-[:R]->(:P {k: i})");
@@ -119,7 +119,7 @@ describe("running", () => {
     expect(text(session.run("MATCH (n:N) RETURN n.x").rows)).toEqual(["1", "2", "5"]);
   });
 
-  it("CY-32 ON ERROR BREAK leaves the rest undone", () => {
+  it("CY-32 ON ERROR BREAK skips the remaining batches", () => {
     const session = new Session(engine);
     const run = (onError: string) =>
       session.run(
@@ -132,7 +132,7 @@ describe("running", () => {
     expect(() => run("")).toThrow("division by zero");
   });
 
-  it("CY-33 schema commands are data for the caller", () => {
+  it("CY-33 returns schema commands to the caller", () => {
     const command = (query: string) => engine.prepare(query).command;
     expect(command("CREATE INDEX people IF NOT EXISTS FOR (p:Person) ON (p.name, p.age)")).toEqual({
       kind: "create-index",

@@ -11,7 +11,7 @@ const noticed = (query: string) =>
     .notices(new Draft(session.graph))
     .map(({ kind, subject }) => `${kind} ${subject}`);
 
-describe("notices", () => {
+describe("notifications", () => {
   it.each([
     ["MATCH (a:A), (b:B) RETURN a, b", ["CartesianProduct a, b"]],
     ["MATCH (a:A)-->(b), (b)-->(c) RETURN c", []],
@@ -34,7 +34,7 @@ describe("notices", () => {
   });
 });
 
-it("CY-39 a notice has the place of the name, and one in use that is near", () => {
+it("CY-39 a notification has the name's position and suggests a similar name", () => {
   const query = session.engine.prepare("MATCH (a:A)\nWHERE a.nmae = 1 RETURN a");
   expect(query.notices(new Draft(session.graph))).toEqual([
     {
@@ -51,7 +51,7 @@ it.each([
   ["iso_offset_date_time", "2026-05-01T10:00:00+02:00"],
   ["iso_local_date_time", "2026-05-01T10:00:00"],
   ["iso_local_date", "2026-05-01"],
-])("CY-38 a moment is written as %s", (format, text) => {
+])("CY-38 formats a datetime as %s", (format, text) => {
   const moment = "toString(datetime('2026-05-01T10:00+02:00[Europe/Paris]'))";
   const convert = (to: string) =>
     session.run(`RETURN apoc.date.convertFormat(${moment}, 'iso_date_time', '${to}')`).rows;

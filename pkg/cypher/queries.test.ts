@@ -6,14 +6,14 @@ import { type CsvOptions, CypherEngine, CypherError } from "./index.js";
 
 const engine = new CypherEngine();
 
-/** A session whose graph the statements have made. */
+/** Creates a session and runs the setup statements. */
 function having(...statements: readonly string[]): Session {
   const session = new Session(engine);
   for (const statement of statements) session.run(statement);
   return session;
 }
 
-/** Rows as text, columns parted by a bar. */
+/** Formats rows as strings, with `|` between columns. */
 function rows(session: Session, query: string, parameters?: ReadonlyMap<string, Value>): string[] {
   return session
     .run(query, parameters)
@@ -34,7 +34,7 @@ const CHAIN = `CREATE (a:A {name: 'a'}), (b:B {name: 'b'}), (c:C {name: 'c'}),
   (a)-[:T {w: 1}]->(b), (b)-[:T {w: 2}]->(c), (c)-[:T {w: 3}]->(a), (a)-[:U]->(a)`;
 
 describe("reading", () => {
-  it("CY-1 a clause never meets its own effects", () => {
+  it("CY-1 a clause never sees its own writes", () => {
     const session = having("CREATE (:N), (:N)");
     expect(rows(session, "MATCH (n:N) CREATE (m:N) RETURN count(*)")).toEqual(["2"]);
     expect(rows(session, "MATCH (n:N) SET n.x = coalesce(n.x, 0) + 1 RETURN n.x")).toEqual(
@@ -71,7 +71,7 @@ describe("reading", () => {
     expect(ids).toHaveLength(300);
   });
 
-  it("CY-4 lengths of relationships", () => {
+  it("CY-4 variable-length relationships", () => {
     const session = having(CHAIN);
     const names = (pattern: string) =>
       rows(session, `MATCH (:A)${pattern}(x) RETURN x.name`).join(" ");
@@ -90,7 +90,7 @@ describe("reading", () => {
     ).toEqual(['"c"']);
   });
 
-  it("CY-4 a group repeats as a whole", () => {
+  it("CY-4 a quantified path pattern repeats as a whole", () => {
     const session = having(CHAIN);
     const query = (pattern: string) =>
       rows(session, `MATCH ${pattern} RETURN e.name, [n IN x | n.name], [q IN r | q.w]`);
@@ -108,7 +108,7 @@ describe("reading", () => {
     ]);
   });
 
-  it("CY-5 shortest ways, also under conditions", () => {
+  it("CY-5 shortest paths, also with predicates", () => {
     const session = having(CHAIN);
     const way = (query: string) => rows(session, `${query} RETURN [n IN nodes(p) | n.name]`);
     expect(way("MATCH p = shortestPath((:A)-[:T*]->(:C))")).toEqual(['["a", "b", "c"]']);
@@ -166,7 +166,7 @@ describe("reading", () => {
     );
   });
 
-  it("CY-45 USE takes the one database that there is", () => {
+  it("CY-45 USE accepts only the single database", () => {
     const session = having("CREATE (:A)");
     expect(rows(session, "USE neo4j MATCH (n) RETURN count(*)")).toEqual(["1"]);
     expect(refusal(session, "USE other MATCH (n) RETURN n").code).toBe(
@@ -191,7 +191,7 @@ describe("reading", () => {
     );
   });
 
-  it("CY-13 groups are made of the items without aggregates", () => {
+  it("CY-13 the non-aggregate items form the grouping key", () => {
     const session = having("UNWIND [1, 1, 2] AS k CREATE (:N {k: k, v: k * 10})");
     expect(
       rows(session, "MATCH (n:N) RETURN n.k AS k, n.k + sum(n.v) AS s ORDER BY n.k + sum(n.v)"),
@@ -227,7 +227,7 @@ describe("short forms", () => {
     ).toEqual(['"a" | "a " | "b"']);
   });
 
-  it("CY-17 `all` is a name where it cannot be a word of the language", () => {
+  it("CY-17 `all` is a variable where it cannot be a keyword", () => {
     const session = having();
     const name = "UNWIND [1, 1, 2] AS n WITH collect(n) AS all RETURN size(all), size(all[0..1])";
     expect(rows(session, name)).toEqual(["3 | 1"]);
@@ -275,7 +275,7 @@ describe("writing", () => {
     );
   });
 
-  it("CY-10 MERGE makes a thing once", () => {
+  it("CY-10 MERGE creates an entity only once", () => {
     const session = having(
       "UNWIND [1, 2, 1] AS k MERGE (n:N {k: k}) ON CREATE SET n.c = 1 ON MATCH SET n.m = 1",
     );
@@ -288,7 +288,7 @@ describe("writing", () => {
     expect(refusal(session, "MERGE (n:N {k: null})").detail).toBe("MergeReadOwnWrites");
   });
 
-  it("CY-10 the id of what MERGE makes follows from what it looked for", () => {
+  it("CY-10 MERGE derives the id of a new entity from its pattern", () => {
     const ids = (): string[] => {
       const session = new Session(engine, undefined, {
         mergedId: (kind, description, salt) => `${kind} ${description} ${salt}`,
@@ -303,7 +303,7 @@ describe("writing", () => {
     expect(ids()).toEqual(ids());
   });
 
-  it("CY-11 a node with relationships stays, unless they go too", () => {
+  it("CY-11 a node with relationships can be deleted only together with them", () => {
     const session = having("CREATE (:A)-[:R]->(:B)");
     expect(refusal(session, "MATCH (a:A) DELETE a").detail).toBe("DeleteConnectedNode");
     session.run("MATCH (a:A) DELETE a WITH a MATCH (:B)<-[r]-() DELETE r");
@@ -370,7 +370,7 @@ describe("writing", () => {
 });
 
 describe("errors", () => {
-  it("CY-20 an error shows the place and has Neo4j's code", () => {
+  it("CY-20 an error shows its position and has Neo4j's code", () => {
     const error = refusal(having(), "MATCH (n:Person)\nWHERE m.age > 5\nRETURN n");
     expect(error.code).toBe("Neo.ClientError.Statement.SyntaxError");
     expect(error.place).toEqual({ offset: 23, line: 2, column: 7 });
@@ -395,7 +395,7 @@ describe("errors", () => {
     expect(refusal(having(), query).message).toContain(`did you mean ${meant}?`);
   });
 
-  it("CY-22 types that cannot fit are refused before anything runs", () => {
+  it("CY-22 type mismatches are refused at compile time", () => {
     for (const query of [
       "RETURN 1 AND true",
       "RETURN size(5)",

@@ -2,14 +2,14 @@ import { describe, expect, it } from "vitest";
 import { requires } from "../../test/harness/prerequisites.js";
 import { readScenarios, runScenario } from "../../test/support/cypher/tck-scenarios.js";
 
-/** Rises with the engine and never falls. */
+/** A ratchet: raise it as more scenarios pass, and never lower it. */
 const PASSING_MIN = 3_897;
 
-/** Scenarios that fail, by the beginning of their name, each with the reason. */
+/** Expected failures by name prefix, each with its reason. */
 const KNOWN_FAILURES: ReadonlyMap<string, string> = new Map([]);
 
 describe("openCypher's conformance scenarios", requires("tck"), () => {
-  it("as many pass as ever did, and who fails is known", async () => {
+  it("the pass count does not regress, and every failure is a known one", async () => {
     const scenarios = readScenarios();
     const failures: { readonly name: string; readonly reason: string }[] = [];
     for (const scenario of scenarios) {

@@ -29,7 +29,7 @@ async function world() {
   const settings = { self: EU, others: [US], strategy: "manual", driftMsMax: 1_000 } as const;
   await replicator.apply(encodeRegionOperation({ op: "settle", settings }));
   let told = 0;
-  /** Both regions write it, in knowledge of nothing that the other did. */
+  /** Writes the node concurrently in both regions. */
   const disagree = async (id: string) => {
     await service.write([{ op: "put_node", id, properties: { x: "eu" } }]);
     told += 1;
@@ -48,7 +48,7 @@ async function world() {
   return { service, time, metrics, disagree };
 }
 
-it("SV-15 who listens is told of a conflict that comes up, once, and of none from before", async () => {
+it("SV-15 a listener receives each new conflict once, and no earlier ones", async () => {
   const { service, time, disagree } = await world();
   await disagree("before");
   const events: ServiceEvent[] = [];

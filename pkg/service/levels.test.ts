@@ -6,7 +6,7 @@ import { Levels } from "./levels.js";
 
 const SCHEMA = { op: "create_schema", name: "i", type: "index", label: "L", properties: ["p"] };
 
-/** A store with that many entries, whose level is raised after that time, in milliseconds. */
+/** Checks an operation on a store with `entries` entries whose level is raised after `raisedMs`. */
 async function checkAt(entries: number, raisedMs: number) {
   const time = new VirtualTime();
   let level = LEVEL_FIRST;
@@ -26,15 +26,15 @@ async function checkAt(entries: number, raisedMs: number) {
   return ended;
 }
 
-describe("what needs a newer format level", () => {
+describe("a feature that needs a newer format level", () => {
   const hint = `nornicctl upgrade finish raises it to ${LEVEL_NEWEST}`;
 
-  it("SV-17 waits in a new cluster, which raises its level by itself", async () => {
+  it("SV-17 waits in a new cluster, which raises its level automatically", async () => {
     expect(await checkAt(3, 2_000)).toBe("allowed");
     expect(await checkAt(3, 9_000)).toBe(hint);
   });
 
-  it("SV-17 is refused at once in one that waits for its operator", async () => {
+  it("SV-17 is refused immediately in a cluster that needs a manual upgrade", async () => {
     expect(await checkAt(5_000, 2_000)).toBe(hint);
   });
 
@@ -50,7 +50,7 @@ describe("what needs a newer format level", () => {
     await levels.check([SCHEMA], 2);
   });
 
-  it("SV-17 SQL tables are refused by name where a member may run an older version", async () => {
+  it("SV-17 SQL tables are refused with a clear error while a member may run an older version", async () => {
     const storage = {
       format: async () => ({ level: LEVEL_FIRST, newest: LEVEL_NEWEST }),
       getWALPosition: async () => ({ index: toLogIndex(5_000), term: toTerm(1) }),

@@ -54,7 +54,7 @@ describe("writes and reads", () => {
     });
   });
 
-  it("SV-2 a bookmark comes back as the position it was made of; anything else is refused", () => {
+  it("SV-2 a bookmark round-trips its position, and invalid bookmarks are refused", () => {
     const position = { index: toLogIndex(2 ** 53 - 1), term: toTerm(7) };
     expect(parseBookmark(toBookmark(position))).toEqual(position);
     for (const text of [
@@ -70,7 +70,7 @@ describe("writes and reads", () => {
     }
   });
 
-  it("SV-3 durations are as in Go, above zero and bounded", () => {
+  it("SV-3 timeouts are positive, bounded Go durations", () => {
     const limits = { field: "timeout", maxMs: 120_000 };
     expect(toWaitMs("1m1.5s", limits)).toBe(61_500);
     expect(toWaitMs(".5s", limits)).toBe(500);
@@ -79,7 +79,7 @@ describe("writes and reads", () => {
     }
   });
 
-  it("SV-4 at its bounds the service answers OVERLOADED, and is free again afterwards", async () => {
+  it("SV-4 returns OVERLOADED at its limits, and recovers afterwards", async () => {
     const { service, replicator } = world({ limits: { requestsInFlightMax: 1 } });
     const release = replicator.hold();
     const write = service.write(put("a"));
@@ -95,7 +95,7 @@ describe("writes and reads", () => {
 });
 
 describe("large writes", () => {
-  it("SV-16 they take turns, small ones pass them, and who cannot wait any longer is refused", async () => {
+  it("SV-16 queue in order, let small writes pass, and are refused at their timeout", async () => {
     const limits = { largeCommandBytes: 1000, largeCommandsBytesMax: 2500 };
     const { service, replicator } = world({ limits });
     const large = (id: string) => [{ op: "put_node", id, properties: { x: "x".repeat(1000) } }];
@@ -117,7 +117,7 @@ describe("large writes", () => {
 });
 
 describe("changes", () => {
-  it("SV-5 a stream gives each change once, waits, and resumes where it was told (FC-157)", async () => {
+  it("SV-5 a stream yields each change once, waits, and resumes at a position (FC-157)", async () => {
     const { service } = world();
     for (const id of ["a", "b", "c"]) await service.write(put(id));
     const { signal } = new AbortController();
@@ -133,7 +133,7 @@ describe("changes", () => {
     expect((await batches.next()).done).toBe(true);
   });
 
-  it("SV-5 a stream that waits stays open however many entries without changes go by", async () => {
+  it("SV-5 a waiting stream stays open across any number of entries without changes", async () => {
     const { service } = createTestService(
       { clock: time, timers: time },
       { rememberedRequestsMax: 4 },
@@ -151,7 +151,7 @@ describe("changes", () => {
     expect((await time.run(next, { ticksMax: 100 })).value).toMatchObject([{ index: 8 }]);
   });
 
-  it("SV-5 an abort ends the waiting, and what was written past the service is found", async () => {
+  it("SV-5 an abort ends the wait, and polling finds writes that bypassed the service", async () => {
     const { service, replicator } = world();
     const abort = new AbortController();
     const request = { after: toLogIndex(0), follow: true, signal: abort.signal };
@@ -168,8 +168,8 @@ describe("changes", () => {
   });
 });
 
-describe("who may", () => {
-  it("SV-6 a tokens file gives roles, refuses bad lines by number, and shows no secret (FC-172)", () => {
+describe("authentication", () => {
+  it("SV-6 a tokens file assigns roles, reports bad lines by number, and leaks no secret (FC-172)", () => {
     const policy = parseTokens("admin ops 0123456789abcdef # ops\nread app fedcba9876543210\n");
     const { service } = world({ authentication: policy });
     const { authenticator } = service;
@@ -187,7 +187,7 @@ describe("who may", () => {
     expect(shown).toContain("[redacted]");
   });
 
-  it("SV-7 a source that guesses is held off, others are not, and time forgives (FC-171, FC-176)", async () => {
+  it("SV-7 rate limits a guessing address, but not others, and the limit expires (FC-171, FC-176)", async () => {
     const clock = { now: 0, monotonicMs: () => clock.now, wallMs: () => 0 };
     const { service } = world({
       clock,
@@ -204,7 +204,7 @@ describe("who may", () => {
     expect(guess("0123456789abcdef", "here")).toBe("none");
   });
 
-  it("SV-7 one client with an old token keeps nobody out, however often it comes", async () => {
+  it("SV-7 a client that repeats a stale token locks out no other client", async () => {
     const authentication = parseTokens("monitor probe 0123456789abcdef");
     const { service } = world({ authentication });
     const sign = (token: string) =>
@@ -217,7 +217,7 @@ describe("who may", () => {
 });
 
 describe("operators", () => {
-  it("SV-8 each check says what is wrong, also when nothing answers", async () => {
+  it("SV-8 each health check gives its reason, also on a timeout", async () => {
     const { service, replicator } = world({ freeBytes: () => 1 });
     replicator.picture = { leaderId: null };
     const failed = (await service.checks()).filter(({ ok }) => !ok).map(({ name }) => name);
@@ -242,7 +242,7 @@ describe("operators", () => {
     expect(heard).toHaveLength(3);
   });
 
-  it("SV-10 verify finds the running digest and the rows equal; other modes' actions are refused", async () => {
+  it("SV-10 verify matches the incremental digest against the rows; commands of other modes are refused", async () => {
     const { service, replicator } = world();
     await service.write(put("a"));
     expect(await service.verify()).toMatchObject({ equal: true, differing: [] });
@@ -275,7 +275,7 @@ describe("operators", () => {
     });
   });
 
-  it("SV-10 who asks while a comparison runs learns how far it is, and gets the same report", async () => {
+  it("SV-10 a running verification reports progress, and concurrent callers share its report", async () => {
     const { service: writer, replicator } = world();
     await writer.write(put("a"));
     const { storage } = replicator;
@@ -299,7 +299,7 @@ describe("operators", () => {
     expect(await service.verification()).toEqual({ running: false, report });
   });
 
-  it("SV-10 when writes go on during every comparison, verify says so and judges nothing (FC-123, FC-124)", async () => {
+  it("SV-10 verify gives no verdict if writes interrupt every attempt (FC-123, FC-124)", async () => {
     const { service, replicator } = world();
     await service.write(put("a"));
     const { storage } = replicator;
@@ -318,7 +318,7 @@ describe("operators", () => {
     expect(writes).toBe(5);
   });
 
-  it("SV-11 writes are counted by how they end, and timed when they are acknowledged", async () => {
+  it("SV-11 counts writes by outcome, and records the latency of acknowledged ones", async () => {
     const metrics = prometheusMetrics();
     const { service, replicator } = world({ metrics });
     await service.write(put("a"), { requestId: "r" });
@@ -336,7 +336,7 @@ describe("operators", () => {
     }
   });
 
-  it("SV-12 the metrics are those of the node's state; a full disk is not a node that takes writes (FC-100)", async () => {
+  it("SV-12 metrics follow the node's state; a node with a full disk does not count as writable (FC-100)", async () => {
     const metrics = prometheusMetrics();
     const { service, replicator } = world({ metrics });
     const peer = {
@@ -371,7 +371,7 @@ describe("operators", () => {
     expect(await metrics.text()).not.toContain('peer="n2"');
   });
 
-  it("SV-12 a store or node that does not answer is shown as such at once, with what was known", async () => {
+  it("SV-12 metrics promptly report an unresponsive store or node, and keep the last known values", async () => {
     const metrics = prometheusMetrics();
     const { service, replicator } = world({ metrics });
     replicator.picture = { term: toTerm(4) };
@@ -393,7 +393,7 @@ describe("operators", () => {
     expect(later).toContain("nornicdb_raft_term 4\n");
   });
 
-  it("SV-13 leaderships are counted: a leader told twice is one, in a later term it is another", async () => {
+  it("SV-13 counts a leader change once per leader and term", async () => {
     const metrics = prometheusMetrics();
     const { replicator } = world({ metrics });
     const tell = (leaderId: string | null, term: number) =>
@@ -416,7 +416,7 @@ describe("operators", () => {
     expect(await metrics.text()).toContain("nornicdb_cluster_leader_changes_total 3\n");
   });
 
-  it("SV-14 the cluster is as the leader sees it, and as this node does while the leader is silent", async () => {
+  it("SV-14 cluster health comes from the leader, or from this node if the leader does not respond", async () => {
     let silent = false;
     const { service, replicator } = world({
       leaderHealth: async () => {
@@ -434,7 +434,7 @@ describe("operators", () => {
     expect((await service.clusterHealth()).nodeId).toBe("n1");
   });
 
-  it("SV-9 lag is told to listeners when it changes; one listener too many is OVERLOADED", async () => {
+  it("SV-9 listeners receive lag changes; a listener beyond the limit gets OVERLOADED", async () => {
     const { service, replicator } = world({ limits: { eventListenersMax: 1, lagPollMs: 10 } });
     const lags: number[] = [];
     const stop = service.onEvent((event) => {
@@ -450,7 +450,7 @@ describe("operators", () => {
     service.close();
   });
 
-  it("SV-5 one stream too many is OVERLOADED, and an ended one makes room", async () => {
+  it("SV-5 a stream beyond the limit gets OVERLOADED, and ending one frees its slot", async () => {
     const { service } = world({ limits: { changeStreamsMax: 1 } });
     const { signal } = new AbortController();
     const request = { after: toLogIndex(0), follow: false, signal };
@@ -462,7 +462,7 @@ describe("operators", () => {
     await service.changes(request);
   });
 
-  it("SV-5 what is no longer kept is COMPACTED when a stream is opened (FC-157)", async () => {
+  it("SV-5 opening a stream at a compacted position fails with COMPACTED (FC-157)", async () => {
     const { service } = createTestService(
       { clock: time, timers: time },
       { rememberedRequestsMax: 2 },

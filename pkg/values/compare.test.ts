@@ -24,7 +24,7 @@ const map = (entries: Readonly<Record<string, Value>>) => new Map(Object.entries
 const BIG = 2n ** 63n - 1n;
 
 describe("numbers", () => {
-  it("VL-1 whole floats stay floats", () => {
+  it("VL-1 integral floats stay floats", () => {
     const one = new Float(1);
     expect(equals(1, one)).toBe(true);
     expect(groupingKey(1)).toBe(groupingKey(one));
@@ -47,7 +47,7 @@ describe("numbers", () => {
 });
 
 describe("comparison", () => {
-  it("VL-2 a null leaves equality open unless something else decides", () => {
+  it("VL-2 a null makes equality unknown unless another element differs", () => {
     expect(equals([1, null], [1, 2])).toBeNull();
     expect(equals([1, null], [2, null])).toBe(false);
     expect(equals(map({ a: null }), map({ a: 1 }))).toBeNull();
@@ -70,7 +70,7 @@ describe("comparison", () => {
     expect(sign === null ? null : sign >= 0).toBe(expected);
   });
 
-  it("VL-4 types follow each other in one order", () => {
+  it("VL-4 types have a total order", () => {
     const node = new NodeValue("1", [], new Map());
     const edge = new EdgeValue("1", "T", "1", "1", new Map());
     const path = new PathValue([node], []);
@@ -92,7 +92,7 @@ describe("comparison", () => {
 });
 
 describe("storage", () => {
-  it("VL-6 keys that begin with $ are kept apart from tags", () => {
+  it("VL-6 escapes keys that begin with $, so they differ from tags", () => {
     const own = map({ $date: "2020-01-01" });
     expect(toStored(own)).toEqual({ $$date: "2020-01-01" });
     expect(fromStored(toStored(own))).toEqual(own);

@@ -26,7 +26,7 @@ describe("points", () => {
     expect(() => point(fields)).toThrow(message);
   });
 
-  it("VL-13 distances are metres on the earth, and null between systems", () => {
+  it("VL-13 geographic distances are in metres, and null across reference systems", () => {
     const london = point({ longitude: -0.1276, latitude: 51.5072 });
     const paris = point({ longitude: 2.3522, latitude: 48.8566 });
     expect(Number(pointDistance(london, paris)) / 1000).toBeCloseTo(343.9, 0);
@@ -35,7 +35,7 @@ describe("points", () => {
     expect(pointComponent(paris as never, "latitude")).toBe(48.8566);
   });
 
-  it("VL-13 a box on the earth may cross longitude 180", () => {
+  it("VL-13 a geographic box may cross longitude 180", () => {
     const [from, to] = [170, -170].map((longitude, at) => point({ longitude, latitude: at * 10 }));
     const inside = (longitude: number) =>
       isWithinBox(point({ longitude, latitude: 5 }), from as Value, to as Value);

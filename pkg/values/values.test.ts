@@ -23,7 +23,7 @@ import {
 import { anyFloat, anyInteger, anyStorable } from "./testing.js";
 
 const anyNumber = fc.oneof(anyInteger, anyFloat);
-/** Pairs that are often close to each other. */
+/** Generates pairs of values that are often nearly equal. */
 const anyPair = fc.oneof(
   fc.tuple(anyStorable, anyStorable),
   fc.tuple(anyNumber, anyNumber),
@@ -31,7 +31,7 @@ const anyPair = fc.oneof(
   fc.tuple(fc.string({ unit: "binary" }), fc.string({ unit: "binary" })),
 );
 
-/** Whether a value is, or holds, what `=` never calls equal. */
+/** Whether a value is or contains one that is not equal to itself under `=`. */
 function hasUnequal(value: Value): boolean {
   if (value === null || Number.isNaN(value)) return true;
   if (isList(value)) return value.some(hasUnequal);
@@ -39,7 +39,7 @@ function hasUnequal(value: Value): boolean {
 }
 
 describe("every value", () => {
-  it("VL-6 comes back from the stored form as it was, also as text", () => {
+  it("VL-6 round-trips through the stored form and its JSON string", () => {
     fc.assert(
       fc.property(anyStorable, (value) => {
         const stored = toStored(value);
@@ -50,7 +50,7 @@ describe("every value", () => {
     );
   });
 
-  it("VL-7 has a key whose bytes sort like the values, and a grouping key", () => {
+  it("VL-7 has an order-preserving sort key and a grouping key", () => {
     fc.assert(
       fc.property(anyPair, ([a, b]) => {
         const sign = Math.sign(order(a, b));
@@ -65,7 +65,7 @@ describe("every value", () => {
     );
   });
 
-  it("VL-8 has one index text with all values that equal it", () => {
+  it("VL-8 shares its index key with all equal values", () => {
     fc.assert(
       fc.property(anyNumber, anyNumber, (a, b) => {
         const text = (value: Value) => canonicalText(withEqualNumbers(toStored([value])));
@@ -86,7 +86,7 @@ describe("JSON", () => {
     );
   });
 
-  it("VL-10 is plain data without them, and a value put back as shown keeps its type", () => {
+  it("VL-10 is plain data without tags, and a value written back unchanged keeps its type", () => {
     const before = new Map<string, Value>([
       ["born", new DateValue(0)],
       ["$ref", new Float(1)],
@@ -103,7 +103,7 @@ describe("JSON", () => {
 });
 
 describe("JavaScript", () => {
-  it("VL-11 objects become maps and come back; what no query can hold is named", () => {
+  it("VL-11 objects round-trip as maps, and errors name an unsupported value", () => {
     const given = { a: [1, 2.5, { b: null }], big: 2n ** 60n, at: new DateValue(3) };
     expect(toPlain(fromPlain(given))).toEqual(given);
     expect(String(fromPlain(new Date(1500)))).toBe("1970-01-01T00:00:01.5Z");

@@ -4,16 +4,18 @@ import { expect, it } from "vitest";
 import { findCrashes } from "../support/cypher/mutated-queries.js";
 import { runsOf } from "../support/quick-share.js";
 
-/** `SIM_SEED` and `SIM_COUNT` run others, and more of them. */
+/** `SIM_SEED` sets the seed, and `SIM_COUNT` the number of queries. */
 const SEED = Number(process.env.SIM_SEED ?? 1);
 const COUNT = runsOf(8_000);
-/** What compiled code may add between the first half and the second, in bytes. */
+/**
+ * Heap growth allowed for JIT-compiled code between the first and second half of the run, in bytes.
+ */
 const GROWTH_MAX = 32 * 1024 * 1024;
 
 setFlagsFromString("--expose-gc");
 const collect = runInNewContext("gc") as () => void;
 
-it(`CY-23 ${COUNT} mutated queries end in a result or a CypherError, and leave nothing behind`, () => {
+it(`CY-23 ${COUNT} mutated queries end in a result or a CypherError, and leak no memory`, () => {
   const sizes = [0, 1].map((half) => {
     expect(findCrashes(SEED + half, Math.ceil(COUNT / 2))).toEqual([]);
     collect();

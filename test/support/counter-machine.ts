@@ -15,7 +15,7 @@ const INCREMENT = 128;
 export const increment = (key: string) => ({ type: INCREMENT, data: Buffer.from(key) });
 
 /**
- * Counters in memory, with only the required members of `StateMachine`. Tests plant mistakes by
+ * An in-memory counter store with only the required members of `StateMachine`. Tests plant bugs by
  * replacing its members.
  */
 export class CounterMachine implements StateMachine {

@@ -21,5 +21,5 @@ function invariant({ items, revision }: State): void {
   assert.ok(versions.every((version) => version <= revision));
 }
 
-/** The key-value example as options of `simulate`. */
+/** The key-value example, as options for `simulate`. */
 export const example = { machine: keyValue, command, invariant };

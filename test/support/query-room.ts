@@ -18,7 +18,9 @@ import { Entries } from "../contract/entries.js";
 
 const JSON_ROWS: RowFormat = { kind: "json", face: "readable" };
 
-/** Queries over a real store, whose log is a list: each commit is an entry of its own. */
+/**
+ * Runs Cypher queries on a real store, with an array in place of the log. Each commit is one entry.
+ */
 export async function openQueryRoom({
   level = LEVEL_NEWEST,
   importDir = null,
@@ -27,7 +29,7 @@ export async function openQueryRoom({
 }: {
   level?: number;
   importDir?: string | null;
-  /** With them the store does later what can wait, as it does in a node. */
+  /** Enables the store's deferred background work, as on a real node. */
   timers?: Timers;
   procedures?: readonly Procedure[];
 } = {}) {
@@ -55,7 +57,7 @@ export async function openQueryRoom({
     entries.push(operations);
     if (isForgotten) {
       isForgotten = false;
-      throw new ReplicationError("COMMIT_UNKNOWN", "forgotten by the test");
+      throw new ReplicationError("COMMIT_UNKNOWN", "response dropped by the test");
     }
     const { replayed, value } = result;
     return { ...(await storage.getWALPosition()), replayed, result: value };
@@ -83,15 +85,15 @@ export async function openQueryRoom({
     storage,
     entries,
     write,
-    /** The next commit takes effect, and nobody can say so. */
+    /** Makes the next commit take effect but fail with `COMMIT_UNKNOWN`. */
     forgetNext: () => {
       isForgotten = true;
     },
-    /** Refuses commits for which it says true. */
+    /** Refuses the commits that match the predicate. */
     refuseIf: (test: (operations: readonly Operation[]) => boolean) => {
       refuse = test;
     },
-    /** All records of one statement. */
+    /** Runs one statement and returns all its rows. */
     rows: async (text: string, parameters = {}, options: TransactionOptions = {}) =>
       allRows(await queries.run(text, parameters, JSON_ROWS, options)),
     async close() {

@@ -1,15 +1,15 @@
-/** The quick lane takes one of so many runs and planted bugs, the slow one takes all. */
+/** The quick lane runs one in this many seeds and planted bugs. The slow lane runs all. */
 const PART = process.env.LANE === "quick" ? 8 : 1;
 
-/** How many runs a lane takes of a simulation; `SIM_COUNT` sets another number. */
+/** The number of simulation runs in the current lane. `SIM_COUNT` overrides it. */
 export const runsOf = (all: number): number =>
   Number(process.env.SIM_COUNT ?? Math.ceil(all / PART));
 
-/** What a lane takes of cases that are each as good as the others. */
+/** Samples equivalent test cases for the current lane. */
 export const someOf = <Case>(all: readonly Case[]): readonly Case[] =>
   all.filter((_, at) => at % PART === 0);
 
-/** `count` seeds from `first` on, in at most `parts` runs of the same length. */
+/** Splits `count` seeds, starting at `first`, into at most `parts` chunks of equal size. */
 export function partsOf(
   first: number,
   count: number,

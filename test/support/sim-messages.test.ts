@@ -23,7 +23,7 @@ describe("SimMessages", () => {
     expect(got[0]).not.toBe(message);
   });
 
-  test("RT-31 loss, doubling, reordering and spikes happen at their rate and are counted", async () => {
+  test("RT-31 injects and counts loss, duplication, reordering and spikes at their rates", async () => {
     const { time, messages, got } = world({
       drop: [1, 5],
       duplicate: [1, 4],
@@ -47,7 +47,7 @@ describe("SimMessages", () => {
     expect(got).toHaveLength(2000 - hits.dropped + hits.duplicated);
   });
 
-  test("RT-32 a cut stops one direction, also what is under way, until it is healed", async () => {
+  test("RT-32 a cut blocks one direction, including messages in flight, until it is healed", async () => {
     const { time, messages, got } = world({ delayMsMin: 5, delayMsMax: 5 });
     const back: JsonValue[] = [];
     messages.attach("a", (_from, message) => back.push(message));
@@ -65,7 +65,7 @@ describe("SimMessages", () => {
     expect(messages.hits).toMatchObject({ cut: 1, absent: 1, delivered: 2 });
   });
 
-  test("RT-24 the same seed gives the same trace, another seed another", async () => {
+  test("RT-24 the same seed gives the same trace, and another seed a different one", async () => {
     const run = async (seed: number) => {
       const { time, messages } = world({ delayMsMin: 0, delayMsMax: 9, drop: [1, 3] }, seed);
       for (let i = 0; i < 50; i += 1) messages.send("a", "b", i);

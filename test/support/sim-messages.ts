@@ -2,16 +2,16 @@ import type { JsonValue } from "../../pkg/base/index.js";
 import type { Ratio, SeededRandom } from "../../pkg/simulation/seeded-random.js";
 import type { VirtualTime } from "../../pkg/simulation/virtual-time.js";
 
-/** What happens to messages from one node to another. */
+/** The fault settings of a one-way link between two nodes. */
 export interface MessageLink {
   readonly drop: Ratio;
   readonly duplicate: Ratio;
   readonly delayMsMin: number;
   readonly delayMsMax: number;
-  /** A message that takes `spikeMs` on top. */
+  /** The probability that a message is delayed by an extra `spikeMs`. */
   readonly spike: Ratio;
   readonly spikeMs: number;
-  /** Nothing passes in this direction; what is under way is lost too. */
+  /** Drops all messages in this direction, including those in flight. */
   readonly cut: boolean;
 }
 
@@ -25,7 +25,7 @@ export const HEALTHY_LINK: MessageLink = {
   cut: false,
 };
 
-/** How often each fault really took effect. */
+/** Counts of the faults actually injected. */
 export type MessageHits = Record<
   "sent" | "delivered" | "dropped" | "duplicated" | "reordered" | "spiked" | "cut" | "absent",
   number
@@ -34,9 +34,9 @@ export type MessageHits = Record<
 export type MessageHandler = (from: string, message: JsonValue) => void;
 
 /**
- * Datagrams between simulated nodes: each may be lost, doubled, late or out of order. A message
- * crosses as the UTF-8 bytes of its JSON, so no two nodes ever share an object. Each link draws
- * from a generator of its own: more traffic on one does not change another's faults.
+ * A simulated datagram network: messages may be dropped, duplicated, delayed or reordered. They are
+ * serialized as JSON, so nodes never share an object. Each link has its own random generator, so
+ * traffic on one does not change the faults of another.
  */
 export class SimMessages {
   readonly hits: MessageHits = {
@@ -65,17 +65,17 @@ export class SimMessages {
     this.#defaults = { ...HEALTHY_LINK, ...options.defaults };
   }
 
-  /** The node is up and takes messages; replaces an earlier handler of that name. */
+  /** Registers a node's message handler, replacing any earlier one. */
   attach(node: string, handler: MessageHandler): void {
     this.#handlers.set(node, handler);
   }
 
-  /** The node is down: what arrives for it is lost. */
+  /** Marks a node as down. Messages that arrive for it are dropped. */
   detach(node: string): void {
     this.#handlers.delete(node);
   }
 
-  /** Settings of every link, also of those to come; cuts included. */
+  /** Changes the settings of all current and future links, including `cut`. */
   setAll(settings: Partial<MessageLink>): void {
     this.#defaults = { ...this.#defaults, ...settings };
     for (const link of this.#links.values()) link.settings = { ...link.settings, ...settings };
@@ -86,7 +86,7 @@ export class SimMessages {
     link.settings = { ...link.settings, ...settings };
   }
 
-  /** One direction; call it twice for both. */
+  /** Cuts one direction only. */
   cut(from: string, to: string): void {
     this.setLink(from, to, { cut: true });
   }

@@ -23,7 +23,7 @@ function allIds(read: (after: string | undefined) => ReturnType<Draft["nodes"]>)
   return ids;
 }
 
-describe("a draft", () => {
+describe("a write set", () => {
   it("CY-40 merges its writes into every page", () => {
     const draft = new Draft(graphOf(20));
     draft.createNode("n05", ["N"], map({ v: 3 }));
@@ -44,7 +44,7 @@ describe("a draft", () => {
     }
   });
 
-  it("CY-40 whether setup is committed or only written, queries find the same", () => {
+  it("CY-40 queries return the same rows for committed and uncommitted data", () => {
     const engine = new CypherEngine();
     const setup = [
       "UNWIND range(1, 30) AS i CREATE (:P {i: i, k: i % 3})",
@@ -100,7 +100,7 @@ describe("a draft", () => {
     ]);
   });
 
-  it("CY-42 remembers what was read, and whether more than the id counted", () => {
+  it("CY-42 tracks the read set, and whether an entity's content was read", () => {
     const session = new Session(new CypherEngine(), graphOf(3));
     const draft = new Draft(session.graph);
     const run = (query: string) => {
@@ -115,7 +115,7 @@ describe("a draft", () => {
     expect(new Draft(session.graph, { tracking: false }).seen.size).toBe(0);
   });
 
-  it("CY-43 undoes one statement and moves the others onto a newer snapshot", () => {
+  it("CY-43 undoes one statement and rebases the others onto a newer snapshot", () => {
     const older = graphOf(3);
     const draft = new Draft(older);
     draft.patchNode(draft.node("n0") as NodeValue, map({ mine: 1 }));

@@ -23,8 +23,8 @@ async function signedIn(limits: Partial<BoltLimits> = {}) {
   return { ...peer, ask };
 }
 
-describe("bytes", () => {
-  it("BO-12 may come one at a time", async () => {
+describe("handshake and framing", () => {
+  it("BO-12 accepts input one byte at a time", async () => {
     const { stream, received } = openConnection();
     const all = Buffer.concat([GREETING, CHOICE, bytesOf("hello", "logon", "run", "pull")]);
     for (const byte of all) stream.push(Buffer.of(byte));
@@ -42,13 +42,13 @@ describe("bytes", () => {
     ["00020205 00020404 00000104 00000003", "00000205"],
     ["000001ff 00080805 00020404 00000003", "000001ff0300020805000404050000040400"],
     ["00000001 00000003 00000006 00000000", "00000000"],
-  ])("BO-13 of %s the answer is %s", (proposals, answer) => {
+  ])("BO-13 for the proposals %s it negotiates %s", (proposals, answer) => {
     expect(agree(Buffer.from(proposals.replaceAll(" ", ""), "hex")).answer.toString("hex")).toBe(
       answer,
     );
   });
 
-  it("BO-13 what is not Bolt is cut", async () => {
+  it("BO-13 closes a connection that does not speak Bolt", async () => {
     const { stream, connection } = openConnection();
     stream.push(Buffer.from("hello there"));
     await settle();
@@ -57,13 +57,13 @@ describe("bytes", () => {
 });
 
 describe("requests", () => {
-  it("BO-14 after a failure everything is ignored until RESET", async () => {
+  it("BO-14 ignores all requests after a failure until RESET", async () => {
     const { ask } = await signedIn();
     expect(await ask("commit", "run", "pull")).toBe("FAILURE IGNORED IGNORED");
     expect(await ask("reset", "run", "discard")).toBe("SUCCESS SUCCESS SUCCESS");
   });
 
-  it("BO-15 RESET ends what is under way, and what waits before it is ignored", async () => {
+  it("BO-15 RESET cancels the request in flight, and queued requests are ignored", async () => {
     const { ask, session } = await signedIn();
     expect(await ask("begin", "endless")).toBe("SUCCESS");
     expect(await ask("pull", "commit")).toBe("");
@@ -73,7 +73,7 @@ describe("requests", () => {
     expect(session.resets).toBeGreaterThan(0);
   });
 
-  it("BO-15 of a result that RESET has ended there is no more, and that is no error", async () => {
+  it("BO-15 pulling a result that RESET discarded succeeds with no rows", async () => {
     const { ask } = await signedIn();
     await ask("run");
     expect(await ask("reset", "pull", "begin", "run", "pull")).toBe(
@@ -93,12 +93,12 @@ describe("requests", () => {
     ["begin logoff", "SUCCESS FAILURE"],
     ["logoff logon run", "SUCCESS SUCCESS SUCCESS"],
     ["route run discard route", "SUCCESS SUCCESS SUCCESS SUCCESS"],
-  ])("BO-16 %s is answered %s", async (steps, answers) => {
+  ])("BO-16 the requests %s get the responses %s", async (steps, answers) => {
     const { ask } = await signedIn();
     expect(await ask(...(steps.split(" ") as Step[]))).toBe(answers);
   });
 
-  it("BO-16 before the sign-in nothing else is answered, and the connection ends", async () => {
+  it("BO-16 a request before authentication fails and closes the connection", async () => {
     const { stream, received } = openConnection();
     stream.push(Buffer.concat([GREETING, CHOICE, bytesOf("hello", "run", "logon")]));
     await settle();
@@ -107,14 +107,14 @@ describe("requests", () => {
   });
 });
 
-describe("bounds", () => {
-  it("BO-17 a message that is too large is not kept, and the connection goes on", async () => {
+describe("limits", () => {
+  it("BO-17 drops an oversized message and keeps the connection open", async () => {
     const { ask } = await signedIn({ messageBytesMax: 4096 });
     expect(await ask("large")).toBe("FAILURE");
     expect(await ask("reset", "run")).toBe("SUCCESS SUCCESS");
   });
 
-  it("BO-18 while too much waits nothing more is read", async () => {
+  it("BO-18 stops reading while the request queue is full", async () => {
     const { ask, stream, session } = await signedIn({ waitingMessagesMax: 4 });
     await ask("begin", "endless", "pull", "pull", "pull", "pull");
     expect(stream.isPaused()).toBe(true);
@@ -125,7 +125,7 @@ describe("bounds", () => {
     expect(await ask("run")).toBe("FAILURE IGNORED IGNORED IGNORED IGNORED SUCCESS SUCCESS");
   });
 
-  it("BO-19 who does not sign in, is silent or takes nothing is cut in time", async () => {
+  it("BO-19 enforces the authentication, idle and send timeouts", async () => {
     const late = openConnection({ signInTimeoutMs: 10 });
     late.connection.check(10);
     expect(late.connection.isClosed).toBe(false);
@@ -147,7 +147,7 @@ describe("bounds", () => {
     expect(stuck.connection.isClosed).toBe(true);
   });
 
-  it("BO-21 a client that waits for long is told that its request is under way", async () => {
+  it("BO-21 sends keep-alives during a long request", async () => {
     const { ask, connection, received, clock, session } = await signedIn({ signOfLifeMs: 10 });
     expect(await ask("endless")).toBe("");
     for (clock.nowMs = 1; clock.nowMs <= 25; clock.nowMs += 1) connection.check(clock.nowMs);

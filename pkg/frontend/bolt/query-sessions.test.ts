@@ -46,7 +46,7 @@ function connectTo(port: number, token = "writing-0123456789"): Driver {
   return driver;
 }
 
-/** A way to the server that can lose an answer with its connection, or all connections at once. */
+/** A proxy that can drop one response with its connection, or close all connections. */
 async function cuttingAnswers(port: number) {
   const sockets = new Set<Socket>();
   const proxy = createServer((client) => {
@@ -79,7 +79,7 @@ async function cuttingAnswers(port: number) {
 }
 
 describe("Bolt over real transactions", () => {
-  it("BO-22 commits, rolls back, and reads what its bookmark names", async () => {
+  it("BO-22 commits, rolls back, and reads at a bookmark", async () => {
     const { room, connect } = await serve();
     const driver = connect();
     const { records, summary } = await driver.executeQuery(
@@ -100,7 +100,7 @@ describe("Bolt over real transactions", () => {
     expect((plan || undefined)?.operatorType.length).toBeGreaterThan(0);
   });
 
-  it("BO-23 counters of many clients add up, whatever is refused on the way", async () => {
+  it("BO-23 concurrent increments add up despite write conflicts", async () => {
     const { room, connect } = await serve();
     const driver = connect();
     await driver.executeQuery("CREATE (:Counter {n: 0})");
@@ -132,7 +132,7 @@ describe("Bolt over real transactions", () => {
     expect(records[0]?.toObject()).toEqual({ o: "ada", s: null });
   });
 
-  it("BO-34 who loses to others on a node that no longer leads is sent to the leader", async () => {
+  it("BO-34 a write conflict on a former leader redirects the driver to the new leader", async () => {
     const room = await openQueryRoom();
     opened.push(() => room.close());
     let leader = "a";
@@ -163,7 +163,7 @@ describe("Bolt over real transactions", () => {
       addresses.set(id, `127.0.0.1:${port}`);
     }
     const driver = connectTo(Number(addresses.get("a")?.split(":")[1]));
-    // Without the name a driver asks for the routes before each session.
+    // Without a database name, a driver fetches the routing table before each session.
     const named = { database: "neo4j" };
     await driver.executeQuery("CREATE (:Counter {n: 0})", {}, named);
     expect([...reached]).toEqual(["a"]);
@@ -174,7 +174,7 @@ describe("Bolt over real transactions", () => {
     expect(records[0]?.get("n")).toBe(1);
   });
 
-  it("BO-26 a commit whose answer is lost takes effect once under its request id (FC-147)", async () => {
+  it("BO-26 a commit whose response is lost is applied once under its request id (FC-147)", async () => {
     const { room, port } = await serve();
     const cut = await cuttingAnswers(port);
     const session = connectTo(cut.port).session();
@@ -192,7 +192,7 @@ describe("Bolt over real transactions", () => {
     expect(room.entries.length).toBeGreaterThan(0);
   });
 
-  it("BO-26 so does one of which the server cannot say whether it happened", async () => {
+  it("BO-26 a commit with an unknown outcome is applied once under its request id", async () => {
     const { room, connect } = await serve();
     const session = connect().session();
     const create = { text: "CREATE (o:Order) RETURN 1 AS one" };
@@ -208,7 +208,7 @@ describe("Bolt over real transactions", () => {
     expect(all.records[0]?.get("n")).toBe(2);
   });
 
-  it("BO-27 a client that vanishes in a transaction leaves neither writes nor locks (FC-150)", async () => {
+  it("BO-27 a client that disconnects in a transaction leaves neither writes nor locks (FC-150)", async () => {
     const { port } = await serve();
     const cut = await cuttingAnswers(port);
     const other = connectTo(port).session();
@@ -221,7 +221,7 @@ describe("Bolt over real transactions", () => {
     await expect(tx.commit()).rejects.toThrow();
   });
 
-  it("BO-24 who may only read is refused writes", async () => {
+  it("BO-24 refuses writes from the read role", async () => {
     const { connect } = await serve();
     const session = connect("reading-0123456789").session();
     await expect(session.run("CREATE (n)")).rejects.toMatchObject({
@@ -230,7 +230,7 @@ describe("Bolt over real transactions", () => {
     expect((await session.run("RETURN 1 AS a")).records[0]?.get("a")).toBe(1);
   });
 
-  it("BO-25 a transaction ends at its timeout, and says so", async () => {
+  it("BO-25 a transaction fails with a timeout error at its timeout", async () => {
     const { connect } = await serve();
     const session = connect().session();
     const endless =
@@ -242,12 +242,12 @@ describe("Bolt over real transactions", () => {
   });
 });
 
-/** Queries as `@neo4j/graphql`, its mapper and its schema reader send them. */
-describe("what object mappers send", () => {
+/** Queries sent by `@neo4j/graphql`, its OGM and its introspector. */
+describe("queries of object mappers", () => {
   const rowsOf = async (driver: Driver, query: string, parameters = {}) =>
     (await driver.executeQuery(query, parameters)).records.map((record) => record.toObject());
 
-  it("BO-32 they ask who answers before anything else, in a transaction for reading", async () => {
+  it("BO-32 answers the server version query in a read transaction", async () => {
     const { connect } = await serve();
     const session = connect().session({ defaultAccessMode: neo4j.session.READ });
     const { records } = await session.executeRead((tx) =>
@@ -258,7 +258,7 @@ describe("what object mappers send", () => {
     expect(records[0]?.get("version")).toMatch(/^5\./);
   });
 
-  it("BO-32 they look at indexes and constraints, and make what is missing", async () => {
+  it("BO-32 lists indexes and constraints, and creates missing ones", async () => {
     const { connect } = await serve();
     const driver = connect();
     const create = "CREATE CONSTRAINT Genre_name FOR (n:Genre) REQUIRE n.name IS UNIQUE";
@@ -279,7 +279,7 @@ describe("what object mappers send", () => {
     expect(await rowsOf(driver, text)).toEqual([constraint]);
   });
 
-  it("BO-32 they show moments in another format, and learn the types of properties", async () => {
+  it("BO-32 converts datetime formats and reports property types", async () => {
     const { connect } = await serve();
     const driver = connect();
     await driver.executeQuery(
@@ -297,7 +297,7 @@ describe("what object mappers send", () => {
     ]);
   });
 
-  it("BO-32 what builds a graph from text merges under labels that it finds there, and reads the schema", async () => {
+  it("BO-32 supports graph builders that merge with dynamic labels and read the schema", async () => {
     const { connect } = await serve();
     const driver = connect();
     const nodes = `UNWIND $data AS row
@@ -334,7 +334,7 @@ describe("what object mappers send", () => {
     ]);
   });
 
-  it("BO-32 they let a query fail where a rule does not hold, and know it by its words", async () => {
+  it("BO-32 a failed APOC validation has the message that mappers match on", async () => {
     const { connect } = await serve();
     const driver = connect();
     await driver.executeQuery("CREATE (:Post {author: 'ada', likes: 1})");
@@ -358,7 +358,7 @@ describe("what object mappers send", () => {
   });
 });
 
-it("BO-31 notifications tell what the author of a query may not have meant", async () => {
+it("BO-31 notifications report likely mistakes in a query", async () => {
   const { connect } = await serve();
   const driver = connect();
   await driver.executeQuery("CREATE (:Person)");

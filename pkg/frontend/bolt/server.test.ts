@@ -57,7 +57,7 @@ function driverFor(port: number, options: DriverOptions = {}): Driver {
 const one = async (session: Session, text: string, parameters = {}) =>
   (await session.run(text, parameters)).records[0]?.get(0);
 
-/** Between driver and server, so that the driver offers one version only. */
+/** A proxy that rewrites the driver's handshake to propose a single version. */
 async function offering(port: number, major: number, minor: number): Promise<number> {
   const proxy = createServer((client: Socket) => {
     const server = connectSocket(port, "127.0.0.1");
@@ -77,7 +77,7 @@ async function offering(port: number, major: number, minor: number): Promise<num
 }
 
 describe("the official driver", () => {
-  it("BO-1 runs queries, in a transaction and without one, with counters and bookmarks", async () => {
+  it("BO-1 runs explicit and autocommit transactions, with counters and bookmarks", async () => {
     const { port, runner } = await serve();
     const session = driverFor(port).session();
     const created = await session.run("CREATE (a:Person {name: $name})-[:KNOWS]->(b) RETURN a", {
@@ -139,7 +139,7 @@ describe("the official driver", () => {
     expect(runner.clients[0]?.principal.name).toBe("ada");
   });
 
-  it("BO-3 takes results in parts, several at a time in a transaction", async () => {
+  it("BO-3 fetches results in batches, with several open in one transaction", async () => {
     const { port } = await serve();
     const session = driverFor(port, { fetchSize: 7 }).session();
     const tx = await session.beginTransaction();
@@ -152,7 +152,7 @@ describe("the official driver", () => {
     expect(await one(session, "RETURN $large", { large })).toBe(large);
   });
 
-  it("BO-4 finds its way by the routes, and a single node answers for all", async () => {
+  it("BO-4 uses the routing table, in which a standalone node has every role", async () => {
     const { port, runner } = await serve();
     const session = driverFor(port, { scheme: "neo4j" }).session();
     expect(await session.executeWrite((tx) => one(tx as never, "CREATE (n) RETURN 1"))).toBe(1);
@@ -169,7 +169,7 @@ describe("the official driver", () => {
   });
 });
 
-describe("ways to connect", () => {
+describe("transports", () => {
   const certificate = async () => {
     const { cert, private: key } = await generate([{ name: "commonName", value: "127.0.0.1" }], {
       keyType: "ec",
@@ -185,7 +185,7 @@ describe("ways to connect", () => {
     expect([page.status, await page.text()]).toEqual([426, expect.stringContaining("Bolt")]);
   });
 
-  it("BO-30 where TLS is required, a client without it is refused before it says who it is", async () => {
+  it("BO-30 refuses a plaintext client before authentication if TLS is required", async () => {
     const lines: string[] = [];
     const logger = { ...silentLogger, log: (_level: string, event: string) => lines.push(event) };
     const { port, server } = await serve({ tls: await certificate(), logger });
@@ -206,7 +206,7 @@ describe("ways to connect", () => {
     expect(await one(session, "RETURN 3"), "a connection that broke harms no other").toBe(3);
   });
 
-  it("BO-6 the browser's driver comes over WebSocket", async () => {
+  it("BO-6 the browser driver connects over WebSocket", async () => {
     const { port } = await serve();
     const file = createRequire(import.meta.url).resolve("neo4j-driver/lib/browser/neo4j-web.js");
     const scope = { WebSocket, window: { document: {} }, location: { protocol: "http:" } };
@@ -223,7 +223,7 @@ describe("ways to connect", () => {
 });
 
 describe("failures", () => {
-  it("BO-7 a wrong password is refused like over HTTP", async () => {
+  it("BO-7 refuses a wrong password, as HTTP does", async () => {
     const { port, runner } = await serve({ policy: "ada:secret" });
     const wrong = driverFor(port, { password: "guess" }).session();
     await expect(wrong.run("RETURN 1")).rejects.toMatchObject({
@@ -238,7 +238,7 @@ describe("failures", () => {
     });
   });
 
-  it("BO-19 one connection too many is closed at once", async () => {
+  it("BO-19 closes connections beyond the limit immediately", async () => {
     const { port } = await serve({ limits: { connectionsMax: 1 } });
     const session = driverFor(port).session();
     expect(await one(session, "RETURN 1")).toBe(1);
@@ -246,7 +246,7 @@ describe("failures", () => {
     expect(await one(session, "RETURN 1")).toBe(1);
   });
 
-  it("BO-8 drivers repeat what did not happen, and never what may have", async () => {
+  it("BO-8 drivers retry a write that was not applied, but never one with an unknown outcome", async () => {
     const { port, runner } = await serve();
     const session = driverFor(port).session();
     let tries = 0;
@@ -266,7 +266,7 @@ describe("failures", () => {
     expect(tries).toBe(3);
   });
 
-  it("BO-9 there is one database, and its usual name", async () => {
+  it("BO-9 accepts only the database name neo4j", async () => {
     const { port } = await serve();
     const driver = driverFor(port);
     expect(await one(driver.session({ database: "neo4j" }), "RETURN 1")).toBe(1);
@@ -276,7 +276,7 @@ describe("failures", () => {
     });
   });
 
-  it("BO-10 a bookmark that is none is refused", async () => {
+  it("BO-10 refuses an invalid bookmark", async () => {
     const { port } = await serve();
     const session = driverFor(port).session({ bookmarks: ["FB:nonsense"] });
     await expect(session.run("RETURN 1")).rejects.toMatchObject({
@@ -284,7 +284,7 @@ describe("failures", () => {
     });
   });
 
-  it("BO-11 closing rolls back what is open, and ends idle connections at once", async () => {
+  it("BO-11 shutdown rolls back open transactions and closes idle connections immediately", async () => {
     const { port, runner, server } = await serve({ limits: { drainMs: 50 } });
     const idle = driverFor(port).session();
     await idle.run("RETURN 1");

@@ -67,7 +67,7 @@ async function ask(method: string, path: string, body?: unknown, key?: string) {
   return { status: response.status, body: (await response.json()) as Body };
 }
 
-/** The other region writes `value` to `x` of the node, in knowledge of nothing that was done here. */
+/** Applies a concurrent write of property `x` from the other region. */
 async function there(id: string, value: string): Promise<void> {
   told += 1;
   const text = JSON.stringify({
@@ -90,7 +90,7 @@ async function disagree(id: string): Promise<void> {
 
 const place = (id: string) => `/admin/conflicts/${encodeURIComponent(id)}`;
 
-it("HT-20 MR-21 conflicts are listed in pages, shown, and gone once they are resolved", async () => {
+it("HT-20 MR-21 lists conflicts in pages, shows them, and removes them once resolved", async () => {
   for (const id of ["a", "b/c?", "d"]) await disagree(id);
   const first = await ask("GET", "/admin/conflicts?limit=2");
   expect(first).toMatchObject({
@@ -116,7 +116,7 @@ it("HT-20 MR-21 conflicts are listed in pages, shown, and gone once they are res
   expect((await ask("GET", place(id))).body).toEqual(ended.body.conflicts[0]);
 });
 
-it("HT-20 the winner is kept, or a value takes the place of all", async () => {
+it("HT-20 resolves a conflict by keeping the winner or with a new value", async () => {
   for (const id of ["a", "b"]) await disagree(id);
   const { conflicts } = (await ask("GET", "/admin/conflicts")).body;
   const choices = [{ keep: "winner" }, { value: [1, 2] }];
@@ -127,7 +127,7 @@ it("HT-20 the winner is kept, or a value takes the place of all", async () => {
   expect((await ask("GET", "/nodes/b")).body.properties).toEqual({ x: [1, 2] });
 });
 
-it("HT-20 what no conflict offers is refused with the field, and nothing is written", async () => {
+it("HT-20 refuses an invalid resolution, names the field, and writes nothing", async () => {
   await disagree("a");
   const [conflict] = (await ask("GET", "/admin/conflicts")).body.conflicts;
   const id = conflict?.id as string;

@@ -55,7 +55,7 @@ async function open(): Promise<Socket> {
   return socket;
 }
 
-/** Everything a connection sends until it ends. */
+/** Reads from a socket until it closes. */
 async function rest(socket: Socket): Promise<string> {
   let text = "";
   socket.setEncoding("utf8").on("data", (chunk: string) => {
@@ -73,7 +73,7 @@ async function shownName(): Promise<string> {
   return String(subject.CN);
 }
 
-it("HT-17 new connections get reloaded certificates, open ones go on, plain text is not served", async () => {
+it("HT-17 new connections use reloaded certificates, open ones continue, and plaintext is refused", async () => {
   await serve({ tls: await certificate("before") });
   const kept: TLSSocket = connectTls({ port, host: "127.0.0.1", rejectUnauthorized: false });
   await once(kept, "secureConnect");
@@ -90,7 +90,7 @@ it("HT-17 new connections get reloaded certificates, open ones go on, plain text
   expect(await rest(unreadable), "over TLS the answer is encrypted").toMatch(/^HTTP\/1.1 400 /);
 });
 
-it("HT-17 a client without a certificate is refused where one is asked for", async () => {
+it("HT-17 refuses a client without a certificate if one is required", async () => {
   const [own, client] = await Promise.all([certificate("server"), certificate("client")]);
   await serve({ tls: { ...own, ca: client.cert } });
   const status = (identity: { cert?: string; key?: string }) =>
@@ -108,7 +108,7 @@ it("HT-17 a client without a certificate is refused where one is asked for", asy
   expect(await status(await certificate("client"))).toBe("refused");
 });
 
-it("HT-18 a connection too many is closed, those there are go on (FC-188)", async () => {
+it("HT-18 closes connections beyond the limit and keeps the existing ones (FC-188)", async () => {
   await serve({ limits: { connectionsMax: 2 } });
   const kept = [await open(), await open()];
   const refused = await open();
@@ -122,7 +122,7 @@ it("HT-18 a connection too many is closed, those there are go on (FC-188)", asyn
   expect(await rest(later)).toMatch(/^HTTP\/1.1 200 /);
 });
 
-it("HT-18 headers or a body that never end are answered and cut", async () => {
+it("HT-18 incomplete headers or bodies time out with a response and a disconnect", async () => {
   await serve({ limits: { headersTimeoutMs: 50, requestTimeoutMs: 100 } });
   const headers = await open();
   headers.write("GET /livez HTTP/1.1\r\nhost:");
@@ -135,7 +135,7 @@ it("HT-18 headers or a body that never end are answered and cut", async () => {
   }
 });
 
-it("HT-10 a listener that takes nothing is cut at eventBytesMax, others go on", async () => {
+it("HT-10 disconnects a stalled listener at eventBytesMax without affecting others", async () => {
   await serve({ limits: { eventBytesMax: 64 * 1024 } });
   const url = `ws://127.0.0.1:${port}/events`;
   const [slow, quick] = [new WebSocket(url), new WebSocket(url)];
@@ -143,7 +143,7 @@ it("HT-10 a listener that takes nothing is cut at eventBytesMax, others go on", 
   await Promise.all([once(slow, "message"), once(quick, "message")]);
   let heard = 0;
   quick.on("message", (data) => {
-    // On a slow machine a lag event comes in between.
+    // On a slow machine, a lag event may be interleaved.
     if ((JSON.parse(String(data)) as { kind: string }).kind === "state") heard += 1;
   });
   const gone = once(slow, "close");
@@ -160,7 +160,7 @@ it("HT-10 a listener that takes nothing is cut at eventBytesMax, others go on", 
   quick.close();
 });
 
-it("HT-7 a client that goes while its write waits is no error of the node's", async () => {
+it("HT-7 a client that disconnects during a write causes no server error", async () => {
   await serve({});
   const ended = deferred();
   const write: Service["write"] = (_, { signal } = {}) =>
@@ -179,7 +179,7 @@ it("HT-7 a client that goes while its write waits is no error of the node's", as
   expect(lines).toEqual([]);
 });
 
-it("HT-9 a stream from changes that are gone is 410 COMPACTED, and says what to do (FC-157)", async () => {
+it("HT-9 streaming from a compacted position gives 410 COMPACTED with a hint (FC-157)", async () => {
   await serve({}, { rememberedRequestsMax: 2 });
   const base = `http://127.0.0.1:${port}`;
   const put = { method: "PUT", body: "{}", headers: { "content-type": "application/json" } };
@@ -195,7 +195,7 @@ it("HT-9 a stream from changes that are gone is 410 COMPACTED, and says what to 
   expect(kept.trim().split("\n")).toHaveLength(2);
 });
 
-it("HT-15 connections on which nothing was asked, in the clear or over TLS, do not delay the close", async () => {
+it("HT-15 unused plaintext and TLS connections do not delay shutdown", async () => {
   await serve({ limits: { drainMs: 60_000 } });
   await open();
   await server.close();
@@ -206,7 +206,7 @@ it("HT-15 connections on which nothing was asked, in the clear or over TLS, do n
   await server.close();
 });
 
-it("HT-15 a TLS handshake that does not go on is cut at the end of the drain", async () => {
+it("HT-15 a stalled TLS handshake is closed at the end of the drain", async () => {
   await serve({ tls: await certificate("x"), limits: { drainMs: 10, cutMs: 10 } });
   const socket = await open();
   const ended = rest(socket);
@@ -214,7 +214,7 @@ it("HT-15 a TLS handshake that does not go on is cut at the end of the drain", a
   expect(await ended).toBe("");
 });
 
-it("HT-6 the sender of a body that is too large gets its answer, however much it sends on (FC-164)", async () => {
+it("HT-6 a client that keeps sending an oversized body still gets the response (FC-164)", async () => {
   await serve({ limits: { bodyBytesMax: 1000 } });
   const socket = await open();
   const bytes = 32 * 1024 * 1024;

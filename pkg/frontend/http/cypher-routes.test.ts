@@ -49,7 +49,7 @@ function ask(path: string, body: unknown, headers: Record<string, string> = {}) 
   });
 }
 
-it("HT-40 a query answers with its columns, rows, summary and a bookmark", async () => {
+it("HT-40 a query returns columns, rows, a summary and a bookmark", async () => {
   const made = await ask("/query", {
     statement: "CREATE (n:Person {name: $name}) RETURN n.name AS name",
     parameters: { name: "Ada" },
@@ -71,7 +71,7 @@ it("HT-40 a stream has a line for the columns, for each row, and for the summary
   expect(JSON.parse(lines[4] ?? "")).toMatchObject({ summary: { mode: "run" } });
 });
 
-it("HT-41 a query that takes longer than it may ends, and says which limit it was", async () => {
+it("HT-41 a query that times out names the limit it exceeded", async () => {
   const statement = "UNWIND range(1, 9999) AS a UNWIND range(1, 9999) AS b RETURN count(a + b)";
   const answer = await ask("/query?timeout=50ms", { statement });
   expect(answer.status).toBe(400);
@@ -83,7 +83,7 @@ it("HT-41 a query that takes longer than it may ends, and says which limit it wa
   });
 });
 
-it("HT-41 a wrong query is refused with the place, and nothing is written", async () => {
+it("HT-41 an invalid query is refused with its position, and nothing is written", async () => {
   const answer = await ask("/query", { statement: "MATCH (n RETURN n" });
   expect(answer.status).toBe(400);
   expect(await answer.json()).toMatchObject({
@@ -95,7 +95,7 @@ it("HT-41 a wrong query is refused with the place, and nothing is written", asyn
   expect(room.entries).toEqual([]);
 });
 
-it("HT-41 who may only read cannot write through a query", async () => {
+it("HT-41 the read role cannot write through a query", async () => {
   const reader = { authorization: "Bearer reader-token-1234567890" };
   const answer = await ask("/query", { statement: "CREATE (n)" }, reader);
   expect(answer.status).toBe(403);
@@ -103,7 +103,7 @@ it("HT-41 who may only read cannot write through a query", async () => {
   expect((await ask("/query", { statement: "RETURN 1" }, reader)).status).toBe(200);
 });
 
-it("HT-42 Neo4j's Query API shows nodes, relationships and paths in its own shape", async () => {
+it("HT-42 Neo4j's Query API returns nodes, relationships and paths in Neo4j's format", async () => {
   const statement = "CREATE p = (:A {n: 1})-[:TO {w: 2.0}]->(:B) RETURN p, 1.5 AS f";
   const answer = await ask("/db/neo4j/query/v2", { statement, includeCounters: true });
   expect(answer.status).toBe(202);
@@ -140,7 +140,7 @@ it("HT-42 Neo4j's Query API shows nodes, relationships and paths in its own shap
   });
 });
 
-describe("transactions of several requests", () => {
+describe("explicit transactions", () => {
   const url = "/db/neo4j/query/v2/tx";
   const begin = async (body = {}, headers = {}) => {
     const answer = await ask(url, body, headers);
@@ -154,7 +154,7 @@ describe("transactions of several requests", () => {
     return ((await answer.json()) as { readonly rows: unknown }).rows;
   };
 
-  it("HT-44 take effect with their commit, and name their node and end", async () => {
+  it("HT-44 take effect at commit, and report their node and expiry time", async () => {
     const statement = "CREATE (n:A {k: $k}) RETURN n.k AS k";
     const { id, expires, rest, node } = await begin({ statement, parameters: { k: 1 } });
     expect(rest).toEqual({ data: { fields: ["k"], values: [[1]] } });
@@ -174,7 +174,7 @@ describe("transactions of several requests", () => {
     expect(await count()).toEqual([[2]]);
   });
 
-  it("HT-44 leave nothing after DELETE or an error, and are gone then", async () => {
+  it("HT-44 are rolled back and removed after DELETE or an error", async () => {
     const statement = "CREATE (:A)";
     const first = await begin({ statement });
     const authorization = "Bearer writer-token-1234567890";
@@ -199,7 +199,7 @@ describe("transactions of several requests", () => {
     expect(await count()).toEqual([[0]]);
   });
 
-  it("HT-45 belong to who began them, on the node that holds them", async () => {
+  it("HT-45 can be used only by their owner, on the node that holds them", async () => {
     const { id } = await begin();
     const reader = { authorization: "Bearer reader-token-1234567890" };
     expect((await ask(`${url}/${id}`, {}, reader)).status).toBe(404);
@@ -213,14 +213,14 @@ describe("transactions of several requests", () => {
   });
 });
 
-it("HT-3 ids that clients take out of a path are found by a query", async () => {
+it("HT-3 a query finds the ids that clients strip from a path", async () => {
   await room.write([".", ".."].map((id) => ({ op: "put_node", id, labels: [], properties: {} })));
   const statement = "MATCH (n) WHERE elementId(n) IN $ids RETURN elementId(n) AS id";
   const answer = await ask("/query", { statement, parameters: { ids: [".", "..", "none"] } });
   expect(await answer.json()).toMatchObject({ rows: [["."], [".."]] });
 });
 
-it("HT-43 Neo4j's Query API takes and tells values with their types", async () => {
+it("HT-43 Neo4j's Query API accepts and returns typed JSON", async () => {
   const type = "application/vnd.neo4j.query";
   const typed = <T>(name: string, value: T) => ({ $type: name, _value: value });
   const { query } = (await (await fetch(base)).json()) as { readonly query: string };

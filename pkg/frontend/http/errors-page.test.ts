@@ -21,7 +21,7 @@ it("HT-16 docs/reference/errors.md lists exactly the codes there are, with statu
   expect(listed).toEqual(wanted);
 });
 
-it("HT-16 who cannot write or read now is told the command that finds the cause, unless there is a closer one", () => {
+it("HT-16 availability errors suggest a diagnostic command unless they have their own hint", () => {
   const hintOf = (error: ReplicationError) => toProblem(error, () => undefined).hint;
   expect(hintOf(new ReplicationError("NO_LEADER", ""))).toContain("nornicctl explain leader");
   expect(hintOf(new ReplicationError("LAGGING", "", { hint: "closer" }))).toBe("closer");

@@ -45,7 +45,7 @@ async function serve(
   base = `http://127.0.0.1:${port}`;
 }
 
-/** Keys in order, at every depth. */
+/** Sorts object keys recursively. */
 function sorted(value: unknown): unknown {
   if (typeof value !== "object" || value === null) return value;
   if (Array.isArray(value)) return value.map(sorted);
@@ -91,7 +91,7 @@ beforeEach(() => serve());
 afterEach(() => server.close());
 
 describe("nodes and edges", () => {
-  it("HT-1 PUT answers 201 then 200, with receipt, ETag and bookmark", async () => {
+  it("HT-1 PUT returns 201, then 200, with a receipt, ETag and bookmark", async () => {
     const node = { labels: ["P"], properties: { age: 1 } };
     const first = await ask("PUT", "/nodes/a", node);
     expect(first.status).toBe(201);
@@ -125,7 +125,7 @@ describe("nodes and edges", () => {
     expect((await ask("GET", "/nodes/a")).status).toBe(404);
   });
 
-  it("HT-21 POST increment adds, and answers with what it has come to", async () => {
+  it("HT-21 POST increment adds and returns the new value", async () => {
     await ask("PUT", "/nodes/a", { properties: { n: 1 } });
     await ask("PUT", "/edges/e", { from: "a", to: "a", type: "T" });
     const add = (path: string, body: unknown, headers = {}) =>
@@ -151,7 +151,7 @@ describe("nodes and edges", () => {
     expect((await ask("GET", "/nodes/a")).body.properties).toEqual({ n: 42 });
   });
 
-  it("HT-2 preconditions that do not hold answer 412 and change nothing (FC-153)", async () => {
+  it("HT-2 a failed precondition returns 412 and changes nothing (FC-153)", async () => {
     await ask("PUT", "/nodes/a", { properties: { n: 0 } });
     const writes = [1, 2, 3].map((n) =>
       ask("PUT", "/nodes/a", { properties: { n } }, { "if-match": '"1"' }),
@@ -178,7 +178,7 @@ describe("nodes and edges", () => {
     });
   });
 
-  it("HT-4 a page is found by label and properties, and goes on at its cursor", async () => {
+  it("HT-4 finds nodes by label and properties, and paginates with a cursor", async () => {
     const commands = [1, 2, 3, 4].map((n) => ({
       op: "put_node",
       id: `n${n}`,
@@ -209,7 +209,7 @@ describe("nodes and edges", () => {
     expect((await ask("GET", "/counts")).body).toEqual({ nodes: 4, edges: 0 });
   });
 
-  it("HT-4 a text that looks like a number or a word of JSON is found as it was written", async () => {
+  it("HT-4 finds a string that looks like a number or a JSON literal", async () => {
     const texts = ["12345", "true", "null", "-5", "1.10", "12e4567", "01234"];
     for (const zip of texts) await ask("PUT", `/nodes/${zip}`, { properties: { zip } });
     const found = async () =>
@@ -224,7 +224,7 @@ describe("nodes and edges", () => {
     expect(await found()).toEqual(texts);
   });
 
-  it("HT-5 a batch is all or nothing, and an idempotency key is applied once (FC-155)", async () => {
+  it("HT-5 a batch is atomic, and is applied once per idempotency key (FC-155)", async () => {
     const put = { op: "put_node", id: "a" };
     const bad = { op: "put_edge", id: "e", from: "a", to: "none", type: "T" };
     expect((await ask("POST", "/commands", { commands: [put, bad] })).status).toBe(409);
@@ -242,7 +242,7 @@ describe("nodes and edges", () => {
 });
 
 describe("bad requests", () => {
-  it("HT-6 bad input is 400, names its field, and the server goes on (FC-164, FC-175, FC-189)", async () => {
+  it("HT-6 invalid input returns 400 with the field, and the server stays up (FC-164, FC-175, FC-189)", async () => {
     const deep = `{"properties":{"x":${"[".repeat(200_000)}${"]".repeat(200_000)}}}`;
     const cases: [string, string, unknown, string][] = [
       ["PUT", "/nodes/a", "{", "body"],
@@ -283,7 +283,7 @@ describe("bad requests", () => {
     expect(answer).toMatchObject({ status: 413, body: { code: "TOO_LARGE" } });
   });
 
-  it("HT-7 a client that resets, or speaks no HTTP, harms nobody (FC-182)", async () => {
+  it("HT-7 survives connection resets and non-HTTP input (FC-182)", async () => {
     const broken = connect(port, "127.0.0.1");
     broken.end("nonsense\r\n\r\n");
     const [answer] = (await once(broken, "data")) as [Buffer];
@@ -300,7 +300,7 @@ describe("bad requests", () => {
     expect((await ask("GET", "/livez")).status).toBe(200);
   });
 
-  it("HT-8 errors carry code, outcome, retry and leader; redirect answers 307 (FC-154)", async () => {
+  it("HT-8 errors carry the code, outcome, retry delay and leader; a redirect is 307 (FC-154)", async () => {
     replicator.refuse = new ReplicationError("NOT_LEADER", "n2 leads", {
       leader: { id: "n2" as never, address: "n2:7688" },
       retryAfterMs: 1500,
@@ -330,7 +330,7 @@ describe("bad requests", () => {
     expect(unknown).toMatchObject({ status: 504, body: { outcome: "unknown" } });
   });
 
-  it("HT-8 a redirect leads one step on and never to the node itself (FC-151)", async () => {
+  it("HT-8 redirects at most once, and never to the node itself (FC-151)", async () => {
     replicator.picture = { isLeader: false, leaderId: "n2" as never };
     const { status, headers } = await ask("PUT", "/nodes/a%20b?redirect=true&timeout=2s", {});
     expect(status).toBe(307);
@@ -344,7 +344,7 @@ describe("bad requests", () => {
 });
 
 describe("ordinary clients and proxies", () => {
-  it("HT-22 HEAD answers as GET without a body, OPTIONS and 405 tell the methods", async () => {
+  it("HT-22 HEAD is GET without a body; OPTIONS and 405 list the allowed methods", async () => {
     await ask("PUT", "/nodes/a", {});
     for (const path of ["/readyz", "/health", "/metrics", "/nodes/a", "/nodes", "/changes"]) {
       const head = await ask("HEAD", path);
@@ -359,7 +359,7 @@ describe("ordinary clients and proxies", () => {
     expect(wrong.headers.get("allow")).toContain("PATCH");
   });
 
-  it("HT-23 pages of the origins that are set may read and ask; others may not", async () => {
+  it("HT-23 allows CORS requests only from the configured origins", async () => {
     const origin = "https://app.example";
     expect((await ask("GET", "/counts", undefined, { origin })).headers.get("vary")).toBeNull();
     await serve({ parts: { corsOrigins: [origin] } });
@@ -382,7 +382,7 @@ describe("ordinary clients and proxies", () => {
     expect((await allowed("https://other.example")).get("access-control-allow-origin")).toBeNull();
   });
 
-  it("HT-2 weak and listed ETags, as proxies and caches send them, are versions too", async () => {
+  it("HT-2 accepts weak ETags and ETag lists from proxies and caches", async () => {
     await ask("PUT", "/nodes/a", { properties: { n: 0 } });
     const known = (tags: string) => ask("GET", "/nodes/a", undefined, { "if-none-match": tags });
     const statuses = async (...tags: string[]) =>
@@ -396,7 +396,7 @@ describe("ordinary clients and proxies", () => {
     expect((await write('"of others"')).status).toBe(412);
   });
 
-  it("HT-24 a body may be compressed and begin with a mark; other encodings are refused", async () => {
+  it("HT-24 accepts compressed bodies and a byte order mark, and refuses other encodings", async () => {
     const text = JSON.stringify({ properties: { n: "Müller" } });
     const put = async (id: string, body: Buffer, headers: Record<string, string> = {}) => {
       const response = await fetch(`${base}/nodes/${id}`, {
@@ -432,7 +432,7 @@ describe("ordinary clients and proxies", () => {
     expect((await put("l", bomb, coding("gzip")))[0]).toBe(413);
   });
 
-  it("HT-3, HT-4 text in the query that is not UTF-8 is refused, not looked for as another", async () => {
+  it("HT-3, HT-4 refuses a query string that is not UTF-8", async () => {
     const latin = await ask("GET", "/nodes?where.name=M%FCller");
     expect(latin).toMatchObject({ status: 400, body: { field: "query" } });
     expect((await ask("GET", "/nodes?where.name=100%")).status).toBe(200);
@@ -442,7 +442,7 @@ describe("ordinary clients and proxies", () => {
     expect(answer.toString()).toContain("percent-encode");
   });
 
-  it("HT-25 what was read can be put back, and null is as if left out", async () => {
+  it("HT-25 an entity can be written back as it was read, and null fields count as omitted", async () => {
     await ask("PUT", "/nodes/a", { labels: ["L"], properties: { n: 1 } });
     await ask("PUT", "/edges/e", { from: "a", to: "a", type: "T", properties: null });
     for (const path of ["/nodes/a", "/edges/e"]) {
@@ -457,7 +457,7 @@ describe("ordinary clients and proxies", () => {
     expect((await ask("PUT", "/nodes/g", { labels: null, properties: null })).status).toBe(201);
   });
 
-  it("HT-27 any JSON document goes in and comes out the same", async () => {
+  it("HT-27 any JSON document round-trips", async () => {
     const documents = [
       { $schema: "x", $defs: { a: { $ref: "#/$defs/b" } }, $date: 1 },
       { $date: "2026-01-01" },
@@ -486,7 +486,7 @@ describe("ordinary clients and proxies", () => {
     });
   });
 
-  it("HT-28 values that JSON lacks are shown readably, or with types, and keep them", async () => {
+  it("HT-28 non-JSON values are returned in readable or exact form, and keep their types", async () => {
     const typed = {
       born: { $date: "1815-12-10" },
       score: { $float: 1 },
@@ -537,14 +537,14 @@ describe("ordinary clients and proxies", () => {
     expect((await ask("GET", "/nodes/a?types=all")).body.field).toBe("types");
   });
 
-  it("HT-26 caches ask again before they use an answer", async () => {
+  it("HT-26 caches must revalidate responses", async () => {
     await ask("PUT", "/nodes/a", {});
     for (const path of ["/nodes/a", "/nodes/none", "/nodes", "/counts"]) {
       expect((await ask("GET", path)).headers.get("cache-control")).toBe("no-cache");
     }
   });
 
-  it("HT-14 behind a trusted proxy guesses count against the client that makes them", async () => {
+  it("HT-14 behind a trusted proxy, failed authentication counts against the real client", async () => {
     await serve({ authentication: "neo:secret", parts: { trustedProxies: ["127.0.0.0/8"] } });
     const from = (client: string, password: string) =>
       ask("GET", "/counts", undefined, {
@@ -559,13 +559,13 @@ describe("ordinary clients and proxies", () => {
 });
 
 describe("keys and positions", () => {
-  it("HT-5 a key in quotes, as a structured field, is the same as the bare one", async () => {
+  it("HT-5 a quoted idempotency key equals the bare one", async () => {
     const write = (key: string) => ask("PUT", "/nodes/a", {}, { "idempotency-key": key });
     await write("k");
     expect((await write('"k"')).body).toMatchObject({ receipt: { replayed: true } });
   });
 
-  it("HT-9, SV-5 changes go on from a bookmark; a position above the log's end is refused", async () => {
+  it("HT-9, SV-5 changes resume from a bookmark; a position beyond the end of the log is refused", async () => {
     for (const id of ["a", "b"]) await ask("PUT", `/nodes/${id}`, {});
     const bookmark = (await ask("GET", "/nodes/a")).headers.get("nornic-bookmark");
     await ask("PUT", "/nodes/c", {});
@@ -582,7 +582,7 @@ describe("keys and positions", () => {
 });
 
 describe("streams", () => {
-  it("HT-9 changes come once and in order, in both formats, and resume (FC-157)", async () => {
+  it("HT-9 streams changes once and in order in both formats, and resumes (FC-157)", async () => {
     for (const id of ["a", "b", "c"]) await ask("PUT", `/nodes/${id}`, {});
     const lines = (await ask("GET", "/changes?after=1&follow=false")).body.text as string;
     const indexes = lines
@@ -595,7 +595,7 @@ describe("streams", () => {
     expect(events).toMatch(/^id: 3\nevent: change\ndata: \{.*\}\n\n$/);
   });
 
-  it("HT-9 a waiting stream gets a change as it happens, and ends when the server closes", async () => {
+  it("HT-9 a waiting stream receives new changes, and ends at shutdown", async () => {
     const response = await fetch(`${base}/changes`);
     const reader = response.body!.getReader();
     await ask("PUT", "/nodes/a", {});
@@ -606,7 +606,7 @@ describe("streams", () => {
     await closed;
   });
 
-  it("HT-10 /events tells the state, then each event; other origins are refused", async () => {
+  it("HT-10 /events sends the state, then each event; other origins are refused", async () => {
     const client = new WebSocket(`ws://127.0.0.1:${port}/events`);
     const [hello] = (await once(client, "message")) as [Buffer];
     expect(JSON.parse(hello.toString())).toMatchObject({ kind: "state_now" });
@@ -655,7 +655,7 @@ describe("health and operations", () => {
     expect(await statuses("/replica", "/read-only", "/readyz/leader")).toEqual([503, 200, 503]);
   });
 
-  it("HT-12 members are told with what each has, and what nobody here knows is null", async () => {
+  it("HT-12 lists members with their log positions, and null where unknown", async () => {
     const follower = { healthy: true, state: "replicate", lastContactMs: 5 };
     const peers = [
       { ...follower, id: "n2", address: "h:2", role: "follower", lag: 0 },
@@ -687,7 +687,7 @@ describe("health and operations", () => {
     });
   });
 
-  it("HT-12 operator reads answer; what the mode lacks is a clear conflict", async () => {
+  it("HT-12 serves admin reads; a command that the mode lacks returns CONFLICT", async () => {
     await ask("PUT", "/nodes/a", {});
     for (const path of [
       "/cluster/status",
@@ -746,7 +746,7 @@ describe("health and operations", () => {
     expect(JSON.stringify(paths["/nodes/{id}"]!.put)).toContain('"307"');
   });
 
-  it("HT-14 credentials are asked for everywhere but on health, and guessing ends (FC-171)", async () => {
+  it("HT-14 requires credentials on all but health routes, and rate limits failures (FC-171)", async () => {
     await serve({ authentication: "neo:secret" });
     const basic = (password: string) => ({
       authorization: `Basic ${Buffer.from(`neo:${password}`).toString("base64")}`,
@@ -764,8 +764,8 @@ describe("health and operations", () => {
   });
 });
 
-describe("closing", () => {
-  it("HT-15 what is under way is answered before the server closes (FC-156)", async () => {
+describe("shutdown", () => {
+  it("HT-15 completes requests in flight before closing (FC-156)", async () => {
     const release = replicator.hold();
     const write = ask("PUT", "/nodes/a", {});
     while (service.admission.requests === 0) await new Promise(setImmediate);
@@ -777,7 +777,7 @@ describe("closing", () => {
     await expect(ask("GET", "/livez")).rejects.toThrow();
   });
 
-  it("HT-15 at the end of the drain what still waits is answered as unknown (FC-156, FC-192)", async () => {
+  it("HT-15 writes still pending after the drain fail with an unknown outcome (FC-156, FC-192)", async () => {
     await serve({ http: { drainMs: 1, cutMs: 10_000 } });
     replicator.hold();
     const write = ask("PUT", "/nodes/a", {});

@@ -5,7 +5,7 @@ import { expect, it } from "vitest";
 import { VirtualTime } from "../../../test/support/index.js";
 import { SlowStream } from "./slow-stream.js";
 
-it("HT-9 a client that takes nothing for streamStallMs is cut, and little is held for it", async () => {
+it("HT-9 disconnects a client that stalls for streamStallMs, and buffers little for it", async () => {
   const server = createServer().listen(0, "127.0.0.1");
   await once(server, "listening");
   const client = connect((server.address() as AddressInfo).port, "127.0.0.1").pause();

@@ -30,8 +30,8 @@ async function signedIn(limits: Partial<PostgresLimits> = {}) {
 
 const three = "select n from generate_series(1, 3) n";
 
-describe("bytes", () => {
-  it("PW-2 may come one at a time", async () => {
+describe("startup and framing", () => {
+  it("PW-2 accepts input one byte at a time", async () => {
     const { stream, letters } = openBareConnection(room);
     for (const byte of Buffer.concat([STARTUP, ask.query("select 1")]))
       stream.push(Buffer.of(byte));
@@ -46,13 +46,13 @@ describe("bytes", () => {
     expect(connection.isClosed).toBe(true);
   });
 
-  it("PW-6 what follows a question for TLS at once would pass for encrypted (FC-169)", () => {
+  it("PW-6 rejects plaintext sent directly after an SSLRequest (FC-169)", () => {
     const question = Buffer.from("0000000804d2162f", "hex");
     expect(readGreeting(question)).toEqual({ kind: "ask-tls" });
     expect(readGreeting(Buffer.concat([question, STARTUP]))).toEqual({ kind: "damaged" });
   });
 
-  it("PW-12 a client of a newer protocol is told what is spoken", async () => {
+  it("PW-12 negotiates the protocol version with a newer client", async () => {
     const { stream, letters } = openBareConnection(room);
     stream.push(messageOf("", 196_610, "user", "ann", "_pq_.new", "1", ""));
     await settle();
@@ -69,7 +69,7 @@ describe("statements", () => {
     expect(await say(ask.sync(), ask.query("select 1"))).toBe("ZI T D C ZI");
   });
 
-  it("PW-4 a failed transaction takes nothing but its end, or a savepoint before the error", async () => {
+  it("PW-4 an aborted transaction accepts only its end or a rollback to an earlier savepoint", async () => {
     const { say } = await signedIn();
     expect(await say(ask.query("begin; savepoint a"))).toBe("C C ZT");
     expect(await say(ask.query("select nosuch"))).toBe("E42703 ZE");
@@ -79,7 +79,7 @@ describe("statements", () => {
     expect(await say(ask.query("commit"))).toBe("C ZI");
   });
 
-  it("PW-9 a portal gives as many rows as are asked for, until its transaction ends", async () => {
+  it("PW-9 a portal returns the requested number of rows, until its transaction ends", async () => {
     const { say } = await signedIn();
     const begun = [ask.parse(three), ask.bind(), ask.describe(), ask.execute(2)];
     expect(await say(...begun, ask.execute(2), ask.sync())).toBe("1 2 T D D s D C ZI");
@@ -90,7 +90,7 @@ describe("statements", () => {
     expect(await say(ask.execute(0, "p"), ask.sync(), ask.query("commit"))).toBe("D D C ZT C ZI");
   });
 
-  it("PW-9 so does a cursor", async () => {
+  it("PW-9 a cursor returns the requested number of rows", async () => {
     const { say } = await signedIn();
     expect(await say(ask.query(`declare c cursor for ${three}`))).toBe("E25P01 ZI");
     expect(await say(ask.query(`begin; declare c cursor for ${three}`))).toBe("C C ZT");
@@ -98,7 +98,7 @@ describe("statements", () => {
     expect(await say(ask.query("fetch all from c; close c; commit"))).toBe("T D C C C ZI");
   });
 
-  it("SQ-7 a transaction that waits for long sees newer data, or fails if it must not", async () => {
+  it("SQ-7 a long-idle transaction gets a newer snapshot, or fails if its isolation level forbids that", async () => {
     const { say, idle } = await signedIn();
     expect(await say(ask.query("begin; select 1"))).toBe("C T D C ZT");
     idle();
@@ -109,7 +109,7 @@ describe("statements", () => {
     expect(await say(ask.query("rollback; select 1"))).toBe("C T D C ZI");
   });
 
-  it("SQ-7 a transaction fails whose data a restore has replaced", async () => {
+  it("SQ-7 a transaction fails after a restore replaces its data", async () => {
     const { say } = await signedIn();
     await say(ask.query("begin; select 1"));
     room.host.release();
@@ -127,7 +127,7 @@ describe("statements", () => {
     expect(lines.join("")).toBe('column1,column2\n1,"a,b"\n2,\n3,x\ty\n1\ta,b\n2\t\\N\n3\tx\\ty\n');
   });
 
-  it("PW-13 a setting that would not hold is refused, and a rollback undoes one", async () => {
+  it("PW-13 refuses an unsupported setting, and a rollback undoes SET", async () => {
     const { say, received, stream } = await signedIn();
     expect(await say(ask.query("set timezone = 'Europe/Berlin'"))).toBe("E0A000 ZI");
     expect(await say(ask.query("set nosuch = 1"))).toBe("E42704 ZI");
@@ -138,8 +138,8 @@ describe("statements", () => {
   });
 });
 
-describe("clients that stay away", () => {
-  it("PW-15 one that takes nothing for too long is cut", async () => {
+describe("slow and disconnected clients", () => {
+  it("PW-15 disconnects a client that stops reading", async () => {
     const { connection, clock, stopTaking, stream } = await signedIn({ sendBytes: 1_000 });
     stopTaking();
     stream.push(ask.query("select repeat('x', 1000) from generate_series(1, 1000) n"));
@@ -152,7 +152,7 @@ describe("clients that stay away", () => {
     expect(connection.isClosed).toBe(true);
   });
 
-  it("PW-15 nothing more is read while too much waits", async () => {
+  it("PW-15 stops reading while the input buffer is full", async () => {
     const { stream, stopTaking } = await signedIn({ sendBytes: 1_000, waitingBytesMax: 2_000 });
     stopTaking();
     stream.push(ask.query("select repeat('x', 20000) from generate_series(1, 10) n"));
@@ -162,7 +162,7 @@ describe("clients that stay away", () => {
     expect(stream.isPaused()).toBe(true);
   });
 
-  it("PW-17 the statement of one that has gone ends, with its view of the data", async () => {
+  it("PW-17 a disconnect cancels the statement and releases its snapshot", async () => {
     const { connection, stopTaking, stream } = await signedIn({ sendBytes: 1_000 });
     stopTaking();
     stream.push(ask.query("select repeat('x', 1000) from generate_series(1, 1000) n"));
@@ -174,7 +174,7 @@ describe("clients that stay away", () => {
     expect(room.host.next(cursor, 1)).toMatchObject({ failed: { code: "34000" } });
   });
 
-  it("PW-14 one that waits is told that the server stops", async () => {
+  it("PW-14 an idle client receives an error at shutdown", async () => {
     const { connection, letters } = await signedIn();
     expect(connection.isIdle).toBe(true);
     connection.stop();

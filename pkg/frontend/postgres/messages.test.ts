@@ -46,7 +46,7 @@ describe("a Bind message of node-postgres", () => {
     expect(request).toHaveProperty("given.values.length", 40_000);
   });
 
-  it("is a protocol violation when it is cut short or too long", () => {
+  it("is a protocol violation if it is truncated or has trailing bytes", () => {
     const whole = bind(["abc", null]);
     const cut = Array.from(whole, (_, end) => whole.subarray(0, end));
     for (const content of [...cut, Buffer.concat([whole, Buffer.of(0)])])

@@ -25,7 +25,7 @@ async function signedIn(node: { leads?: boolean; hasTables?: boolean } = {}) {
   return { ...peer, say, heard };
 }
 
-it("PW-24 tells a client of its own notices before its statement ends, of others' when they come", async () => {
+it("PW-24 delivers a client's own notifications before its statement ends, and others on arrival", async () => {
   const [a, b] = [await signedIn(), await signedIn()];
   expect(await a.say("listen x")).toBe("C ZI");
   expect(await a.say("notify x, 'own'")).toBe("C x:own ZI");
@@ -37,7 +37,7 @@ it("PW-24 tells a client of its own notices before its statement ends, of others
   expect(b.heard()).toBe("");
 });
 
-it("PW-24 sends at COMMIT, equal ones once, without those that were rolled back", async () => {
+it("PW-24 sends at COMMIT, deduplicated, and omits rolled-back notifications", async () => {
   const [a, b] = [await signedIn(), await signedIn()];
   await a.say("listen x");
   await b.say("begin; notify x, '2'; notify x, '1'; notify x, '2'");
@@ -58,7 +58,7 @@ it("PW-24 waits for the end of the listener's transaction", async () => {
   expect(await a.say("commit")).toBe("C x:late ZI");
 });
 
-it("PW-24 LISTEN and UNLISTEN hold from a commit on", async () => {
+it("PW-24 LISTEN and UNLISTEN take effect at commit", async () => {
   const [a, b] = [await signedIn(), await signedIn()];
   expect(await a.say("begin; listen y; rollback")).toBe("C C C ZI");
   await b.say("notify y");
@@ -74,7 +74,7 @@ it("PW-24 LISTEN and UNLISTEN hold from a commit on", async () => {
   expect(a.heard()).toBe("");
 });
 
-it("PW-24 pg_notify sends for each row, also of a statement that writes", async () => {
+it("PW-24 pg_notify sends once per row, also in a write statement", async () => {
   const [a, b] = [await signedIn(), await signedIn({ leads: false })];
   await a.say("listen x", "create table if not exists sent (n int)");
   expect(await b.say("select pg_notify('x', n::text) from generate_series(1, 2) n")).toBe(

@@ -25,7 +25,7 @@ const run = (text: string) => [ask.parse(text), ask.bind(), ask.describe(), ask.
 const state = () => room.show("select id, n from acc order by id").replaceAll("\n", " ");
 
 describe("a transaction", () => {
-  it("SQ-14 takes effect at its end, and sees its own changes before", async () => {
+  it("SQ-14 reads its own writes, and publishes them at commit", async () => {
     const { say } = await signedIn();
     expect(await say("begin", "update acc set n = n + 1 where id = 1")).toBe("C ZT C ZT");
     expect(await say("insert into acc values (3, 30) returning n")).toBe("T D C ZT");
@@ -37,7 +37,7 @@ describe("a transaction", () => {
     expect(state()).toBe("2|20");
   });
 
-  it("PW-21 a savepoint takes back what was written since, tables too", async () => {
+  it("PW-21 rolls back to a savepoint, including table definitions", async () => {
     const { say } = await signedIn();
     await say("begin; update acc set n = 11 where id = 1; savepoint a");
     expect(await say("create table more (a int); insert into more values (1)")).toBe("C C ZT");
@@ -56,7 +56,7 @@ describe("a transaction", () => {
     expect(state()).toBe("1|10 2|0");
   });
 
-  it("SQ-12 that changes a row first holds up the next one, which builds on it", async () => {
+  it("SQ-12 that updates a row blocks the next writer, which then sees the update", async () => {
     const [one, other] = [await signedIn(), await signedIn()];
     await one.say("begin", "update acc set n = n + 1 where id = 1");
     expect(await other.say("update acc set n = n * 2 where id = 1")).toBe("");
@@ -66,7 +66,7 @@ describe("a transaction", () => {
     expect(state()).toBe("1|22 2|20");
   });
 
-  it("SQ-12 that reads a row FOR UPDATE holds up who would change it", async () => {
+  it("SQ-12 that reads a row FOR UPDATE blocks writers of that row", async () => {
     const [one, other] = [await signedIn(), await signedIn()];
     expect(await one.say("begin", "select n from acc where id = 1 for update")).toBe(
       "C ZT T D C ZT",
@@ -80,7 +80,7 @@ describe("a transaction", () => {
     expect(state()).toBe("1|22 2|20");
   });
 
-  it("SQ-14 ends with 25P03 if its client was away for too long, and nothing of it happens", async () => {
+  it("SQ-14 is rolled back with 25P03 after its idle timeout", async () => {
     const { say, idle } = await signedIn();
     await say("begin isolation level repeatable read", "delete from acc");
     idle();
@@ -88,7 +88,7 @@ describe("a transaction", () => {
     expect(state()).toBe("1|10 2|20");
   });
 
-  it("SQ-12 that a client leaves open is undone, and its rows are free", async () => {
+  it("SQ-12 is rolled back and releases its locks when its client disconnects", async () => {
     const [one, other] = [await signedIn(), await signedIn()];
     await one.say("begin", "delete from acc");
     one.connection.close();
@@ -97,8 +97,8 @@ describe("a transaction", () => {
   });
 });
 
-describe("statements that are sent together", () => {
-  it("PW-19 take effect together", async () => {
+describe("implicit transactions", () => {
+  it("PW-19 the statements of one Query message commit atomically", async () => {
     const { say } = await signedIn();
     expect(await say("delete from acc; insert into acc values (7, 7)")).toBe("C C ZI");
     expect(state()).toBe("7|7");
@@ -106,7 +106,7 @@ describe("statements that are sent together", () => {
     expect(state()).toBe("7|7");
   });
 
-  it("PW-19 in the extended protocol up to Sync", async () => {
+  it("PW-19 extended-protocol statements commit atomically at Sync", async () => {
     const { say } = await signedIn();
     const parts = [...run("delete from acc"), ...run("insert into acc values (1, 1) returning id")];
     expect(await say(...parts, ask.sync())).toBe("1 2 n C 1 2 T D C ZI");
@@ -116,7 +116,7 @@ describe("statements that are sent together", () => {
     expect(state()).toBe("1|1");
   });
 
-  it("PW-19 and one alone is committed before its client hears of it", async () => {
+  it("PW-19 a single statement commits before its response is sent", async () => {
     const { say } = await signedIn();
     expect(await say(...run("delete from acc where id = 1"))).toBe("1 2 n");
     expect(state()).toBe("1|10 2|20");
@@ -129,7 +129,7 @@ describe("COPY … FROM STDIN", () => {
   const data = (text: string) => messageOf("d", Buffer.from(text));
   const end = messageOf("c");
 
-  it("PW-23 takes rows as text, in any cut", async () => {
+  it("PW-23 accepts text rows, split at any byte", async () => {
     const { say } = await signedIn();
     await say("create table if not exists copied (a int, b text, c text[])");
     expect(await say("copy copied from stdin")).toBe("G");
@@ -138,7 +138,7 @@ describe("COPY … FROM STDIN", () => {
     await say("drop table copied");
   });
 
-  it("PW-23 takes CSV, all of it or nothing", async () => {
+  it("PW-23 loads CSV atomically", async () => {
     const { say } = await signedIn();
     const copy = "copy acc (n, id) from stdin with (format csv, header)";
     expect(await say(copy, data('n,id\n"30",3\r\n40,4'), end)).toBe("G C ZI");
@@ -150,7 +150,7 @@ describe("COPY … FROM STDIN", () => {
   });
 });
 
-it("PW-20 a node that does not lead refuses writes, unless the session wants them sent on", async () => {
+it("PW-20 a follower refuses writes unless the session enables forwarding", async () => {
   const { say } = await signedIn({ leads: false });
   expect(await say("delete from acc", "show transaction_read_only")).toBe("E25006 ZI T D C ZI");
   expect(await say("set default_transaction_read_only = off", "delete from acc")).toBe(
@@ -159,7 +159,7 @@ it("PW-20 a node that does not lead refuses writes, unless the session wants the
   expect(state()).toBe("");
 });
 
-it("SQ-16 with several regions a table is refused, and says why", async () => {
+it("SQ-16 multi-region mode refuses CREATE TABLE and gives the reason", async () => {
   const { say, received, stream } = await signedIn({ hasTables: false });
   expect(await say("create table more (a int)")).toBe("E0A000 ZI");
   stream.push(ask.query("create table more (a int)"));
@@ -167,7 +167,7 @@ it("SQ-16 with several regions a table is refused, and says why", async () => {
   expect(`${received[0]?.content}`).toContain("not supported with several regions");
 });
 
-it("PW-20 who asks for a transaction that only reads gets one", async () => {
+it("PW-20 enforces a read-only transaction", async () => {
   const { say } = await signedIn();
   expect(await say("begin read only", "delete from acc", "rollback")).toBe("C ZT E25006 ZE C ZI");
   expect(await say("set session characteristics as transaction read only")).toBe("S C ZI");

@@ -56,8 +56,8 @@ describe("the calendar", () => {
   });
 });
 
-describe("texts", () => {
-  it("TE-2 every value in time is read back from its text", () => {
+describe("parsing", () => {
+  it("TE-2 every temporal value round-trips through its string form", () => {
     fc.assert(
       fc.property(fc.oneof(anyInstant, anyDuration), (value) => {
         expect(fromStored(toStored(value))).toEqual(value);
@@ -143,7 +143,7 @@ describe("fields", () => {
     ["localtime", { minute: 2 }, "minute needs hour"],
     ["datetime", { year: 2020, timezone: "Nowhere" }, "unknown time zone 'Nowhere'"],
     ["duration", { day: 1 }, "duration has no 'day'"],
-  ])("TE-6 %s(%j) says what is wrong", (kind, fields, message) => {
+  ])("TE-6 %s(%j) fails with a specific error", (kind, fields, message) => {
     expect(() => make(kind, fields)).toThrow(message);
   });
 
@@ -163,7 +163,7 @@ describe("fields", () => {
     ["timezone", "Europe/Stockholm"],
     ["offsetSeconds", 3600],
     ["epochMillis", 469020674645],
-  ])("TE-8 its %s is %j", (name, expected) => {
+  ])("TE-8 the component %s is %j", (name, expected) => {
     expect(temporalComponent(base as Temporal, name)).toBe(expected);
   });
 
@@ -197,13 +197,13 @@ describe("arithmetic", () => {
     expect(`${add(value, long)} ${subtract(value, long)}`).toBe(expected);
   });
 
-  it("TE-11 a part of a month becomes days, by its average length", () => {
+  it("TE-11 a fractional month becomes days, at the average month length", () => {
     expect(text(multiply(long, float(0.5)))).toBe("P6Y2M22DT13H21M8S");
     expect(text(divide(long, 2))).toBe("P6Y2M22DT13H21M8S");
     expect(text(multiply(3, make("duration", "P1DT0.1S") as Value))).toBe("P3DT0.3S");
   });
 
-  it("TE-12 days keep the wall clock when clocks change, hours do not", () => {
+  it("TE-12 across a daylight saving change, adding days keeps the local time and adding hours does not", () => {
     const saturday = make("datetime", "2017-10-28T12:00[Europe/Stockholm]") as Value;
     const plus = (duration: string) => text(add(saturday, make("duration", duration)));
     expect(plus("P1D")).toBe("2017-10-29T12:00+01:00[Europe/Stockholm]");
@@ -214,7 +214,7 @@ describe("arithmetic", () => {
     );
   });
 
-  it("TE-13 one value plus the duration to another is the other", () => {
+  it("TE-13 a + duration.between(a, b) equals b", () => {
     fc.assert(
       fc.property(anyLocalDateTime, anyLocalDateTime, (from, to) => {
         for (const unit of ["between", "inSeconds"] as const)
@@ -238,7 +238,7 @@ describe("arithmetic", () => {
     expect(text(result)).toBe(expected);
   });
 
-  it("TE-15 a moment at two offsets is two values, and durations have no order", () => {
+  it("TE-15 one instant at two offsets is two values, and durations are not comparable", () => {
     const [west, east] = ["2020-01-01T00:00-01:00", "2020-01-01T02:00+01:00"].map((from) =>
       make("datetime", from),
     ) as [Value, Value];
@@ -250,7 +250,7 @@ describe("arithmetic", () => {
 });
 
 describe("zones", () => {
-  it("TE-16 have rules for years that Date does not know", () => {
+  it("TE-16 have rules for years outside the range of Date", () => {
     const july = (year: number) => daysOf(year, 7, 1) * 86_400;
     expect(zoneOffsetAt("Europe/Stockholm", july(400_000))).toBe(7200);
     expect(zoneOffsetAt("Europe/Stockholm", july(-400_000))).toBe(3208);

@@ -10,12 +10,12 @@ import {
   settle,
 } from "../../support/bolt/bare-connection.js";
 
-/** `SIM_COUNT` damaged messages, each among others that are whole. */
+/** The number of corrupted messages, each sent among valid ones. `SIM_COUNT` overrides it. */
 const COUNT = Number(process.env.SIM_COUNT ?? 1_000);
 const SEED = Number(process.env.SIM_SEED ?? 1);
 const MESSAGES_PER_CONNECTION = 20;
 
-/** What clients do; damage may hit any byte of it. */
+/** Client request sequences, in which any byte may be corrupted. */
 const PLAYS: readonly (readonly Step[])[] = [
   ["run", "pull"],
   ["begin", "run", "discard", "commit"],
@@ -27,7 +27,7 @@ const PLAYS: readonly (readonly Step[])[] = [
   ["reset"],
 ];
 
-/** Some bytes are another, gone, or new. */
+/** Replaces, deletes or inserts some bytes. */
 function mutate(bytes: Buffer, random: SeededRandom): Buffer {
   const at = random.below(bytes.length);
   const [before, after] = [bytes.subarray(0, at), bytes.subarray(at)];
@@ -38,7 +38,7 @@ function mutate(bytes: Buffer, random: SeededRandom): Buffer {
   return bytes;
 }
 
-it(`BO-20 ${COUNT} damaged messages end in answers or a closed connection`, async () => {
+it(`BO-20 ${COUNT} corrupted messages each get a response or a closed connection`, async () => {
   const random = seededRandom(SEED);
   const seen = new Map<string, number>();
   for (let damages = 0; damages < COUNT; ) {

@@ -9,11 +9,11 @@ import {
 } from "../../support/sql/bare-connection.js";
 import { openSqlRoom, type SqlRoom } from "../../support/sql/sql-room.js";
 
-/** `SIM_COUNT` damaged messages, each among others that are whole. */
+/** The number of corrupted messages, each sent among valid ones. `SIM_COUNT` overrides it. */
 const COUNT = Number(process.env.SIM_COUNT ?? 500);
 const SEED = Number(process.env.SIM_SEED ?? 1);
 const MESSAGES_PER_CONNECTION = 20;
-/** Then the data begins anew: tables with damaged names would pile up. */
+/** The store is then recreated, because tables with corrupted names would accumulate. */
 const CONNECTIONS_PER_ROOM = 200;
 
 const THREE = "select n, 'a' || n from generate_series(1, 3) n";
@@ -21,11 +21,11 @@ const THREE = "select n, 'a' || n from generate_series(1, 3) n";
 const TABLE =
   "create table if not exists t (id serial primary key, name text not null, n int default 1)";
 const INSERT = "insert into t (name, n) values ($1, 2) on conflict (id) do nothing returning id";
-/** One parameter as a text. */
+/** The Bind fields for one text-format parameter. */
 const GIVEN = Buffer.from([0, 0, 0, 1, 0, 0, 0, 2, 0x61, 0x62, 0, 0]);
 const copy = (text: string) => messageOf("d", Buffer.from(text));
 
-/** What clients do; damage may hit any byte of it. */
+/** Client request sequences, in which any byte may be corrupted. */
 const PLAYS: readonly (readonly Buffer[])[] = [
   [ask.query(TABLE), ask.query("insert into t (name) values ('a'), ('b') returning id, name")],
   [ask.query(TABLE), ask.parse(INSERT), messageOf("B", "", "", GIVEN), ask.execute(), ask.sync()],
@@ -63,7 +63,7 @@ const PLAYS: readonly (readonly Buffer[])[] = [
   [ask.sync()],
 ];
 
-/** Some bytes are another, gone, or new. */
+/** Replaces, deletes or inserts some bytes. */
 function mutate(bytes: Buffer, random: SeededRandom): Buffer {
   const at = random.below(bytes.length);
   const [before, after] = [bytes.subarray(0, at), bytes.subarray(at)];
@@ -75,7 +75,7 @@ function mutate(bytes: Buffer, random: SeededRandom): Buffer {
   return changed;
 }
 
-/** Somebody who does nothing wrong. */
+/** Opens a well-behaved client, which the corrupted input must not affect. */
 async function openBystander(room: SqlRoom) {
   const { stream, letters } = openBareConnection(room);
   stream.push(STARTUP);
@@ -88,7 +88,7 @@ async function openBystander(room: SqlRoom) {
   };
 }
 
-it(`PW-10 ${COUNT} damaged messages end in answers or a closed connection`, async () => {
+it(`PW-10 ${COUNT} corrupted messages each get a response or a closed connection`, async () => {
   const random = seededRandom(SEED);
   const seen = new Set<string>();
   for (let damages = 0; damages < COUNT; ) {

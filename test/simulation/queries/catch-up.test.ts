@@ -3,10 +3,12 @@ import { encodeOperations } from "../../../pkg/storage/index.js";
 import type { Machine } from "./machine.js";
 import { QueriesWorld } from "./world.js";
 
-/** A seed whose pair is `semi_sync`, and so takes writes without its standby. */
+/** A seed that selects `semi_sync`, in which a pair accepts writes without its standby. */
 const SEED = 1;
 
-/** Virtual time does not wait for the modules that a node loads when it starts. */
+/**
+ * Preloads the modules that a node imports at startup, because virtual time does not wait for them.
+ */
 beforeAll(async () => {
   await import("../../../pkg/session/local-host.js");
   await import("../../../pkg/wiring/open-host.js");

@@ -8,7 +8,7 @@ import type { Cluster, QueriesWorld } from "./world.js";
 
 const JSON_ROWS: RowFormat = { kind: "json", face: "readable" };
 
-/** How much of everything there is. */
+/** Sizes of the workload's data. */
 const ACCOUNTS = 4;
 const JOBS = 30;
 const THINGS = 5;
@@ -17,17 +17,17 @@ const SUM = 100;
 
 type Ask = (text: string, parameters?: JsonObject) => Promise<unknown[][]>;
 
-/** How often something happened: surely, and perhaps besides. */
+/** Counts of operations that were acknowledged, and of those with an unknown outcome. */
 interface Tally {
   sure: number;
   maybe: number;
 }
 const none = (): Tally => ({ sure: 0, maybe: 0 });
 
-/** The process is gone: nobody answers, and nobody knows what became of the last request. */
+/** The node's process died during a request, so its outcome is unknown. */
 class Lost extends Error {}
 
-/** Applications that run transactions on one cluster, and what they were told. */
+/** Simulated clients that run transactions on one cluster and record the acknowledged outcomes. */
 export class Clients {
   readonly #world: QueriesWorld;
   readonly #cluster: Cluster;
@@ -37,18 +37,24 @@ export class Clients {
   readonly #merged = none();
   readonly #booked = none();
   readonly #claims = none();
-  /** What each application wrote last of its own in the one profile, and what it may have written. */
+  /**
+   * Per client, the possible values of its profile property: the last acknowledged one and any
+   * later unknown ones.
+   */
   readonly #told = new Map<string, number[]>();
-  /** Longest time between two transactions, and of a question's way to the node. */
+  /** Maximum think time between transactions, and maximum request latency. */
   readonly #thinkMs: number;
   readonly #wayMs: number;
-  /** Few kinds in some runs: then more clients meet at the same things. */
+  /** Some runs use few transaction types, which increases contention. */
   readonly #doings: readonly ((name: string) => Promise<void>)[];
   #profile = "";
   #requests = 0;
-  /** Drivers read at or after what they have heard of, where the application did not switch it off. */
+  /** The latest commit seen. Drivers read at or after it unless bookmarks are disabled. */
   #bookmark: Position | undefined;
-  /** Everybody reads at or after it: a standby may hear later of what they work with. */
+  /**
+   * The minimum bookmark of every read, because a lagging standby may not have the initial data
+   * yet.
+   */
   #least: Position | undefined;
 
   constructor(world: QueriesWorld, cluster: Cluster) {
@@ -83,7 +89,7 @@ export class Clients {
     this.#least = this.#bookmark;
   }
 
-  /** One application that does so many things one after the other. */
+  /** Runs one client for `times` sequential transactions. */
   async work(name: string, times: number): Promise<void> {
     for (let time = 0; time < times; time += 1) {
       await this.#world.wait(0, this.#thinkMs);
@@ -96,7 +102,7 @@ export class Clients {
     count(this.#added, await this.#transact((ask) => ask(text)));
   }
 
-  /** The value goes through the application. */
+  /** A read-modify-write through the client. */
   async #addByReading(): Promise<void> {
     const answer = await this.#transact(async (ask) => {
       const [[sum]] = (await ask("MATCH (c:Counter {of: $of}) RETURN c.sum")) as [[number]];
@@ -122,7 +128,7 @@ export class Clients {
     this.#taken.push(...(rows ?? []).flat());
   }
 
-  /** The other region makes the same things of the second kind. */
+  /** Both regions merge the same `Shared` nodes. */
   async #merge(): Promise<void> {
     const id = this.#random.between(1, THINGS);
     const answer = await this.#transact(async (ask) => {
@@ -134,7 +140,7 @@ export class Clients {
     count(this.#merged, answer);
   }
 
-  /** Takes the room as a lock, as Neo4j's users do, and then looks whether there is a seat. */
+  /** Locks the room with a dummy write, as Neo4j users do, then checks for a free seat. */
   async #book(): Promise<void> {
     const rows = await this.#transact(async (ask) => {
       await ask("MATCH (r:Room {of: $of}) SET r.lock = true REMOVE r.lock");
@@ -146,7 +152,7 @@ export class Clients {
     count(this.#booked, rows, rows?.length);
   }
 
-  /** Applications write different properties of one thing, of which they read nothing. */
+  /** Blind writes: each client sets its own property of one shared node. */
   async #describe(name: string): Promise<void> {
     const values = this.#told.get(name) ?? [];
     const value = (values.at(-1) ?? 0) + 1;
@@ -160,12 +166,12 @@ export class Clients {
     return this.#repeat(work, `${this.#cluster.name}${this.#requests}`) as Promise<T>;
   }
 
-  /** @returns undefined when it has no name, and nobody can say whether it happened */
+  /** @returns undefined if the transaction had no request id and its outcome is unknown */
   #transact<T>(work: (ask: Ask) => Promise<T>): Promise<T | undefined> {
     return this.#random.chance(3, 4) ? this.#named(work) : this.#repeat(work, undefined);
   }
 
-  /** As drivers do it: until it is known to have happened, at whoever is there. */
+  /** Retries on any running node until the commit is acknowledged, as drivers do. */
   async #repeat<T>(
     work: (ask: Ask) => Promise<T>,
     requestId: string | undefined,
@@ -181,7 +187,7 @@ export class Clients {
         this.#world.count(wordOf(error));
         if (requestId === undefined && attempt.isCommitting && isUnknown(error)) return undefined;
         if (!mayRepeat(error) || tries === TRIES_MAX) {
-          throw new Error(`${requestId} after ${tries} tries: ${String(error)}`);
+          throw new Error(`${requestId} after ${tries} attempts: ${String(error)}`);
         }
         await this.#world.wait(5, 200);
       }
@@ -207,7 +213,7 @@ export class Clients {
     return answer;
   }
 
-  /** The leader, mostly, as drivers choose; one that is up. */
+  /** Picks a running node, usually the leader, as drivers do. */
   async #somebody(): Promise<Place> {
     for (;;) {
       const up = this.#cluster.machines.flatMap(({ process }) => (isOpen(process) ? process : []));
@@ -218,7 +224,7 @@ export class Clients {
     }
   }
 
-  /** @returns what is not as the clients were told */
+  /** @returns the differences between the final state and the acknowledged outcomes */
   async check(): Promise<readonly string[]> {
     this.#least = this.#bookmark;
     const problems: string[] = [];
@@ -257,7 +263,7 @@ export class Clients {
     return problems;
   }
 
-  /** All that there is, in words that do not depend on who has it. */
+  /** Serializes the whole graph in a form that can be compared between regions. */
   async graph(): Promise<string> {
     const nodes =
       "MATCH (n) WITH n ORDER BY elementId(n) RETURN elementId(n), labels(n), properties(n)";

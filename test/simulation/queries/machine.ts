@@ -26,15 +26,15 @@ interface MachineWorld {
   readonly time: VirtualTime;
   readonly random: SeededRandom;
   readonly network: SimNetwork;
-  /** A real one, for SQLite. */
+  /** A real directory, for SQLite. */
   readonly folder: string;
   readonly mistake: Mistake | undefined;
-  /** Entries that a node keeps in its log; who is further behind gets a copy of the state. */
+  /** Log entries that a node retains. A follower that lags further gets a snapshot. */
   readonly trailingEntries: number;
   readonly report: (problem: string) => void;
 }
 
-/** Lines that only a mistake of ours can cause: nobody damages anything here. */
+/** Log events that indicate a bug, because this simulation injects no corruption. */
 const NEVER: ReadonlySet<string> = new Set([
   "log_lost",
   "replica_differs",
@@ -43,19 +43,19 @@ const NEVER: ReadonlySet<string> = new Set([
   "verify_mismatch",
 ]);
 
-/** The server's parts in one process, as `openGraph` puts them together. */
+/** The components of one server process, wired as in `openGraph`. */
 export interface NodeProcess {
   readonly clock: NodeTime;
   readonly network: ProcessNetwork;
-  /** Resolves when it is gone: whoever waits for it hears nothing more. */
+  /** Resolves when the process dies. Its pending requests never complete. */
   readonly ended: Deferred;
   replicator?: ReplicatorClient;
   storage?: SqliteStorage;
-  /** Once it takes queries. */
+  /** Set once the node accepts queries. */
   queries?: Queries;
 }
 
-/** A machine with its disk, on which the node of one configuration is killed and started again. */
+/** A simulated machine with a disk, on which one node is killed and restarted. */
 export class Machine {
   readonly name: string;
   readonly config: Config;
@@ -63,9 +63,9 @@ export class Machine {
   readonly #random: SeededRandom;
   readonly #disk: SimDisk;
   #lives = 0;
-  /** Bytes of SQLite's -wal file that a power cut does not take. */
+  /** The length of SQLite's -wal file that survives a power failure. */
   #syncedBytes = 0;
-  /** What all its lives have opened. */
+  /** The processes of all incarnations, to close at the end. */
   readonly #opened: NodeProcess[] = [];
   process: NodeProcess | undefined;
 
@@ -80,7 +80,7 @@ export class Machine {
     this.config = loadConfig({ env }).config;
   }
 
-  /** Where SQLite has the state in the life that is now. */
+  /** The SQLite file of the current incarnation. */
   get #path(): string {
     return join(this.#world.folder, `${this.name}-${this.#lives}`, "graph.db");
   }
@@ -163,7 +163,7 @@ export class Machine {
         ? await openRegionStorage(options)
         : await openSqliteStorage({ ...options, threads: "single" });
     this.#noteSynced();
-    // What the node was told to be durable must outlive the power.
+    // Data that storage reported as durable must survive a power failure.
     const { durablePosition, flush } = storage;
     return Object.assign(storage, {
       durablePosition: () => {
@@ -182,7 +182,7 @@ export class Machine {
     this.#syncedBytes = sizeOf(`${this.#path}-wal`);
   }
 
-  /** The process is gone; with the power goes what was not synced, whole or in parts. */
+  /** Kills the process. A power failure also loses some or all of the unsynced data. */
   end(how: "kill" | "power"): void {
     const { process } = this;
     if (process === undefined) return;
@@ -201,7 +201,7 @@ export class Machine {
     process.ended.resolve();
   }
 
-  /** Lets go of the real files; simulated time has ended. */
+  /** Closes the real files after the simulation has ended. */
   async close(): Promise<void> {
     this.process?.clock.halt();
     for (const { queries, storage } of this.#opened) {
@@ -210,7 +210,9 @@ export class Machine {
     }
   }
 
-  /** The next process finds SQLite's files as this one left them, which still has them open. */
+  /**
+   * Copies SQLite's files for the next incarnation, because the dead process still has them open.
+   */
   #takeOver(how: "kill" | "power"): void {
     const before = this.#path;
     this.#lives += 1;

@@ -2,7 +2,9 @@ import { NO_POSITION } from "../../../pkg/base/index.js";
 import type { Service } from "../../../pkg/service/index.js";
 import type { GraphNode, Operation, SqliteStorage } from "../../../pkg/storage/index.js";
 
-/** Mistakes in what queries ask of the log, which the checks must notice. */
+/**
+ * Planted bugs in the operations that queries write to the log. The checks must detect each one.
+ */
 export const MISTAKES = [
   "versions unguarded",
   "versions of the last look",

@@ -4,11 +4,14 @@ import { runsOf, someOf } from "../../support/quick-share.js";
 import { MISTAKES, type Mistake } from "./mistakes.js";
 import { runSeed } from "./run.js";
 
-/** `SIM_SEED` and `SIM_COUNT` run other seeds, and more of them. */
+/** `SIM_SEED` sets the first seed, and `SIM_COUNT` the number of runs. */
 const FIRST = Number(process.env.SIM_SEED ?? 1);
 const COUNT = runsOf(3);
 
-/** What a node loads when it starts would come at another moment in the first run than in the next. */
+/**
+ * Preloads the modules that a node imports at startup, which would make the first run differ from
+ * later ones.
+ */
 beforeAll(async () => {
   await import("../../../pkg/session/local-host.js");
   await import("../../../pkg/wiring/open-host.js");
@@ -16,9 +19,9 @@ beforeAll(async () => {
   await import("../../../pkg/wiring/open-raft-mode.js");
 });
 
-describe("transactions of many clients on nodes that are killed and cut off", () => {
+describe("concurrent transactions under crashes and partitions", () => {
   it.each(MODES)(
-    "QU-4 QU-5 QU-6 QU-16 QU-20 %s: everything happens once, and clients are told what happened",
+    "QU-4 QU-5 QU-6 QU-16 QU-20 %s: each transaction is applied once, and reported outcomes are true",
     async (mode) => {
       const problems: string[] = [];
       for (let seed = FIRST; seed < FIRST + COUNT; seed += 1) {
@@ -32,18 +35,18 @@ describe("transactions of many clients on nodes that are killed and cut off", ()
     36_000_000,
   );
 
-  it("the same seed gives the same run, another seed another", async () => {
+  it("the same seed gives the same run, and another seed a different one", async () => {
     const { trace } = await runSeed("raft", 1);
     expect((await runSeed("raft", 1)).trace).toBe(trace);
     expect((await runSeed("raft", 2)).trace).not.toBe(trace);
   });
 });
 
-/** By mode, the seed that showed it, from which on it is looked for. */
+/** By mode, the first seed to try: one that has exposed the bug before. */
 const PLANTED: Readonly<Record<Mistake, readonly [number | null, number, number, number]>> = {
   "versions unguarded": [1, 1, 1, 1],
   "versions of the last look": [6, 5, 5, 4],
-  // On one node the read barrier and the lock make the current copy the right one.
+  // On a standalone node, the read barrier and the lock make this variant correct.
   "things put whole": [null, 6, 2, 1],
   "earlier copies put whole": [1, 1, 1, 1],
   "touches dropped": [6, 5, 5, 2],
@@ -58,7 +61,7 @@ const CASES = MISTAKES.flatMap((mistake) =>
 );
 const SEARCHED_MAX = 40;
 
-describe("a planted mistake is noticed", () => {
+describe("detects a planted bug", () => {
   it.each(someOf(CASES))("%s in %s", async (mistake, mode, seed) => {
     for (let at = seed; at < seed + SEARCHED_MAX; at += 1)
       if ((await runSeed(mode, at, mistake)).problems.length > 0) return;

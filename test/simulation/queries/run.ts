@@ -8,11 +8,14 @@ const EVENTS_MAX = 2_000_000;
 interface Report {
   readonly problems: readonly string[];
   readonly trace: string;
-  /** What happened how often. */
+  /** Event counts, by name. */
   readonly counts: Readonly<Record<string, number>>;
 }
 
-/** Faults while clients work, then none: what they were told holds, and all nodes agree. */
+/**
+ * Runs clients under faults, then stops the faults and checks that acknowledged outcomes hold and
+ * all nodes converge.
+ */
 export async function runSeed(mode: ModeName, seed: number, mistake?: Mistake): Promise<Report> {
   const world = new QueriesWorld(mode, seed, mistake);
   const { random, time, problems } = world;

@@ -13,7 +13,7 @@ export interface Cluster {
   readonly machines: readonly Machine[];
 }
 
-/** The nodes of one mode on simulated machines, and what goes wrong with them. */
+/** The simulated machines of one replication mode, and their fault injection. */
 export class QueriesWorld {
   readonly time = new VirtualTime({ settle: settleDisk });
   readonly random: SeededRandom;
@@ -24,7 +24,7 @@ export class QueriesWorld {
   readonly #witness: SimWitness | undefined;
   readonly #folder = mkdtempSync(join(existsSync("/dev/shm") ? "/dev/shm" : tmpdir(), "queries-"));
   readonly #mayLosePower: boolean;
-  /** Longest time between two faults of a cluster. */
+  /** Maximum interval between two faults in a cluster. */
   readonly #restMs: number;
   #isCalm = false;
 
@@ -35,7 +35,8 @@ export class QueriesWorld {
     const delays = { delayMsMin: 0, delayMsMax: random.pick([1, 3, 10]) };
     this.#network = new SimNetwork({ time, random: random.fork("network"), defaults: delays });
     const syncMode = random.pick(["sync", "semi_sync"] as const);
-    // Only what a standby has in its memory is gone when its power goes next.
+    // In `semi_sync` mode, a power failure on the standby could lose acknowledged writes that it
+    // held only in memory.
     this.#mayLosePower = mode !== "ha_standby" || syncMode === "sync";
     this.#restMs = random.pick([100, 300, 1_000]);
     const world = {
@@ -73,7 +74,10 @@ export class QueriesWorld {
     });
   }
 
-  /** Until a new cluster has raised its format level, which its first leader does, queries promise less. */
+  /**
+   * Waits until the first leader has raised the format level. Below it, queries have weaker
+   * guarantees.
+   */
   async raised(): Promise<void> {
     const isRaised = async ({ process }: Machine) => {
       const format = await process?.storage?.format?.();
@@ -84,7 +88,7 @@ export class QueriesWorld {
     }
   }
 
-  /** Kills, and cuts links, of one cluster, while its clients work. */
+  /** Injects crashes and partitions into one cluster while its clients run. */
   async disturb(cluster: Cluster): Promise<void> {
     for (let faults = this.random.between(1, FAULTS_MAX); faults > 0; faults -= 1) {
       await this.wait(10, this.#restMs);
@@ -94,7 +98,7 @@ export class QueriesWorld {
     }
   }
 
-  /** Mostly the leader's process, with or without the machine's power; it comes back later. */
+  /** Kills a node, usually the leader, with or without a power failure, and restarts it later. */
   async #kill({ machines }: Cluster): Promise<void> {
     const leader = machines.find(({ process }) => process?.replicator?.isLeader());
     const machine = this.random.chance(3, 4) && leader ? leader : this.random.pick(machines);
@@ -105,7 +109,10 @@ export class QueriesWorld {
     machine.boot();
   }
 
-  /** One machine from all others, in one direction or both; now and then not from the witness. */
+  /**
+   * Partitions one machine from the others in one or both directions, and sometimes from the
+   * witness too.
+   */
   async #cut({ machines }: Cluster): Promise<void> {
     const { name } = this.random.pick(machines);
     const others = this.#machines.map((machine) => machine.name).filter((other) => other !== name);
@@ -131,7 +138,9 @@ export class QueriesWorld {
     this.#isCalm = true;
   }
 
-  /** Waits until all nodes of a cluster hold the same, and all clusters the same graph. */
+  /**
+   * Waits until the nodes of each cluster have equal digests and all clusters have the same graph.
+   */
   async agree(all: readonly { graph(): Promise<string> }[]): Promise<void> {
     for (let waitedMs = 0; ; waitedMs += LOOK_MS) {
       const problem = this.#differing() ?? (await differing(all));
@@ -147,7 +156,7 @@ export class QueriesWorld {
   #differing(): string | undefined {
     for (const { name, machines } of this.clusters) {
       const sums = machines.map(({ process }) => JSON.stringify(process?.storage?.digest()));
-      if (new Set(sums).size > 1) return `the nodes of the cluster ${name} hold different things`;
+      if (new Set(sums).size > 1) return `the nodes of the cluster ${name} have diverged`;
     }
     return undefined;
   }
@@ -158,7 +167,7 @@ export class QueriesWorld {
   }
 }
 
-/** A pair without a standby takes no writes: there must be an end of it. */
+/** The number of faults is bounded, because a pair without its standby accepts no writes. */
 const FAULTS_MAX = 5;
 const LOOK_MS = 200;
 const AGREE_MS_MAX = 60_000;
@@ -168,5 +177,5 @@ async function differing(
 ): Promise<string | undefined> {
   if (all.length === 1) return undefined;
   const graphs = await Promise.all(all.map((clients) => clients.graph()));
-  return new Set(graphs).size === 1 ? undefined : "the regions hold different things";
+  return new Set(graphs).size === 1 ? undefined : "the regions have diverged";
 }

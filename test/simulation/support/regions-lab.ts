@@ -65,7 +65,9 @@ const LIMITS = { ...DEFAULT_LIMITS, commitTimeoutMs: COMMIT_MS, drainTimeoutMs: 
 type Storage = Awaited<ReturnType<typeof openStorage>>;
 export type Given = Partial<MultiRegionSettings> & {
   readonly skewMs?: number;
-  /** What the region's only node calls itself; other regions reach it by its `name`. */
+  /**
+   * The host name that the region's only node uses for itself. Other regions reach it by `name`.
+   */
   readonly innerName?: string;
 };
 
@@ -73,7 +75,7 @@ function openStorage(path: string) {
   return openRegionStorage({ path, threads: "single" });
 }
 
-/** The storage without what waits for a real disk: nobody may wait for that in simulated time. */
+/** Wraps the storage without its real disk syncs, which simulated time cannot wait for. */
 function machineOf(storage: Storage): StateMachine {
   return {
     regions: storage.regions,
@@ -88,7 +90,10 @@ function machineOf(storage: Storage): StateMachine {
   };
 }
 
-/** A node of a region: the mode over raft, log and transport, on a simulated network, disk and time. */
+/**
+ * A multi-region node with the real Raft, WAL and transport, on a simulated network, disk and
+ * clock.
+ */
 export class LabNode {
   readonly name: string;
   readonly id: NodeId;
@@ -107,7 +112,7 @@ export class LabNode {
   constructor(lab: RegionsLab, region: RegionId, at: number, given: Given) {
     this.#lab = lab;
     this.region = region;
-    // On purpose: nodes of two regions may be called the same.
+    // Node ids deliberately repeat across regions.
     this.id = parseNodeId(`n${at}`) as NodeId;
     this.name = `${region}-${at}`;
     this.#given = given;
@@ -199,7 +204,7 @@ export class LabNode {
     });
   }
 
-  /** Before it starts for the first time: it begins with a copy of that node's state. */
+  /** Seeds this node from a snapshot of another, before its first start. */
   async copyFrom(other: LabNode): Promise<void> {
     const reader = await (other.storage as Storage).snapshot();
     this.storage = await openStorage(join(this.#folder, "graph.db"));
@@ -207,7 +212,7 @@ export class LabNode {
     await reader.close();
   }
 
-  /** The process ends, and another one with these settings goes on with what it left. */
+  /** Restarts the node on the same data with new settings. */
   async restart(given: Given = {}): Promise<void> {
     await this.stop();
     this.#given = given;
@@ -228,7 +233,7 @@ export class LabNode {
     rmSync(this.#folder, { recursive: true, force: true });
   }
 
-  /** What came of the write; its error is a value, too. */
+  /** Runs a write to completion. Returns its error instead of throwing it. */
   async write(
     operations: readonly Operation[],
     durability?: Durability,
@@ -236,7 +241,7 @@ export class LabNode {
     return this.#lab.run(this.writing(operations, durability));
   }
 
-  /** The same, under way. */
+  /** Like `write`, but does not advance simulated time. */
   writing(
     operations: readonly Operation[],
     durability?: Durability,
@@ -260,7 +265,7 @@ export class LabNode {
     return (await this.client.health()).regions?.find((other) => other.region === region);
   }
 
-  /** It sees that region as it should. */
+  /** Waits until this node's health report for the region matches `expected`. */
   seesAs(region: RegionId, expected: Partial<RegionHealth>): Promise<void> {
     return this.#lab.eventually(async () => {
       const seen: Partial<RegionHealth> = (await this.sees(region)) ?? {};
@@ -274,7 +279,7 @@ export class LabNode {
     return (await this.storage?.getNode(id, NO_POSITION)) !== undefined;
   }
 
-  /** How often the node said so in its log. */
+  /** Counts the node's log lines with this event name. */
   said(event: string): number {
     return this.lines.filter((line) => line.event === event).length;
   }
@@ -291,7 +296,7 @@ export const put = (id: string, properties: Readonly<Record<string, number>> = {
   properties,
 });
 
-/** Some regions of some nodes each. */
+/** A simulated multi-region deployment. */
 export class RegionsLab {
   readonly time = new VirtualTime();
   readonly random = seededRandom("regions-lab");
@@ -353,7 +358,7 @@ export class RegionsLab {
     return this.time.runUntil(condition, { ticksMax: TICKS_MAX });
   }
 
-  /** Asks again and again, a tick apart, until it is so. */
+  /** Polls the condition every 20 ms of simulated time until it holds. */
   async eventually(condition: () => Promise<boolean>): Promise<void> {
     const isSo = async () => {
       while (!(await condition()))
@@ -362,7 +367,7 @@ export class RegionsLab {
     await this.run(isSo());
   }
 
-  /** Who leads the region, once somebody does. */
+  /** Waits for the region to have a leader, and returns it. */
   async leader(region: RegionId): Promise<LabNode> {
     const leading = () => this.of(region).find(({ client }) => client.isLeader());
     await this.until(() => leading() !== undefined);
@@ -374,7 +379,7 @@ export class RegionsLab {
     return this.of(region).filter((node) => node !== leader);
   }
 
-  /** All nodes that run have it. */
+  /** Waits until every running node has the graph node with this id. */
   everywhere(id: string): Promise<void> {
     return this.eventually(async () => {
       const running = this.nodes.filter(({ storage }) => storage !== undefined);
@@ -382,7 +387,7 @@ export class RegionsLab {
     });
   }
 
-  /** Nothing crosses between two regions, as on a cable that was cut, or it does again. */
+  /** Partitions two regions in both directions, or heals the partition. */
   cut(a: RegionId, b: RegionId, cut = true): void {
     for (const from of this.of(a)) {
       for (const to of this.of(b)) {

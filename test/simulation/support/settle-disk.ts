@@ -1,12 +1,12 @@
 import { systemTimers } from "../../../pkg/runtime/node/index.js";
 import { settle } from "../../support/index.js";
 
-/** What waits for the machine's own disk. */
+/** Node's resource types for pending file system requests. */
 const DISK = ["FSReqPromise", "CloseReq"];
 
 /**
- * As `settle`, for worlds in which SQLite writes real files: simulated time stands still until the real
- * disk has answered, so that the answer comes at the same point in every run.
+ * Like `settle`, for simulations in which SQLite writes real files. Simulated time waits for real
+ * disk I/O, so that it completes at the same point in every run.
  */
 export async function settleDisk(): Promise<void> {
   await settle();

@@ -22,11 +22,14 @@ export interface SimNodeOptions {
   readonly disk: SimDisk;
   readonly limits?: Partial<ReplicationLimits>;
   readonly segmentBytesMax?: number;
-  /** Stands before the memory storage, to make it fail. */
+  /** Wraps the memory storage, to inject faults. */
   readonly wrapStorage?: (storage: StateMachine) => StateMachine;
 }
 
-/** One whole node in one thread on a simulated disk and clock: client, driver, core, log, storage. */
+/**
+ * A complete standalone node in one thread, on a simulated disk and clock: client, driver, core,
+ * WAL and storage.
+ */
 export class SimNode {
   readonly #options: SimNodeOptions;
   #clock: NodeTime;
@@ -107,7 +110,10 @@ export class SimNode {
     return this.client.apply({ ...command, requestId: requestId as RequestId | undefined });
   }
 
-  /** The process is gone, with the power (torn, lost writes) or without; a new one can be started. */
+  /**
+   * Kills the process. `crash` is a power failure, with torn and lost writes. The node can then be
+   * restarted.
+   */
   die(how: "crash" | "kill"): void {
     this.#clock.halt();
     if (how === "crash") this.#options.disk.crash();

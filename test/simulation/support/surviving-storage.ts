@@ -10,15 +10,15 @@ import { delay, type Timers } from "../../../pkg/runtime/index.js";
 import { createMemoryStorage, type MemoryStorage } from "../../../pkg/storage/index.js";
 import type { SeededRandom } from "../../support/index.js";
 
-/** What is told of every change of the state. */
+/** Observes every change of the state. */
 export interface StorageWitness {
   onApplied(entries: readonly Entry[], results: readonly ApplyResult[], digest: Digest): void;
   onRestored(digest: Digest): void;
 }
 
 /**
- * What a database file holds: a copy of the state and the entries applied since. Of those the first
- * `durable` survive everything; how many of the others do is decided when the process ends.
+ * Models a database file as a snapshot plus the entries applied since. The first `durable` entries
+ * survive a crash, and a random prefix of the rest does.
  */
 export class StateFile {
   #copy: readonly Uint8Array[] = [];
@@ -44,7 +44,7 @@ export class StateFile {
     this.#durable = 0;
   }
 
-  /** The process ends, with the power or without it. */
+  /** Simulates a crash: drops a random suffix of the entries that are not durable. */
   fallBack(random: SeededRandom): void {
     this.#entries.length = random.between(this.#durable, this.#entries.length);
     this.#durable = this.#entries.length;
@@ -58,7 +58,10 @@ interface Parts {
   readonly random: SeededRandom;
 }
 
-/** The memory storage over a file that outlives the process: like SQLite, it may fall back. */
+/**
+ * Memory storage backed by a `StateFile` that outlives the process. Like SQLite, it may lose its
+ * latest entries in a crash.
+ */
 export class SurvivingStorage implements StateMachine {
   readonly memory = createMemoryStorage();
   readonly #parts: Parts;
@@ -81,7 +84,7 @@ export class SurvivingStorage implements StateMachine {
     return this.memory.content;
   }
 
-  /** The process has ended: whatever still runs in it changes nothing any more. */
+  /** Marks the process as dead, so that its remaining callbacks no longer change the file. */
   end(): void {
     this.#ended = true;
   }
@@ -98,7 +101,7 @@ export class SurvivingStorage implements StateMachine {
     return this.memory.getWALPosition();
   }
 
-  /** Now and then a checkpoint has happened since. */
+  /** Randomly simulates a checkpoint since the last call. */
   durablePosition(): Position {
     return this.#parts.random.chance(2, 3) ? this.flush() : this.#durable;
   }

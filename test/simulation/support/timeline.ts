@@ -1,6 +1,6 @@
 import { EventQueue } from "../../../pkg/simulation/event-queue.js";
 
-/** Virtual time in which everything of one run happens, one event after the other. */
+/** A discrete-event scheduler on virtual time. */
 export class Timeline {
   readonly #events = new EventQueue();
   #order = 0;

@@ -10,11 +10,11 @@ import {
 import { delay, type Timers } from "../../../pkg/runtime/index.js";
 import type { Ratio, SeededRandom } from "../../support/index.js";
 
-/** What befalls calls beyond what links do to bytes. */
+/** Faults injected per RPC, in addition to those of the byte stream. */
 export interface CallFaults {
   readonly loss: Ratio;
   readonly duplicate: Ratio;
-  /** How many calls leave late, so that later ones overtake them. */
+  /** The probability that a call is delayed, so that later calls overtake it. */
   readonly late: Ratio;
   readonly lateMsMax: number;
 }
@@ -26,10 +26,13 @@ export const NO_CALL_FAULTS: CallFaults = {
   lateMsMax: 0,
 };
 
-/** A connection brings these once or not at all, and they rely on it. */
+/**
+ * Message types that are never duplicated, because they rely on the connection's at-most-once
+ * delivery.
+ */
 const ONCE: ReadonlySet<number> = new Set([MessageType.forward, MessageType.order]);
 
-/** How often each fault took effect. */
+/** Counts of the faults actually injected. */
 export type CallHits = Record<"lost_question" | "lost_answer" | "doubled" | "late", number>;
 
 interface Parts {
@@ -40,7 +43,7 @@ interface Parts {
   readonly hits: CallHits;
 }
 
-/** A transport whose calls may be lost, doubled and overtaken; the one behind it is real. */
+/** Wraps a real transport, and drops, duplicates and reorders its calls. */
 export class UnreliableTransport implements Transport {
   readonly #parts: Parts;
 
@@ -92,11 +95,11 @@ export class UnreliableTransport implements Transport {
     return connection.call(message, options);
   }
 
-  /** Either the link is seen to break, or nobody answers for as long as the caller waits. */
+  /** Fails a call with either a disconnect or a timeout. */
   async #lose({ timeoutMs, priority, signal }: CallOptions): Promise<PeerMessage> {
     const { random, timers } = this.#parts;
     const breaks = random.chance(1, 2) || priority === "bulk";
     await delay(timers, breaks ? 1 : timeoutMs, signal);
-    throw new TransportError(breaks ? "DISCONNECTED" : "TIMEOUT", "lost on the way (simulated)");
+    throw new TransportError(breaks ? "DISCONNECTED" : "TIMEOUT", "lost in transit (simulated)");
   }
 }

@@ -22,7 +22,9 @@ const HOST = "w";
 const PORT = 7688;
 const SECRET = new TextEncoder().encode("a secret of the whole cluster");
 
-/** A witness and nodes on a simulated network and disk; killing it also takes the disk's power. */
+/**
+ * A witness and its client nodes on a simulated network and disk. `kill` simulates a power failure.
+ */
 export class WitnessWorld implements ArbiterUnderTest {
   readonly ttlMs = 3_000;
   readonly time = new VirtualTime();
@@ -76,7 +78,7 @@ export class WitnessWorld implements ArbiterUnderTest {
     return made;
   }
 
-  /** Its promises settle while time is made to pass. */
+  /** Returns an arbiter client whose promises settle only while the test advances time. */
   node(node: string, cluster = "c"): Arbiter {
     const transport = this.#transport(node, cluster, this.time);
     this.#nodes.push(transport);
@@ -100,7 +102,7 @@ export class WitnessWorld implements ArbiterUnderTest {
 
   async until(condition: () => Promise<boolean>): Promise<void> {
     for (let step = 0; !(await condition()); step += 1) {
-      if (step > 2_000) throw new Error("it did not come true");
+      if (step > 2_000) throw new Error("timed out waiting for the condition");
       await this.time.advance(10);
     }
   }
@@ -131,7 +133,7 @@ export class WitnessWorld implements ArbiterUnderTest {
     });
   }
 
-  /** Time runs while an answer is awaited. */
+  /** Wraps an arbiter so that each call advances simulated time until it completes. */
   #driven(arbiter: Arbiter): Arbiter {
     return {
       acquire: (request) => this.run(arbiter.acquire(request)),
@@ -145,4 +147,4 @@ export class WitnessWorld implements ArbiterUnderTest {
   }
 }
 
-const noHttp = () => Promise.reject(new Error("a witness is not asked over HTTP"));
+const noHttp = () => Promise.reject(new Error("a witness does not use HTTP"));

@@ -40,11 +40,13 @@ export function bytesOf(...steps: readonly Step[]): Buffer {
   return writer.take();
 }
 
-/** Of a driver that knows manifests, and its choice of 5.8. */
+/** The handshake of a driver that supports manifests, and its choice of Bolt 5.8. */
 export const GREETING = Buffer.from("6060b017000001ff000808050002040400000003", "hex");
 export const CHOICE = Buffer.from("0000080500", "hex");
 
-/** One row for every statement; `endless` waits until it is reset. */
+/**
+ * Returns one row for every statement. The statement `endless` blocks until the session is reset.
+ */
 class OneRowSession implements QuerySession {
   resets = 0;
   #end = () => {};
@@ -84,7 +86,10 @@ class OneRowSession implements QuerySession {
   }
 }
 
-/** A connection without a socket: bytes are pushed into `stream`, answers are in `received`. */
+/**
+ * Opens a Bolt connection without a socket. Push requests into `stream`; responses appear in
+ * `received`.
+ */
 export function openConnection(limits: Partial<BoltLimits> = {}) {
   const session = new OneRowSession();
   const clock = { nowMs: 0, monotonicMs: () => clock.nowMs, wallMs: () => clock.nowMs };
@@ -135,7 +140,7 @@ export function openConnection(limits: Partial<BoltLimits> = {}) {
   return { connection, stream, session, received, clock, surprises, stopTaking };
 }
 
-/** Lets everything happen that waits for nothing from outside. */
+/** Runs the event loop until all work that needs no external input is done. */
 export async function settle(): Promise<void> {
   for (let turn = 0; turn < 5; turn += 1)
     await new Promise<void>((resolve) => systemTimers.soon(resolve));

@@ -15,16 +15,19 @@ import { parseBookmark, toBookmark } from "../../../pkg/service/index.js";
 import { Packer, type Value, type ValueMap } from "../../../pkg/values/index.js";
 import { MemoryGraph } from "../cypher/memory-graph.js";
 
-/** Queries of Bolt clients by the real engine, over a graph in memory. No isolation: one test at a time. */
+/**
+ * Runs Bolt queries on the real engine over an in-memory graph. It has no isolation, so use it for
+ * one test at a time.
+ */
 export class MemoryRunner implements QueryRunner {
   readonly graph = new MemoryGraph();
   readonly engine = new CypherEngine();
-  /** What clients did, in order, for tests to look at. */
+  /** The options of each transaction begun, in order, for assertions. */
   readonly seen: TransactionOptions[] = [];
   readonly clients: SessionClient[] = [];
   open = 0;
   table: Routes = { writer: null, readers: [], ttlSeconds: 10 };
-  /** Rejects the next commit. */
+  /** If set, the next commit fails with this error. */
   refusal: Error | undefined;
   #commits = 0;
   #ids = 0;
@@ -121,7 +124,7 @@ class MemorySession implements QuerySession {
     return { columns, next, discard };
   }
 
-  /** As a query thread would hand them over. */
+  /** Encodes batches of odd length as a query worker does, so that both row formats are tested. */
   #pack(rows: readonly (readonly Value[])[]): RowBatch["rows"] {
     if (rows.length % 2 === 0) return rows;
     const packer = new Packer(this.#client.format);

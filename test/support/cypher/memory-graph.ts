@@ -19,7 +19,7 @@ import {
   type ValueMap,
 } from "../../../pkg/values/index.js";
 
-/** Things in ascending order of their ids. */
+/** Entities sorted by id. */
 class Shelf<T extends { readonly id: string }> {
   readonly things = new Map<string, T>();
   #sorted: readonly T[] | undefined;
@@ -59,13 +59,13 @@ function shelfOf<T extends { readonly id: string }>(
   return shelf;
 }
 
-/** 1 and 1.0 are the same to an index. */
+/** An index treats 1 and 1.0 as equal. */
 const indexKey = (value: Value): string => {
   const key = groupingKey(value);
   return `${typeof key} ${key}`;
 };
 
-/** A GraphSource in memory that takes a draft's changes: what storage and the log do elsewhere. */
+/** An in-memory `GraphSource` that commits write sets directly, in place of the log and storage. */
 export class MemoryGraph implements GraphSource {
   readonly #nodes = new Shelf<SourceNode>();
   readonly #edges = new Shelf<SourceEdge>();
@@ -125,7 +125,7 @@ export class MemoryGraph implements GraphSource {
     }
   }
 
-  /** Takes what a transaction has changed, as one write. */
+  /** Applies a transaction's changes under one new version. */
   commit(draft: Draft): void {
     this.#version += 1;
     const { nodes, edges } = draft.changes();
@@ -247,18 +247,21 @@ export class MemoryGraph implements GraphSource {
   }
 
   nodesByRange(): never {
-    throw new Error("there are no indexes in order");
+    throw new Error("ordered indexes are not supported");
   }
 
   indexed(): never {
-    throw new Error("there are no named indexes");
+    throw new Error("named indexes are not supported");
   }
 
   definitions(): readonly [] {
     return [];
   }
 
-  /** Everything in it, as text: labels in use, and each thing's properties one by one. */
+  /**
+   * The graph's ids, labels and individual properties as sets of strings, for counting side
+   * effects.
+   */
   inventory(): Readonly<
     Record<"nodes" | "relationships" | "labels" | "properties", ReadonlySet<string>>
   > {

@@ -1,7 +1,7 @@
 import { CypherEngine, CypherError } from "../../../pkg/cypher/index.js";
 import { Session } from "./session.js";
 
-/** Of every clause something, as a start for mutations. */
+/** The seed corpus, which covers every clause. */
 const CORPUS = [
   "MATCH (a:A)-[r:T*1..2]->(b) WHERE a.v > 1 AND NOT b:B RETURN a.name AS n, count(*) ORDER BY n DESC SKIP 1 LIMIT 2",
   "MATCH p = shortestPath((a:A)-[*..4]-(b:B)) RETURN nodes(p), length(p)",
@@ -17,7 +17,7 @@ const CORPUS = [
   "MATCH (n:A) RETURN n {.name, v: n.v, .*}, $p, n['na' + 'me'], {a: 1}.a, [1, 2, 3][0..2]",
 ];
 
-/** Words and signs that change what a query means when they land somewhere. */
+/** Tokens that mutations insert. */
 const PIECES = (
   "( ) [ ] { } , . : | & ! - -> <- <> = + * / % ^ .. 1 -1 0 1.5 'a' '' null true n m x $p * MATCH " +
   "WHERE WITH RETURN CREATE MERGE SET DELETE REMOVE UNWIND AS ORDER BY SKIP LIMIT DISTINCT OPTIONAL " +
@@ -26,7 +26,7 @@ const PIECES = (
   '" ` \\ \n # 💥 é 9999999999999999999 1e999 FOREACH reduce(s=0, any(x'
 ).split(" ");
 
-/** A small generator: the same seed makes the same queries. */
+/** A seeded query fuzzer: the same seed produces the same queries. */
 export class Mutations {
   #state: number;
 
@@ -46,12 +46,12 @@ export class Mutations {
     return items[this.below(items.length)] as T;
   }
 
-  /** Mostly queries that still parse, with other operands, functions and clauses. */
+  /** Returns a mutated query. Three in four mutations try to keep the syntax valid. */
   next(): string {
     return this.below(4) === 0 ? this.#broken() : this.#altered();
   }
 
-  /** Each changed token becomes another of its own class, and clauses move between queries. */
+  /** Splices in clauses from other queries, and replaces tokens with others of the same class. */
   #altered(): string {
     const clauses = this.#clauses();
     const count = this.below(3);
@@ -167,7 +167,7 @@ const ADVANCES_MAX = 2_000;
 
 /**
  * Runs mutated queries on a small graph, each for a bounded number of steps.
- * @returns those that ended in anything but a result or a CypherError
+ * @returns the queries that threw anything other than a CypherError
  */
 export function findCrashes(seed: number, count: number): readonly string[] {
   const mutations = new Mutations(CORPUS, seed);

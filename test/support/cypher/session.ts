@@ -18,7 +18,7 @@ export interface QueryResult {
 /** 2024-05-06T07:08:09.123456789Z. */
 const NOW = 1_714_979_289_123_456_789n;
 
-/** An engine over a graph in memory; each query is a transaction of its own. */
+/** Runs queries in autocommit mode on an in-memory graph. */
 export class Session {
   #ids = 0;
   #random = 1;

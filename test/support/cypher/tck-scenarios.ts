@@ -15,7 +15,7 @@ import { type QueryResult, Session } from "./session.js";
 import { canonical, readValue } from "./tck-values.js";
 
 export interface Scenario {
-  /** `List12 [7] Fail when …`, with the row of an outline's examples. */
+  /** For example `List12 [7] Fail when …`, with the example number for a scenario outline. */
   readonly name: string;
   readonly steps: readonly PickleStep[];
 }
@@ -44,7 +44,7 @@ function readFeature(file: string): readonly Scenario[] {
 
 export type Inventory = ReturnType<Session["graph"]["inventory"]>;
 
-/** An empty graph for one scenario: of the engine in this process, or of a server. */
+/** An empty graph for one scenario, in this process or on a server. */
 export interface ScenarioGraph {
   run(text: string, parameters: ValueMap): Awaitable<Pick<QueryResult, "columns" | "rows">>;
   inventory(): Awaitable<Inventory>;
@@ -60,7 +60,7 @@ function inProcess(procedures: readonly Procedure[]): ScenarioGraph {
   };
 }
 
-/** @returns why the scenario fails; undefined if it passes */
+/** @returns the reason for a failure, or undefined if the scenario passes */
 export async function runScenario(
   scenario: Scenario,
   open: OpenGraph = inProcess,
@@ -106,7 +106,7 @@ class ScenarioRun {
     else await this.#check(text, table);
   }
 
-  /** A scenario that asks for nothing proves nothing, and neither does an error nobody expected. */
+  /** Fails a scenario that made no assertion or left an unexpected error. */
   unchecked(): string | undefined {
     if (this.#error !== undefined) return `failed with ${this.#error.stack?.slice(0, 500)}`;
     return this.#checks === 0 ? "the scenario checks nothing" : undefined;
@@ -189,7 +189,7 @@ class ScenarioRun {
     const expected = `${kind} at ${phase}: ${detail}`;
     if (error === undefined) throw new Mismatch(`expected ${expected}, but it succeeded`);
     if (!(error instanceof CypherError)) {
-      // A client is told the code alone.
+      // A remote client receives only the status code.
       const { code } = new CypherError(kind as ErrorKind, detail ?? "", "");
       if (!("code" in error) || !String(error.code).startsWith("Neo.")) throw error;
       if (error.code === code) return;

@@ -11,8 +11,9 @@ import {
 } from "../../../pkg/values/index.js";
 
 /**
- * The notation of the conformance scenarios: `(:A {x: 1})`, `[:T]`, `<(:A)-[:T]->(:B)>`, lists, maps
- * and literals. Expected and found values are compared as one canonical text.
+ * Formats a value in a canonical form of the TCK's notation (`(:A {x: 1})`, `[:T]`,
+ * `<(:A)-[:T]->(:B)>`, lists, maps and literals), so that expected and actual values compare as
+ * strings.
  */
 export function canonical(value: Value, sortLists = false): string {
   if (value === null) return "null";
@@ -49,7 +50,7 @@ function pathText({ nodes, edges }: PathValue): string {
   return `<${canonical(nodes[0] as NodeValue)}${parts.join("")}>`;
 }
 
-/** Reads a cell of a scenario's table. */
+/** Parses a cell of a scenario's table. */
 export function readValue(text: string): Value {
   const reader = new Reader(text);
   const value = reader.value();

@@ -25,7 +25,7 @@ function smallHistory(random: SeededRandom): Operation[] {
   });
 }
 
-describe("against every order there is", () => {
+describe("against brute force", () => {
   it(`LN-1 the checker accepts ${HISTORIES} histories of a correct register`, () => {
     for (let seed = 0; seed < HISTORIES; seed += 1) {
       const history = smallHistory(seededRandom(`correct ${seed}`));
@@ -34,7 +34,7 @@ describe("against every order there is", () => {
     }
   });
 
-  it(`LN-2 the checker and the brute force agree on ${HISTORIES} changed histories`, () => {
+  it(`LN-2 the checker and the brute force agree on ${HISTORIES} mutated histories`, () => {
     const seen = { linearizable: 0, violation: 0 };
     for (let seed = 0; seed < HISTORIES; seed += 1) {
       const random = seededRandom(`changed ${seed}`);
@@ -49,7 +49,7 @@ describe("against every order there is", () => {
     expect(seen.violation).toBeGreaterThan(HISTORIES / 4);
   });
 
-  it(`LN-2 they agree on ${WILD} histories drawn without a register`, () => {
+  it(`LN-2 they agree on ${WILD} arbitrary histories`, () => {
     const seen = { linearizable: 0, violation: 0 };
     for (let seed = 0; seed < WILD; seed += 1) {
       const random = seededRandom(`wild ${seed}`);

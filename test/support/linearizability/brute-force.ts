@@ -1,9 +1,9 @@
 import type { Operation, Value } from "./operation.js";
 
 /**
- * The definition, word for word: tries every order of every selection of operations. For histories
- * of one key with up to about eight operations. Shares nothing with the checker, so that they can
- * prove each other.
+ * A brute-force reference checker: tries every permutation of every subset of the operations.
+ * Practical for one key and about eight operations. It shares no code with the real checker, so
+ * each can validate the other.
  */
 export function hasOrder(history: readonly Operation[]): boolean {
   const relevant = history.filter(
@@ -26,7 +26,10 @@ function isBefore(one: Operation, other: Operation): boolean {
   return one.outcome.kind !== "unknown" && one.returnedAt < other.invokedAt;
 }
 
-/** The last operation fits the values that the others leave behind; versions come later. */
+/**
+ * Whether the last operation is consistent with the value that the others leave. Versions are
+ * checked separately.
+ */
 function isExplained(order: readonly Operation[]): boolean {
   const value = valueAfter(order.slice(0, -1));
   const last = order.at(-1) as Operation;
@@ -58,14 +61,14 @@ function changes({ call, outcome }: Operation): boolean {
   return call !== "read" && outcome.kind !== "mismatch";
 }
 
-/** What the answers say about the version that one change got. */
+/** The constraints that the responses place on the version of one write. */
 interface Version {
   readonly isRepeat: boolean;
   readonly is: Set<number>;
   readonly isNot: Set<number>;
 }
 
-/** Whether whole numbers can be given to the changes, growing, that agree with every answer. */
+/** Whether the writes can be assigned increasing versions that agree with every response. */
 function hasVersions(order: readonly Operation[]): boolean {
   const versions: Version[] = [];
   let value: Value | null = null;
@@ -87,7 +90,7 @@ function hasVersions(order: readonly Operation[]): boolean {
   return canBeAssigned(versions);
 }
 
-/** The least possible number each time leaves the most room for the next. */
+/** Assigns greedily: the lowest feasible version leaves the most choices for later writes. */
 function canBeAssigned(versions: readonly Version[]): boolean {
   let before = 0;
   for (const { isRepeat, is, isNot } of versions) {

@@ -35,7 +35,7 @@ function check(...history: Operation[]): CheckReport {
   return checkLinearizability(history);
 }
 
-describe("histories that have an order", () => {
+describe("linearizable histories", () => {
   const accepted: readonly [string, readonly Operation[]][] = [
     ["LN-1 no operation at all", []],
     ["LN-1 a read of what was written", [write([1, 2], "a", done()), read([3, 4], "a")]],
@@ -148,7 +148,7 @@ describe("histories that have an order", () => {
   });
 });
 
-describe("histories that have none", () => {
+describe("non-linearizable histories", () => {
   const refusedHistories: readonly [string, readonly Operation[], number][] = [
     [
       "LN-2 a stale read",
@@ -310,13 +310,13 @@ describe("histories that have none", () => {
   });
 });
 
-describe("limits and refusals", () => {
+describe("limits and invalid input", () => {
   const crowd = (unique: boolean) =>
     Array.from({ length: 14 }, (_, i) =>
       write([1 + i, 100 + i], unique ? `v${i}` : `v${i % 7}`, done()),
     );
 
-  it("LN-8 a key past its limit is undecided, and that is no pass", () => {
+  it("LN-8 a key that exceeds its step limit is undecided, which is not a pass", () => {
     const report = checkLinearizability([...crowd(false), read([200, 201], null)], {
       stepsPerKeyMax: 50,
     });
@@ -325,14 +325,14 @@ describe("limits and refusals", () => {
     expect(report.text).toContain("undecided keys (a limit was reached): k");
   });
 
-  it("LN-8 the memory for dead ends is a limit, too", () => {
+  it("LN-8 the number of memoized dead ends is limited too", () => {
     const report = checkLinearizability([...crowd(false), read([200, 201], null)], {
       deadEndsPerKeyMax: 3,
     });
     expect(report.verdict).toBe("undecided");
   });
 
-  it("LN-8 a violation of another key is reported beside it", () => {
+  it("LN-8 reports a violation on another key alongside an undecided one", () => {
     const other = { ...read([1, 2], "never written"), key: "other" };
     const report = checkLinearizability([...crowd(false), read([200, 201], null), other], {
       stepsPerKeyMax: 50,
@@ -341,7 +341,7 @@ describe("limits and refusals", () => {
     expect([report.violated, report.undecided]).toEqual([["other"], ["k"]]);
   });
 
-  it("LN-8 keys that are left when the whole limit is used up are undecided", () => {
+  it("LN-8 keys that remain when the total limit is reached are undecided", () => {
     const keys = Array.from({ length: 5 }, (_, i) => ({
       ...write([1, 2], "a", done()),
       key: `k${i}`,
@@ -382,7 +382,7 @@ describe("size", () => {
     expect(report.steps).toBeLessThan(4_000_000);
   });
 
-  it("LN-16 64 clients on ten keys are decided, also where they are violated", () => {
+  it("LN-16 decides 64 clients on ten keys, with and without violations", () => {
     const random = seededRandom("hot");
     const options = { ...busy, operations: 20_000, keys: 10, values: 0, unknownPercent: 5 };
     let history = randomHistory(random, { ...options, versionPercent: 100 });

@@ -4,15 +4,15 @@ import { toProblem } from "./problem.js";
 import { Search, type SearchResult } from "./search.js";
 
 export interface CheckLimits {
-  /** Looks at operations under way, for one key: this bounds the time. */
+  /** Maximum search steps per key, which bounds the time. A step examines one pending operation. */
   readonly stepsPerKeyMax: number;
-  /** The same for the whole history; keys that are left when it is reached are undecided. */
+  /** Maximum search steps for the whole history. Keys not checked by then are undecided. */
   readonly stepsMax: number;
-  /** Configurations remembered as leading nowhere, for one key: this bounds the memory. */
+  /** Maximum memoized dead-end configurations per key, which bounds the memory. */
   readonly deadEndsPerKeyMax: number;
-  /** The same for the searches of one explanation together. */
+  /** Maximum search steps for building one explanation. */
   readonly explanationStepsMax: number;
-  /** Violated keys that are explained; the others are only named. */
+  /** Maximum violated keys that get an explanation. The rest are only listed. */
   readonly explainedKeysMax: number;
 }
 
@@ -24,12 +24,12 @@ export const CHECK_LIMITS: CheckLimits = {
   explainedKeysMax: 5,
 };
 
-/** No search of an explanation may use up more than this part of its limit. */
+/** A single search may use at most 1/20 of an explanation's step budget. */
 const SEARCHES_MIN = 20;
-/** What preparing one operation for a search costs, in steps. */
+/** The cost of preprocessing one operation, in search steps. */
 const PREPARING_STEPS = 50;
 
-/** `undecided` is not `linearizable`: a limit was reached first. */
+/** `undecided` means that a limit was reached. It is not a pass. */
 export type Verdict = "linearizable" | "violation" | "undecided";
 
 export interface CheckReport {
@@ -39,17 +39,17 @@ export interface CheckReport {
   readonly violated: readonly string[];
   readonly undecided: readonly string[];
   readonly explanations: readonly Explanation[];
-  /** Looks at operations under way, explanations not counted. */
+  /** Search steps used, excluding explanations. */
   readonly steps: number;
-  /** For people: the verdict and every explanation. */
+  /** The verdict and all explanations, in readable form. */
   readonly text: string;
 }
 
 /**
- * Decides whether one order of each key's operations, in keeping with real time, explains every
- * answer of a register that starts absent. Each key is checked alone.
- * @param history - in any order; not changed
- * @throws HistoryError when an operation cannot have been recorded like that
+ * Checks that each key behaves as a linearizable register that starts absent: some order of its
+ * operations must respect real time and explain every response. Keys are checked independently.
+ * @param history - in any order; not modified
+ * @throws HistoryError for a malformed operation
  */
 export function checkLinearizability(
   history: readonly Operation[],
@@ -85,7 +85,10 @@ function search(
   return new Search(toProblem(operations), limits).run();
 }
 
-/** A search past its limit counts as "not violated": the explanation is then merely less small. */
+/**
+ * Treats a search that exceeds its budget as "not violated", which only makes the explanation less
+ * minimal.
+ */
 class BoundedJudge implements Judge {
   readonly #bounds: CheckLimits;
   #stepsLeft: number;

@@ -8,7 +8,7 @@ function explained(history: readonly Operation[]): Explanation | undefined {
   return checkLinearizability(history).explanations[0];
 }
 
-/** The history as it was known at that moment. */
+/** The history as it was known at time `at`. */
 function knownAt(history: readonly Operation[], at: number): Operation[] {
   return history.flatMap((operation): Operation[] => {
     if (operation.invokedAt > at) return [];
@@ -30,7 +30,7 @@ const found = (at: number, value: string) =>
   ({ call: "read", ...step(at, "c2"), outcome: { kind: "value", value } }) as const;
 
 describe("explanations", () => {
-  it("LN-12 a stale read is told in lines", () => {
+  it("LN-12 formats the explanation of a stale read", () => {
     const history = [
       wrote(1, "a", 1),
       found(3, "a"),
@@ -89,13 +89,13 @@ describe("explanations", () => {
       'because the condition of every write of "x" did not hold',
     ],
   ] satisfies [string, Operation[], string][])(
-    "LN-12 a value is not explained: %s",
+    "LN-12 gives a hint for an impossible read: %s",
     (_, history, line) => {
       expect(explained(history)?.text).toContain(line);
     },
   );
 
-  it("LN-11 a limit makes the explanation larger, and it says so", () => {
+  it("LN-11 reports that an explanation may not be minimal after reaching a limit", () => {
     const writes = Array.from({ length: 20 }, (_, i) => wrote(10 * i + 1, `v${i}`, i + 1));
     const history = [...writes, found(300, "v3")];
     const small = explained(history);
@@ -106,7 +106,7 @@ describe("explanations", () => {
     expect(large?.text).toContain("(fewer may do: a limit was reached)");
   });
 
-  it("LN-10 LN-11 prefix and core of random violations are as small as they can be", () => {
+  it("LN-10 LN-11 the prefix and core of random violations are minimal", () => {
     let violations = 0;
     for (let seed = 0; violations < 150 && seed < 3000; seed += 1) {
       const random = seededRandom(`explain ${seed}`);
@@ -139,7 +139,7 @@ describe("explanations", () => {
   });
 });
 
-/** The answers of the core; every other change may have happened, without its condition. */
+/** Keeps the responses of the core, and makes every other write optional and unconditional. */
 function onlyCertain(prefix: readonly Operation[], core: readonly Operation[]): Operation[] {
   return prefix.flatMap((operation): Operation[] => {
     const { call, outcome } = operation;

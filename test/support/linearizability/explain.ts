@@ -1,33 +1,33 @@
 import type { Operation, Value } from "./operation.js";
 
-/** Why a key is not linearizable, small enough to be read. */
+/** A minimized counterexample for a key that is not linearizable. */
 export interface Explanation {
   readonly key: string;
-  /** Operations that had begun when the first unexplainable answer came. */
+  /** The number of operations invoked before the first inexplicable response. */
   readonly prefixOperations: number;
-  /** The operation whose answer ends the smallest prefix that has no order. */
+  /** The operation whose response ends the shortest non-linearizable prefix. */
   readonly last: Operation;
   /**
-   * Answers that contradict each other whatever else happened: any smaller set of them, with every
-   * other operation free to happen or not, has an order. By invocation.
+   * A minimal set of contradictory operations, in invocation order. Any proper subset is
+   * linearizable if all other operations are treated as optional.
    */
   readonly core: readonly Operation[];
-  /** False when a limit was reached: prefix and core are right, but smaller ones may do. */
+  /** False if a limit was reached: the prefix and the core are valid, but may not be minimal. */
   readonly isSmallest: boolean;
   readonly text: string;
 }
 
-/** Answers questions about one key's operations, as long as it may. */
+/** Checks sub-histories of one key within a step budget. */
 export interface Judge {
-  /** Whether they certainly have no order; false also where a limit left it open. */
+  /** True only for a definite violation. An undecided search gives false. */
   isViolated(operations: readonly Operation[]): boolean;
-  /** No more questions. */
+  /** True once the budget is exhausted. */
   readonly isSpent: boolean;
-  /** A question was left open, or may have been. */
+  /** True if a search was, or may have been, undecided. */
   readonly wasCutShort: boolean;
 }
 
-/** @param operations - one key's, known to have no order */
+/** @param operations - the history of one key, known not to be linearizable */
 export function explain(operations: readonly Operation[], judge: Judge): Explanation {
   const { prefix, last } = smallestPrefix(operations, judge);
   const core = smallestCore(prefix, judge).sort((a, b) => a.invokedAt - b.invokedAt);
@@ -36,7 +36,7 @@ export function explain(operations: readonly Operation[], judge: Judge): Explana
   return { ...facts, text: textOf(facts, operations) };
 }
 
-/** Prefixes of what has an order have one, too, so halving finds the first that has none. */
+/** Linearizability is prefix-closed, so binary search finds the shortest violating prefix. */
 function smallestPrefix(
   operations: readonly Operation[],
   judge: Judge,
@@ -55,21 +55,21 @@ function smallestPrefix(
   return { prefix: until(operations, last.returnedAt), last };
 }
 
-/** What an observer knew at that moment: nothing of answers that had not come yet. */
+/** The history as it was known at time `at`, without later responses. */
 function until(operations: readonly Operation[], at: number): Operation[] {
   return operations
     .filter(({ invokedAt }) => invokedAt <= at)
     .flatMap((operation) => (operation.returnedAt <= at ? [operation] : open(operation)));
 }
 
-/** The operation with its answer taken away: a read is nothing then, another may have happened. */
+/** Removes an operation's response: a read is dropped, and a write's outcome becomes unknown. */
 function open(operation: Operation): Operation[] {
   if (operation.call === "read") return [];
   if (operation.outcome.kind === "refused") return [operation];
   return [{ ...operation, outcome: { kind: "unknown", reason: "no answer yet" } }];
 }
 
-/** Still weaker: without its condition, too. This leaves little to search. */
+/** Removes an operation's response and its precondition, which keeps the search small. */
 function released(operation: Operation): Operation[] {
   const { call, key, client, invokedAt, returnedAt } = operation;
   if (call === "read" || operation.outcome.kind === "mismatch") return [];
@@ -84,8 +84,8 @@ function isCertain({ outcome }: Operation): boolean {
 }
 
 /**
- * Takes answers away, in ever smaller groups, as long as what stays is still contradictory. Early
- * ones go first: what contradicts the end of the prefix is mostly near it.
+ * Delta debugging: removes responses in ever smaller groups while the rest remains contradictory.
+ * Early responses go first, because the contradiction is usually near the end of the prefix.
  */
 function smallestCore(prefix: readonly Operation[], judge: Judge): Operation[] {
   let core = prefix.filter(isCertain).sort((a, b) => a.returnedAt - b.returnedAt);
@@ -124,13 +124,13 @@ function textOf(facts: Omit<Explanation, "text">, all: readonly Operation[]): st
   ].join("\n");
 }
 
-/** The cases that need no search to be understood. */
+/** Explains the violations that are obvious without a search. */
 function hintFor(last: Operation, all: readonly Operation[]): string | undefined {
   if (last.call !== "read" || last.outcome.kind !== "value") return undefined;
   const { value } = last.outcome;
   const writers = all.filter((operation) => "value" in operation && operation.value === value);
   const shown = JSON.stringify(value);
-  if (writers.length === 0) return `nobody ever wrote ${shown}`;
+  if (writers.length === 0) return `no operation wrote ${shown}`;
   const possible = writers.filter(({ outcome }) => "refused" !== outcome.kind);
   if (possible.length === 0) return `every write of ${shown} was refused`;
   if (possible.every(({ outcome }) => outcome.kind === "mismatch")) {
@@ -142,7 +142,7 @@ function hintFor(last: Operation, all: readonly Operation[]): string | undefined
   return undefined;
 }
 
-/** One operation for people, without its times. */
+/** Formats an operation, without its timestamps. */
 export function describe(operation: Operation): string {
   return `${operation.client} ${callOf(operation)} → ${answerOf(operation)}`;
 }

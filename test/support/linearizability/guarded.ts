@@ -1,27 +1,30 @@
 import type { Expectation, Operation, Value } from "./operation.js";
 
-/** Identity of the absent value; written values count from 1. */
+/** The value id of an absent register. Written values have ids from 1. */
 export const ABSENT = 0;
-/** "No condition on the value", "sets nothing". */
+/** Means "no precondition" in `needValue`, and "no write" in `sets`. */
 export const NONE = -1;
 
 /**
- * An operation as the search sees it: conditions on the state, then perhaps an assignment. All
- * conditions must hold; of a negated one, which has a single condition, it must not.
+ * An operation normalized for the search: preconditions and an optional assignment. All
+ * preconditions must hold, except that a negated operation has a single one, which must fail.
  */
 export interface Guarded {
   readonly source: Operation;
-  /** Value identity, `ABSENT`, or `NONE`. */
+  /** The required value id, `ABSENT`, or `NONE`. */
   needValue: number;
   readonly needPresent: boolean;
-  /** 0: any. */
+  /** The required version; 0 for any. */
   readonly needVersion: number;
   readonly negated: boolean;
-  /** Value identity, `ABSENT` for a delete, `NONE` for what changes nothing. */
+  /** The value id written; `ABSENT` for a delete, `NONE` if nothing is written. */
   sets: number;
-  /** Version that the assignment got; 0: not known. */
+  /** The version of the write; 0 if unknown. */
   version: number;
-  /** It may never happen: its outcome is unknown and nobody has seen its effect. */
+  /**
+   * True if the operation may never take effect: its outcome is unknown, and nothing observed its
+   * write.
+   */
   optional: boolean;
 }
 
@@ -34,8 +37,8 @@ interface Needs {
 const NO_NEEDS: Needs = { needValue: NONE, needPresent: false, needVersion: 0 };
 
 /**
- * @param identify - gives equal values equal identities from 1
- * @returns nothing for what tells nothing: refused operations and failed reads
+ * @param identify - interns a value as an id from 1
+ * @returns undefined for refused operations and failed reads, which constrain nothing
  */
 export function toGuarded(
   source: Operation,

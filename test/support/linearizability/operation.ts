@@ -1,30 +1,30 @@
-/** What a register holds when it holds something. Compared by type and value: 1 is not "1". */
+/** The value of a register. Compared strictly: 1 is not "1". */
 export type Value = string | number | boolean;
 
-/** What a compare-and-set asks of the register before it takes effect. */
+/** The precondition of a compare-and-set. */
 export type Expectation =
   | { readonly value: Value }
   | { readonly exists: boolean }
   | { readonly version: number };
 
-/** Known not to have happened, and never to happen later. */
+/** The operation definitely did not take effect, and never will. */
 export interface Refused {
   readonly kind: "refused";
   readonly reason: string;
 }
 
-/** It may have taken effect, may take effect at any later time, or never. */
+/** The operation may have taken effect, may do so at any later time, or never. */
 export interface Unknown {
   readonly kind: "unknown";
   readonly reason: string;
 }
 
-/** The condition did not hold, so nothing was changed. That itself is an observation. */
+/** The precondition failed and nothing changed. This counts as an observation of the register. */
 export interface Mismatch {
   readonly kind: "mismatch";
 }
 
-/** `version` is the log index at which the effect took place; left out when it is not known. */
+/** `version` is the log index at which the operation took effect, if known. */
 export interface Done {
   readonly kind: "done";
   readonly version?: number | undefined;
@@ -35,15 +35,18 @@ export type ReadOutcome =
   | { readonly kind: "absent" }
   | { readonly kind: "failed"; readonly reason: string };
 
-/** `existed` says whether there was something to delete; left out when the answer did not tell. */
+/** `existed` is whether the register held a value, if the response reported it. */
 export type DeleteOutcome = (Done & { readonly existed?: boolean | undefined }) | Refused | Unknown;
 
 interface Timed {
   readonly key: string;
   readonly client: string;
-  /** Whole order numbers of one clock for the whole history; equal numbers count as overlapping. */
+  /**
+   * An integer timestamp from one clock for the whole history. Equal timestamps count as
+   * concurrent.
+   */
   readonly invokedAt: number;
-  /** When the client had its outcome; for an unknown one, when it stopped waiting. */
+  /** When the client received the outcome or, for an unknown one, stopped waiting. */
   readonly returnedAt: number;
 }
 
@@ -71,15 +74,15 @@ export interface Delete extends Timed {
   readonly outcome: DeleteOutcome;
 }
 
-/** One call of one client on one key, as plain data: a history survives `JSON.stringify`. */
+/** One call by one client on one key. It is plain data, so a history can be serialized as JSON. */
 export type Operation = Read | Write | CompareAndSet | Delete;
 
-/** A history that cannot have been recorded: our own mistake in the harness, never a verdict. */
+/** A malformed history. It indicates a bug in the harness, not in the system under test. */
 export class HistoryError extends Error {
   override readonly name = "HistoryError";
 }
 
-/** @throws HistoryError naming the operation and the field that is wrong */
+/** @throws HistoryError naming the operation and the invalid field */
 export function validateOperation(operation: Operation, at: number): void {
   const { invokedAt, returnedAt } = operation;
   const refuse = (field: string, rule: string): never => {
@@ -87,12 +90,12 @@ export function validateOperation(operation: Operation, at: number): void {
       `operation ${at} (${operation.call} of key "${operation.key}"): ${field} ${rule}`,
     );
   };
-  if (!Number.isSafeInteger(invokedAt)) refuse("invokedAt", "must be a whole number");
-  if (!Number.isSafeInteger(returnedAt)) refuse("returnedAt", "must be a whole number");
+  if (!Number.isSafeInteger(invokedAt)) refuse("invokedAt", "must be an integer");
+  if (!Number.isSafeInteger(returnedAt)) refuse("returnedAt", "must be an integer");
   if (returnedAt < invokedAt) refuse("returnedAt", "must not be before invokedAt");
   for (const version of versionsOf(operation)) {
     if (!Number.isSafeInteger(version) || version < 1) {
-      refuse("version", "must be a whole number from 1; leave it out when it is not known");
+      refuse("version", "must be a positive integer; omit it if unknown");
     }
   }
 }

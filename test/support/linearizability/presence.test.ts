@@ -2,7 +2,7 @@ import { describe, expect, it } from "vitest";
 import { checkPresence } from "./index.js";
 
 describe("checkPresence", () => {
-  it("LN-15 all acknowledged once, some of the unknown: passed", () => {
+  it("LN-15 passes with each acknowledged element once and some unknown ones", () => {
     const report = checkPresence({
       acknowledged: ["a", "b"],
       unknown: ["c", "d"],
@@ -48,7 +48,7 @@ describe("checkPresence", () => {
     expect(report.text).toContain(line);
   });
 
-  it("LN-15 many lost elements are counted, and the first named", () => {
+  it("LN-15 counts all lost elements and lists the first ones", () => {
     const acknowledged = Array.from({ length: 50 }, (_, i) => `e${i}`);
     const { text } = checkPresence({ acknowledged, found: [] });
     expect(text).toContain("lost (50): e0, e1, ");

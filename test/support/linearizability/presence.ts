@@ -1,10 +1,10 @@
-/** What the clients of a set know about its elements, and what it holds in the end. */
+/** The outcomes of additions to a set, and the set's final contents. */
 export interface PresenceInput {
-  /** Additions that were answered with success. */
+  /** Additions that were acknowledged. */
   readonly acknowledged: Iterable<string>;
-  /** Additions that may have happened. */
+  /** Additions with an unknown outcome. */
   readonly unknown?: Iterable<string>;
-  /** Every element found at the end, one for each time it was found. */
+  /** The final elements, including duplicates. */
   readonly found: Iterable<string>;
 }
 
@@ -16,16 +16,19 @@ export interface PresenceReport {
   readonly lost: readonly string[];
   /** Found more than once. */
   readonly doubled: readonly string[];
-  /** Found, though nobody added it or its addition was refused. */
+  /** Found, although it was never added or its addition was refused. */
   readonly invented: readonly string[];
-  /** Unknown additions that turned out to have happened. */
+  /** The number of additions with an unknown outcome that took effect. */
   readonly unknownFound: number;
   readonly text: string;
 }
 
 const NAMED_MAX = 20;
 
-/** Every acknowledged element is there once, an unknown one at most once, and no other at all. */
+/**
+ * Checks that each acknowledged element is present exactly once, each unknown one at most once, and
+ * no other.
+ */
 export function checkPresence(input: PresenceInput): PresenceReport {
   const acknowledged = new Set(input.acknowledged);
   const unknown = new Set(input.unknown ?? []);

@@ -1,35 +1,40 @@
 import { ABSENT, type Guarded, NONE, toGuarded } from "./guarded.js";
 import type { Operation, Value } from "./operation.js";
 
-/** The values that exactly one operation writes, each with what is known about its reign. */
+/** A value that exactly one operation writes, with the time span of that write and its readers. */
 export interface Block {
   readonly value: number;
   readonly producer: number;
-  /** Position of the first event at which an operation of the block had returned. */
+  /** The event position of the block's first return. */
   readonly firstReturn: number;
-  /** Position of the last event at which a definite operation of the block was invoked. */
+  /** The event position of the block's last invocation by a non-optional operation. */
   readonly lastInvoke: number;
 }
 
-/** One key's history, ready to be searched. Positions are indexes into `events`. */
+/** One key's history, preprocessed for the search. Positions are indexes into `events`. */
 export interface Problem {
   /** In order of invocation. */
   readonly operations: readonly Guarded[];
-  /** `i`: operation i is invoked; `~i`: it returns. What is optional or open-ended never returns. */
+  /**
+   * `i` is the invocation of operation i, and `~i` its return. An operation with an unknown outcome
+   * never returns.
+   */
   readonly events: Int32Array;
-  /** By value: 1 when one operation alone can produce it. */
+  /** By value id: 1 if only one operation can write the value. */
   readonly unique: Uint8Array;
-  /** By value: how many definite operations must find it, when it is unique; otherwise 0. */
+  /**
+   * By value id: the number of non-optional operations that observe a unique value; otherwise 0.
+   */
   readonly readers: Int32Array;
-  /** Assignments of known version, ascending. */
+  /** The writes with a known version, in version order. */
   readonly byVersion: Int32Array;
-  /** By first return. */
+  /** Sorted by `firstReturn`. */
   readonly blocks: readonly Block[];
-  /** By value: its block, or `NONE`. */
+  /** By value id: the index of its block, or `NONE`. */
   readonly blockOf: Int32Array;
   /** By position: the first block whose first return is at or after it. */
   readonly blockFrom: Int32Array;
-  /** The operation before it, in order of invocation, that could stand in for it; or `NONE`. */
+  /** By operation: the previous optional operation that is interchangeable with it, or `NONE`. */
   readonly twin: Int32Array;
 }
 
@@ -67,7 +72,7 @@ export function toProblem(history: readonly Operation[]): Problem {
   };
 }
 
-/** By value: its one producer, `null` when there are several, `undefined` when there is none. */
+/** By value id: its only writer, `null` if there are several, or `undefined` if there is none. */
 type Producers = readonly (Guarded | null | undefined)[];
 
 function producersOf(operations: readonly Guarded[], valueCount: number): Producers {
@@ -80,8 +85,8 @@ function producersOf(operations: readonly Guarded[], valueCount: number): Produc
 }
 
 /**
- * Who finds a value proves that its only producer took effect, and at which version. The producer's
- * own condition then held as well, which may prove the next one: the list grows while it is walked.
+ * Observing a value proves that its only writer took effect, and at which version. That writer's
+ * precondition then held too, which may prove another write, so the worklist grows during the loop.
  */
 function settleWhatWasSeen(operations: readonly Guarded[], producers: Producers): void {
   const certain = operations.filter(({ optional }) => !optional);
@@ -95,7 +100,7 @@ function settleWhatWasSeen(operations: readonly Guarded[], producers: Producers)
   }
 }
 
-/** A version whose assignment is known stands for the value that was assigned. */
+/** Turns a precondition on a known version into one on the value written at that version. */
 function nameWhatVersionsMean(operations: readonly Guarded[]): void {
   const assigned = new Map<number, number>();
   for (const { version, sets } of operations) if (version > 0) assigned.set(version, sets);
@@ -106,9 +111,9 @@ function nameWhatVersionsMean(operations: readonly Guarded[]): void {
 }
 
 /**
- * Leaves out what cannot matter: an optional operation that can never happen, or whose value nobody
- * names while no other answer could depend on there being some value. Where one could, all such
- * values are as good as one.
+ * Drops optional operations that cannot matter: those that can never take effect, and unobserved
+ * writes if no response depends on the register merely holding a value. If one does, all unobserved
+ * values are merged into one.
  */
 function withoutIdle(
   operations: readonly Guarded[],
@@ -135,7 +140,10 @@ function withoutIdle(
   return kept;
 }
 
-/** By time; at equal times invocations come first, so that such operations overlap. */
+/**
+ * Sorts events by time. Invocations come before returns at the same time, so those operations are
+ * concurrent.
+ */
 function eventsOf(operations: readonly Guarded[]): Int32Array {
   const events: { readonly at: number; readonly event: number }[] = [];
   for (const [i, { source }] of operations.entries()) {
@@ -162,8 +170,8 @@ function versionOrder(operations: readonly Guarded[]): Int32Array {
 }
 
 /**
- * Between the write of a unique value and its overwriting stand all who find it, and nobody who
- * finds another: so if one of block A returned before one of block B began, A is over before B.
+ * The write of a unique value and all its readers are contiguous in any linearization. So if an
+ * operation of block A returned before one of block B was invoked, all of A precedes B.
  */
 function blocksOf(
   operations: readonly Guarded[],
@@ -204,7 +212,10 @@ function blocksOf(
   return { blocks, blockOf, blockFrom };
 }
 
-/** Optional operations with the same conditions and the same effect are used in order. */
+/**
+ * Symmetry reduction: optional operations with the same preconditions and effect are only tried in
+ * invocation order.
+ */
 function twinsOf(operations: readonly Guarded[]): Int32Array {
   const latest = new Map<string, number>();
   return Int32Array.from(operations, (operation, i) => {

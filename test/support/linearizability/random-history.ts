@@ -5,11 +5,14 @@ export interface RandomHistoryOptions {
   readonly operations: number;
   readonly keys: number;
   readonly clients: number;
-  /** Written values are drawn from so few; 0: every written value is new. */
+  /** The number of distinct values to write; 0 makes every written value unique. */
   readonly values: number;
-  /** How many in a hundred end with an unknown outcome; half of these took effect, at any time. */
+  /**
+   * The percentage of operations with an unknown outcome. Half of them take effect, at any later
+   * time.
+   */
   readonly unknownPercent: number;
-  /** How many in a hundred answers tell the version. */
+  /** The percentage of responses that report a version. */
   readonly versionPercent: number;
   /** Weights of read, write, compare-and-set and delete. */
   readonly mix: readonly [number, number, number, number];
@@ -20,18 +23,18 @@ interface Cell {
   version: number;
 }
 
-/** A request under way at the true register. */
+/** A request in flight at the model register. */
 interface Request {
   readonly operation: Operation;
   readonly key: string;
-  /** Not yet taken effect. */
+  /** True until the request takes effect. */
   isOpen: boolean;
   isUnknown: boolean;
 }
 
 /**
- * What clients of a correct register would see: each request takes effect at one random moment
- * between its start and its end, or, when the client gave up, at some later one or never.
+ * Generates a linearizable history. Each request takes effect at a random point between its
+ * invocation and its return or, after a timeout, later or never.
  */
 export function randomHistory(random: SeededRandom, options: RandomHistoryOptions): Operation[] {
   return new RandomRegister(random, options).play();
@@ -124,7 +127,7 @@ class RandomRegister {
     return values === 0 ? `v${this.#written}` : this.#random.below(values);
   }
 
-  /** Mostly one that holds now; it may not hold any more when the request takes effect. */
+  /** Usually a precondition that holds now. It may no longer hold when the request takes effect. */
   #expectation(cell: Cell): Expectation {
     const { value, version } = cell;
     const isRight = this.#random.chance(4, 5);
@@ -190,7 +193,7 @@ function unanswered(operation: Operation): Operation {
   return { ...operation, outcome: { kind: "unknown", reason: "timeout" } };
 }
 
-/** The same history with one thing changed, which may or may not leave it explainable. */
+/** Mutates one operation. The result may or may not be linearizable. */
 export function mutateHistory(random: SeededRandom, history: readonly Operation[]): Operation[] {
   const at = random.below(history.length);
   const other = history[random.below(history.length)] as Operation;
@@ -227,8 +230,8 @@ function mutate(random: SeededRandom, operation: Operation, other: Operation): O
 }
 
 /**
- * Calls and answers drawn without any register behind them, close together in time: most such
- * histories are nobody's, and those that have an order have a strange one.
+ * Generates heavily overlapping operations with random responses. Most such histories are not
+ * linearizable, and the rest have unusual linearizations.
  */
 export function wildHistory(random: SeededRandom, operations: number): Operation[] {
   const isVersioned = random.chance(1, 2);

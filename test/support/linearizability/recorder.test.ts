@@ -3,7 +3,7 @@ import { VirtualTime } from "../../../pkg/simulation/virtual-time.js";
 import { checkLinearizability, clockOrder, HistoryRecorder } from "./index.js";
 
 describe("HistoryRecorder", () => {
-  it("LN-13 takes down calls and answers in one order", () => {
+  it("LN-13 records invocations and responses in one order", () => {
     const recorder = new HistoryRecorder();
     const write = recorder.write("c1", "k", "a");
     const read = recorder.read("c2", "k");
@@ -58,7 +58,7 @@ describe("HistoryRecorder", () => {
     expect(() => pending.end({ kind: "done" })).toThrow("an operation ends once");
   });
 
-  it("LN-14 what is still under way is unknown, a read has failed", () => {
+  it("LN-14 reports writes in flight as unknown and reads in flight as failed", () => {
     const recorder = new HistoryRecorder();
     recorder.write("c1", "k", "a");
     recorder.read("c2", "k");
@@ -77,7 +77,7 @@ describe("HistoryRecorder", () => {
     expect(checkLinearizability(history).verdict).toBe("linearizable");
   });
 
-  it("LN-13 a history survives its way through a file", () => {
+  it("LN-13 a history round-trips through JSON", () => {
     const recorder = new HistoryRecorder();
     recorder.write("c1", "k", "a").end({ kind: "unknown", reason: "COMMIT_UNKNOWN" });
     recorder.read("c2", "k").end({ kind: "absent" });

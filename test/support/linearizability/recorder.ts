@@ -10,10 +10,10 @@ import type {
   Write,
 } from "./operation.js";
 
-/** Gives each moment its whole number, never smaller than the one before. */
+/** A source of non-decreasing integer timestamps. */
 export type Order = () => number;
 
-/** Counts moments: exact, for clients of one process. */
+/** A logical clock, which is exact for clients within one process. */
 export function countedOrder(): Order {
   let count = 0;
   return () => {
@@ -23,26 +23,27 @@ export function countedOrder(): Order {
 }
 
 /**
- * Microseconds of the monotonic clock, for clients in several processes of one machine. The same
- * microsecond counts as overlapping, which can hide a violation but never makes one up.
+ * Microseconds of the monotonic clock, for clients in several processes on one machine. Equal
+ * timestamps count as concurrent, which can hide a violation but never causes a false positive.
  */
 export function clockOrder(clock: Clock): Order {
   return () => Math.floor(clock.monotonicMs() * 1000);
 }
 
-const STILL_OPEN = "still under way";
+const STILL_OPEN = "still in flight";
 
-/** A call under way. It ends once, with what the client learned. */
+/** An operation in flight. End it exactly once, with the outcome that the client observed. */
 export interface Pending<Call extends Operation> {
   end(outcome: Call["outcome"]): void;
 }
 
 /**
- * Takes down what clients ask and learn. Start an operation just before its request is sent, end it
- * just after its answer was read; a request that is retried under the same request id stays one
- * operation. The version of a change is the log index of its receipt, unless the result says
- * `unchanged`: then leave it out. A client whose operation ended `unknown` goes on under another name or waits: that the
- * old request may still be under way is taken care of.
+ * Records a history of client operations. Start an operation just before sending its request, and
+ * end it just after reading the response. Retries under one request id are a single operation.
+ *
+ * The version of a write is the log index of its receipt; omit it if the result is `unchanged`.
+ * After an `unknown` outcome a client may wait or continue under another name: the checker allows
+ * the old request to take effect at any later time.
  */
 export class HistoryRecorder {
   readonly #order: Order;
@@ -53,7 +54,7 @@ export class HistoryRecorder {
     this.#order = order;
   }
 
-  /** Operations under way. */
+  /** The number of operations in flight. */
   get open(): number {
     return this.#open.size;
   }
@@ -103,7 +104,9 @@ export class HistoryRecorder {
     }));
   }
 
-  /** All so far; of what is still under way, a read has failed and anything else is unknown. */
+  /**
+   * The history so far. Reads in flight are reported as failed, and writes in flight as unknown.
+   */
   history(): Operation[] {
     return [...this.#ended, ...[...this.#open.values()].map((close) => close())];
   }

@@ -1,13 +1,13 @@
 import { ABSENT, type Guarded, NONE } from "./guarded.js";
 
-/** A register at one moment, as far as the answers pin it down. Never changed in place. */
+/** The state of a register, as far as the responses determine it. Immutable. */
 export interface RegisterState {
-  /** Value identity, or `ABSENT`. */
+  /** A value id, or `ABSENT`. */
   readonly value: number;
-  /** The version, when `exact`; otherwise the least that it can be. The next one is greater. */
+  /** The version if `exact`, and otherwise a lower bound. The next write has a higher version. */
   readonly version: number;
   readonly exact: boolean;
-  /** Versions above `version` that it is known not to have; only when not `exact`. */
+  /** Versions above the lower bound that are ruled out. Empty if `exact`. */
   readonly not: readonly number[];
 }
 
@@ -22,9 +22,9 @@ export const INITIAL_STATE: RegisterState = {
 };
 
 /**
- * One step of the register.
- * @returns the state afterwards, the same object when nothing changed, or nothing when the operation
- * cannot take effect in this state with the outcome it had
+ * The sequential specification of the register.
+ * @returns the next state (the same object if unchanged), or undefined if the operation's outcome
+ * is impossible in this state
  */
 export function step(state: RegisterState, operation: Guarded): RegisterState | undefined {
   const found = find(state, operation);
@@ -32,7 +32,7 @@ export function step(state: RegisterState, operation: Guarded): RegisterState | 
   return assign(found, operation.sets, operation.version);
 }
 
-/** The conditions, and what their holding tells about the version. */
+/** Checks the preconditions, and narrows the possible versions accordingly. */
 function find(state: RegisterState, operation: Guarded): RegisterState | undefined {
   const { needValue, needPresent, needVersion, negated } = operation;
   const plainHolds =
@@ -61,7 +61,7 @@ function without(state: RegisterState, excluded: number): RegisterState {
   return { value: state.value, version, exact: false, not: not.length === 0 ? NOTHING : not };
 }
 
-/** Writing what is there already may leave the version as it is, or not. */
+/** Rewriting the current value may or may not increase the version. */
 function assign(state: RegisterState, value: number, version: number): RegisterState | undefined {
   const same = state.value === value;
   if (version > 0) {

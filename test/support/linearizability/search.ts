@@ -4,9 +4,9 @@ import type { Problem } from "./problem.js";
 import { INITIAL_STATE, type RegisterState, step } from "./register.js";
 
 export interface SearchLimits {
-  /** Looks at operations under way. */
+  /** Maximum search steps. A step examines one pending operation. */
   readonly stepsMax: number;
-  /** Configurations remembered as leading nowhere. */
+  /** Maximum memoized dead-end configurations. */
   readonly deadEndsMax: number;
 }
 
@@ -15,7 +15,10 @@ export interface SearchResult {
   readonly steps: number;
 }
 
-/** A return that waits for its operation: what stood when it was reached, and what was tried. */
+/**
+ * A choice point at the return of an operation that is not yet linearized: the saved state and the
+ * candidates tried.
+ */
 interface Choice {
   readonly position: number;
   readonly waiting: number;
@@ -28,17 +31,17 @@ interface Choice {
 }
 
 /**
- * Which operations are tried: the waiting one (0), those that give it its value (1), other certain
- * ones (2), other optional ones (3), none (4). Optional ones come last because a dead end with more
- * of them to spare speaks for all with fewer.
+ * The order in which candidates are tried: the returning operation (0), writers of the value it
+ * needs (1), other definite operations (2), other optional ones (3), none left (4). Optional ones
+ * come last, because a dead end with more of them unused subsumes those with fewer.
  */
 type Pass = 0 | 1 | 2 | 3 | 4;
 
 /**
- * Looks for one order of a key's operations that explains every answer. Depth first, with
- * just-in-time linearization: events are walked in order, and only a return whose operation has no
- * place yet makes operations take effect. What changes nothing by its nature and fits takes its place at once.
- * Configurations that led nowhere are remembered, whole, not as hashes.
+ * Searches depth-first for a linearization of one key's operations, with just-in-time
+ * linearization: events are processed in order, and operations are linearized only when one
+ * returns. A read-only operation is linearized as soon as it fits. Dead-end configurations are
+ * memoized in full, not as hashes.
  */
 export class Search {
   readonly #problem: Problem;
@@ -47,17 +50,17 @@ export class Search {
   readonly #next: Int32Array;
   readonly #previous: Int32Array;
   readonly #readersLeft: Int32Array;
-  /** What to undo, latest last: `i` was placed, `~i` was invoked. */
+  /** The undo stack: `i` means that operation i was linearized, and `~i` that it was invoked. */
   readonly #trail: number[] = [];
   readonly #choices: Choice[] = [];
-  /** By configuration without its spare optional operations: the lists of those that did not help. */
+  /** By configuration: the sets of unused optional operations with which it was a dead end. */
   readonly #deadEnds = new Map<string, (readonly number[])[]>();
   #deadEndCount = 0;
-  /** Head and tail of the ring of operations that were invoked and have no place yet. */
+  /** The sentinel of the circular list of operations that are invoked but not yet linearized. */
   readonly #ring: number;
   #state: RegisterState = INITIAL_STATE;
   #versionsPassed = 0;
-  /** The latest to take effect was optional, and nobody has found its effect yet. */
+  /** True if the last linearized operation was optional and nothing has observed its effect yet. */
   #isIdle = false;
   #position = 0;
   #steps = 0;
@@ -94,7 +97,11 @@ export class Search {
     return { answer, steps: this.#steps };
   }
 
-  /** @returns whether a return waits for its operation; otherwise all events are explained */
+  /**
+   * Advances through the events.
+   * @returns true at the return of an operation that is not yet linearized, false at the end of the
+   * history
+   */
   #walk(): boolean {
     const { events, operations } = this.#problem;
     for (; this.#position < events.length; this.#position += 1) {
@@ -123,7 +130,10 @@ export class Search {
     });
   }
 
-  /** It must find a value that is not there and that nothing under way can write. */
+  /**
+   * Whether the operation needs a value that is neither current nor written by any pending
+   * operation.
+   */
   #isHopeless(waiting: number): boolean {
     const { operations } = this.#problem;
     const { needValue, negated } = operations[waiting]!;
@@ -134,10 +144,13 @@ export class Search {
     return true;
   }
 
-  /** Lets the next candidate of the latest choice take effect. @returns whether there was one */
+  /**
+   * Linearizes the next candidate of the latest choice point.
+   * @returns false if no candidate is left
+   */
   #takeNext(): boolean {
     const choice = this.#choices.at(-1);
-    invariant(choice !== undefined, "a candidate is taken for an open choice");
+    invariant(choice !== undefined, "a candidate requires an open choice point");
     for (;;) {
       const candidate = this.#nextCandidate(choice);
       if (candidate === NONE) return false;
@@ -174,10 +187,13 @@ export class Search {
     return NONE;
   }
 
-  /** Undoes the latest choice for good. @returns whether there is one before it to go on with */
+  /**
+   * Abandons the latest choice point.
+   * @returns whether an earlier one remains
+   */
   #giveUp(): boolean {
     const choice = this.#choices.pop();
-    invariant(choice !== undefined, "only an open choice is given up");
+    invariant(choice !== undefined, "backtracking requires an open choice point");
     this.#rememberDeadEnd(choice);
     const before = this.#choices.at(-1);
     if (before === undefined) return false;
@@ -190,8 +206,8 @@ export class Search {
   }
 
   /**
-   * The state after an operation, unless that could not lead to the end, or an order without the
-   * optional operation before it leads there as well.
+   * The state after an operation, or undefined if the branch is pruned: it cannot succeed, or it is
+   * equivalent to a branch without the preceding optional operation.
    */
   #tryStep(index: number): RegisterState | undefined {
     const { operations, byVersion } = this.#problem;
@@ -208,14 +224,14 @@ export class Search {
     return after;
   }
 
-  /** A value that is written once must have been found by all who find it, before it goes. */
+  /** A uniquely written value cannot be overwritten until all its readers are linearized. */
   #leavesReadersBehind(operation: Guarded): boolean {
     const { value } = this.#state;
     const own = operation.needValue === value && !operation.optional ? 1 : 0;
     return this.#problem.unique[value] === 1 && this.#readersLeft[value]! > own;
   }
 
-  /** Another value's reign is over before this one's, and has not begun. */
+  /** Whether a block that must precede this write's block has not been linearized yet. */
   #startsTooEarly({ sets, optional }: Guarded): boolean {
     const { blocks, blockOf, blockFrom } = this.#problem;
     const at = optional ? NONE : blockOf[sets]!;
@@ -245,7 +261,7 @@ export class Search {
     return this.#after(this.#ring);
   }
 
-  /** Every look at an operation is counted, so that limits bound the time. */
+  /** Counts every step through the list, so that the step limit bounds the time. */
   #after(index: number): number {
     this.#steps += 1;
     return this.#next[index]!;
@@ -319,7 +335,10 @@ export class Search {
     this.#deadEndCount += 1;
   }
 
-  /** All that the rest of the search depends on, but for the optional operations to spare. */
+  /**
+   * The memoization key: all state that affects the remaining search, except the unused optional
+   * operations.
+   */
   #configuration(): string {
     const { operations } = this.#problem;
     const { value, version, exact, not } = this.#state;
@@ -331,7 +350,7 @@ export class Search {
     return text;
   }
 
-  /** In order of invocation, as in the ring. */
+  /** The pending optional operations, in invocation order. */
   #spareOptional(): number[] {
     const { operations } = this.#problem;
     const spare: number[] = [];
@@ -342,7 +361,7 @@ export class Search {
   }
 }
 
-/** Both ascending. */
+/** Subset test for two ascending lists. */
 function includesAll(all: readonly number[], some: readonly number[]): boolean {
   let at = 0;
   for (const wanted of some) {

@@ -9,7 +9,10 @@ import { SqlSession } from "../../../pkg/session/sql/sql-session.js";
 import { type Answer, ResponseDecoder } from "./response-decoder.js";
 import type { SqlRoom } from "./sql-room.js";
 
-/** A message of a client: its letter, and parts that are texts (ended by 0), numbers of 32 bits, or bytes. */
+/**
+ * Builds a frontend message from its type byte and null-terminated strings, 32-bit integers or raw
+ * bytes.
+ */
 export function messageOf(type: string, ...parts: readonly (string | number | Buffer)[]): Buffer {
   const content = parts.map((part) => {
     if (typeof part === "string") return Buffer.from(`${part}\0`);
@@ -41,10 +44,10 @@ export const ask = {
 let cursors = 1_000_000;
 let sessions = 1_000;
 
-/** Of the statement that began last. */
+/** The cursor id of the most recently started statement. */
 export const lastCursor = () => cursors;
 
-/** SQL over a room, in this thread, as sessions expect it of another one. */
+/** Creates SQL sessions whose worker calls run on the fixture in this thread. */
 function sqlOf(room: SqlRoom, waits: Set<() => void>, hasTables: boolean) {
   const run = (method: string, args: readonly unknown[]) =>
     (room.host[method as keyof SqlHost] as (...given: readonly unknown[]) => unknown)(...args);
@@ -89,7 +92,10 @@ function sqlOf(room: SqlRoom, waits: Set<() => void>, hasTables: boolean) {
 
 export type { Answer };
 
-/** A connection without a socket: bytes are pushed into `stream`, answers are in `received`. */
+/**
+ * Opens a PostgreSQL connection without a socket. Push requests into `stream`; responses appear in
+ * `received`.
+ */
 export function openBareConnection(
   room: SqlRoom,
   limits: Partial<PostgresLimits> = {},
@@ -132,7 +138,7 @@ export function openBareConnection(
     received,
     surprises,
     clock,
-    /** Everything happens that the session would do if nothing was asked of it. */
+    /** Fires all the session's timers, as if it had been idle for a long time. */
     idle: () => {
       for (const run of [...waits]) run();
       waits.clear();
@@ -140,12 +146,15 @@ export function openBareConnection(
     stopTaking: () => {
       isTaking = false;
     },
-    /** Letters of the answers, with the SQLSTATE of errors and the state after `Z`. */
+    /**
+     * Drains the responses as type letters, with the SQLSTATE after `E` and the transaction state
+     * after `Z`.
+     */
     letters: () => received.splice(0).map(lettersOf).join(" "),
   };
 }
 
-/** The same, for a client that was let in; a text that it sends is a simple query. */
+/** Opens a bare connection and completes its startup. `send` sends a string as a simple query. */
 export async function signIn(...given: Parameters<typeof openBareConnection>) {
   const peer = openBareConnection(...given);
   const send = async (...messages: readonly (Buffer | string)[]) => {
@@ -162,7 +171,7 @@ function lettersOf({ type, message }: Answer): string {
   return type === "E" ? `E${(message as DatabaseError).code}` : type;
 }
 
-/** Lets everything happen that waits for nothing from outside. */
+/** Runs the event loop until all work that needs no external input is done. */
 export async function settle(): Promise<void> {
   for (let turn = 0; turn < 20; turn += 1)
     await new Promise<void>((resolve) => systemTimers.soon(resolve));

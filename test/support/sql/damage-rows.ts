@@ -1,6 +1,6 @@
 import Database from "better-sqlite3";
 
-/** Changes stored text behind the store's back, as a bad disk does. */
+/** Corrupts stored strings directly in the SQLite file, as a faulty disk would. */
 export function damageRows(path: string, table: string, column: string, from: string, to: string) {
   const connection = new Database(path);
   const set = `UPDATE ${table} SET ${column} = replace(${column}, ?, ?) WHERE ${column} LIKE ?`;

@@ -50,7 +50,7 @@ const ENVIRONMENT: SqlEnvironment = {
 
 export type TextRow = readonly (string | null)[];
 
-/** SQL over a real store, in this thread. */
+/** Runs SQL on a real store, in this thread. */
 export async function openSqlRoom(operations: readonly Operation[] = []) {
   const folder = mkdtempSync(join(tmpdir(), "sql-"));
   const storage = await openSqliteStorage({ path: join(folder, "graph.db"), threads: "single" });
@@ -69,7 +69,7 @@ export async function openSqlRoom(operations: readonly Operation[] = []) {
   };
   await write(...(operations.length > 0 ? operations : [{ op: "put_node", id: "none" } as const]));
 
-  /** Every batch of a storage in one thread is applied and committed at once. */
+  /** Single-threaded storage applies and commits each batch synchronously. */
   const replicate = (command: RowCommand): Receipt => {
     const entry = log.plain(encodeRows(command));
     const [result] = storage.applyBatch([entry]) as readonly ApplyResult[];
@@ -81,7 +81,7 @@ export async function openSqlRoom(operations: readonly Operation[] = []) {
   };
 
   const known = new Map<string, SharedNumbers>();
-  /** 32 numbers at once. */
+  /** Reserves 32 sequence values at a time. */
   const numbersOf = (sequence: string, from?: bigint): SharedNumbers => {
     const shared = known.get(sequence) ?? new SharedArrayBuffer(16);
     known.set(sequence, shared);
@@ -109,7 +109,7 @@ export async function openSqlRoom(operations: readonly Operation[] = []) {
 
   const parse = (text: string) => settledValue(host.parse(text));
 
-  /** The rows of the last statement, as texts. */
+  /** Runs the statements and returns the rows of the last one as strings. */
   const run = (text: string, ...given: readonly (string | null)[]): readonly TextRow[] => {
     const rows: TextRow[] = [];
     for (const statement of parse(text)) {
@@ -155,12 +155,12 @@ export async function openSqlRoom(operations: readonly Operation[] = []) {
     write,
     replicate,
     numbersOf,
-    /** Of all sessions of the node. */
+    /** Shared by all sessions, as on a node. */
     locks: new KeyLocks(systemTimers),
     written: new WrittenRows(),
     parse,
     run,
-    /** Of what the only statement of a text gives. */
+    /** The result columns of a single statement. */
     columns: (text: string) => {
       const [statement] = parse(text) as [SqlStatement];
       const where = { session: 1, isInView: false, isRenewed: false, environment: ENVIRONMENT };
@@ -171,7 +171,7 @@ export async function openSqlRoom(operations: readonly Operation[] = []) {
         return { name, type: type === undefined ? "?" : factsOf(type).title };
       });
     },
-    /** `text|text`, a line for each row; null is `NULL`. */
+    /** Formats the result with one row per line, `|` between fields, and `NULL` for null. */
     show: (text: string, ...given: readonly (string | null)[]) =>
       run(text, ...given)
         .map((row) => row.map((field) => field ?? "NULL").join("|"))
@@ -189,12 +189,13 @@ export type SqlRoom = Awaited<ReturnType<typeof openSqlRoom>>;
 
 export function settledValue<T>(answer: SqlAnswer<T>): T {
   if ("value" in answer) return answer.value;
-  if ("missing" in answer) throw new Error(`numbers of ${answer.missing.sequence} are missing`);
+  if ("missing" in answer)
+    throw new Error(`no cached values for the sequence ${answer.missing.sequence}`);
   const { code, message, details } = answer.failed;
   throw new SqlError(code, message, details);
 }
 
-/** Texts of the fields of DataRow messages. */
+/** Decodes the fields of DataRow messages as strings. */
 export function readRows(bytes: Buffer): readonly TextRow[] {
   const rows: TextRow[] = [];
   new Parser().parse(bytes, (message) => {

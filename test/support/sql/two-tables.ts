@@ -4,7 +4,7 @@ import type { Operation } from "../../../pkg/storage/index.js";
 const random = seededRandom("two tables");
 const NAMES = ["ann", "Bob", "cid", "ä", "", "Ann b"];
 
-/** Null in one of five cases. */
+/** Returns null with probability 1/5. */
 const maybe = <T>(value: T): T | null => (random.chance(1, 5) ? null : value);
 
 const rows = [
@@ -29,7 +29,7 @@ const rows = [
 
 const TAGS: Readonly<Record<string, string>> = { x: "$float", d: "$date" };
 
-/** Nodes with the labels `a` and `b`, … */
+/** Test data as graph nodes with the labels `a` and `b`. */
 export const TWO_TABLES: readonly Operation[] = rows.map(({ table, id, ...values }) => ({
   op: "put_node",
   id,
@@ -43,7 +43,7 @@ export const TWO_TABLES: readonly Operation[] = rows.map(({ table, id, ...values
 
 const literal = (value: unknown) => (typeof value === "string" ? `'${value}'` : String(value));
 
-/** … and tables for PostgreSQL with the same columns and rows. */
+/** The same test data as SQL tables, for comparison with PostgreSQL. */
 export const TWO_TABLES_SQL = [
   "create temp table a(_id text, n int8, k int8, x float8, name text, ok bool, d date)",
   "create temp table b(_id text, n int8, k int8, name text)",
