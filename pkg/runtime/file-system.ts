@@ -1,26 +1,30 @@
 /**
- * The disk as the log and the snapshots need it. Failures keep Node's `code` (`ENOSPC`, `EIO`,
- * `ENOENT`, …). Writing goes to the page cache; only `sync` and `syncDirectory` make it durable,
- * and what was not synced may be lost, torn or reordered by a power cut.
+ * The file operations that the log and snapshots need. Errors keep Node's `code` (`ENOSPC`, `EIO`,
+ * `ENOENT`, …). Writes go to the page cache and are durable only after `sync` and `syncDirectory`;
+ * a power loss may drop, tear or reorder unsynced writes.
  */
 export interface FileSystem {
-  /** `create` fails with `EEXIST` on an existing file; `write` and `read` with `ENOENT` on none. */
+  /**
+   * `create` fails with `EEXIST` if the file exists; `write` and `read` with `ENOENT` if it does
+   * not.
+   */
   open(path: string, mode: "read" | "write" | "create"): File;
-  /** Makes the folder and its parents and makes their names durable; an existing one is fine. */
+  /** Durably creates the directory and its parents. Succeeds if it already exists. */
   makeDirectory(path: string): Promise<void>;
-  /** Names in the folder, sorted. */
+  /** The directory's entry names, sorted. */
   list(path: string): string[];
   exists(path: string): boolean;
-  /** Atomic replacement of `to`. Durable after `syncDirectory` of the folder. */
+  /** Atomically replaces `to`. Durable after `syncDirectory`. */
   rename(from: string, to: string): void;
   remove(path: string): void;
-  /** `fsync` of the folder: creations, renames and removals in it are durable on return. */
+  /** `fsync` of the directory: creations, renames and removals in it are durable on return. */
   syncDirectory(path: string): Promise<void>;
   /** Bytes that an unprivileged process may still write to the volume that holds `path`. */
   freeBytes(path: string): number;
   /**
-   * Takes the file at `path` (made if missing) as an exclusive lock of this process.
-   * @throws Error code `ELOCKED` while a live process (also this one) holds it, naming its pid
+   * Takes an exclusive lock on the file at `path`, creating it if needed.
+   * @throws Error with code `ELOCKED` and the holder's pid while a live process, including this
+   * one, holds it
    */
   lock(path: string): FileLock;
 }
@@ -32,15 +36,15 @@ export interface FileLock {
 export interface File {
   readonly path: string;
   sizeBytes(): number;
-  /** Fills `target` from `position`; fewer bytes than asked only at the end of the file. */
+  /** Reads into `target` from `position`. A short read occurs only at the end of the file. */
   read(target: Uint8Array, position: number): number;
   /**
    * Writes all of `source` at `position`.
-   * @throws the system's error; then a prefix of `source` may have been written
+   * @throws the system error; a prefix of `source` may have been written
    */
   write(source: Uint8Array, position: number): void;
   truncate(sizeBytes: number): void;
-  /** `fdatasync`: what was written before this call is durable on return. Calls may overlap. */
+  /** `fdatasync`: all earlier writes are durable on return. Calls may overlap. */
   sync(): Promise<void>;
   /** Idempotent. */
   close(): void;

@@ -6,11 +6,11 @@ export interface HttpRequest {
   readonly url: string;
   readonly headers?: Readonly<Record<string, string>> | undefined;
   readonly body?: string | undefined;
-  /** Used for `https`; the server's certificate is checked against its authority. */
+  /** For `https`; the server's certificate is verified against its CA. */
   readonly tls?: TlsOptions | undefined;
-  /** Longest wait for the whole answer, or for the head of one that is followed. */
+  /** Timeout for the whole response, or with `follow` for its headers. */
   readonly timeoutMs: number;
-  /** Bytes of an answer, or of one line of it; a longer one fails. */
+  /** Maximum size of the response, or with `follow` of one line. */
   readonly answerBytesMax: number;
   readonly signal?: AbortSignal | undefined;
 }
@@ -20,16 +20,16 @@ export interface HttpAnswer {
   readonly text: string;
 }
 
-/** Requests to other programs. Connections are kept and used again. */
+/** An HTTP client with keep-alive connections. */
 export interface HttpClient {
-  /** @throws Error when no whole answer came; whether the request was carried out is unknown */
+  /** @throws Error if no complete response arrived; the request may still have been executed */
   send(request: HttpRequest): Promise<HttpAnswer>;
   /**
-   * An answer without end, line by line.
-   * @returns when the other side ended it
-   * @throws Error as `send`, also when the stream breaks off, or the signal aborts
+   * Streams an unbounded response line by line.
+   * @returns when the server ends the response
+   * @throws Error like `send`, and if the stream breaks or the signal aborts
    */
   follow(request: HttpRequest, onLine: (line: string) => void): Promise<void>;
-  /** Ends idle connections and those of requests under way. Idempotent. */
+  /** Closes all connections, idle or in use. Idempotent. */
   close(): void;
 }

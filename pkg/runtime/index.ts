@@ -1,3 +1,12 @@
+/**
+ * The runtime ports: interfaces for clocks, timers, randomness, files, sockets, logging and
+ * metrics.
+ *
+ * Replication and storage code reaches the machine through these ports, so the same code runs
+ * deterministically in simulations. `node/` implements them with Node.js. Durations use the
+ * monotonic clock, and data is durable only after an explicit sync.
+ */
+
 export type { File, FileLock, FileSystem } from "./file-system.js";
 export type { HttpAnswer, HttpClient, HttpRequest } from "./http-client.js";
 export { type LogFields, type Logger, type LogLevel, silentLogger } from "./logger.js";

@@ -1,11 +1,14 @@
 export type LogLevel = "debug" | "info" | "warn" | "error";
 
-/** Values of one log line beside its event; never payloads, secrets or user data. */
+/** The structured fields of a log line; never payloads, secrets or user data. */
 export type LogFields = Readonly<Record<string, string | number | boolean | null | undefined>>;
 
 /**
- * Structured lines: a constant event name, a sentence, fields. `error`: a human must act; `warn`:
- * degraded but handled; `info`: role, term, membership, life-cycle; `debug`: per message.
+ * Structured logging: a stable event name, a message and fields.
+ * - `error`: an operator must act.
+ * - `warn`: degraded, but handled.
+ * - `info`: role, term, membership and lifecycle changes.
+ * - `debug`: individual messages.
  */
 export interface Logger {
   /** @param event - stable snake_case name, such as `wal_tail_cut` */

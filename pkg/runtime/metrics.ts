@@ -5,15 +5,15 @@ export interface Counter {
 }
 export interface Gauge {
   set(value: number, labels?: Labels): void;
-  /** What the labels stand for is gone; it is not told of any more. */
+  /** Removes the time series with these labels. */
   forget(labels: Labels): void;
 }
 export interface Histogram {
-  /** One measurement in the unit that ends the metric's name (seconds, bytes, entries). */
+  /** Records one value in the unit that ends the metric's name (seconds, bytes, entries). */
   observe(value: number, labels?: Labels): void;
 }
 
-/** Makes each metric once; asking again for a name gives the same one. */
+/** A metric registry. Requesting a name again returns the same metric. */
 export interface Metrics {
   counter(name: string, help: string, labelNames?: readonly string[]): Counter;
   gauge(name: string, help: string, labelNames?: readonly string[]): Gauge;

@@ -1,7 +1,7 @@
 /**
- * Byte streams between nodes. A stream delivers bytes in order, cut anywhere, until it closes; it
- * may also hang for ever. Handlers are set before the first byte can arrive: a stream is handed
- * out paused and flows after `start`.
+ * Byte streams between nodes. A stream delivers bytes in order, in arbitrary chunks, until it
+ * closes; it may also hang forever. Streams start paused, so that handlers are set by `start`
+ * before the first byte arrives.
  */
 export interface Network {
   /**
@@ -23,20 +23,23 @@ export interface Address {
 }
 
 export interface ConnectOptions {
-  /** For the connection, and again for its TLS handshake. */
+  /** Timeout for connecting, and separately for the TLS handshake. */
   readonly timeoutMs: number;
   readonly tls?: TlsOptions | undefined;
 }
 
 export interface ListenOptions {
   readonly tls?: TlsOptions | undefined;
-  /** Longest TLS handshake, in milliseconds. */
+  /** TLS handshake timeout. */
   readonly handshakeTimeoutMs: number;
-  /** Told of streams that never came to be: failed handshakes. */
+  /** Called for each failed TLS handshake. */
   readonly onRefused?: (reason: string, remote: string) => void;
 }
 
-/** PEM texts; `verifyPeer` on a listener asks for a client certificate and checks it. */
+/**
+ * Certificates and key in PEM format. On a listener, `verifyPeer` requires a valid client
+ * certificate.
+ */
 export interface TlsOptions {
   readonly certificate: string;
   readonly key: string;
@@ -55,23 +58,26 @@ export interface Listener {
 
 export interface StreamHandlers {
   onData(bytes: Uint8Array): void;
-  /** The send buffer has drained after `write` answered false. */
+  /** The send buffer has drained after `write` returned false. */
   onDrain(): void;
-  /** Called exactly once, whoever closed; `error` is missing after a clean end. */
+  /** Called exactly once, whichever side closed; `error` is undefined after a clean close. */
   onClose(error?: Error): void;
 }
 
 export interface Stream {
   readonly remote: string;
-  /** Names in the peer's certificate (common name and DNS/URI alternatives), when TLS verified it. */
+  /**
+   * The common name and DNS/URI subject alternative names of the peer's certificate, if TLS
+   * verified it.
+   */
   readonly peerNames: readonly string[];
   start(handlers: StreamHandlers): void;
-  /** Takes the bytes in any case; false asks the caller to wait for `onDrain`. */
+  /** Always buffers the bytes; false asks the caller to wait for `onDrain`. */
   write(bytes: Uint8Array): boolean;
-  /** Bytes taken and not yet handed to the system. */
+  /** Bytes buffered and not yet passed to the kernel. */
   readonly pendingBytes: number;
   pause(): void;
   resume(): void;
-  /** Drops what is pending and closes. Idempotent. */
+  /** Discards buffered bytes and closes. Idempotent. */
   destroy(): void;
 }

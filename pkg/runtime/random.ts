@@ -1,6 +1,6 @@
-/** Source of randomness. Real: `node:crypto`; simulated: a generator with a seed. */
+/** Source of randomness: `node:crypto` in production, a seeded generator in simulations. */
 export interface Random {
-  /** Whole number from 0 to `boundExclusive - 1`, all equally likely; bound up to 2^32. */
+  /** A uniformly distributed integer from 0 to `boundExclusive - 1`; the bound is at most 2^32. */
   below(boundExclusive: number): number;
   /** Fresh bytes, owned by the caller. */
   bytes(count: number): Uint8Array;

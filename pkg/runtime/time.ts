@@ -1,25 +1,28 @@
 /**
- * Two clocks that are never mixed. Durations, leases and timeouts use `monotonicMs`; only stamps
- * that people or other clusters read use `wallMs`, which may jump either way.
+ * Two clocks that must not be mixed. Durations, leases and timeouts use `monotonicMs`. Only
+ * timestamps for people or other clusters use `wallMs`, which may jump in either direction.
  */
 export interface Clock {
-  /** Milliseconds since an arbitrary start, never going back; may have fractions. */
+  /** Milliseconds since an arbitrary origin; never decreases and may be fractional. */
   monotonicMs(): number;
-  /** Milliseconds since 1970 UTC, whole. */
+  /** Integer milliseconds since 1970 UTC. */
   wallMs(): number;
 }
 
-/** Cancels the call it came from; a second call, or one after the timer fired, does nothing. */
+/** Cancels a timer. Does nothing if it has already fired or been cancelled. */
 export type Cancel = () => void;
 
 export interface Timers {
-  /** Calls `run` once, not before `delayMs`. A delay above 2^31-1 ms is chained, not cut (FC-184). */
+  /**
+   * Calls `run` once, not before `delayMs`. A delay above 2^31-1 ms is chained, not truncated
+   * (FC-184).
+   */
   after(delayMs: number, run: () => void): Cancel;
-  /** Calls `run` as soon as the current turn and its I/O callbacks are over. */
+  /** Calls `run` after the current event loop iteration's I/O callbacks. */
   soon(run: () => void): Cancel;
 }
 
-/** @returns a promise for the end of the wait; it is not cut short when `signal` aborts, it rejects */
+/** @returns a promise that resolves after the delay, or rejects when `signal` aborts */
 export function delay(timers: Timers, delayMs: number, signal?: AbortSignal): Promise<void> {
   return new Promise((resolve, reject) => {
     if (signal?.aborted) {

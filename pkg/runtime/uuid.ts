@@ -5,16 +5,19 @@ import type { Clock } from "./time.js";
 const HEX_3 = Array.from({ length: 4096 }, (_, i) => i.toString(16).padStart(3, "0"));
 /** Variant bits `10` and the two bits after them. */
 const VARIANT = ["8", "9", "a", "b"] as const;
-/** Twelve bits of `rand_a` and fourteen of `rand_b` count within one millisecond. */
+/** The counter within one millisecond: 12 bits of `rand_a` and 14 of `rand_b`. */
 const COUNTER_MAX = 2 ** 26 - 1;
-/** A counter starts in the lower half, so that 33 million ids fit before time must be borrowed. */
+/**
+ * The counter starts in its lower half, so at least 33 million ids fit before the timestamp must be
+ * advanced.
+ */
 const COUNTER_START_BOUND = 2 ** 25;
 const POOL_BYTES = 6 * 256;
 const UUID_V7 = /^[0-9a-f]{8}-[0-9a-f]{4}-7[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$/i;
 
 /**
- * Makes request ids: UUIDs of version 7 (RFC 9562), each greater than the one before also when the
- * wall clock goes back (section 6.2, method 1: a counter of 26 bits, then 48 random bits).
+ * Generates request ids: version 7 UUIDs (RFC 9562), strictly increasing even if the wall clock
+ * goes back (section 6.2, method 1: a 26-bit counter, then 48 random bits).
  */
 export function createRequestIds(ports: {
   readonly clock: Clock;
@@ -45,7 +48,7 @@ export function createRequestIds(ports: {
   };
 }
 
-/** @returns the milliseconds since 1970 that the id was made at, or undefined for another text */
+/** @returns the id's Unix timestamp in milliseconds, or undefined if it is not a version 7 UUID */
 export function uuidV7TimeMs(text: string): number | undefined {
   if (!UUID_V7.test(text)) return undefined;
   return Number.parseInt(text.slice(0, 8) + text.slice(9, 13), 16);

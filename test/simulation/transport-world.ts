@@ -19,10 +19,10 @@ const LIMIT = { ticksMax: 400_000 };
 export const SECRET = new TextEncoder().encode("a secret of the whole cluster");
 export const id = (name: string) => parseNodeId(name) as NodeId;
 
-/** A dial under way when its transport is closed comes to its own end. */
+/** Closing a transport does not cancel a pending dial; it ends by its own timeout. */
 const DIAL_MS_MAX = 6_000;
 
-/** Transports, peers that speak bytes only, and what was refused, under simulated time. */
+/** A simulated network with transports and raw peers, which records rejections and log lines. */
 export class World {
   readonly time = new VirtualTime();
   readonly random = seededRandom(7);
@@ -76,7 +76,7 @@ export class World {
     return this.time.run(promise, LIMIT);
   }
 
-  /** A peer that speaks bytes only; what it is sent is collected as whole bodies. */
+  /** Connects as a raw peer without a transport, and collects the frame bodies it receives. */
   async raw(to: string): Promise<{ stream: Stream; bodies: string[]; closed: () => boolean }> {
     const dial = this.network.host("evil").connect({ host: to, port: 7688 }, { timeoutMs: 1000 });
     const stream = await this.run(dial);
@@ -93,7 +93,7 @@ export class World {
     return { stream, bodies, closed: () => closed };
   }
 
-  /** Listens with bytes only; `write` answers on the connection that the message came on. */
+  /** Listens as a raw peer; `write` responds on the connection that carried the message. */
   async rawListener(
     name: string,
     onFrame: (message: Envelope, write: (bytes: Uint8Array) => void) => void,
@@ -111,7 +111,7 @@ export class World {
     return { connections: () => connections };
   }
 
-  /** Closes everything; no call and no timer may be left. */
+  /** Closes everything and asserts that no call or timer is left. */
   async end(): Promise<void> {
     await this.run(Promise.all(this.transports.map((t) => t.close())));
     for (const transport of this.transports) expect(transport.pendingCalls()).toBe(0);

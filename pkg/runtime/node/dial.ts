@@ -6,9 +6,8 @@ import { codeOf, connectionReason, systemError } from "./system-error.js";
 import { credentials } from "./tls-credentials.js";
 
 /**
- * What gets lost of a dial the system repeats after a second, and then ever later. A network that
- * heals would have to wait for that, so another dial goes out beside those under way, and the first
- * that gets through is it.
+ * TCP retransmits a lost SYN after 1 s and then backs off, which would delay recovery from a
+ * partition. So parallel attempts start at this interval, and the first to connect wins.
  */
 const DIAL_AGAIN_MS = 250;
 const DIALS_MAX = 24;
@@ -27,11 +26,11 @@ class Dialling {
   readonly #address: Address;
   readonly #options: ConnectOptions;
   readonly #outcome: Outcome;
-  /** Those under way, each with what lets go of it. */
+  /** The attempts in progress, each with a function that detaches its listeners. */
   readonly #open = new Map<Socket, () => void>();
   readonly #again: NodeJS.Timeout;
   #limit: NodeJS.Timeout;
-  /** A name is being looked up. */
+  /** A DNS lookup is pending. */
   #isLooking = false;
   #isOver = false;
 
@@ -40,7 +39,8 @@ class Dialling {
     this.#options = options;
     this.#outcome = outcome;
     this.#begin();
-    // Behind what has arrived: after a stall the answer may be here already.
+    // Defer until after I/O callbacks: after an event loop stall the connection may already be
+    // established.
     this.#again = setInterval(() => setImmediate(() => this.#repeat()), DIAL_AGAIN_MS);
     this.#limit = this.#startLimit();
   }
@@ -49,7 +49,9 @@ class Dialling {
     const { tls: secured } = this.#options;
     this.#isLooking = isIP(this.#address.host) === 0;
     const socket = openSocket(this.#address, secured);
-    /** One that fails by itself leaves the others; that nobody listens is true for all. */
+    /**
+     * One failed attempt does not end the others, except that a refused connection applies to all.
+     */
     const onError = (error: Error) => {
       this.#open.delete(socket);
       if (this.#open.size === 0 || codeOf(error) === "ECONNREFUSED") this.#fail(error);
@@ -76,7 +78,7 @@ class Dialling {
     });
   }
 
-  /** Not while a name is looked up: lookups cannot be taken back, and would queue up. */
+  /** Not during a DNS lookup: lookups cannot be cancelled and would pile up. */
   #repeat(): void {
     if (!this.#isOver && !this.#isLooking && this.#open.size < DIALS_MAX) this.#begin();
   }
@@ -84,7 +86,7 @@ class Dialling {
   #startLimit(): NodeJS.Timeout {
     const { timeoutMs } = this.#options;
     return setTimeout(() => {
-      this.#fail(systemError("ETIMEDOUT", `no answer within ${timeoutMs / 1_000} s`));
+      this.#fail(systemError("ETIMEDOUT", `timed out after ${timeoutMs / 1_000} s`));
     }, timeoutMs);
   }
 
@@ -118,7 +120,7 @@ function openSocket({ host, port }: Address, options: TlsOptions | undefined): S
     ...sizes,
     ...credentials(options),
     rejectUnauthorized: options.verifyPeer,
-    // An address must not be sent as a server name, but is still what the certificate must say.
+    // SNI must not carry an IP address, but the certificate is still verified against it.
     ...(isIP(expected) === 0 ? { servername: expected } : {}),
     checkServerIdentity: (_name, certificate) => tls.checkServerIdentity(expected, certificate),
   });

@@ -1,6 +1,6 @@
 import { monitorEventLoopDelay } from "node:perf_hooks";
 
-/** How late the event loop was, in milliseconds, since the last `reset`. */
+/** Event loop delay since the last `reset`. */
 export interface DelaySummary {
   readonly p50Ms: number;
   readonly p99Ms: number;
@@ -10,14 +10,17 @@ export interface DelaySummary {
 export interface EventLoopDelay {
   read(): DelaySummary;
   reset(): void;
-  /** Ends the measuring. Idempotent. */
+  /** Stops sampling. Idempotent. */
   stop(): void;
 }
 
-/** Every look wakes the thread, and an idle node pays for it. */
+/** Coarse, because every sample wakes the thread and costs an idle node CPU time. */
 const RESOLUTION_MS = 100;
 
-/** Measures the calling thread's loop every `resolutionMs`; the wait itself is taken off. */
+/**
+ * Samples the calling thread's event loop every `resolutionMs`, and subtracts that interval from
+ * the result.
+ */
 export function eventLoopDelay({
   resolutionMs = RESOLUTION_MS,
 }: {

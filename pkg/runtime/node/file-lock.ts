@@ -16,50 +16,53 @@ import type { FileLock } from "../file-system.js";
 import { takeKernelLock } from "./kernel-lock.js";
 import { codeOf, hasCode, systemError } from "./system-error.js";
 
-/** Rounds of looking again when the holder changes under us. */
+/** Retries when the lock file changes concurrently. */
 const ATTEMPTS_MAX = 16;
-/** Claims on claims: one for each process that died in the middle of taking over. */
+/** Maximum nesting of takeover claims: one level per process that died during a takeover. */
 const CLAIM_DEPTH_MAX = 8;
 const MISSING = "missing";
-/** Runs in every container and on every machine. */
+/** A pid that exists in every container and on every machine. */
 const ALWAYS_THERE = process.platform === "win32" ? process.pid : 1;
 const NO_LINKS: readonly (string | undefined)[] = ["EPERM", "ENOTSUP", "EOPNOTSUPP", "ENOSYS"];
 
-/** `start` and `boot` tell a process from a later one with the same pid. */
+/** `start` and `boot` detect pid reuse. */
 interface Process {
   readonly pid: number;
   readonly start: string;
   readonly boot: string;
 }
 
-/** Where a pid counts, and a name for people. */
+/** Adds the pid's namespace, and the host name for error messages. */
 interface Holder extends Process {
   readonly namespace: string;
   readonly host: string;
 }
 
 /**
- * What the file says. Older versions know this file alone, and judge the process by their own process
- * table, where a holder in another container is missing. So the process named to them is one that they
- * find everywhere; `holder` is the real one.
+ * The contents of the lock file. Older versions use only this file and look its pid up in their own
+ * process table, which lacks a holder in another container. So `pid` is one that always exists, and
+ * `holder` is the real process.
  */
 interface Owner extends Process {
   readonly token: string;
   readonly holder?: Holder;
 }
 
-/** A file that a power cut left empty: nobody holds it. */
+/**
+ * The owner of an unreadable lock file, such as one left empty by a power loss. It counts as dead.
+ */
 const NOBODY: Owner = { pid: 0, start: "", boot: "", token: "unreadable" };
 
 /**
- * Takes `path` as a lock, or throws `ELOCKED`. A lock of the kernel on `<path>.kernel` decides;
- * the file at `path` names the holder, and keeps older versions out.
+ * Acquires the lock at `path`, or throws `ELOCKED`. The kernel lock on `<path>.kernel` is
+ * authoritative; the file at `path` identifies the holder and excludes older versions.
  */
 export function takeFileLock(path: string): FileLock {
   const full = resolve(path);
   const token = randomBytes(8).toString("hex");
   const owner: Owner = { pid: ALWAYS_THERE, start: "", boot: "", token, holder: thisProcess() };
-  // Before the kernel is asked: a second copy of this module would lose the lock of the first.
+  // Check before taking the kernel lock: a second copy of this module would release the first
+  // copy's lock.
   const before = readOwner(full);
   if (before !== MISSING && before.holder !== undefined && isAlive(before)) {
     throw locked(path, before);
@@ -69,7 +72,8 @@ export function takeFileLock(path: string): FileLock {
   try {
     take(full, owner, 0);
   } catch (error) {
-    // On a full disk an older version cannot start either, and whoever else comes asks the kernel.
+    // A full disk is tolerated: older versions cannot start on it either, and newer ones use the
+    // kernel lock.
     if (!isNoSpace(error)) {
       kernel.release();
       throw error;
@@ -87,10 +91,10 @@ export function takeFileLock(path: string): FileLock {
 }
 
 /**
- * The file appears with its content by a hard link. Taking over from a dead owner D: only who holds
- * the lock named after D's token may replace D's file, and only after seeing that it still is D's.
- * A second taker that read D before is either refused that claim, or gets it when the first has
- * already replaced the file, and then sees it.
+ * Creates the lock file atomically, with its contents, by a hard link. To replace the file of a
+ * dead owner, a process must hold the claim lock named after that owner's token and then recheck
+ * the file. A concurrent process either fails to get the claim, or gets it later and sees the new
+ * owner.
  */
 function take(path: string, owner: Owner, depth: number): void {
   const draft = `${path}.${owner.token}.new`;
@@ -133,7 +137,7 @@ function linkNew(draft: string, path: string, owner: Owner): boolean {
   }
 }
 
-/** Where there are no hard links, as on FAT and some network folders. */
+/** Fallback for file systems without hard links, such as FAT and some network shares. */
 function writeNew(path: string, owner: Owner): boolean {
   try {
     const file = openSync(path, "wx", 0o600);
@@ -192,8 +196,8 @@ const toProcess = ({ pid, start, boot }: Partial<Process>): Process => ({
 });
 
 /**
- * Asked only by who has the kernel's lock, or may lose it by asking for it. So a holder that this
- * process cannot see, in another container or on another machine, is dead.
+ * Meaningful only together with the kernel lock, which covers other containers and machines. A
+ * holder that this process cannot see therefore counts as dead.
  */
 function isAlive({ holder, ...old }: Owner): boolean {
   if (holder === undefined) return isRunning(old);
@@ -242,7 +246,7 @@ function bootId(): string {
   return boot;
 }
 
-/** Empty where there is only one. */
+/** Empty on systems without pid namespaces. */
 function pidNamespace(): string {
   try {
     return readlinkSync("/proc/self/ns/pid");

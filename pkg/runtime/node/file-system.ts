@@ -25,8 +25,8 @@ import { freeBytes } from "./volume.js";
 const FLAGS = { read: "r", write: "r+", create: "wx+" } as const;
 
 /**
- * The disk of this machine. Reads and writes are synchronous and go to the page cache; syncs run
- * on libuv's pool, so that the loop goes on meanwhile.
+ * The real file system. Reads and writes are synchronous and use the page cache; syncs run on
+ * libuv's thread pool, so that they do not block the event loop.
  */
 export function nodeFileSystem(): FileSystem {
   return {
@@ -43,8 +43,8 @@ export function nodeFileSystem(): FileSystem {
 }
 
 /**
- * Also an existing folder may have a name that only the page cache knows, of a process that was
- * killed between making and syncing it; so all parents are synced, but for those of others.
+ * Syncs every parent, even if the directory exists: a process killed between mkdir and fsync may
+ * have left its entry only in the page cache. Parents without access permission are skipped.
  */
 async function makeDirectory(path: string): Promise<void> {
   makeFolder(resolve(path));
@@ -55,12 +55,12 @@ async function makeDirectory(path: string): Promise<void> {
   }
 }
 
-/** One by one: `mkdir` of several at once answers `ENOENT`, whatever the cause. */
+/** Creates one level at a time, because recursive `mkdir` reports `ENOENT` for every cause. */
 function makeFolder(path: string): void {
   if (dirname(path) !== path) makeFolder(dirname(path));
   const found = statSync(path, { throwIfNoEntry: false });
   if (found?.isDirectory()) return;
-  if (found !== undefined) throw systemError("ENOTDIR", `${path} is a file, not a folder`);
+  if (found !== undefined) throw systemError("ENOTDIR", `${path} is a file, not a directory`);
   if (lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink()) {
     const target = readlinkSync(path);
     const message = `${path} is a link to ${target}, which does not exist; is its volume mounted?`;
@@ -104,7 +104,7 @@ class NodeFile implements File {
     let done = 0;
     while (done < source.length) {
       const count = writeSync(fd, source, done, source.length - done, position + done);
-      if (count === 0) throw systemError("EIO", `write: no byte was taken, '${this.path}'`);
+      if (count === 0) throw systemError("EIO", `write: no bytes were written, '${this.path}'`);
       done += count;
     }
   }
@@ -126,7 +126,10 @@ class NodeFile implements File {
     }
   }
 
-  /** The descriptor outlives a sync under way: its number must not be given to another file. */
+  /**
+   * The descriptor stays open until in-flight syncs finish, so that its number is not reused for
+   * another file.
+   */
   close(): void {
     if (this.#closed) return;
     this.#closed = true;

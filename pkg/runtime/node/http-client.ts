@@ -75,9 +75,9 @@ class NodeHttpClient implements HttpClient {
 
 function tooLong(response: http.IncomingMessage, request: HttpRequest): Error {
   response.destroy();
-  return new Error(`the answer is longer than ${request.answerBytesMax} bytes: ${request.url}`);
+  return new Error(`the response is longer than ${request.answerBytesMax} bytes: ${request.url}`);
 }
 
 function timedOut(request: HttpRequest): Error {
-  return new Error(`no answer within ${request.timeoutMs / 1_000} s from ${request.url}`);
+  return new Error(`no response within ${request.timeoutMs / 1_000} s from ${request.url}`);
 }

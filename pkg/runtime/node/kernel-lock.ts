@@ -4,20 +4,19 @@ import type { FileLock } from "../file-system.js";
 import { codeOf, hasCode, systemError } from "./system-error.js";
 
 /**
- * Locks the empty file at `path` in the kernel: the lock ends with the process, however it ends,
- * and processes in other containers see it, as do other machines where the file system tells them.
- * Node has no call for such locks, but SQLite takes one for a transaction.
+ * Takes a POSIX lock on the empty file at `path`. The kernel releases it when the process dies, and
+ * it is visible to other containers, and to other machines if the file system supports that. Node
+ * has no API for such locks, so an SQLite exclusive transaction takes it.
  *
- * These locks belong to a process, which loses them as soon as it closes any descriptor of the
- * file. So nothing but SQLite may open the file, and it is never removed: a process that waits for
- * the old file and one that makes a new one would both have it.
- * @returns undefined while anybody else has it, another thread of this process included
+ * A process loses its POSIX locks when it closes any descriptor of the file, so only SQLite may
+ * open it. The file is never removed: two processes could otherwise lock the old and a new file.
+ * @returns undefined if the lock is held, even by another thread of this process
  */
 export function takeKernelLock(path: string): FileLock | undefined {
   makePrivate(path);
   const holder = open(path);
   try {
-    // Nothing is ever written; without this SQLite would make a journal beside the file.
+    // Nothing is written; this keeps SQLite from creating a journal file.
     holder.pragma("journal_mode = memory");
     holder.exec("BEGIN EXCLUSIVE");
     return { release: () => void holder.close() };
@@ -47,6 +46,6 @@ function makePrivate(path: string): void {
 
 function unlockable(path: string, cause: unknown): Error {
   const reason = cause instanceof Error ? cause.message : String(cause);
-  const message = `${path} cannot be locked (${reason}); use a file system with locks, and a folder that this user may write to`;
+  const message = `${path} cannot be locked (${reason}); use a file system that supports locks, and a directory that this user can write to`;
   return systemError("ENOLCK", message, cause);
 }

@@ -1,24 +1,24 @@
 import { pino } from "pino";
 import type { LogFields, Logger, LogLevel } from "../logger.js";
 
-/** Where lines go: whole lines, one a call. */
+/** Receives one complete log line per call. */
 export interface LogDestination {
   write(line: string): void;
 }
 
 export interface PinoLoggerOptions {
   readonly level: LogLevel;
-  /** Makes another text of each line, such as `linesForPeople`; without it a line is one JSON object. */
+  /** Reformats each JSON line, for example with `linesForPeople`. */
   readonly format?: ((line: string) => string) | undefined;
-  /** On every line, such as `node` and `mode`. */
+  /** Added to every line, such as `node` and `mode`. */
   readonly fields?: LogFields | undefined;
-  /** Standard error, written synchronously, when missing. */
+  /** Defaults to synchronous writes to standard error. */
   readonly destination?: LogDestination | undefined;
 }
 
 const SECRET = /secret|token|passw|credential|authorization|cookie|private_?key/i;
 
-/** A logger of pino's; `setLevel` changes the level of it and all its children at run time. */
+/** Creates a pino logger. `setLevel` changes its level and that of all its children at run time. */
 export function pinoLogger(options: PinoLoggerOptions): {
   readonly logger: Logger;
   readonly setLevel: (level: LogLevel) => void;
@@ -27,7 +27,7 @@ export function pinoLogger(options: PinoLoggerOptions): {
     {
       level: options.level,
       base: null,
-      // Level and time would come in pino's order; the line is to begin with `ts`.
+      // Override pino's field order, so that each line starts with `ts`.
       formatters: { level: () => ({}) },
       timestamp: () => `"ts":"${new Date().toISOString()}"`,
     },
@@ -61,7 +61,9 @@ class PinoLogger implements Logger {
   }
 }
 
-/** Keeps values of telling names out, and the line's own names from being written over. */
+/**
+ * Redacts fields whose names suggest a secret, and renames those that collide with reserved keys.
+ */
 function redacted(fields: LogFields): LogFields {
   const out: Record<string, LogFields[string]> = {};
   for (const [name, value] of Object.entries(fields)) {
@@ -78,7 +80,7 @@ function destinationOf({ destination, format }: PinoLoggerOptions): LogDestinati
   return format === undefined ? sink : { write: (line) => sink.write(format(line)) };
 }
 
-/** Loaded by those who want it, since servers mostly log JSON. */
+/** The human-readable log format. Imported on demand, because most servers log JSON. */
 export async function linesForPeople(options: {
   readonly colors: boolean;
 }): Promise<(line: string) => string> {
@@ -92,7 +94,7 @@ export async function linesForPeople(options: {
 
 function standardError(): LogDestination {
   const sink = pino.destination({ dest: 2, sync: true });
-  // Whoever read our lines is gone; that ends the lines, not the process.
+  // A closed stderr pipe must not kill the process.
   sink.on("error", () => {});
   return sink;
 }

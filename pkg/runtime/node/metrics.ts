@@ -2,7 +2,7 @@ import * as prom from "prom-client";
 import { invariant } from "../../base/index.js";
 import type { Counter, Gauge, Histogram, Labels, Metrics } from "../metrics.js";
 
-/** The metrics of one thread as plain data, to be sent to the thread that answers scrapes. */
+/** One thread's metrics as plain data, sent to the thread that serves scrapes. */
 type PromJson = prom.MetricObjectWithValues<prom.MetricValue<string>>[];
 export type MetricsJson = readonly {
   readonly name: string;
@@ -12,7 +12,7 @@ export type MetricsJson = readonly {
   readonly values: readonly unknown[];
 }[];
 
-/** Metrics with a registry of their own: two in one process do not meet. */
+/** Metrics with a private registry, so that several instances in one process are independent. */
 export interface PrometheusMetrics extends Metrics {
   /** Prometheus text format 0.0.4. */
   text(): Promise<string>;
@@ -43,7 +43,7 @@ export function prometheusMetrics(): PrometheusMetrics {
     gauge: (name, help, labelNames = []) =>
       once<Gauge>("gauge", name, () => {
         const metric = new prom.Gauge({ name, help, labelNames, registers, aggregator: "max" });
-        // It starts at 0 otherwise, which would stand beside another thread's true value.
+        // Remove the default sample of 0, which would be merged with another thread's real value.
         if (labelNames.length === 0) metric.remove();
         return {
           set: (value: number, labels?: Labels) =>
@@ -60,10 +60,13 @@ export function prometheusMetrics(): PrometheusMetrics {
   };
 }
 
-/** Measurements that wait to be counted. */
+/** Maximum buffered observations. */
 const UNCOUNTED_MAX = 256;
 
-/** Counts many measurements in one go, and before each scrape: one by one they slow each write. */
+/**
+ * Buffers observations and records them in batches and before each scrape; recording each one slows
+ * writes.
+ */
 function histogram(options: prom.HistogramConfiguration<string>): Histogram {
   const uncounted: number[] = [];
   const collect = () => {
@@ -79,8 +82,8 @@ function histogram(options: prom.HistogramConfiguration<string>): Histogram {
 }
 
 /**
- * One text for several threads. Counters and histograms add up; of a gauge the highest value
- * counts, so one that a single thread sets keeps its value.
+ * Merges the metrics of several threads. Counters and histograms are summed; gauges take the
+ * maximum, so a gauge set by only one thread keeps its value.
  */
 export function mergeMetrics(threads: readonly MetricsJson[]): Promise<string> {
   return prom.AggregatorRegistry.aggregate(threads as unknown as PromJson[]).metrics();

@@ -6,7 +6,7 @@ import { BUFFER_BYTES, remoteOf, SocketStream } from "./stream.js";
 import { codeOf, systemError } from "./system-error.js";
 import { credentials } from "./tls-credentials.js";
 
-/** TCP, with TLS on top where asked for. */
+/** TCP, optionally with TLS. */
 export function nodeNetwork(): Network {
   return { connect: dial, listen };
 }
@@ -28,7 +28,7 @@ function listen(
       const code = codeOf(error) ?? "EINVAL";
       reject(systemError(code, `cannot listen on ${target}: ${error.message}`, error));
     };
-    // Stays for the server's whole life: after listening, a failed accept is not our end.
+    // Stays registered after listening, so that a failed accept does not crash the process.
     server.on("error", onFail);
     server.listen(address.port, address.host, () => {
       resolve(listenerOf(server, address.host, handshakes));

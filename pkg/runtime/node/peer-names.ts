@@ -1,9 +1,14 @@
 import type { TLSSocket } from "node:tls";
 
-/** One `KIND:value` of Node's text form; a value with special characters is a JSON string. */
+/**
+ * One `KIND:value` item of Node's `subjectaltname`. A value with special characters is a JSON
+ * string.
+ */
 const ALTERNATIVE = /([^:,"]+):("(?:[^"\\]|\\.)*"|[^,"]*)(?:, |$)/y;
 
-/** Common name, DNS and URI names of the peer's certificate; none unless it was verified. */
+/**
+ * The common name and DNS and URI names of the peer's certificate; empty unless it was verified.
+ */
 export function peerNames(socket: TLSSocket): string[] {
   if (!socket.authorized) return [];
   const certificate = socket.getPeerCertificate();
@@ -12,7 +17,10 @@ export function peerNames(socket: TLSSocket): string[] {
   return [...new Set([...names, ...alternativeNames(certificate.subjectaltname ?? "")])];
 }
 
-/** Reads as far as the text is well-formed: a quoted value cannot pass for a name of its own. */
+/**
+ * Stops at the first malformed item, so that the contents of a quoted value cannot be read as
+ * another name.
+ */
 export function alternativeNames(text: string): string[] {
   const names: string[] = [];
   ALTERNATIVE.lastIndex = 0;

@@ -3,7 +3,7 @@ import { invariant } from "../../base/index.js";
 import type { Random } from "../random.js";
 
 const WORDS = 2 ** 32;
-/** Words fetched from the system at once; one call costs about as much as two hundred words. */
+/** Random words are fetched in bulk, because one call costs about as much as 200 words. */
 const pool = new Uint32Array(256);
 let used = pool.length;
 
@@ -18,12 +18,12 @@ function nextWord(): number {
   return word;
 }
 
-/** `node:crypto`: unpredictable, also for ids and tokens. */
+/** Cryptographically secure, so also suitable for ids and tokens. */
 export const systemRandom: Random = {
   below(boundExclusive: number): number {
     invariant(
       Number.isSafeInteger(boundExclusive) && boundExclusive > 0 && boundExclusive <= WORDS,
-      "a random bound is a whole number from 1 to 2^32",
+      "a random bound must be an integer from 1 to 2^32",
     );
     const fair = WORDS - (WORDS % boundExclusive);
     for (;;) {

@@ -4,13 +4,16 @@ import { invariant } from "../../base/index.js";
 import type { Stream, StreamHandlers } from "../network.js";
 import { peerNames } from "./peer-names.js";
 
-/** Bytes that a socket buffers before `write` answers false. */
+/** Bytes that a socket buffers before `write` returns false. */
 export const BUFFER_BYTES = 256 * 1024;
 
-/** Silence after which the system asks whether the peer is still there. */
+/** Idle time before TCP keepalive probes start. */
 const KEEPALIVE_MS = 10_000;
 
-/** An open socket as a `Stream`. Listens to errors from its first moment to its last (FC-182). */
+/**
+ * Adapts a socket to `Stream`. An error listener stays attached for the socket's whole lifetime
+ * (FC-182).
+ */
 export class SocketStream implements Stream {
   readonly remote: string;
   readonly peerNames: readonly string[];
@@ -33,7 +36,7 @@ export class SocketStream implements Stream {
       this.#closed = true;
       this.#handlers?.onClose(this.#error);
     });
-    // A peer that has ended its side reads no more either: half-open streams are of no use here.
+    // The protocol does not use half-open connections: a peer that has sent FIN reads no more.
     socket.on("end", () => void socket.destroy());
   }
 

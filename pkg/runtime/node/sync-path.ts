@@ -17,7 +17,7 @@ export async function syncDirectory(path: string): Promise<void> {
   }
 }
 
-/** As `syncDirectory`, but blocks the thread. */
+/** Like `syncDirectory`, but blocks the thread. */
 export function syncDirectoryNow(path: string): void {
   if (!SYNCS_DIRECTORIES) return;
   const fd = openSync(path, "r");
@@ -30,7 +30,7 @@ export function syncDirectoryNow(path: string): void {
   }
 }
 
-/** Opens the file for writing: Windows syncs no read-only handle. */
+/** Opens the file for writing, because Windows cannot sync a read-only handle. */
 export function syncFileNow(path: string): void {
   const fd = openSync(path, "r+");
   try {

@@ -1,4 +1,4 @@
-/** An error with a `code`, as Node's own carry one. */
+/** Creates an error with a `code`, like Node's system errors. */
 export function systemError(code: string, message: string, cause?: unknown): Error {
   return Object.assign(new Error(message, cause === undefined ? {} : { cause }), { code });
 }
@@ -7,20 +7,24 @@ const CONNECTIONS: Readonly<Record<string, string>> = {
   ECONNREFUSED: "connection refused",
   ECONNRESET: "the connection was closed",
   EPIPE: "the connection was closed",
-  ENOTFOUND: "DNS does not know this name",
-  EAI_AGAIN: "DNS does not answer",
+  ENOTFOUND: "the host name was not found in DNS",
+  EAI_AGAIN: "the DNS lookup failed temporarily",
   EHOSTUNREACH: "no route to this host",
   ENETUNREACH: "no route to this host",
 };
 
-/** Why a connection failed. The system's own text names calls, and OpenSSL's source files. */
+/**
+ * A readable cause of a connection failure. Node's own messages cite system calls and OpenSSL
+ * source files.
+ */
 export function connectionReason(error: Error): string {
   const isEarly = error.message.includes("before secure TLS connection");
-  if (isEarly) return "the connection was closed before TLS began; is TLS on there?";
+  if (isEarly)
+    return "the connection was closed before the TLS handshake; is TLS enabled on the other side?";
   const known = CONNECTIONS[codeOf(error) ?? ""];
   if (known !== undefined) return known;
   const tls = /:SSL routines:[^:]*:([^:]+):/.exec(error.message)?.[1];
-  if (tls === "wrong version number") return "no TLS is spoken there";
+  if (tls === "wrong version number") return "the other side does not use TLS";
   return tls === undefined ? error.message : `TLS: ${tls}`;
 }
 

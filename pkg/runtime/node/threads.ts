@@ -3,9 +3,9 @@ import { Worker, type WorkerOptions } from "node:worker_threads";
 import { systemError } from "./system-error.js";
 
 /**
- * Locates the program of a thread, `<name>.js` beside the calling module.
+ * Locates a worker script, `<name>.js` next to the calling module.
  * @param moduleUrl - the caller's `import.meta.url`, which a CommonJS bundle leaves undefined
- * @throws Error code `ENOENT` if the file is missing, as it is in an application's bundle
+ * @throws Error with code `ENOENT` if the file is missing, as it is in an application's bundle
  */
 export function threadProgram(name: string, moduleUrl: string | undefined): URL {
   const program = moduleUrl === undefined ? undefined : new URL(`./${name}.js`, moduleUrl);

@@ -1,21 +1,21 @@
 import type { Cancel, Clock, Timers } from "../time.js";
 
-/** Longest delay that Node's own timer takes; above it fires after one millisecond (FC-184). */
+/** The maximum delay of `setTimeout`; a longer one fires after 1 ms (FC-184). */
 const NODE_DELAY_MS_MAX = 2 ** 31 - 1;
 
-/** The machine's clocks. `monotonicMs` counts from the start of the calling thread. */
+/** The system clocks. `monotonicMs` counts from the start of the calling thread. */
 export const systemClock: Clock = {
   monotonicMs: () => performance.now(),
   wallMs: () => Date.now(),
 };
 
-/** Node's timers, kept referenced: a pending one keeps the process alive. */
+/** Node's timers. They are not unref'd, so a pending timer keeps the process alive. */
 export const systemTimers: Timers = {
   after(delayMs: number, run: () => void): Cancel {
     if (Number.isNaN(delayMs)) throw new RangeError("a timer's delay must be a number, not NaN");
     const dueMs = performance.now() + delayMs;
-    // Node rounds the start of a timer down to whole milliseconds, so that it may fire up to one
-    // too early: looking at the clock again covers that and chains long delays in one go.
+    // Node rounds a timer's start time down, so it may fire up to 1 ms early. Rechecking the clock
+    // corrects that and also chains long delays.
     const onTimer = () => {
       const leftMs = dueMs - performance.now();
       if (leftMs <= 0) run();
@@ -32,7 +32,7 @@ export const systemTimers: Timers = {
   },
 };
 
-/** Runs when nothing is left that only waits for its turn on this thread, before anything new comes in. */
+/** Runs `run` on the next tick, before the event loop handles new I/O. */
 export function whenDone(run: () => void): void {
   process.nextTick(run);
 }

@@ -1,13 +1,15 @@
 import { execFileSync } from "node:child_process";
 import { readFileSync, realpathSync, type StatsFs, statfsSync } from "node:fs";
 
-/** ext2 to ext4, xfs, btrfs, tmpfs, overlay: they count their blocks in `bsize`. */
+/**
+ * File systems that count blocks in units of `bsize`: ext2 to ext4, xfs, btrfs, tmpfs and overlay.
+ */
 const COUNT_IN_BSIZE: ReadonlySet<number> = new Set([
   0xef53, 0x58465342, 0x9123683e, 0x01021994, 0x794c7630,
 ]);
 const STAT_MS_MAX = 2_000;
 
-/** By path: the unit of a volume's free blocks. */
+/** Cached block size by path. */
 const units = new Map<string, number>();
 
 /** Bytes that an unprivileged process may still write to the volume that holds `path`. */
@@ -16,19 +18,19 @@ export function freeBytes(path: string): number {
   return stats.bavail * unitOf(path, stats);
 }
 
-/** Bytes that the volume that holds `path` has in all. */
+/** Total size in bytes of the volume that holds `path`. */
 export function volumeBytes(path: string): number {
   const stats = statfsSync(path);
   return stats.blocks * unitOf(path, stats);
 }
 
 /**
- * The unit is `frsize`, which Node 20 does not tell; on network and FUSE volumes `bsize` may be
- * another number, the best size of one transfer.
+ * Blocks are counted in `frsize`, which Node 20 does not expose. On network and FUSE volumes
+ * `bsize` may differ: it is the preferred I/O size.
  */
 function unitOf(path: string, stats: StatsFs & { readonly frsize?: number }): number {
   if (stats.frsize !== undefined) return stats.frsize;
-  // Elsewhere `bsize` is the unit, and `stat` is another program or missing.
+  // On other systems `bsize` is the unit, and GNU `stat` may be unavailable.
   if (process.platform !== "linux" || COUNT_IN_BSIZE.has(stats.type)) return stats.bsize;
   let unit = units.get(path);
   if (unit === undefined) {
@@ -52,15 +54,16 @@ function askStat(path: string): number | undefined {
   }
 }
 
-/** File systems that several machines may mount while each keeps its locks to itself. */
+/** File systems that several machines can mount without sharing their locks. */
 const LOCKS_STAY_LOCAL = /^(9p|virtiofs|vboxsf|prl_fs|afs|fuse(\..+)?)$/;
 const LOCKS_ARE_SHARED = /^fuse\.(glusterfs|fuse-overlayfs|ceph)/;
-/** Mount options that turn shared locks off. */
+/** Mount options that disable shared locks. */
 const LOCKS_OFF = /(^|,)(nolock|nobrl|localflock|local_lock=(all|posix))(,|$)/;
 
 /**
- * Whether other machines see the locks that this one takes in the folder.
- * @returns undefined when they do or no other machine can mount it; else what is in the way
+ * Checks whether locks taken in this directory are visible to other machines.
+ * @returns undefined if they are or the volume is local; otherwise the file system type or mount
+ * option that prevents it
  */
 export function lockObstacle(folder: string): string | undefined {
   return obstacleAmong(readMounts(), realpathSync(folder));

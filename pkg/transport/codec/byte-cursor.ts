@@ -1,4 +1,7 @@
-/** Matches bytes against the one spelling that our own and NornicDB's encoders produce. */
+/**
+ * A fast-path scanner for canonical JSON, the exact encoding that this package and NornicDB
+ * produce.
+ */
 export class ByteCursor {
   readonly bytes: Buffer;
   readonly end: number;
@@ -14,7 +17,7 @@ export class ByteCursor {
     return this.at < this.end ? (this.bytes[this.at] as number) : -1;
   }
 
-  /** Steps over `expected` when it stands here. */
+  /** Consumes `expected` if the input continues with it. */
   literal(expected: Uint8Array): boolean {
     const start = this.at;
     if (start + expected.length > this.end) return false;
@@ -25,7 +28,7 @@ export class ByteCursor {
     return true;
   }
 
-  /** @returns a whole number of up to 15 digits without leading zeros, or -1 */
+  /** @returns a non-negative integer of up to 15 digits without leading zeros, or -1 */
   count(): number {
     const start = this.at;
     let value = 0;
@@ -40,7 +43,7 @@ export class ByteCursor {
     return digits > 1 && this.bytes[start] === 0x30 ? -1 : value;
   }
 
-  /** @returns a number of at most 64 bits as its text, or "" */
+  /** @returns the digits of a signed 64-bit integer, or "" */
   decimal(): string {
     const start = this.at;
     if (this.peek() === 0x2d) this.at += 1;
@@ -54,8 +57,8 @@ export class ByteCursor {
   }
 
   /**
-   * Steps over a string of printable ASCII without quotes or escapes, opening quote already taken.
-   * @returns where its closing quote is, or -1
+   * Consumes the rest of a printable ASCII string without escapes, after its opening quote.
+   * @returns the offset of the closing quote, or -1
    */
   plainString(): number {
     const bytes = this.bytes;
@@ -70,7 +73,7 @@ export class ByteCursor {
     return -1;
   }
 
-  /** @returns the text of a plain string with both quotes, or undefined */
+  /** @returns the contents of a quoted string without escapes, or undefined */
   plainText(): string | undefined {
     if (this.peek() !== 0x22) return undefined;
     this.at += 1;
@@ -79,7 +82,7 @@ export class ByteCursor {
     return close < 0 ? undefined : this.bytes.toString("latin1", start, close);
   }
 
-  /** Steps to where an object ends if it is one; what is in it is not checked. */
+  /** Skips a JSON object by matching braces, without validating its contents. */
   object(): boolean {
     if (this.peek() !== 0x7b) return false;
     let depth = 0;
@@ -106,7 +109,7 @@ export class ByteCursor {
   }
 }
 
-/** 1 for printable ASCII that stands for itself in a canonical string. */
+/** Lookup table: 1 for the ASCII characters that need no escape in a canonical string. */
 export const PLAIN = new Uint8Array(256);
 for (let byte = 0x20; byte < 0x7f; byte++) {
   if (!'"\\<>&'.includes(String.fromCharCode(byte))) PLAIN[byte] = 1;
@@ -116,7 +119,7 @@ export function ascii(text: string): Uint8Array {
   return new Uint8Array(Buffer.from(text, "latin1"));
 }
 
-/** The same memory. */
+/** Returns a view, not a copy. */
 export function asBuffer(bytes: Uint8Array): Buffer {
   return Buffer.isBuffer(bytes)
     ? bytes

@@ -1,10 +1,10 @@
 import { PLAIN } from "./byte-cursor.js";
 
-/** Characters that JSON.stringify leaves alone or spells otherwise than NornicDB does. */
+/** Characters that `JSON.stringify` and NornicDB escape differently. */
 const SPECIAL = /[<>&\u2028\u2029\ufffd\b\f\ud800-\udfff]/;
 const SPECIALS = /\\[bf]|\\\\|\\ud[89a-f][0-9a-f]{2}|[<>&\u2028\u2029\ufffd]/g;
 
-/** The string as NornicDB's encoder writes it, quotes included. U+FFFD is always escaped. */
+/** Quotes a string as NornicDB's encoder does. U+FFFD is always escaped. */
 export function quote(text: string): string {
   const json = JSON.stringify(text);
   if (!SPECIAL.test(text)) return json;
@@ -19,7 +19,7 @@ export function quote(text: string): string {
 
 const LOOP_LENGTH_MAX = 64;
 
-/** A growing piece of memory with a cursor, for one frame or several in a row. */
+/** A growable output buffer for one or more frames. */
 export class ByteWriter {
   #buffer: Buffer;
   #at = 0;
@@ -45,7 +45,7 @@ export class ByteWriter {
     this.#at += bytes;
   }
 
-  /** Short texts are ASCII nearly always, and then a loop is the quickest. */
+  /** Short strings are nearly always ASCII, for which a loop is faster than `Buffer.write`. */
   text(text: string): void {
     const isShort = text.length <= LOOP_LENGTH_MAX;
     this.#reserve(isShort ? text.length * 3 : Buffer.byteLength(text));
@@ -54,7 +54,7 @@ export class ByteWriter {
     }
   }
 
-  /** @returns false, with nothing written, when a character is not ASCII */
+  /** @returns false, without advancing, if the string is not ASCII */
   #ascii(text: string): boolean {
     const buffer = this.#buffer;
     let at = this.#at;
@@ -67,13 +67,13 @@ export class ByteWriter {
     return true;
   }
 
-  /** A few bytes that are always the same. */
+  /** Writes a short constant. */
   literal(source: Uint8Array): void {
     this.#reserve(source.length);
     for (let i = 0; i < source.length; i++) this.#buffer[this.#at++] = source[i] as number;
   }
 
-  /** @param value - a safe whole number from 0 */
+  /** @param value - a non-negative safe integer */
   count(value: number): void {
     let digits = 1;
     for (let bound = 10; bound <= value; bound *= 10) digits += 1;
@@ -85,7 +85,7 @@ export class ByteWriter {
     }
   }
 
-  /** Writes what `quote` returns. */
+  /** Writes `quote(text)`, with a fast path for strings that need no escapes. */
   quoted(text: string): void {
     let plain = 0;
     while (plain < text.length && PLAIN[text.charCodeAt(plain)] === 1) plain += 1;
@@ -110,7 +110,7 @@ export class ByteWriter {
     this.#at += source.length;
   }
 
-  /** What was written, in the writer's own memory: the writer is not used after it. */
+  /** Returns a view of the written bytes. The writer must not be used afterwards. */
   done(): Buffer {
     return this.#buffer.subarray(0, this.#at);
   }

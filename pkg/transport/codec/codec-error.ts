@@ -6,7 +6,7 @@ export type CodecErrorCode =
   | "WRONG_SHAPE"
   | "UNENCODABLE";
 
-/** Bytes that are no message we take, or a message that no frame can hold; names the field. */
+/** A message that cannot be decoded or encoded; `field` names the offending field. */
 export class CodecError extends Error {
   override readonly name = "CodecError";
   constructor(

@@ -9,12 +9,12 @@ const NAMES = new Map<number, string>(
   Object.entries(MessageType).map(([name, code]) => [code, name]),
 );
 
-/** For error texts: `appendEntries`, or `type 77` for a code without a name. */
+/** For error messages: `appendEntries`, or `type 77` for an unknown code. */
 export function messageName(type: number): string {
   return NAMES.get(type) ?? `type ${type}`;
 }
 
-/** Codes that the transport itself speaks; a handler never sees them. */
+/** Handshake and ping messages, which never reach a handler. */
 export function isTransportType(type: number): boolean {
   return type >= MessageType.hello && type <= MessageType.pong;
 }

@@ -21,7 +21,7 @@ const TIMESTAMP = ascii(',"Timestamp":"');
 const REQUEST_ID = ascii(',"RequestID":"');
 const BASE64_TEXT = /^[A-Za-z0-9+/]*={0,2}$/;
 
-/** 0-63 for the standard alphabet, 64 else. */
+/** Maps a byte to its base64 value, or to 64 if it is not in the standard alphabet. */
 const BASE64 = new Uint8Array(256).fill(64);
 for (const [i, byte] of ascii(
   "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/",
@@ -50,7 +50,7 @@ export function decodeCommand(bytes: Uint8Array): WireCommand {
   return toCommand(parseExact(bytes));
 }
 
-/** The command's canonical bytes, from whatever spelling it came in. */
+/** Re-encodes a parsed command in canonical form. */
 export function canonicalCommand(value: ExactValue): Uint8Array {
   return encodeCommand(toCommand(value));
 }
@@ -83,8 +83,8 @@ function isByte(value: ExactValue): boolean {
 }
 
 /**
- * Steps over a command that is valid and spelled canonically.
- * @returns false when it is not; the slow way then decides whether it is wrong or only unusual
+ * Consumes a valid command in canonical form.
+ * @returns false otherwise; the slow path then decides whether it is invalid or only non-canonical
  */
 export function skipCanonicalCommand(cursor: ByteCursor): boolean {
   if (!cursor.literal(TYPE)) return false;

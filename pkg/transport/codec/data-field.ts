@@ -7,8 +7,8 @@ import { MessageType, messageName } from "./codes.js";
 import { parseOpen } from "./open-json.js";
 
 /*
- * A message that carries bytes has them in a last field, `data`: base64 on the wire, a Uint8Array in
- * memory. They are most of such a frame, so they go past the parser.
+ * Binary payloads travel in a final `data` field: base64 on the wire, a Uint8Array in memory. They
+ * make up most of such a frame, so they bypass the JSON parser.
  */
 const DATA = ascii(',"data":"');
 const QUOTE = 0x22;
@@ -38,7 +38,7 @@ export function writeDataField(writer: ByteWriter, payload: PeerPayload, data: U
   writer.text('"}');
 }
 
-/** @returns undefined for anything but the canonical spelling */
+/** @returns undefined unless the encoding is canonical */
 export function scanDataField(bytes: Uint8Array, from: number, end: number) {
   const body = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   if (body[end - 1] !== CLOSE || body[end - 2] !== QUOTE) return undefined;
@@ -52,7 +52,7 @@ export function scanDataField(bytes: Uint8Array, from: number, end: number) {
   return withData(parseOpen(head), data);
 }
 
-/** The payload as the general parser read it, its `data` turned into bytes. */
+/** Decodes the `data` field of a payload that the general parser has read. */
 export function toDataField(type: number, value: JsonValue): PeerPayload {
   if (typeof value !== "object" || value === null || Array.isArray(value)) return value;
   const { data } = value as { readonly data?: JsonValue };
@@ -67,7 +67,7 @@ function withData(value: JsonValue, data: Uint8Array): PeerPayload {
   return { ...(value as { readonly [key: string]: JsonValue }), data };
 }
 
-/** Node's decoder skips what it does not know, so what it skipped shows in the length. */
+/** Node's decoder silently skips invalid characters, so the result is validated by its length. */
 function fromBase64(text: string): Uint8Array | undefined {
   const padding = text.endsWith("==") ? 2 : text.endsWith("=") ? 1 : 0;
   const bytes = Buffer.from(text, "base64");

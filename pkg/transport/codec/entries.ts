@@ -21,7 +21,7 @@ import {
   writeExtra,
 } from "./schema.js";
 
-/** What stands around a command in a batch, seldom more. */
+/** Typical encoding overhead per entry, besides its command. */
 const ENTRY_FRAME_BYTES = 80;
 const NULL = ascii("null");
 const TERM = ascii('{"term":');
@@ -45,7 +45,7 @@ const WAL_TERM = ascii(',"Term":');
 const WAL_KIND = ascii(',"Kind":');
 const WAL_COMMAND = ascii(',"Command":');
 
-/** @returns undefined for anything but the canonical spelling */
+/** @returns undefined unless the encoding is canonical */
 export function scanAppendEntries(
   bytes: Uint8Array,
   from: number,
@@ -78,7 +78,7 @@ export function scanAppendEntries(
   return x === undefined ? message : Object.assign(message, { x });
 }
 
-/** @returns undefined for anything but the canonical spelling */
+/** @returns undefined unless the encoding is canonical */
 export function scanWALBatch(bytes: Uint8Array, from: number, end: number): WALBatch | undefined {
   const cursor = new ByteCursor(bytes, from, end);
   const batch = scanList(cursor, scanWALEntry);
@@ -114,7 +114,10 @@ function scanCommand(cursor: ByteCursor): Uint8Array | null | undefined {
   return skipCanonicalCommand(cursor) ? cursor.bytes.subarray(start, cursor.at) : undefined;
 }
 
-/** The command of an entry of our own kinds: null, or any JSON object. */
+/**
+ * The command of an entry with a `kind`, an extension to NornicDB's format: null or any JSON
+ * object.
+ */
 function scanOwnCommand(cursor: ByteCursor, where: string): Uint8Array | null | undefined {
   if (cursor.literal(NULL)) return null;
   const start = cursor.at;
@@ -182,7 +185,7 @@ function toItems<T>(value: ExactValue | undefined, where: string, toItem: (v: Ex
   return value.map((item) => (item === null ? null : toItem(item)));
 }
 
-/** With a kind of ours the command is any JSON of ours, else NornicDB's Command. */
+/** An entry with a `kind` carries arbitrary JSON; any other carries a NornicDB Command. */
 function toCommandBytes(value: ExactValue | undefined, kind: string | undefined, where: string) {
   if (value === undefined || value === null) return null;
   return kind === undefined ? canonicalCommand(value) : ownCommand(value, where);
@@ -249,7 +252,7 @@ function writeCommand(writer: ByteWriter, command: unknown, where: string): void
   else throw new CodecError("UNENCODABLE", `${where} must be bytes or null`, where);
 }
 
-/** @returns about as many bytes as the entries of a message take, 0 for messages without any */
+/** @returns the estimated encoded size of the message's entries; 0 if it has none */
 export function entryBytes(type: number, payload: PeerPayload | undefined): number {
   const items =
     type === MessageType.walBatch

@@ -29,11 +29,11 @@ import {
   writeSchema,
 } from "./schema.js";
 
-/** What a frame's body says. `payload` is missing when the frame has no `p`. */
+/** A decoded frame body. `payload` is undefined if the frame has no `p`. */
 export interface Envelope {
   readonly type: number;
   readonly nodeId?: string | undefined;
-  /** Correlation id: an answer carries its request's. */
+  /** Correlation id, which a response copies from its request. */
   readonly id?: number | undefined;
   readonly payload?: PeerPayload | undefined;
 }
@@ -52,9 +52,9 @@ interface Head {
 }
 
 /**
- * Reads one frame body. Codes 1-18 are read as leniently as NornicDB reads them, and checked field
- * by field; other codes are plain JSON without unsafe integers.
- * @throws CodecError; nothing of the message may be used then
+ * Decodes one frame body. Codes 1-18 are parsed as leniently as NornicDB parses them and validated
+ * field by field; other codes are plain JSON without unsafe integers.
+ * @throws CodecError; no part of the message may be used then
  */
 export function decodeEnvelope(body: Uint8Array, integers: Integers = "safe"): Envelope {
   const head = scanHead(body);
@@ -123,13 +123,14 @@ function toOpen(type: number, value: JsonValue): PeerPayload {
 }
 
 /**
- * One frame, with `room` bytes around it, so that what is added there needs no copy.
+ * Encodes one frame, with padding before and after it so that a record header and tag can be added
+ * without a copy.
  * @throws CodecError `UNENCODABLE` naming the field
  */
 export function encodeFrame(message: Envelope, room = { before: 0, after: 0 }): Buffer {
   const { type, payload } = message;
   if (!Number.isInteger(type) || type < 0 || type > TYPE_MAX) {
-    throw new CodecError("UNENCODABLE", `a message type is 0 to ${TYPE_MAX}`, "t");
+    throw new CodecError("UNENCODABLE", `the message type must be 0 to ${TYPE_MAX}`, "t");
   }
   const writer = new ByteWriter(WRITER_BYTES + contentBytes(type, payload));
   writer.skip(room.before + FRAME_HEADER_BYTES);
@@ -148,7 +149,7 @@ export function encodeFrame(message: Envelope, room = { before: 0, after: 0 }): 
   return frame;
 }
 
-/** About as many bytes as the commands or the data of a message take in its frame. */
+/** Estimates the encoded size of a message's commands or data. */
 function contentBytes(type: number, payload: PeerPayload | undefined): number {
   if (!hasDataField(type)) return entryBytes(type, payload);
   return Math.ceil((dataOf(payload)?.length ?? 0) / 3) * 4;
@@ -178,5 +179,5 @@ function goEscape(character: string): string {
 function openText(type: number, payload: JsonValue): string {
   const text = JSON.stringify(payload) as string | undefined;
   if (text !== undefined) return text;
-  throw new CodecError("UNENCODABLE", `${messageName(type)} has a payload that is no JSON`, "p");
+  throw new CodecError("UNENCODABLE", `the payload of ${messageName(type)} is not JSON`, "p");
 }

@@ -1,6 +1,6 @@
 import { CodecError } from "./codec-error.js";
 
-/** JSON as it stands in the text: whole numbers that a double cannot hold are `bigint`. */
+/** A losslessly parsed JSON value: integers that a double cannot hold are `bigint`. */
 export type ExactValue =
   | null
   | boolean
@@ -26,8 +26,8 @@ const NUMBER = /^-?(0|[1-9][0-9]*)(\.[0-9]+)?([eE][+-]?[0-9]+)?$/;
 const WHOLE = /^-?[0-9]+$/;
 
 /**
- * Reads one JSON value without rounding. A later duplicate of a key replaces the earlier one and
- * takes its place in the order; invalid UTF-8 and lone surrogates become U+FFFD.
+ * Parses one JSON value without rounding integers. A duplicate key replaces the earlier one and
+ * moves to the later position; invalid UTF-8 and lone surrogates become U+FFFD.
  * @throws CodecError `MALFORMED`, `TOO_DEEP`, or `FORBIDDEN_KEY` for `__proto__`
  */
 export function parseExact(bytes: Uint8Array): ExactValue {
@@ -86,7 +86,7 @@ class ExactReader {
 
   #word<T extends boolean | null>(text: string, value: T): T {
     const end = this.#at + text.length;
-    if (this.#bytes.toString("latin1", this.#at, end) !== text) this.#fail("an unknown word");
+    if (this.#bytes.toString("latin1", this.#at, end) !== text) this.#fail("an unknown literal");
     this.#at = end;
     return value;
   }
@@ -108,7 +108,7 @@ class ExactReader {
     if (this.#take(0x5d)) return items;
     do items.push(this.value(depth));
     while (this.#take(0x2c));
-    if (!this.#take(0x5d)) this.#fail("an array without its end");
+    if (!this.#take(0x5d)) this.#fail("an unterminated array");
     return items;
   }
 
@@ -126,7 +126,7 @@ class ExactReader {
       if (Object.hasOwn(fields, key)) delete fields[key];
       fields[key] = value;
     } while (this.#take(0x2c));
-    if (!this.#take(0x7d)) this.#fail("an object without its end");
+    if (!this.#take(0x7d)) this.#fail("an unterminated object");
     return fields;
   }
 
@@ -135,7 +135,7 @@ class ExactReader {
     const start = this.#at;
     for (;;) {
       const byte = this.#bytes[this.#at];
-      if (byte === undefined || byte < 0x20) this.#fail("a string without its end");
+      if (byte === undefined || byte < 0x20) this.#fail("an unterminated string");
       this.#at += 1;
       if (byte === 0x22) return this.#bytes.toString("utf8", start, this.#at - 1);
       if (byte === 0x5c) return this.#escapedString(start, this.#at - 1);
@@ -148,7 +148,7 @@ class ExactReader {
     let plainFrom = firstEscape;
     for (;;) {
       const byte = this.#bytes[this.#at];
-      if (byte === undefined || byte < 0x20) this.#fail("a string without its end");
+      if (byte === undefined || byte < 0x20) this.#fail("an unterminated string");
       if (byte !== 0x22 && byte !== 0x5c) {
         this.#at += 1;
         continue;

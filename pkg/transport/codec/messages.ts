@@ -1,8 +1,8 @@
 import type { JsonValue } from "../../base/index.js";
 
-/** Whole nanoseconds since 1970 in decimal: they never fit a double. */
+/** Nanoseconds since 1970 as a decimal string, because they exceed the precision of a double. */
 export type Nanoseconds = string;
-/** Our own addition to NornicDB's payloads, which it skips. */
+/** An extension field, which NornicDB ignores. */
 type Extra = { readonly x?: JsonValue };
 
 export type VoteRequest = Extra & {
@@ -17,8 +17,8 @@ export type VoteResponse = Extra & {
   readonly voter_id: string;
 };
 /**
- * `command`: the UTF-8 JSON of the Command, as {@link encodeCommand} makes it. `kind` is ours, and
- * missing for a command; with it `command` may be any JSON, or null.
+ * `command` is the UTF-8 JSON produced by {@link encodeCommand}. `kind` is an extension, absent for
+ * ordinary commands; with it `command` may be any JSON, or null.
  */
 export type LogEntry = {
   readonly index: number;
@@ -43,7 +43,7 @@ export type AppendEntriesResponse = Extra & {
   readonly conflict_term?: number;
   readonly responder_id: string;
 };
-/** `Term`, `Kind` and `x` are ours; `x` of the first entry speaks for the whole batch. */
+/** `Term`, `Kind` and `x` are extensions. The first entry's `x` applies to the whole batch. */
 export type WALEntry = Extra & {
   readonly Position: number;
   readonly Timestamp: Nanoseconds;

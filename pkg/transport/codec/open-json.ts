@@ -6,8 +6,8 @@ const SAFE_DIGITS_MAX = 15;
 const SURROGATE_ESCAPE = /\\u[dD][89a-fA-F]/;
 
 /**
- * Reads the payload of one of our own codes. The platform's parser does the work when one pass over
- * the bytes shows nothing that it would round, accept or overflow on; else the exact one decides.
+ * Parses the payload of a message type without a schema. Uses `JSON.parse` if a prescan finds no
+ * long numbers, deep nesting or suspicious keys, and the exact parser otherwise.
  * @throws CodecError `MALFORMED`, `TOO_DEEP`, `FORBIDDEN_KEY`, `UNSAFE_INTEGER`
  */
 export function parseOpen(bytes: Uint8Array): JsonValue {
@@ -24,7 +24,7 @@ export function parseOpen(bytes: Uint8Array): JsonValue {
   }
 }
 
-/** @returns the value, once every whole number in it is known to be safe */
+/** @returns the value, after checking that all its integers are safe */
 export function toSafeJson(value: ExactValue, path: string): JsonValue {
   if (typeof value === "bigint" || (typeof value === "number" && !isExactNumber(value))) {
     throw new CodecError("UNSAFE_INTEGER", `${path} is beyond 2^53 - 1: ${value}`, path);
@@ -41,7 +41,7 @@ function isExactNumber(value: number): boolean {
   return Number.isSafeInteger(value) || (Number.isFinite(value) && !Number.isInteger(value));
 }
 
-/** False: a long number, an exponent, or a key with escapes. */
+/** False if the JSON has a long number, an exponent, or a key with escapes. */
 function isPlain(bytes: Buffer): boolean {
   const end = bytes.length;
   let depth = 0;

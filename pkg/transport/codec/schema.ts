@@ -7,14 +7,16 @@ import { MessageType, messageName } from "./codes.js";
 import { type ExactValue, parseExact } from "./exact-json.js";
 import { toSafeJson } from "./open-json.js";
 
-/** `safe`: whole numbers beyond 2^53 - 1 are refused. `exact`: they are `bigint`; for tools. */
+/** `safe` rejects integers beyond 2^53 - 1; `exact`, for tools, returns them as `bigint`. */
 export type Integers = "safe" | "exact";
 type FieldKind = "count" | "integer" | "nanoseconds" | "text" | "flag";
 interface Field {
   readonly name: string;
-  /** For errors: with the name of its message. */
+  /** The field name qualified by its message, for errors. */
   readonly where: string;
-  /** What stands before its value, from the brace or comma on. The first field is never optional. */
+  /**
+   * The bytes before the value, starting at the brace or comma. The first field is never optional.
+   */
   readonly before: Uint8Array;
   readonly kind: FieldKind;
   readonly optional: boolean;
@@ -27,11 +29,14 @@ const DECIMAL = /^(0|-?[1-9][0-9]{0,18})$/;
 const EXTRA = ascii(',"x":');
 const TRUE = ascii("true");
 const FALSE = ascii("false");
-/** A flat object of names, words and small counts: `JSON.parse` reads it as `parseExact` would. */
+/**
+ * A flat object of simple strings and small integers, which `JSON.parse` reads exactly as
+ * `parseExact` does.
+ */
 const SIMPLE_OBJECT =
   /^\{(?:"[a-z]{1,16}":(?:"[\w.-]{0,128}"|0|[1-9]\d{0,14}|true|false|null)(?:,(?=")|(?=\}))){1,16}\}$/;
 
-/** One line a message: `?` marks a field that may be missing, in the order they are written. */
+/** Parses a list of `name:kind` fields in wire order; `?` marks an optional field. */
 function schema(type: number, text: string): readonly [number, readonly Field[]] {
   const fields = text.split(" ").map((item, at) => {
     const [written = "", kind = ""] = item.split(":");
@@ -66,7 +71,10 @@ export function hasSchema(type: number): boolean {
   return SCHEMAS.has(type);
 }
 
-/** Reads the fields of an object as Go does: any case, any order, the last one counts. */
+/**
+ * Matches keys as Go's JSON decoder does: case-insensitively, in any order, the last duplicate
+ * wins.
+ */
 export function foldKeys(value: ExactValue, where: string): Map<string, ExactValue> {
   if (typeof value !== "object" || value === null || Array.isArray(value)) {
     throw new CodecError("WRONG_SHAPE", `${where} must be an object`, where);
@@ -84,7 +92,7 @@ export function toCount(value: ExactValue | undefined, where: string, integers: 
     const text = `${where} is beyond 2^53 - 1: ${value}`;
     throw new CodecError("UNSAFE_INTEGER", text, where);
   }
-  throw new CodecError("WRONG_SHAPE", `${where} must be a whole number from 0`, where);
+  throw new CodecError("WRONG_SHAPE", `${where} must be a non-negative integer`, where);
 }
 
 export function toNanoseconds(value: ExactValue | undefined, where: string): string {
@@ -93,7 +101,7 @@ export function toNanoseconds(value: ExactValue | undefined, where: string): str
     (typeof value === "number" && Number.isSafeInteger(value)) ||
     (typeof value === "bigint" && value >= I64_MIN && value <= I64_MAX);
   if (fits) return String(value);
-  throw new CodecError("WRONG_SHAPE", `${where} must be a whole number of 64 bits`, where);
+  throw new CodecError("WRONG_SHAPE", `${where} must be a 64-bit integer`, where);
 }
 
 export function toText(value: ExactValue | undefined, where: string): string {
@@ -115,7 +123,7 @@ function toInteger(value: ExactValue | undefined, where: string, integers: Integ
     if (integers === "exact") return value as unknown as number;
     throw new CodecError("UNSAFE_INTEGER", `${where} is beyond 2^53 - 1: ${value}`, where);
   }
-  throw new CodecError("WRONG_SHAPE", `${where} must be a whole number`, where);
+  throw new CodecError("WRONG_SHAPE", `${where} must be an integer`, where);
 }
 
 function toField(
@@ -146,7 +154,7 @@ export function fromSchema(type: number, value: ExactValue, integers: Integers):
   return message;
 }
 
-/** @returns what `fromSchema` would; undefined for anything but the canonical spelling */
+/** @returns the same as `fromSchema`, or undefined unless the encoding is canonical */
 export function scanSchema(
   type: number,
   bytes: Uint8Array,
@@ -175,7 +183,7 @@ function scanField(cursor: ByteCursor, kind: FieldKind): PeerPayload | undefined
   return count < 0 ? undefined : count;
 }
 
-/** Our additions, if they stand here: everything up to the last byte, which closes the message. */
+/** Parses the extension field `x`, if present. It extends to the message's closing brace. */
 export function scanExtra(cursor: ByteCursor, where: string): JsonValue | undefined {
   if (!cursor.literal(EXTRA)) return undefined;
   const { bytes, at } = cursor;
@@ -234,11 +242,14 @@ function checkText(value: PeerPayload | undefined, where: string): string {
   throw new CodecError("UNENCODABLE", `${where} must be a string`, where);
 }
 
-/** @returns the decimal digits of a count; a `bigint` that `exact` decoding gave is taken too */
+/**
+ * @returns the decimal digits of a non-negative integer; also accepts a `bigint` from `exact`
+ * decoding
+ */
 export function countText(value: unknown, where: string): string {
   if (typeof value === "number" && Number.isSafeInteger(value) && value >= 0) return String(value);
   if (typeof value === "bigint" && value >= 0n && value <= U64_MAX) return String(value);
-  throw new CodecError("UNENCODABLE", `${where} must be a safe whole number from 0`, where);
+  throw new CodecError("UNENCODABLE", `${where} must be a non-negative safe integer`, where);
 }
 
 export function nanosecondsText(value: unknown, where: string): string {
@@ -246,7 +257,11 @@ export function nanosecondsText(value: unknown, where: string): string {
     const number = value.length < 19 ? 0n : BigInt(value);
     if (number >= I64_MIN && number <= I64_MAX) return value;
   }
-  throw new CodecError("UNENCODABLE", `${where} must be decimal digits of a 64-bit number`, where);
+  throw new CodecError(
+    "UNENCODABLE",
+    `${where} must be the decimal digits of a 64-bit integer`,
+    where,
+  );
 }
 
 function plainText(kind: FieldKind, value: unknown, where: string): string {

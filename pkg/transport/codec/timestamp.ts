@@ -9,9 +9,9 @@ function isLeap(year: number): boolean {
 }
 
 /**
- * Checks an RFC 3339 time and spells it as NornicDB does: at most 9 fractional digits, no trailing
- * zeros.
- * @returns undefined when it is no such time
+ * Validates an RFC 3339 timestamp and formats it as NornicDB does: at most 9 fractional digits, no
+ * trailing zeros.
+ * @returns undefined if it is invalid
  */
 export function canonicalTime(text: string): string | undefined {
   const parts = SHAPE.exec(text);
@@ -26,7 +26,7 @@ export function canonicalTime(text: string): string | undefined {
   return `${text.slice(0, 19)}${digits === "" ? "" : `.${digits}`}${zone}`;
 }
 
-/** True only for a valid time that is already spelled canonically; ASCII bytes, no allocation. */
+/** Whether the bytes are a valid timestamp in canonical form. Does not allocate. */
 export function isCanonicalTime(bytes: Uint8Array, from: number, to: number): boolean {
   const length = to - from;
   if (length < 20 || length > 35) return false;
@@ -60,7 +60,7 @@ function isDigit(byte: number | undefined): boolean {
   return byte !== undefined && byte >= 0x30 && byte <= 0x39;
 }
 
-/** Not a number when there are no two digits. */
+/** Parses two digits; NaN otherwise. */
 function two(bytes: Uint8Array, at: number): number {
   const tens = bytes[at];
   const ones = bytes[at + 1];

@@ -1,6 +1,6 @@
 /**
- * Frames as NornicDB sends them: the name of the case and the whole frame in hexadecimal. They are
- * facts of the protocol and never change.
+ * Test vectors: frames captured from NornicDB, in hexadecimal. They define the wire format and must
+ * not change.
  */
 export const VECTORS: readonly (readonly [name: string, frameHex: string])[] = [
   [

@@ -2,7 +2,7 @@
 export const FRAME_BYTES_MAX = 64 * 1024 * 1024;
 export const FRAME_HEADER_BYTES = 4;
 const FIRST_ALLOCATION_BYTES = 64 * 1024;
-/** Once one part in so many of a body has arrived, there is memory for all of it. */
+/** The full body is allocated once this fraction (1/n) of it has arrived. */
 const BELIEVED_SHARE = 8;
 
 export class FrameError extends Error {
@@ -15,22 +15,24 @@ export class FrameError extends Error {
   }
 }
 
-/** What a caller speaks whose first bytes are no length. */
+/** Recognizes HTTP and TLS clients by the bytes that were read as a frame length. */
 function otherProtocol(header: Uint8Array): string | undefined {
   if (/^(GET |HEAD|POST|PUT )$/.test(Buffer.from(header).toString("latin1"))) {
-    return "the caller speaks HTTP; this port is for the nodes of the cluster";
+    return "the client sent HTTP; this port is for the nodes of the cluster";
   }
   const isTls = header[0] === 0x16 && header[1] === 0x03;
-  return isTls ? "the caller speaks TLS, this node does not; set it alike on all nodes" : undefined;
+  return isTls
+    ? "the peer uses TLS, this node does not; use the same setting on all nodes"
+    : undefined;
 }
 
 /**
- * Cuts a byte stream into frame bodies: 4 bytes of length, big endian, then the body. The result
- * does not depend on how the stream is cut. A body given out may share memory with the chunk it
- * came in and is never written again.
+ * Splits a byte stream into frames: a 4-byte big-endian length, then the body. The result does not
+ * depend on chunk boundaries. An emitted body may share memory with its chunk and is never modified
+ * afterwards.
  */
 export class FrameParser {
-  /** Longest body accepted from now on; lowered until a peer has proved who it is. */
+  /** Current limit on the body size; low until the peer has authenticated. */
   bytesMax: number;
   readonly #header = Buffer.alloc(FRAME_HEADER_BYTES);
   #headerFill = 0;
@@ -43,19 +45,19 @@ export class FrameParser {
     this.bytesMax = bytesMax;
   }
 
-  /** Bytes held for a frame that is not whole yet. */
+  /** Bytes buffered for an incomplete frame. */
   get heldBytes(): number {
     return this.#body === undefined ? this.#headerFill : this.#body.length;
   }
 
-  /** Nothing more is given out, not even from the chunk being parsed. */
+  /** Emits no more frames, not even from the current chunk. */
   stop(): void {
     this.#stopped = true;
     this.#headerFill = 0;
     this.#body = undefined;
   }
 
-  /** @throws FrameError before anything is allocated for that frame; the parser is stopped then */
+  /** @throws FrameError for an invalid length, before allocating; the parser is then stopped */
   push(chunk: Uint8Array, onFrame: (body: Uint8Array) => void): void {
     let at = 0;
     while (at < chunk.length && !this.#stopped) {
@@ -85,12 +87,12 @@ export class FrameParser {
     if (bytes > 0 && bytes <= this.bytesMax) return bytes;
     this.stop();
     if (bytes === 0) throw new FrameError("FRAME_EMPTY", "a frame of length 0");
-    const tooLong = `a message of ${bytes} bytes, where at most ${this.bytesMax} are accepted`;
+    const tooLong = `a frame of ${bytes} bytes exceeds the limit of ${this.bytesMax}`;
     const text = otherProtocol(this.#header) ?? tooLong;
     throw new FrameError("FRAME_TOO_LARGE", text);
   }
 
-  /** Memory follows what has arrived, doubling: a header alone never costs its length. */
+  /** The buffer doubles as data arrives, so a header alone cannot force a large allocation. */
   #fillBody(chunk: Uint8Array, at: number, onFrame: (body: Uint8Array) => void): number {
     const part = chunk.subarray(at, at + this.#bodyBytes - this.#bodyFill);
     const needed = this.#bodyFill + part.length;
@@ -114,7 +116,7 @@ export class FrameParser {
   }
 }
 
-/** The 4 bytes before a body of that length. */
+/** Writes the 4-byte length prefix. */
 export function writeFrameHeader(target: Uint8Array, bodyBytes: number, at = 0): void {
   target[at] = bodyBytes >>> 24;
   target[at + 1] = bodyBytes >>> 16;

@@ -7,7 +7,7 @@ import { Inbound } from "./inbound.js";
 import { Link } from "./link.js";
 import { Places } from "./places.js";
 
-/** Listens, checks who comes in, and keeps the newest connection of each peer and lane. */
+/** Accepts and authenticates inbound connections, and keeps the newest one per peer and lane. */
 export class Acceptor {
   readonly #context: TransportContext;
   readonly #handler: RequestHandler;
@@ -24,7 +24,7 @@ export class Acceptor {
     this.#handler = handler;
   }
 
-  /** Again after the first time: at the same address, with the context's certificates. */
+  /** A repeated call binds the same address with the context's current certificates. */
   async listen(): Promise<{ readonly host: string; readonly port: number }> {
     const { network, listen } = this.#context.options;
     const options = {
@@ -38,10 +38,10 @@ export class Acceptor {
     this.#listener = listener;
     if (!this.#closed) return listener.address;
     await listener.close();
-    throw new TransportError("DISCONNECTED", "closed before it listened");
+    throw new TransportError("DISCONNECTED", "the transport was closed while it started to listen");
   }
 
-  /** Listens anew on the same port; open connections stay. */
+  /** Rebinds the port with the new certificates; open connections are unaffected. */
   async renewTls(): Promise<void> {
     if (this.#listener === undefined || this.#closed) return;
     await this.#listener.close();

@@ -24,10 +24,12 @@ const REJECT_REASONS = [
   "tls",
   "send_queue_full",
 ] as const;
-/** Why a connection, a handshake or a frame was refused: error detail, log field, metric label. */
+/**
+ * Why a connection, handshake or frame was rejected. Used in errors, log fields and metric labels.
+ */
 export type RejectReason = (typeof REJECT_REASONS)[number];
 
-/** A peer's word for it, which becomes a metric's label only if it is one of ours. */
+/** Maps a peer's reason to a known one, so that peers cannot create metric labels. */
 export function toRejectReason(text: unknown): RejectReason {
   return REJECT_REASONS.find((reason) => reason === text) ?? "protocol";
 }
@@ -39,13 +41,13 @@ export function secretsOf({
   return [secret, previousSecret].filter((one) => one !== undefined);
 }
 
-/** What all parts of one transport share. */
+/** The state shared by all connections of one transport. */
 export class TransportContext {
   readonly limits: TransportLimits;
   tls: TlsOptions | undefined;
-  /** Each proves a peer; the newest first. None: nobody is asked for one. */
+  /** The accepted cluster secrets, newest first. Empty if none is required. */
   secrets: readonly Uint8Array[];
-  /** Tells this transport from every other that has the same node id. */
+  /** A random id that distinguishes this transport from others with the same node id. */
   readonly instance: string;
   readonly #rejected;
   readonly #log = new RejectionLog();
@@ -63,17 +65,17 @@ export class TransportContext {
     for (const reason of REJECT_REASONS) this.#rejected.add(0, { reason });
   }
 
-  /** Whether a link that was proven by this secret may go on. */
+  /** Whether this secret is still accepted, so that links authenticated with it may stay open. */
   counts(secret: Uint8Array): boolean {
     return this.secrets.some((one) => sameBytes(one, secret));
   }
 
-  /** Counts it, and logs it unless there have been such lines lately. */
+  /** Counts a rejection and logs it, subject to rate limiting. */
   rejected(reason: RejectReason, remote: string, message: string): void {
     this.#rejected.add(1, { reason });
     const silenced = this.#log.next(reason, remote, this.options.clock.monotonicMs());
     if (silenced === undefined) return;
-    const end = silenced === 0 ? "" : `; ${silenced} more of these since the last line`;
+    const end = silenced === 0 ? "" : `; ${silenced} similar messages suppressed`;
     this.options.logger.log("warn", "transport_rejected", message + end, { reason, remote });
   }
 }

@@ -11,19 +11,21 @@ export const PROTOCOL_VERSION_MAX = 1;
 const NONCE_BYTES = 32;
 const EXCERPT_LENGTH_MAX = 200;
 const INSTANCE_LENGTH_MAX = 64;
-/** Node's TLS server looks at the client's certificate after the handshake, and sends no alert. */
-const CERTIFICATE_HINT = "; it may have refused this node's certificate, its log says so";
+/**
+ * Node's TLS server checks the client certificate after the handshake and closes without an alert.
+ */
+const CERTIFICATE_HINT = "; it may have rejected this node's certificate, check its log";
 const LINGER_MS = 1_000;
 
 export const LANES = ["urgent", "normal", "bulk"] as const;
 export type LaneName = (typeof LANES)[number];
 
-/** Whom the link leads to, proven as far as the options ask for it. */
+/** The result of a handshake: the peer's identity, authenticated as far as the options require. */
 export interface Session {
   readonly peer: NodeId;
   readonly cluster: string;
   readonly lane: LaneName;
-  /** Which process of that name it is, and which of its connections to the same node. */
+  /** Distinguishes processes with the same node id, and their separate connections to one node. */
   readonly instance: string;
   readonly seals: Seals | undefined;
 }
@@ -40,7 +42,7 @@ class Refusal extends Error {
 
 type Fields = { readonly [key: string]: unknown };
 
-/** `hint` is why a peer may close without a word. */
+/** `hint` is appended to the error if the peer closes without sending a reason. */
 async function nextBody(link: Link, hint = ""): Promise<Uint8Array> {
   const body = await link.next();
   if (body !== undefined) return body;
@@ -48,7 +50,7 @@ async function nextBody(link: Link, hint = ""): Promise<Uint8Array> {
   throw link.endedByTls ? new Refusal("tls", text, true) : new TransportError("DISCONNECTED", text);
 }
 
-/** What an unproven peer sent, short enough and without line breaks for a log. */
+/** Truncates and sanitizes input from an unauthenticated peer, for logging. */
 function excerpt(value: unknown): string {
   return String(value)
     .slice(0, EXCERPT_LENGTH_MAX)
@@ -92,7 +94,10 @@ function tell(
   return bodyOf(frame);
 }
 
-/** Runs one side; a refusal is told to the peer, counted, logged, and thrown as `REFUSED`. */
+/**
+ * Runs one side of the handshake. A rejection is sent to the peer, counted, logged and thrown as
+ * `REFUSED`.
+ */
 async function guarded<T>(
   context: TransportContext,
   link: Link,
@@ -114,7 +119,7 @@ async function guarded<T>(
   }
 }
 
-/** A cluster's name has the form of a node's. */
+/** Cluster names have the same syntax as node ids. */
 function checkCluster({ options }: TransportContext, fields: Fields): string {
   const { clusterId, everyCluster } = options;
   const { cluster } = fields;
@@ -132,7 +137,7 @@ function checkIdentity(
   const { nodeId, mayConnect } = context.options;
   const cluster = checkCluster(context, fields);
   const peer = typeof fields.node === "string" ? parseNodeId(fields.node) : undefined;
-  if (peer === undefined) throw new Refusal("protocol", "handshake: the node id is no valid name");
+  if (peer === undefined) throw new Refusal("protocol", "handshake: the node id is not valid");
   if (peer === nodeId)
     throw new Refusal("self_connection", `the peer is this node itself, "${peer}"`);
   if (context.tls?.verifyPeer === true) checkCertificate(link.peerNames, cluster, peer);
@@ -142,7 +147,10 @@ function checkIdentity(
   return { peer, cluster };
 }
 
-/** A `nornic://cluster/node` name binds both; without one, some name must be the node id. */
+/**
+ * A `nornic://cluster/node` URI binds cluster and node. Without one, a certificate name must equal
+ * the node id.
+ */
 function checkCertificate(names: readonly string[], cluster: string, peer: NodeId): void {
   const bound = names.filter((name) => name.startsWith("nornic://"));
   const fits =
@@ -157,12 +165,12 @@ function checkSecretUse(context: TransportContext, fields: Fields): void {
   const ours = context.secrets.length > 0;
   if (ours === (fields.secret === true)) return;
   const text = ours
-    ? "the peer has no cluster secret, this node has one; set it alike on all nodes"
-    : "the peer asks for a cluster secret, this node has none; set it alike on all nodes";
+    ? "the peer has no cluster secret, this node has one; use the same setting on all nodes"
+    : "the peer requires a cluster secret, this node has none; use the same setting on all nodes";
   throw new Refusal("not_authenticated", text);
 }
 
-/** TR-48: what one side writes at its level the other must be able to apply. */
+/** TR-48: each side must support the other's format level. */
 function checkLevel({ options }: TransportContext, fields: Fields, peer: NodeId): void {
   const ours = options.format?.facts;
   if (ours === undefined) return;
@@ -181,7 +189,7 @@ function nonce(context: TransportContext): string {
   return Buffer.from(context.options.random.bytes(NONCE_BYTES)).toString("hex");
 }
 
-/** What follows from one secret for one connection. */
+/** The proofs and keys derived from one secret for one connection. */
 interface Keys {
   readonly secret: Uint8Array;
   readonly dialProof: Buffer;
@@ -204,8 +212,8 @@ function keysOf({ secrets }: TransportContext, transcript: Uint8Array): readonly
 }
 
 /**
- * TR-49: the newest secret that both sides know.
- * @returns undefined where no secret is asked for
+ * TR-49: verifies the peer's proof and selects the newest secret that both sides have.
+ * @returns undefined if no secret is required
  */
 function agreed(
   ours: readonly Keys[],
@@ -223,7 +231,7 @@ function agreed(
 
 const hex = (bytes: Buffer | undefined) => bytes?.toString("hex") ?? "";
 
-/** `proof` is of the older secret: that is the one which a node that reads no `also` still has. */
+/** `proof` uses the older secret, which is the one held by a node too old to read `also`. */
 function proofsToDial(ours: readonly Keys[]): Record<string, string> {
   const [newest, older] = ours;
   const proof = hex((older ?? newest)?.dialProof);
@@ -280,8 +288,9 @@ export function dialHandshake(
 }
 
 /**
- * `claim` is called after the proof and before the answer to it; false refuses the peer.
- * @returns the session, or the first frame of a peer that knows no handshake
+ * `claim` is called after the peer's proof is verified and before the reply; false rejects the
+ * peer.
+ * @returns the session, or the first frame of a NornicDB peer, which has no handshake
  * @throws TransportError `REFUSED` with a reason, or `DISCONNECTED`
  */
 export function acceptHandshake(

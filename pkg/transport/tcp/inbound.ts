@@ -13,7 +13,7 @@ interface Call {
   readonly from: NodeId;
 }
 
-/** Serves the requests of one accepted connection; every request is answered. */
+/** Serves the requests of one accepted connection. Every request gets a response. */
 export class Inbound {
   readonly #context: TransportContext;
   readonly #link: Link;
@@ -22,10 +22,10 @@ export class Inbound {
   readonly #cluster: string;
   #running = 0;
   #runningBytes = 0;
-  /** The answer before, for a peer that can only take them in order. */
+  /** The previous response, for a NornicDB peer, which needs responses in request order. */
   #previous: Promise<void> = Promise.resolve();
 
-  /** Without a `session` it is a peer that knows no handshake. */
+  /** `session` is omitted for a NornicDB peer, which has no handshake. */
   constructor(
     context: TransportContext,
     link: Link,
@@ -58,7 +58,7 @@ export class Inbound {
     } else if (request.type === MessageType.ping) {
       this.#link.send(encodeForLink({ type: MessageType.pong, payload: null }));
     } else if (request.id === undefined || isTransportType(request.type)) {
-      this.#link.reject("protocol", `no request: ${messageName(request.type)}`);
+      this.#link.reject("protocol", `not a request: ${messageName(request.type)}`);
     } else void this.#serveAtOnce(call);
   }
 
@@ -102,20 +102,22 @@ export class Inbound {
     if (this.#link.closed) return;
     const frame = encodeAnswer(answer, request.id);
     if (this.#link.unsentBytes + frame.length > this.#context.limits.queueBytesMax) {
-      this.#link.reject("send_queue_full", "the peer does not read its answers");
+      this.#link.reject("send_queue_full", "the peer is not reading its responses");
       return;
     }
     this.#link.send(frame);
   }
 }
 
-/** A handler's answer that no frame can hold becomes an error: the caller hears of it in any case. */
+/**
+ * A response that cannot be encoded becomes an error response, so the caller is never left waiting.
+ */
 function encodeAnswer(answer: PeerMessage, id: number | undefined): Buffer {
   const envelope = ({ type, payload }: PeerMessage): Envelope => ({ type, id, payload });
   try {
     const frame = encodeForLink(envelope(answer));
     if (isSmallEnough(frame)) return frame;
-    return encodeForLink(envelope(failure("INVALID", "the answer is larger than 64 MiB")));
+    return encodeForLink(envelope(failure("INVALID", "the response is larger than 64 MiB")));
   } catch (error) {
     return encodeForLink(envelope(failure("INVALID", (error as Error).message)));
   }

@@ -34,21 +34,21 @@ export interface LaneTarget {
   readonly appliesNothing?: true | undefined;
 }
 
-/** The first code that is ours alone. */
+/** The first message code that NornicDB does not define. */
 const NORNICDB_CODES_END = MessageType.hello;
 
 type State = "idle" | "dialing" | "ready" | "waiting" | "closed";
 
-/** One connection that this node dials, dials again, and sends its requests of one priority over. */
+/** The outbound connection to one peer for one priority, with automatic reconnection. */
 export class Lane {
   readonly #context: TransportContext;
   readonly #target: LaneTarget;
   #state: State = "idle";
   #link: Link | undefined;
   #legacy = false;
-  /** The peer has greeted once: when it is silent later it hangs, and is no NornicDB node. */
+  /** The peer once completed a handshake, so later silence means a hang and not a NornicDB node. */
   #greeted = false;
-  /** Attempts, since a link last lived for a ping interval. */
+  /** Connection attempts since a link last stayed up for a ping interval. */
   #failures = 0;
   #lastError = new TransportError("DISCONNECTED", "not connected yet");
   #retry: Cancel | undefined;
@@ -72,7 +72,7 @@ export class Lane {
     return this.#calls.size;
   }
 
-  /** Dials unless that is under way already. */
+  /** Connects, unless an attempt is already in progress. */
   start(): void {
     if (this.#state !== "idle") return;
     this.#state = "dialing";
@@ -110,7 +110,7 @@ export class Lane {
     return link;
   }
 
-  /** A peer that stays silent after the greeting is a NornicDB node, where those are served. */
+  /** With `legacyPeers`, a peer that ignores the hello is treated as a NornicDB node. */
   async #greet(link: Link): Promise<Session | undefined> {
     let silent = false;
     const { timers, legacyPeers } = this.#context.options;
@@ -173,7 +173,7 @@ export class Lane {
     return `${this.#target.address}: ${reason}`;
   }
 
-  /** Everything that waited fails now; the next attempt comes after a growing, jittered delay. */
+  /** Fails all pending calls and schedules a reconnect with exponential backoff and jitter. */
   #lost(error: TransportError): void {
     this.#lastError = error;
     for (const call of this.#calls.values()) this.#settle(call, error);
@@ -257,11 +257,13 @@ export class Lane {
     this.#unsent = sent === this.#unsent.length ? [] : this.#unsent.slice(sent);
   }
 
-  /** A NornicDB node leaves them without an answer, and whatever comes behind them waits in vain. */
+  /**
+   * Fails message types that NornicDB ignores: without a response they would block all later calls.
+   */
   #dropUnknown(): void {
     for (const call of this.#unsent) {
       if (call.type < NORNICDB_CODES_END || !this.#calls.has(call.id)) continue;
-      const text = this.#text(`a NornicDB node does not know ${messageName(call.type)}`);
+      const text = this.#text(`a NornicDB node does not support ${messageName(call.type)}`);
       this.#settle(call, new TransportError("INVALID", text));
     }
   }
@@ -304,12 +306,14 @@ export class Lane {
     this.#sweep = undefined;
   }
 
-  /** Without correlation ids a late answer would reach the next caller: that link is given up. */
+  /**
+   * NornicDB has no correlation ids, so a late response would match the next call: close that link.
+   */
   #abandon(id: number, error: TransportError): void {
     const call = this.#calls.get(id);
     if (call === undefined) return;
     this.#settle(call, error);
-    if (this.#legacy && call.sent) this.#link?.close("an answer is overdue");
+    if (this.#legacy && call.sent) this.#link?.close("a response timed out");
   }
 
   #armSweep(deadlineMs: number): void {
@@ -331,7 +335,7 @@ export class Lane {
       else
         this.#abandon(
           call.id,
-          new TransportError("TIMEOUT", this.#text(`no answer to ${messageName(call.type)}`)),
+          new TransportError("TIMEOUT", this.#text(`no response to ${messageName(call.type)}`)),
         );
     }
     if (this.#calls.size > 0 && nextMs < Number.POSITIVE_INFINITY) this.#armSweep(nextMs);
@@ -352,7 +356,7 @@ function unsent({ code, message, details, cause }: TransportError): TransportErr
 }
 
 function aborted(signal: AbortSignal | undefined): TransportError {
-  return new TransportError("ABORTED", "the caller gave up", {}, { cause: signal?.reason });
+  return new TransportError("ABORTED", "the call was aborted", {}, { cause: signal?.reason });
 }
 
 function remoteError(call: PendingCall, answer: Envelope): TransportError {

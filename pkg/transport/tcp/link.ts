@@ -11,52 +11,56 @@ import type { RejectReason, TransportContext } from "./context.js";
 import { type Seal, TAG_BYTES } from "./seal.js";
 import { isTlsFailure } from "./tls-failure.js";
 
-/** Frames up to this size in sum travel in one write, larger ones in pieces of it. */
+/** Small frames are coalesced up to this size, and larger ones are written in chunks of it. */
 const PIECE_BYTES_MAX = 128 * 1024;
-/** Waiting for more to send beside this much would only leave the peer idle. */
+/** Flush immediately at this size: batching more would only leave the peer idle. */
 const WRITE_NOW_BYTES = 16 * 1024;
 const HANDSHAKE_FRAME_BYTES_MAX = 16 * 1024;
 const HANDSHAKE_FRAMES_MAX = 8;
-/** A NornicDB peer greets nobody: its first requests may all be here before they are looked at. */
+/**
+ * A NornicDB peer has no handshake, so many of its requests may arrive before the first is handled.
+ */
 const LEGACY_FRAMES_MAX = 1024;
 const SILENT_INTERVALS_MAX = 3;
 const RECORD_BYTES_MAX = FRAME_HEADER_BYTES + FRAME_BYTES_MAX + TAG_BYTES;
 const NOTHING = Buffer.alloc(0);
 
-/** @returns a frame with room around it to become a sealed record, for `Link.send` */
+/**
+ * @returns a frame for `Link.send`, padded so that it can become an authenticated record in place
+ */
 export function encodeForLink(message: Envelope): Buffer {
   return encodeFrame(message, { before: FRAME_HEADER_BYTES, after: TAG_BYTES });
 }
 
-/** @returns the JSON of a frame that `encodeForLink` made */
+/** @returns the JSON body of a frame from `encodeForLink` */
 export function bodyOf(frame: Buffer): Buffer {
   return frame.subarray(2 * FRAME_HEADER_BYTES, frame.length - TAG_BYTES);
 }
 
-/** Whether a peer takes a frame that `encodeForLink` made. */
+/** Whether a frame from `encodeForLink` is within the peer's size limit. */
 export function isSmallEnough(frame: Buffer): boolean {
   return wireBytes(frame) - FRAME_HEADER_BYTES <= FRAME_BYTES_MAX;
 }
 
-/** @returns bytes on the wire, without those of the record */
+/** @returns the frame's size on the wire, excluding the record header and tag */
 function wireBytes(frame: Buffer): number {
   return frame.length - FRAME_HEADER_BYTES - TAG_BYTES;
 }
 
 export interface LinkHandlers {
   onBody(json: Uint8Array): void;
-  /** Called once each ping interval; `quiet`: not both sides have sent something in it. */
+  /** Called once per ping interval; `quiet` is true if either direction had no traffic. */
   onInterval?(quiet: boolean): void;
 }
 
 export interface Seals {
-  /** By which the peer has proved itself, and from which both keys are. */
+  /** The secret that authenticated the peer, from which both keys are derived. */
   readonly secret: Uint8Array;
   readonly sealing: Seal;
   readonly opening: Seal;
 }
 
-/** Frames over one stream: joined writes, seals, and a check that the peer is alive. */
+/** Sends and receives frames on one stream, with write coalescing, MACs and a liveness check. */
 export class Link {
   readonly remote: string;
   readonly peerNames: readonly string[];
@@ -69,7 +73,7 @@ export class Link {
   #inbox: Uint8Array[] = [];
   #handlers: LinkHandlers | undefined;
   #seals: Seals | undefined;
-  /** Frames not begun; `#rest` is what is left of the piece of the stream before them. */
+  /** Frames not yet started. `#rest` is the unwritten remainder of the record before them. */
   #queue: Buffer[] = [];
   #queuedBytes = 0;
   #rest: Buffer = NOTHING;
@@ -80,7 +84,7 @@ export class Link {
   #silentIntervals = 0;
   #heard = false;
   #takenBytes = 0;
-  /** What was written when the interval began. */
+  /** `#writtenBytes` at the start of the current ping interval. */
   #sentBytes = 0;
   #wasFull = false;
   #closedBy: string | undefined;
@@ -107,7 +111,7 @@ export class Link {
       },
       onClose: (error) => {
         this.#endedByTls = isTlsFailure(error);
-        this.#gone(error === undefined ? "the peer closed" : error.message);
+        this.#gone(error === undefined ? "the peer closed the connection" : error.message);
       },
     });
   }
@@ -120,7 +124,7 @@ export class Link {
     return this.#closedBy ?? "";
   }
 
-  /** With TLS 1.3 a dialler learns that its certificate was refused only after connecting. */
+  /** With TLS 1.3 the client learns that its certificate was rejected only after connecting. */
   get endedByTls(): boolean {
     return this.#endedByTls;
   }
@@ -129,13 +133,13 @@ export class Link {
     return this.#queuedBytes + this.#rest.length + this.#stream.pendingBytes;
   }
 
-  /** Calls `run` once, when the link is gone; at once when it is. */
+  /** Calls `run` once when the link closes, or immediately if it already has. */
   whenClosed(run: (reason: string) => void): void {
     if (this.#closedBy === undefined) this.#onClose.push(run);
     else run(this.#closedBy);
   }
 
-  /** @returns the next frame of the handshake, or undefined once the link is gone */
+  /** @returns the next handshake frame, or undefined if the link has closed */
   async next(): Promise<Uint8Array | undefined> {
     while (this.#inbox.length === 0 && !this.closed) {
       await new Promise<void>((resolve) => {
@@ -145,7 +149,9 @@ export class Link {
     return this.#inbox.shift();
   }
 
-  /** From here on records are sealed, when keys are given, and frames go to `handlers`. */
+  /**
+   * Ends the handshake phase: frames now go to `handlers`, and are authenticated if keys are given.
+   */
   open(handlers: LinkHandlers, seals: Seals | undefined): void {
     if (this.closed) return;
     this.#rest = Buffer.concat([this.#rest, ...this.#queue.splice(0).map(plain)]);
@@ -171,8 +177,8 @@ export class Link {
   }
 
   /**
-   * Bytes received are a sign of life, and so is a full socket that takes more: the peer made room.
-   * One that was not full takes what it is given, whether or not anything arrives.
+   * The peer is alive if it sent bytes, or if a full socket drained, which means that it is
+   * reading. Writes to a socket that was not full prove nothing.
    */
   #checkAlive(): void {
     const { pendingBytes } = this.#stream;
@@ -182,13 +188,13 @@ export class Link {
     this.#heard = false;
     this.#takenBytes = taken;
     this.#wasFull = pendingBytes > 0;
-    if (this.#silentIntervals >= SILENT_INTERVALS_MAX) this.close("no sign of life");
+    if (this.#silentIntervals >= SILENT_INTERVALS_MAX) this.close("the peer stopped responding");
   }
 
-  /** TR-49: whoever knows only a secret that was taken back has no way in, old links included. */
+  /** TR-49: revoking a secret also closes the links that it authenticated. */
   #checkSecret(): void {
     if (this.#seals === undefined || this.#context.counts(this.#seals.secret)) return;
-    this.close("it was opened with a cluster secret that does not count any more");
+    this.close("the connection used a cluster secret that is no longer accepted");
   }
 
   #onData(bytes: Uint8Array): void {
@@ -211,7 +217,7 @@ export class Link {
       this.#inbox.push(body);
       const legacy = this.#context.options.legacyPeers === true;
       if (this.#inbox.length > (legacy ? LEGACY_FRAMES_MAX : HANDSHAKE_FRAMES_MAX))
-        this.reject("protocol", "frames before the handshake");
+        this.reject("protocol", "too many frames before the handshake");
       this.#wake?.();
     } else if (this.#seals === undefined) this.#handlers.onBody(body);
     else this.#deliverRecord(this.#seals.opening.open(body), this.#handlers);
@@ -219,16 +225,16 @@ export class Link {
 
   #deliverRecord(frames: Uint8Array | undefined, handlers: LinkHandlers): void {
     if (frames === undefined) {
-      this.reject("bad_mac", "a record that is forged, repeated, or out of order");
+      this.reject("bad_mac", "a record is forged, replayed or out of order");
       return;
     }
     this.#recordParser.push(frames, (json) => handlers.onBody(json));
-    if (this.#recordParser.heldBytes > 0) this.reject("bad_frame", "a frame cut by its record");
+    if (this.#recordParser.heldBytes > 0) this.reject("bad_frame", "a record ends inside a frame");
   }
 
   /**
-   * Queues a frame made by `encodeForLink`, in this order. Small ones wait for the end of the
-   * running callback, so that they travel together.
+   * Queues a frame from `encodeForLink`, preserving order. Small frames are flushed after the
+   * current callback, so that they share a write.
    */
   send(frame: Buffer): void {
     if (this.closed) return;
@@ -238,7 +244,7 @@ export class Link {
     if (this.#queuedBytes >= WRITE_NOW_BYTES) this.#write();
     else if (!this.#flushing) {
       this.#flushing = true;
-      // `queueMicrotask` would make an async resource for each frame.
+      // `queueMicrotask` would allocate an async resource for each frame.
       void Promise.resolve().then(() => {
         this.#flushing = false;
         this.#write();
@@ -260,7 +266,10 @@ export class Link {
     }
   }
 
-  /** The first frame, in place, or as many small ones as fit into a piece, copied together. */
+  /**
+   * Builds the next record: one frame in place, or as many small frames as fit in a chunk, copied
+   * together.
+   */
   #nextRecord(): Buffer {
     let count = 0;
     let bytes = 0;
@@ -278,14 +287,14 @@ export class Link {
     return record;
   }
 
-  /** Closes, with the reason counted and logged. */
+  /** Closes the link, and counts and logs the reason. */
   reject(reason: RejectReason, message: string): void {
     if (this.closed) return;
     this.#context.rejected(reason, this.remote, message);
     this.close(message);
   }
 
-  /** Reads no more, and closes after `delayMs`: what was sent last can arrive until then. */
+  /** Stops reading and closes after `delayMs`, which gives the last frame time to arrive. */
   closeAfter(delayMs: number, reason: string): void {
     if (this.closed) return;
     this.#parser.stop();

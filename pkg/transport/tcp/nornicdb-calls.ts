@@ -16,7 +16,7 @@ import type {
   WALBatchResponse,
 } from "../codec/messages.js";
 
-/** A request of one code whose answer has one other code and shape. */
+/** Builds a typed call that checks the message type of the response. */
 function caller<Request extends PeerPayload, Response>(
   type: number,
   answerType: number,

@@ -12,29 +12,31 @@ import type {
 } from "../../runtime/index.js";
 
 export interface TransportLimits {
-  /** Milliseconds for a connection to be made, and again for its handshake. */
+  /** Timeout for connecting, and separately for the handshake. */
   readonly handshakeTimeoutMs: number;
-  /** For a connection to be made, where that is not the handshake's time. */
+  /** Overrides `handshakeTimeoutMs` for connecting. */
   readonly connectTimeoutMs?: number | undefined;
-  /** For the handshake of a connection that comes in, where callers may be further away. */
+  /**
+   * Overrides `handshakeTimeoutMs` for inbound connections, which may come from distant regions.
+   */
   readonly acceptTimeoutMs?: number | undefined;
-  /** See `pingIntervalMs`, for connections that came in. */
+  /** Overrides `pingIntervalMs` for inbound connections. */
   readonly acceptPingIntervalMs?: number | undefined;
-  /** A silent connection is asked for a sign of life this often, and given up after three. */
+  /** Ping interval of an idle connection, which is closed after three silent intervals. */
   readonly pingIntervalMs: number;
   readonly backoffMinMs: number;
   readonly backoffMaxMs: number;
-  /** Calls in flight and waiting, on each lane to a peer. */
+  /** Maximum in-flight and queued calls per lane. */
   readonly callsMax: number;
-  /** Bytes waiting to be sent, on each lane: a call beyond it is refused. */
+  /** Maximum unsent bytes per lane; further calls are refused. */
   readonly queueBytesMax: number;
-  /** Requests that one connection may have in the handler at a time. */
+  /** Maximum concurrently handled requests per inbound connection. */
   readonly inboundCallsMax: number;
-  /** Bytes of those requests; a single one is taken whatever its size. */
+  /** Maximum total size of those requests. A single request of any size is accepted. */
   readonly inboundBytesMax: number;
   readonly connectionsMax: number;
   readonly connectionsPerAddressMax: number;
-  /** Failed proofs an address may send within `authFailureWindowMs`. */
+  /** Authentication failures allowed per address within `authFailureWindowMs`. */
   readonly authFailuresMax: number;
   readonly authFailureWindowMs: number;
 }
@@ -54,29 +56,36 @@ export const DEFAULT_LIMITS: TransportLimits = {
   authFailureWindowMs: 10_000,
 };
 
-/** By what a node proves to its peers that it belongs to them; it may change while links are open. */
+/**
+ * The credentials that authenticate a node to its peers. They can be replaced while links are open.
+ */
 export type PeerProof = Pick<TransportOptions, "secret" | "previousSecret" | "tls">;
 
 export interface TransportOptions {
   readonly nodeId: NodeId;
   readonly clusterId: string;
-  /** Serves nodes of every cluster, each under the one that it names and its certificate allows. */
+  /**
+   * Accept nodes of any cluster, each under the cluster id that it claims and its certificate
+   * allows.
+   */
   readonly everyCluster?: boolean | undefined;
   readonly listen: Address;
-  /** At least 16 bytes. With it everything sent is sealed with a MAC. */
+  /** At least 16 bytes. With a secret, all traffic is authenticated with a MAC. */
   readonly secret?: Uint8Array | undefined;
-  /** Peers that know only this one are let in as well; only beside `secret`. */
+  /** Also accepted during a rotation. Requires `secret`. */
   readonly previousSecret?: Uint8Array | undefined;
   readonly tls?: TlsOptions | undefined;
-  /** Allows neither secret nor verified TLS: anybody who reaches the port is believed. */
+  /**
+   * Allow running without a secret or verified TLS, so that anyone who reaches the port is trusted.
+   */
   readonly insecure?: boolean | undefined;
-  /** Serves NornicDB nodes too, which know no handshake. Only together with `insecure`. */
+  /** Also accept NornicDB nodes, which have no handshake. Requires `insecure`. */
   readonly legacyPeers?: boolean | undefined;
-  /** Whether a node with that proven id may talk to this one; all may when missing. */
+  /** Authorizes an authenticated node id. By default all are allowed. */
   readonly mayConnect?: ((id: NodeId) => boolean) | undefined;
   /**
-   * How this node applies entries, as it is at the time of each greeting. Peers that cannot apply at
-   * that level are refused. Missing: nothing is applied here.
+   * This node's format levels, read at each handshake; peers with an incompatible level are
+   * rejected. Omitted if the node applies no entries.
    */
   readonly format?: { readonly facts: FormatFacts | undefined } | undefined;
   readonly limits?: Partial<TransportLimits> | undefined;

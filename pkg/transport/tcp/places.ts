@@ -2,7 +2,7 @@ import type { Session } from "./handshake.js";
 
 const DISPLACED_MAX = 16;
 
-/** A link, as far as its place goes. */
+/** The part of a link that the registry needs. */
 export interface Occupant {
   whenClosed(run: () => void): void;
   close(reason: string): void;
@@ -11,20 +11,23 @@ export interface Occupant {
 interface Place {
   readonly link: Occupant;
   readonly instance: string;
-  /** Processes of the same name that had the place before; they do not get it back. */
+  /** Earlier processes with this node id, which may not reclaim the slot. */
   readonly displaced: readonly string[];
 }
 
 type Claim = Omit<Session, "seals">;
 
 /**
- * The newest connection of each peer and lane. A process that was displaced by another one of the
- * same name is kept out as long as that one is connected, so that two of them do not take turns.
+ * Tracks the newest connection per peer and lane. A process displaced by another with the same node
+ * id is rejected while that one is connected, so that the two do not keep evicting each other.
  */
 export class Places {
   readonly #places = new Map<string, Place>();
 
-  /** Closes the link that had the place. @returns false for a process that was displaced */
+  /**
+   * Registers the link and closes its predecessor.
+   * @returns false for a displaced process
+   */
   claim({ peer, cluster, lane, instance }: Claim, link: Occupant): boolean {
     const key = `${cluster}/${peer}/${lane}`;
     const before = this.#places.get(key);

@@ -1,10 +1,10 @@
-/** Lines of one reason in one window, whoever causes them. */
+/** Maximum log lines per reason and window, across all hosts. */
 const LINES_MAX = 20;
 const WINDOW_MS = 10_000;
-/** Until one host's next line of one reason; doubled as long as it goes on. */
+/** Delay before the next line for one host and reason; doubles while the rejections continue. */
 const PAUSE_MS_MIN = 10_000;
 const PAUSE_MS_MAX = 600_000;
-/** Hosts and reasons that are remembered; the oldest goes first. */
+/** Maximum tracked pairs of host and reason; the oldest is evicted first. */
 const HOSTS_MAX = 1_000;
 
 interface Host {
@@ -14,14 +14,14 @@ interface Host {
 }
 
 /**
- * TR-37: which refusals get a line. A peer that hangs is dialled again every few seconds: its first
- * refusal is told, and then rarely, with how many there were meanwhile.
+ * TR-37: rate-limits the logging of rejections. A hung peer is redialled every few seconds, so its
+ * first rejection is logged and later ones at growing intervals, with a count.
  */
 export class RejectionLog {
   readonly #windows = new Map<string, { readonly untilMs: number; lines: number }>();
   readonly #hosts = new Map<string, Host>();
 
-  /** @returns how many were kept silent since the last line; undefined: this one is, too */
+  /** @returns the number suppressed since the last line, or undefined to suppress this one too */
   next(reason: string, remote: string, nowMs: number): number | undefined {
     const key = `${reason} ${remote.replace(/:\d+$/, "")}`;
     const host = this.#hosts.get(key);

@@ -11,7 +11,7 @@ export const TAG_BYTES = 16;
 const CIPHER = "aes-256-gcm";
 const NONCE_BYTES = 12;
 
-/** What both sides said in the open, as one hash that every proof and key depends on. */
+/** Hashes both hello messages. Every proof and key is bound to this transcript. */
 export function transcriptOf(hello: Uint8Array, reply: Uint8Array): Uint8Array {
   const first = createHash("sha256").update(hello).digest();
   return createHash("sha256").update(first).update(reply).digest();
@@ -24,14 +24,14 @@ export function derive(secret: Uint8Array, purpose: string, transcript: Uint8Arr
     .digest();
 }
 
-/** Compares in constant time; different lengths are different at once. */
+/** Compares in constant time, except that different lengths return early. */
 export function sameBytes(a: Uint8Array, b: Uint8Array): boolean {
   return a.length === b.length && timingSafeEqual(a, b);
 }
 
 /**
- * One direction of one connection: AES-256-GMAC with the record's number as its nonce. A key
- * serves one direction of one connection, so that no number is ever used twice with it.
+ * Authenticates one direction of one connection with AES-256-GMAC, using the record number as the
+ * nonce. Each direction has its own key, so a nonce is never reused.
  */
 export class Seal {
   readonly #key: KeyObject;
@@ -51,13 +51,16 @@ export class Seal {
     return cipher.getAuthTag();
   }
 
-  /** Fills the last bytes of `record` with the tag of what stands before them. */
+  /** Writes the tag of the record's contents into its last bytes. */
   close(record: Uint8Array): void {
     const end = record.length - TAG_BYTES;
     record.set(this.#tag(record.subarray(0, end)), end);
   }
 
-  /** @returns what was sealed; undefined if it is forged, repeated, lost before or out of order */
+  /**
+   * @returns the contents; undefined if the record is forged, replayed, out of order or follows a
+   * gap
+   */
   open(record: Uint8Array): Uint8Array | undefined {
     const end = record.length - TAG_BYTES;
     if (end <= 0) return undefined;

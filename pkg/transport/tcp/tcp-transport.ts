@@ -20,23 +20,22 @@ import type { PeerProof, TransportOptions } from "./options.js";
 const SECRET_BYTES_MIN = 16;
 
 export interface ClusterTransport extends Transport, AsyncDisposable {
-  /** From now on new connections use these certificates; open ones stay. */
+  /** New connections use these certificates; open ones are unaffected. */
   updateTls(tls: TlsOptions): Promise<void>;
   /**
-   * From now on new connections are proven by these secrets and certificates. Open ones stay, but for
-   * those that a secret proved which does not count any more: they end within a ping interval.
-   * @throws TransportError `INVALID` for what cannot be used; nothing has changed then
+   * New connections authenticate with these secrets and certificates. Open ones stay, except that
+   * those authenticated with a revoked secret close within a ping interval.
+   * @throws TransportError `INVALID` for unusable credentials; nothing has changed then
    */
   updateProof(proof: PeerProof): Promise<void>;
-  /** Calls without an answer yet, over all peers. */
+  /** Calls awaiting a response, across all peers. */
   pendingCalls(): number;
-  /** Connections accepted and open, also those still greeting. */
+  /** Open inbound connections, including those still in the handshake. */
   inboundConnections(): number;
 }
 
 /**
- * @throws TransportError `INVALID` for options that would leave the port open to anybody without
- * saying so
+ * @throws TransportError `INVALID` if the options leave the port unauthenticated without `insecure`
  */
 export function createTransport(options: TransportOptions): ClusterTransport {
   checkOptions(options);
@@ -49,17 +48,17 @@ function checkOptions(options: TransportOptions): void {
     throw new TransportError("INVALID", `secret: at least ${SECRET_BYTES_MIN} bytes are needed`);
   }
   if (options.previousSecret !== undefined && secret === undefined) {
-    throw new TransportError("INVALID", "previousSecret: only beside a secret; set that too");
+    throw new TransportError("INVALID", "previousSecret: requires secret; set that too");
   }
   const proven = secret !== undefined || tls?.verifyPeer === true;
   if (!proven && insecure !== true) {
-    const text = "set a cluster secret, or TLS that verifies the peer, or say insecure: true";
+    const text = "set a cluster secret, or TLS that verifies the peer, or insecure: true";
     throw new TransportError("INVALID", text);
   }
   if (legacyPeers === true && proven) {
     throw new TransportError(
       "INVALID",
-      "legacyPeers: NornicDB nodes cannot prove who they are; drop it",
+      "legacyPeers: NornicDB nodes cannot authenticate; remove the option",
     );
   }
 }
@@ -70,7 +69,7 @@ class TcpTransport implements ClusterTransport {
   #peersMade = 0;
   #acceptor: Acceptor | undefined;
   #closing: Promise<void> | undefined;
-  /** Changes of certificates, one after the other. */
+  /** Serializes certificate updates. */
   #renewing: Promise<void> = Promise.resolve();
 
   constructor(options: TransportOptions) {
@@ -79,7 +78,7 @@ class TcpTransport implements ClusterTransport {
 
   listen(handler: RequestHandler): Promise<{ readonly host: string; readonly port: number }> {
     if (this.#acceptor !== undefined) {
-      return Promise.reject(new TransportError("INVALID", "the transport listens already"));
+      return Promise.reject(new TransportError("INVALID", "the transport is already listening"));
     }
     this.#acceptor = new Acceptor(this.#context, handler);
     return this.#acceptor.listen();
@@ -113,7 +112,7 @@ class TcpTransport implements ClusterTransport {
     const { secrets, tls } = this.#context;
     const isOther = secrets.length > 0 !== (proof.secret !== undefined);
     if (isOther || (tls === undefined) !== (proof.tls === undefined)) {
-      const text = "the use of a cluster secret or of TLS begins and ends with a restart";
+      const text = "enabling or disabling the cluster secret or TLS requires a restart";
       throw new TransportError("INVALID", text);
     }
     if (proof.tls !== undefined && !isDeepStrictEqual(tls, proof.tls)) {
@@ -160,7 +159,9 @@ class TcpTransport implements ClusterTransport {
   }
 }
 
-/** One lane a priority: within a lane calls leave in order, and no lane waits for another. */
+/**
+ * One lane per priority: calls are sent in order within a lane, and lanes do not block each other.
+ */
 class Peer implements PeerConnection {
   readonly address: string;
   readonly #lanes: Readonly<Record<LaneName, Lane>>;

@@ -1,7 +1,7 @@
-/** Codes of the operating system; OpenSSL's alerts arrive as `EPROTO`. */
+/** Operating system error codes, except `EPROTO`, which carries OpenSSL's alerts. */
 const SYSTEM_CODE = /^E(?!RR_|PROTO$)[A-Z]/;
 
-/** True for an error that TLS ended a connection with: a certificate, a version, an alert. */
+/** Whether TLS ended the connection: a bad certificate, a version mismatch or an alert. */
 export function isTlsFailure(error: unknown): boolean {
   const code = (error as { code?: unknown } | undefined)?.code;
   return typeof code === "string" && !SYSTEM_CODE.test(code);
