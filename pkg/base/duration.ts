@@ -14,8 +14,8 @@ const DURATION = new RegExp(DURATION_PATTERN);
 const PARTS = new RegExp(PART, "g");
 
 /**
- * Reads a duration as Go writes it: `250ms`, `1.5s`, `1m30s`.
- * @returns milliseconds; undefined for any other text
+ * Parses a duration in Go syntax: `250ms`, `1.5s`, `1m30s`.
+ * @returns milliseconds; undefined if the string is not a duration
  */
 export function parseDurationMs(text: string): number | undefined {
   if (!DURATION.test(text)) return undefined;

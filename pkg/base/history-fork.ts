@@ -8,7 +8,7 @@ export interface ForkedTerm {
   readonly term: number;
   /** Index of the term's first entry. */
   readonly first: number;
-  /** No-op entries after the first, which take the indexes of lost entries out of use. */
+  /** Number of no-op entries after the first, which prevent reuse of the lost entries' indexes. */
   readonly skipped: number;
 }
 

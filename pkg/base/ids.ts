@@ -14,10 +14,10 @@ export type LogIndex = Branded<number, "LogIndex">;
 export type NodeId = Branded<string, "NodeId">;
 /** Name of a region, same alphabet as {@link NodeId}. */
 export type RegionId = Branded<string, "RegionId">;
-/** A client's name for one write, 1-128 printable characters; the same id is applied once. */
+/** A client's idempotency key for one write, 1-128 printable characters. */
 export type RequestId = Branded<string, "RequestId">;
 
-/** The last entry that something has reached. `index` 0 and `term` 0: nothing yet. */
+/** The index and term of a log entry. Both are 0 before the first entry. */
 export interface Position {
   readonly index: LogIndex;
   readonly term: Term;
@@ -32,12 +32,12 @@ export function isSafeCount(value: unknown): value is number {
 }
 
 export function toTerm(value: number): Term {
-  invariant(isSafeCount(value), "a term is a safe integer from 0");
+  invariant(isSafeCount(value), "a term is a non-negative safe integer");
   return value as Term;
 }
 
 export function toLogIndex(value: number): LogIndex {
-  invariant(isSafeCount(value), "a log index is a safe integer from 0");
+  invariant(isSafeCount(value), "a log index is a non-negative safe integer");
   return value as LogIndex;
 }
 

@@ -1,10 +1,10 @@
-/** Deletions after which the map is made anew, beside one for each entry that must be copied. */
+/** The map is recreated after this many deletions plus its size, which amortizes the copy. */
 const RENEWAL_DELETIONS = 256;
 
 /**
- * A map that lives long while its entries come and go. V8 keeps the tables of an old `Map` in the old
- * generation, and those that it has replaced keep their values alive until a full collection: so
- * every value would be copied there too. This one never lets its `Map` grow old under load.
+ * A long-lived map with short-lived entries. Once a `Map` is in V8's old generation, its discarded
+ * hash tables keep their values alive until a full GC, so every value gets promoted. Recreating the
+ * `Map` periodically keeps it in the young generation.
  */
 export class InFlightMap<Key, Value> {
   #map = new Map<Key, Value>();
@@ -38,7 +38,7 @@ export class InFlightMap<Key, Value> {
     return value;
   }
 
-  /** As they are now, oldest first. */
+  /** A copy of the current values, in insertion order. */
   values(): Value[] {
     return [...this.#map.values()];
   }

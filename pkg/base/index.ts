@@ -1,3 +1,9 @@
+/**
+ * Types and helpers shared by all packages: branded ids and log positions, assertions, small
+ * collections, and the rules that assign a position to a history. This package imports no other,
+ * and uses no I/O, clock or randomness.
+ */
+
 export { andThen, isPromiseLike } from "./awaitable.js";
 export { BoundedQueue } from "./bounded-queue.js";
 export { type Deferred, deferred } from "./deferred.js";

@@ -6,7 +6,7 @@
  */
 
 const POWERS_OF_TWO_MAX = 4;
-/** From here on JavaScript writes an exponent. */
+/** JavaScript formats numbers from this magnitude on with an exponent. */
 const EXPONENT_FROM = 1e21;
 
 /**

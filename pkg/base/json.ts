@@ -1,4 +1,4 @@
-/** What JSON can hold once parsed. */
+/** Any value that `JSON.parse` can return. */
 export type JsonValue =
   | null
   | boolean
@@ -9,5 +9,5 @@ export type JsonValue =
 
 export type JsonObject = { readonly [key: string]: JsonValue };
 
-/** A value now or later; for ports that some adapters answer at once and others over a thread. */
+/** A value or a promise, for interfaces with both synchronous and cross-thread implementations. */
 export type Awaitable<T> = T | PromiseLike<T>;

@@ -1,4 +1,4 @@
-/** Order of the texts' UTF-8 bytes; JavaScript's own puts surrogates before U+E000. */
+/** Compares strings in UTF-8 byte order. JavaScript's `<` sorts surrogates before U+E000. */
 export function compareUtf8(a: string, b: string): number {
   const length = Math.min(a.length, b.length);
   for (let i = 0; i < length; i += 1) {

@@ -1,4 +1,4 @@
 import manifest from "../../package.json" with { type: "json" };
 
-/** What `--version` says. */
+/** The package version, as printed by `--version`. */
 export const VERSION: string = manifest.version;

@@ -33,19 +33,19 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
   readonly #definition: AnyDefinition<State>;
   readonly #deps: DefinedStateMachineDeps;
   #state: MachineState<State>;
-  /** Of the newest snapshot on disk. */
+  /** Position of the newest snapshot on disk. */
   #saved: Position;
   /** The log may be truncated up to here. */
   #durable: Position;
   #stateBytes: number;
-  /** Since the last attempt to save. */
+  /** Work accumulated since the last attempt to save a snapshot. */
   #backlog: { readonly index: number; readonly sinceMs: number; commandBytes: number };
   /** Commands were applied since the last round trip through `snapshot` and `restore`. */
   #isUnchecked = false;
   #snapshotDefect: string | undefined;
   /** Saves, restores and the close run one at a time. Never rejects. */
   #queue: Promise<unknown> = Promise.resolve();
-  /** Of the last batch. Batches wait behind a snapshot, which must not count as a stall. */
+  /** Progress callback of the last batch. Batches wait for a snapshot, which is not a stall. */
   #reportProgress = () => {};
   #timer: Cancel | undefined;
   #failure: Error | undefined;
@@ -198,7 +198,7 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
     try {
       await this.#save();
     } catch (error) {
-      // A defect of the definition has been logged, and a closed machine needs no snapshot.
+      // A defect in the definition is already logged, and a closed machine needs no snapshot.
       if (error instanceof ReplicationError) return;
       const text = "[snapshot] A snapshot could not be saved; the log is kept until one is";
       logger.log("warn", "snapshot_failed", text, { reason: String(error) });
@@ -224,7 +224,7 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
     });
   }
 
-  /** Synchronous, so the image is of exactly one position. */
+  /** Synchronous, so that the image reflects exactly one position. */
   #capture(): MachineImage {
     const state = this.#validState();
     return this.#checkRoundTrip(() => state.toImage(this.#reportProgress));

@@ -16,7 +16,7 @@ import {
 } from "./request-cache.js";
 import { hashString, mix } from "./state-hash.js";
 
-/** The command type of `defineStateMachine`: its data is the command as JSON. */
+/** The command type used by `defineStateMachine`. Its data is the command as JSON. */
 export const JSON_COMMAND = 128;
 
 /** The body of a snapshot: a big-endian u32, that many bytes of `Header`, then the application's state. */
@@ -40,7 +40,7 @@ export class MachineState<State extends object> {
   readonly application: ApplicationState<State>;
   readonly #requests: RequestCache;
   #position: Position;
-  /** Over all outcomes so far: detects a result that is not deterministic although the state is. */
+  /** Hash of all outcomes so far. Detects nondeterministic results even if the states agree. */
   #outcomesHash: number;
 
   private constructor(

@@ -6,7 +6,7 @@ export interface SnapshotSettings {
   readonly snapshotsRetained: number;
 }
 
-/** What has happened since the last snapshot. */
+/** Work accumulated since the last snapshot. */
 export interface SnapshotBacklog {
   readonly entries: number;
   readonly commandBytes: number;

@@ -4,7 +4,9 @@ import type { File, FileSystem, Logger } from "../runtime/index.js";
 import type { MachineImage } from "./machine-state.js";
 import { decodeImage, totalBytes } from "./snapshot-codec.js";
 
-/** A sequence number, then the log index. The index alone would not do: a standby can go back. */
+/**
+ * A sequence number, then the log index. The index alone can decrease, when a standby is rewound.
+ */
 const SNAPSHOT_NAME = /^(\d{12})-\d+\.snapshot$/;
 const TEMPORARY_NAME = "snapshot.tmp";
 const CORRUPT_NAME = "snapshot.corrupt";

@@ -27,7 +27,7 @@ describe("hashState", () => {
     fc.assert(property, { seed: 1, numRuns: 500 });
   });
 
-  it("SM-6 tells JSON values apart as deep equality does", () => {
+  it("SM-6 distinguishes JSON values as deep equality does", () => {
     const json = fc.jsonValue({ maxDepth: 2 }).map((value) => JSON.parse(JSON.stringify(value)));
     const property = fc.property(
       json,

@@ -4,7 +4,7 @@ import { canonicalText, valueKeyOfText } from "./canonical.js";
 
 const key = (value: Value) => valueKeyOfText(storedText(value));
 
-it("VL-8 an index has one key for values that are equal", () => {
+it("VL-8 equal values have the same index key", () => {
   expect(key(new Float(1))).toBe(key(1));
   expect(key([new Float(-0), "a"])).toBe(key([0, "a"]));
   expect(key(2n ** 60n)).toBe(key(2 ** 60));
@@ -13,7 +13,7 @@ it("VL-8 an index has one key for values that are equal", () => {
   expect(key('{"$float":1}')).not.toBe(key(1));
 });
 
-it("ST-36 canonical text, of which hashes are made, is JSON's but for the order of keys", () => {
+it("ST-36 canonical JSON equals JSON.stringify except for key order", () => {
   const texts = ["", 'a"b', "a\\b", "\n", "\u0000", "\u007f", "é", "\u2028", "😀", "\ud800", "<&>"];
   const plain = [...texts, -0, 0.1, 1e21, 1e-7, 2 ** 53, true, null, [], {}, [[1], [{ a: [] }]]];
   for (const value of plain) expect(canonicalText(value)).toBe(JSON.stringify(value));

@@ -9,7 +9,7 @@ import { MemoryStore } from "./memory/memory-store.js";
 
 const MIB = 1024 * 1024;
 const ids = (count: number) => Array.from({ length: count }, (_, at) => `n${at}`);
-/** One text for all things: a test with a text for each would take gigabytes. */
+/** All records share one string; a string for each would take gigabytes. */
 const textOf = (mib: number) => JSON.stringify({ text: "x".repeat(mib * MIB - 100) });
 
 function rulesOver(count: number, mib: number) {
@@ -23,7 +23,7 @@ function rulesOver(count: number, mib: number) {
   return { store, rules, run, touch };
 }
 
-it("ST-70 effects that no text can hold have none, and the command is refused for it", () => {
+it("ST-70 refuses a command whose effects exceed the maximum string length", () => {
   const draft = new Draft(new MemoryStore());
   const node = { labels: "[]", properties: textOf(16), version: 1, hash: 0 };
   for (const id of ids(34)) draft.setNode(id, undefined, { ...node, id });
@@ -32,7 +32,7 @@ it("ST-70 effects that no text can hold have none, and the command is refused fo
   expect(effectsText(draft)?.length).toBeGreaterThan(16 * MIB - 100);
 });
 
-it("ST-70 what level 1 applies is refused from level 2 on when it changes too much", () => {
+it("ST-70 limits the size of a write set from level 2, but not at level 1", () => {
   const { rules, touch } = rulesOver(9, 8);
   expect(9 * 2 * 8 * MIB).toBeGreaterThan(STORAGE_LIMITS.changedCharsMax);
   expect(touch(9)).toMatchObject({ ok: true });
@@ -41,7 +41,7 @@ it("ST-70 what level 1 applies is refused from level 2 on when it changes too mu
   expect(touch(7)).toMatchObject({ ok: true });
 });
 
-it("ST-70 a node whose edges hold too much goes only after them", () => {
+it("ST-70 a node with oversized edges can be deleted only after its edges", () => {
   const { store, rules, run } = rulesOver(1, 1);
   const ends = { from: "n0", to: "n0", type: "T" };
   const edge = edgeRecord({ id: "e", ...ends, properties: textOf(16), version: 1 });

@@ -40,7 +40,7 @@ describe.each(STORES)("in %s", (_name, open) => {
     (await storage.applyBatch([log.command(operations)]))[0] as ApplyResult;
   const raise = () => storage.applyBatch([log.level(2)]);
 
-  it("ST-60 ST-62 what level 1 refuses is applied from the entry on that raises it", async () => {
+  it("ST-60 ST-62 a command refused at level 1 is applied once an entry raises the level", async () => {
     const batch = [log.command([tagged]), log.level(2), log.command([tagged]), log.level(1)];
     const results = await storage.applyBatch(batch);
     expect(results).toMatchObject([
@@ -55,7 +55,7 @@ describe.each(STORES)("in %s", (_name, open) => {
     }
   });
 
-  it("ST-60 at level 1 operations of later levels are refused in the first release's words", async () => {
+  it("ST-60 level 1 refuses newer operations with the messages of the first release", async () => {
     const result = await apply({ op: "touch_node", id: "a" });
     expect(result).toMatchObject({
       ok: false,
@@ -64,7 +64,7 @@ describe.each(STORES)("in %s", (_name, open) => {
     });
   });
 
-  it("ST-63 a touch moves the version, and the old one is refused afterwards", async () => {
+  it("ST-63 a touch advances the version, so a write guarded by the old version is refused", async () => {
     await raise();
     await apply(
       { op: "put_node", id: "a", properties: { n: 1 } },
@@ -89,7 +89,7 @@ describe.each(STORES)("in %s", (_name, open) => {
   });
 
   it.each([[true], [false]])(
-    "ST-64 a check of nodes sees what came, went or changed (index: %s)",
+    "ST-64 a node check detects inserts, deletes and updates (index: %s)",
     async (indexed) => {
       await raise();
       const person = (id: string, mail: string): Operation => ({
@@ -121,7 +121,7 @@ describe.each(STORES)("in %s", (_name, open) => {
     },
   );
 
-  it("ST-64 a check of edges looks at a node, a direction and a type", async () => {
+  it("ST-64 an edge check filters by node, direction and type", async () => {
     await raise();
     const edge = (id: string, from: string, to: string, type: string): Operation => ({
       op: "put_edge",
@@ -143,7 +143,7 @@ describe.each(STORES)("in %s", (_name, open) => {
   });
 });
 
-it("ST-61 a file names its level, and one beyond what this program applies is refused", async () => {
+it("ST-61 a file records its format level, and an unsupported level is refused", async () => {
   const log = new Entries();
   const storage = await openSqlite();
   const format = () => {
@@ -170,7 +170,7 @@ it("ST-61 a file names its level, and one beyond what this program applies is re
   );
 });
 
-it("ST-60 who checks operations at the door learns which level they need", () => {
+it("ST-60 inspectOperations reports the format level that operations require", () => {
   expect(inspectOperations([{ op: "put_node", id: "a" }]).level).toBe(1);
   expect(inspectOperations([tagged]).level).toBe(2);
   expect(inspectOperations([{ op: "touch_edge", id: "a" }]).level).toBe(2);

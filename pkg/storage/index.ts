@@ -1,3 +1,18 @@
+/**
+ * The replicated state machines: the graph with its SQL tables, and the object catalogue.
+ *
+ * A committed entry is decoded and deduplicated by `StateEngine` (apply/). The model's rules
+ * (graph/, tables/, objects/, crdt/) evaluate it into a write set, check constraints (index/), and
+ * commit the write set to a store (sqlite/, memory/), which may run in worker threads (threads/).
+ * Reads use snapshots of the committed data.
+ *
+ * Invariants:
+ * - Results and state depend only on the log, not on batching, restarts or clocks.
+ * - A command is atomic. A refusal is a stored result, identical on every replica.
+ * - Data and applied position commit together; a lost commit is replayed from the WAL.
+ * - Every record has a hash. Reads verify it, and replicas compare the sums (integrity/).
+ */
+
 export type { ClosedConflict, Conflict, ConflictVersion } from "./crdt/conflict.js";
 export type { ConflictNews, ConflictNotice } from "./crdt/conflict-news.js";
 export type { Image, Resolver } from "./crdt/conflict-resolver.js";

@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { expect, it } from "vitest";
 import { RequestMemory } from "./request-memory.js";
 
-/** Entries from 1 on, each with the id that it carried. */
+/** A cache over a log that starts at index 1 and records each entry's request id. */
 function open(window: number, seed?: number) {
   const ids = new Map<number, string>();
   let looks = 0;
@@ -25,7 +25,7 @@ function open(window: number, seed?: number) {
   return { memory, ids, apply, looks: () => looks };
 }
 
-it("ST-8 an id is known for as many entries as the window has, whatever its place in memory", () => {
+it("ST-8 an id is retained for exactly the window, whatever the hash seed", () => {
   const id = fc.constantFrom("", ...Array.from({ length: 12 }, (_, n) => `request-${n}`));
   fc.assert(
     fc.property(
@@ -56,7 +56,7 @@ it("ST-8 an id is known for as many entries as the window has, whatever its plac
   );
 });
 
-it("ST-8 an id whose hash is another one's is not taken for it", () => {
+it("ST-8 a hash collision is not mistaken for a duplicate request", () => {
   const { memory, apply, looks } = open(100_000);
   for (let n = 0; n < 100_000; n += 1) apply(`first-${n}`);
   const before = looks();

@@ -7,8 +7,8 @@ const puts = (count: number): Operation[] =>
   Array.from({ length: count }, (_, n) => ({ op: "put_node", id: `n${n}` }));
 const lonely = { edgesOf: () => 0, isIndexed: (label: string) => label === "Indexed" };
 
-describe("how much a command may touch", () => {
-  it("ST-78 counts what it names, and the edges that go with a node", () => {
+describe("command cost estimation", () => {
+  it("ST-78 counts each operation, and the edges of a deleted node", () => {
     expect(stepsOf(puts(20), lonely)).toBe(20);
     const edgesOf = (id: string, limit: number) => (id === "hub" ? limit : 3);
     const linked = { ...lonely, edgesOf };
@@ -18,7 +18,7 @@ describe("how much a command may touch", () => {
     expect(stepsOf(puts(SHORT_STEPS_MAX + 1), lonely)).toBeGreaterThan(SHORT_STEPS_MAX);
   });
 
-  it("ST-78 counts what a check finds, and more where it has to search", () => {
+  it("ST-78 counts the matches of a check, and a scan if there is no index", () => {
     const check = { op: "check", count: 2, version: 9 } as const;
     const nodes = (label: string) => ({ ...check, label, property: "p", value: 1 });
     expect(stepsOf([nodes("Indexed")], lonely)).toBe(3);
@@ -26,7 +26,7 @@ describe("how much a command may touch", () => {
     expect(stepsOf([nodes("Other")], lonely)).toBeGreaterThan(100);
   });
 
-  it("ST-78 has no bound for indexes and constraints, nor for whole tables", () => {
+  it("ST-78 schema changes and whole-table operations have unbounded cost", () => {
     const index: Operation = { op: "create_index", label: "L", property: "p" };
     const schema: Operation = {
       op: "create_schema",

@@ -13,7 +13,7 @@ const uuidAt = (ms: number) => {
   return `${hex.slice(0, 8)}-${hex.slice(8)}-7000-8000-000000000000`;
 };
 
-test("ST-23 a retry whose record has left the window is refused, fresh ids never are (FC-146)", async () => {
+test("ST-23 refuses a retry older than the idempotency window, but never a fresh id (FC-146)", async () => {
   const storage = createMemoryStorage({ rememberedRequestsMax: 10 });
   const log = new Entries();
   const startMs = Date.parse("2026-01-01T00:00:00Z");
@@ -52,7 +52,7 @@ afterEach(() => rmSync(folder, { recursive: true }));
 test.each([
   ["memory", openMemory],
   ["sqlite", openSqlite],
-])("ST-14 changes that are no longer kept are COMPACTED: %s (FC-157)", async (_name, open) => {
+])("ST-14 reading pruned changes fails with COMPACTED: %s (FC-157)", async (_name, open) => {
   const storage = await open();
   const log = new Entries();
   for (let i = 0; i < 30; i += 1) {
@@ -69,34 +69,31 @@ test.each([
 test.each([
   ["memory", openMemory],
   ["sqlite", openSqlite],
-])(
-  "ST-44 positions from before a restore are told from those after it: %s",
-  async (_name, open) => {
-    const [storage, log] = [await open(), new Entries()];
-    const term = termOfNewHistory(toTerm(1), 0);
-    const write = async (name: string, of = toTerm(1)) =>
-      storage.applyBatch([{ ...log.command([{ op: "put_node", id: name }]), term: of }]);
-    const at = (index: number, of: number) => ({ index: toLogIndex(index), term: toTerm(of) });
-    for (const name of ["a", "b", "c"]) await write(name);
-    expect(await storage.changes(toLogIndex(3), 5)).toEqual([]);
-    await expect(storage.changes(at(2, term), 5)).rejects.toMatchObject({ code: "COMPACTED" });
-    for (const name of ["d", "e", "f"]) await write(name, term);
-    const [fourth, fifth] = await storage.changes(toLogIndex(3), 5);
-    expect([fourth, fifth]).toMatchObject([at(4, term), at(5, term)]);
-    for (const same of [at(2, 0), at(3, 1), fourth!]) {
-      expect((await storage.changes(same, 5))[0]?.index).toBe(same.index + 1);
-      await checkBookmark(storage, same, at(6, term + 1));
-    }
-    for (const other of [at(4, 1), at(5, 0), at(2, term)]) {
-      await expect(storage.changes(other, 5)).rejects.toMatchObject({ code: "COMPACTED" });
-      const refused = { code: "INVALID", details: { field: "after" } };
-      await expect(checkBookmark(storage, other, at(6, term + 1))).rejects.toMatchObject(refused);
-    }
-    const copy = createMemoryStorage({ rememberedRequestsMax: 10 });
-    if (_name === "memory") {
-      await copy.restore((await storage.snapshot()).chunks());
-      expect(await copy.histories(at(6, term))).toEqual(await storage.histories?.(at(6, term)));
-    }
-    await storage.close();
-  },
-);
+])("ST-44 distinguishes positions from before and after a restore: %s", async (_name, open) => {
+  const [storage, log] = [await open(), new Entries()];
+  const term = termOfNewHistory(toTerm(1), 0);
+  const write = async (name: string, of = toTerm(1)) =>
+    storage.applyBatch([{ ...log.command([{ op: "put_node", id: name }]), term: of }]);
+  const at = (index: number, of: number) => ({ index: toLogIndex(index), term: toTerm(of) });
+  for (const name of ["a", "b", "c"]) await write(name);
+  expect(await storage.changes(toLogIndex(3), 5)).toEqual([]);
+  await expect(storage.changes(at(2, term), 5)).rejects.toMatchObject({ code: "COMPACTED" });
+  for (const name of ["d", "e", "f"]) await write(name, term);
+  const [fourth, fifth] = await storage.changes(toLogIndex(3), 5);
+  expect([fourth, fifth]).toMatchObject([at(4, term), at(5, term)]);
+  for (const same of [at(2, 0), at(3, 1), fourth!]) {
+    expect((await storage.changes(same, 5))[0]?.index).toBe(same.index + 1);
+    await checkBookmark(storage, same, at(6, term + 1));
+  }
+  for (const other of [at(4, 1), at(5, 0), at(2, term)]) {
+    await expect(storage.changes(other, 5)).rejects.toMatchObject({ code: "COMPACTED" });
+    const refused = { code: "INVALID", details: { field: "after" } };
+    await expect(checkBookmark(storage, other, at(6, term + 1))).rejects.toMatchObject(refused);
+  }
+  const copy = createMemoryStorage({ rememberedRequestsMax: 10 });
+  if (_name === "memory") {
+    await copy.restore((await storage.snapshot()).chunks());
+    expect(await copy.histories(at(6, term))).toEqual(await storage.histories?.(at(6, term)));
+  }
+  await storage.close();
+});

@@ -15,19 +15,21 @@ import type { LogMap } from "./log-map.js";
 import { RecordBatch } from "./record-batch.js";
 import type { Identity, Segment } from "./walk-log.js";
 
-/** The segment that is written to. */
+/** The segment that receives appends. */
 export interface ActiveSegment {
   readonly sequence: number;
   readonly name: string;
   readonly path: string;
   readonly file: File;
-  /** End of the last record that counts; the next one goes there. */
+  /** End offset of the last complete append, where the next record is written. */
   sizeBytes: number;
-  /** What the last finished sync covered; 0 until its head and all before it are durable. */
+  /**
+   * Bytes covered by the last completed sync; 0 until the head and earlier segments are durable.
+   */
   durableBytes: number;
 }
 
-/** As one of the closed segments. */
+/** Describes the active segment as a closed one. */
 export function toSegment({ sequence, name, path, sizeBytes }: ActiveSegment): Segment {
   return { sequence, name, path, sizeBytes, provenBytes: 0 };
 }
@@ -55,7 +57,7 @@ export function segmentHead(start: SegmentStart): Uint8Array {
   return head;
 }
 
-/** A segment behind others: its name may show up before its head is durable. */
+/** Creates the next segment in a rotation. The file may be visible before its head is durable. */
 export function beginSegment(
   fileSystem: FileSystem,
   directory: string,
@@ -77,9 +79,9 @@ export function beginSegment(
 }
 
 /**
- * A segment that stands alone (the first, or after a reset): it gets its name only when its head
- * is durable, so that one with a bad head is known to be damaged.
- * @throws LogError `LOG_FULL`: it has no name, nothing was changed
+ * Creates a segment without a predecessor: the first one, or one after a reset. It is renamed into
+ * place only after its head is durable, so an invalid head always means corruption.
+ * @throws LogError `LOG_FULL`: the log is unchanged
  */
 export async function beginAlone(
   fileSystem: FileSystem,
@@ -109,7 +111,7 @@ export async function beginAlone(
   return { sequence, name, path, file, sizeBytes: head.length, durableBytes: head.length };
 }
 
-/** What the opening found and holds. */
+/** The recovered state with which a log is opened. */
 export interface Opened {
   readonly map: LogMap;
   readonly hardState: HardState;

@@ -8,20 +8,20 @@ import type { LogMap } from "./log-map.js";
 import { ScanBuffer, scanRecords } from "./segment-scan.js";
 import { damaged } from "./walk-log.js";
 
-/** What a reader gathers; `bytesLeft` may go below zero by the first entry. */
+/** The entries collected by a read. The first entry may take `bytesLeft` below zero. */
 export interface Gathering {
   readonly entries: Entry[];
   bytesLeft: number;
 }
 
-/** Reads entries back from the segments, checking each, with one file open and one buffer. */
+/** Reads and verifies entries from segment files, using one open file and one buffer. */
 export class EntryReader {
   readonly #fileSystem: FileSystem;
   readonly #directory: string;
   readonly #nameOf: (sequence: number) => string;
   readonly #buffer = new ScanBuffer(LOG_LIMITS.readBytes);
   #open: { readonly sequence: number; readonly file: File } | undefined;
-  /** Where the last reading ended: streaming a log to a peer goes on from there. */
+  /** Where the previous read ended, so that sequential reads for a peer need not seek. */
   #cursor = { sequence: 0, index: 0, offset: 0 };
 
   constructor(fileSystem: FileSystem, directory: string, nameOf: (sequence: number) => string) {
@@ -31,8 +31,8 @@ export class EntryReader {
   }
 
   /**
-   * Reads from `from` up to `to`, the end of its run, or the byte limit.
-   * @returns the first index not looked at, or undefined when the byte limit was met
+   * Reads entries from `from` until `to`, the end of their run, or the byte limit.
+   * @returns the next index to read; undefined if the byte limit was reached
    * @throws LogError `LOG_DAMAGED`
    */
   gather(map: LogMap, from: number, to: number, into: Gathering): number | undefined {
@@ -77,7 +77,7 @@ export class EntryReader {
     throw damaged(this.#nameOf(sequence), end, `entry ${next} is not there any more`);
   }
 
-  /** Forgets open files and positions; segments may be gone afterwards. */
+  /** Closes the open file and resets the cursor. Call before segments are truncated or removed. */
   forget(): void {
     this.#open?.file.close();
     this.#open = undefined;

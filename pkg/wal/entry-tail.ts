@@ -2,14 +2,17 @@ import type { Entry } from "../replication/ports/index.js";
 import type { Gathering } from "./entry-reader.js";
 import { LOG_LIMITS } from "./limits.js";
 
-/** The newest entries, without gaps up to the last one, bounded in bytes and in number. */
+/**
+ * A cache of the most recent entries, contiguous up to the last index and bounded in bytes and
+ * count.
+ */
 export class EntryTail {
   #entries: (Entry | undefined)[] = [];
   #head = 0;
   #first = 0;
   #bytes = 0;
 
-  /** Index of the oldest entry held; above every index when none is. */
+  /** Index of the oldest cached entry; `MAX_SAFE_INTEGER` if the cache is empty. */
   get first(): number {
     return this.#head < this.#entries.length ? this.#first : Number.MAX_SAFE_INTEGER;
   }
@@ -36,7 +39,7 @@ export class EntryTail {
     }
   }
 
-  /** Adds entries until `to` or the byte limit; `from` is not below `first`. */
+  /** Appends cached entries to `into` until `to` or the byte limit. Requires `from >= first`. */
   gather(from: number, to: number, into: Gathering): void {
     for (let index = from; index <= to; index += 1) {
       const entry = this.#entries[this.#head + index - this.#first] as Entry;

@@ -11,7 +11,7 @@ export function toLogError(message: string, cause: unknown): LogError {
   return new LogError(code, `${message}: ${text}`, {}, { cause });
 }
 
-/** The log takes nothing more. */
+/** The error after which the log accepts no more writes. */
 export function brokenError(message: string, cause: unknown, segment: string): LogError {
   const text = cause instanceof Error ? cause.message : String(cause);
   const full = `${message}: ${text}; the process must end, the log is read anew at its start`;

@@ -3,14 +3,14 @@ import { invariant, type NodeId, type Position, toLogIndex, toTerm } from "../ba
 import type { EntryKind, HardState } from "../replication/ports/index.js";
 import { LOG_LIMITS } from "./limits.js";
 
-/** The layout is written down in DESIGN.md; all numbers are little-endian. */
+/** Version of the segment format. All integers in it are little-endian. */
 export const FORMAT_VERSION = 1;
 export const HEADER_BYTES = 256;
 export const RECORD_BYTES = 32;
 
 const MAGIC = Buffer.from("NORNWAL\n", "latin1");
 const CLUSTER_ID_BYTES_MAX = 192;
-/** Second to fourth byte of the type word; with it, zeros are never a record. */
+/** Constant upper three bytes of a record's type word, so that zeros never parse as a record. */
 const RECORD_MARK = 0x4c574e00;
 const WORD = 0x1_0000_0000;
 
@@ -34,7 +34,7 @@ const KINDS: readonly (EntryKind | undefined)[] = [
   "level",
 ];
 
-/** @returns the kind of entry this record type holds; undefined for the log's own records */
+/** @returns the entry kind of a record type; undefined for hard state, truncate and seal records */
 export function entryKind(type: number): EntryKind | undefined {
   return KINDS[type];
 }
@@ -47,24 +47,24 @@ export interface SegmentHeader {
   readonly version: number;
   readonly clusterId: string;
   readonly group: number;
-  /** Counts segments from 1, without gaps. */
+  /** Segment number, counted from 1 without gaps. */
   readonly sequence: number;
-  /** The entry before the first one of this segment. */
+  /** Position of the entry that precedes this segment. */
   readonly base: Position;
-  /** Exact size of the segment before this one; 0 for none. */
+  /** Exact size of the previous segment; 0 if there is none. */
   readonly previousBytes: number;
-  /** Nothing before this segment counts any more. */
+  /** This segment supersedes all earlier ones. */
   readonly reset: boolean;
 }
 
-/** `SEQUENCE-FIRSTINDEX.log`, so that names sort in the order of writing. */
+/** `SEQUENCE-FIRSTINDEX.log`, zero-padded so that names sort in write order. */
 export function segmentName(sequence: number, firstIndex: number): string {
   return `${String(sequence).padStart(10, "0")}-${String(firstIndex).padStart(20, "0")}.log`;
 }
 
 const NAME = /^(\d{10})-(\d{20})\.log$/;
 
-/** @returns undefined for names that are not of a segment */
+/** @returns undefined if the name is not that of a segment */
 export function parseSegmentName(
   name: string,
 ): { readonly sequence: number; readonly firstIndex: number } | undefined {
@@ -101,9 +101,9 @@ export function encodeHeader(header: SegmentHeader, target: Uint8Array): void {
 }
 
 /**
- * Every later format keeps magic, version and checksum where they are, so that a newer header is
- * told from a damaged one.
- * @returns undefined when the bytes are not a whole, intact header
+ * Future formats must keep the offsets of magic, version and checksum, so that a newer header can
+ * be distinguished from a corrupt one.
+ * @returns undefined if the header is incomplete or corrupt
  */
 export function decodeHeader(bytes: Uint8Array): SegmentHeader | undefined {
   if (bytes.length < HEADER_BYTES || !MAGIC.equals(bytes.subarray(0, 8))) return undefined;
@@ -123,7 +123,10 @@ export function decodeHeader(bytes: Uint8Array): SegmentHeader | undefined {
   };
 }
 
-/** Writes one record; `payload` may already lie in place. @returns the offset behind it */
+/**
+ * Encodes one record at `at`. `payload` may already be in place.
+ * @returns the end offset of the record
+ */
 export function encodeRecord(
   target: { readonly bytes: Uint8Array; readonly view: DataView },
   at: number,
@@ -145,12 +148,12 @@ export function encodeRecord(
   return end;
 }
 
-/** What `decodeRecord` fills in; reused from record to record. */
+/** The output of `decodeRecord`, reused to avoid an allocation per record. */
 export class RecordView {
   type = 0;
   index = 0;
   term = 0;
-  /** Offset in this segment that was durable when the record was written; 0: not even its head. */
+  /** Bytes of the segment that were durable when the record was written; 0 if its head was not. */
   durableBytes = 0;
   /** Offset in the file. */
   offset = 0;
@@ -162,8 +165,8 @@ export const SHORT = -1;
 export const BAD = -2;
 
 /**
- * Decodes the record at `at`; only bytes below `end` are there.
- * @returns its size, `SHORT` when it would reach beyond `end`, or `BAD`
+ * Decodes the record at `at`, reading no further than `end`.
+ * @returns the record's size, `SHORT` if it extends beyond `end`, or `BAD` if it is invalid
  */
 export function decodeRecord(
   bytes: Uint8Array,
@@ -188,7 +191,10 @@ export function decodeRecord(
   return RECORD_BYTES + length;
 }
 
-/** The record's own index and term carry commit and term; the payload the rest. */
+/**
+ * Encodes the epoch and the vote. The record's index and term fields hold the commit index and
+ * term.
+ */
 export function encodeHardState(state: HardState): Uint8Array {
   const vote = state.votedFor ?? "";
   const bytes = Buffer.allocUnsafe(8 + vote.length);

@@ -14,7 +14,7 @@ export interface LogPlace {
 export interface SegmentInfo {
   readonly segment: string;
   readonly sizeBytes: number;
-  /** The entry before the first one of this segment. */
+  /** Position of the entry that precedes this segment. */
   readonly base: Position;
 }
 
@@ -22,28 +22,30 @@ export interface LogProblem {
   readonly segment: string;
   readonly offset: number;
   readonly reason: string;
-  /** `torn`: opening cuts it, nothing acknowledged is known to be lost. `damage`: it refuses. */
+  /**
+   * `torn`: an interrupted write, truncated on open. `damage`: corruption, which prevents opening.
+   */
   readonly kind: "torn" | "damage";
 }
 
-/** Plain data on a log that no process has open. */
+/** The result of verifying a log that no process has open. */
 export interface LogInfo {
   readonly clusterId: string | undefined;
   readonly group: number | undefined;
-  /** Those with an intact header. */
+  /** The segments with a valid header. */
   readonly segments: readonly SegmentInfo[];
   readonly firstIndex: number;
   readonly base: Position;
   readonly last: Position;
   readonly sizeBytes: number;
   readonly hardState: HardState;
-  /** `clean`: closed in order. `open-ended`: it was not, all is intact. */
+  /** `clean`: shut down cleanly. `open-ended`: not shut down cleanly, but all records are valid. */
   readonly state: "empty" | "clean" | "open-ended" | "torn" | "damaged";
-  /** All that is bad, in order; what is said of the entries holds up to the first. */
+  /** All problems, in log order. The other fields describe the log up to the first problem. */
   readonly problems: readonly LogProblem[];
 }
 
-/** The first entry that the log holds, as its files' names say; undefined: there is no log. */
+/** The log's first index according to its file names; undefined if there is no log. */
 export function firstIndexOf({ directory, fileSystem }: LogPlace): number | undefined {
   if (!fileSystem.exists(directory)) return undefined;
   const firsts = fileSystem
@@ -53,9 +55,9 @@ export function firstIndexOf({ directory, fileSystem }: LogPlace): number | unde
 }
 
 /**
- * Reads and checks every record of a stopped log and changes nothing. `onSegment` is told before
- * each segment is read, for showing progress. Holds the lock while it reads.
- * @throws LogError `LOG_LOCKED` while a process has the log open, `LOG_FOREIGN` on a newer format
+ * Verifies every record of a stopped log without modifying it, holding the log's lock. `onSegment`
+ * is called before each segment is read, to report progress.
+ * @throws LogError `LOG_LOCKED` if a process has the log open; `LOG_FOREIGN` for a newer format
  */
 export function verifyLog(
   place: LogPlace,
@@ -107,18 +109,18 @@ function stateOf(walk: Walk, problem: LogProblem | undefined): LogInfo["state"] 
 }
 
 export interface CutAt {
-  /** Name of the segment, as a `LOG_DAMAGED` error and `verifyLog` give it. */
+  /** Segment name, as reported by `verifyLog` or a `LOG_DAMAGED` error. */
   readonly segment: string;
-  /** The first byte to go. */
+  /** Offset of the first byte to remove. */
   readonly offset: number;
 }
 
 /**
- * Cuts the log at a place that an operator named: that segment from `offset` on, and all later
- * segments. What is cut is kept beside it in files that end in `.cut`. Acknowledged entries may be
- * among it: the node must not vote or serve before its peers have brought it up to date.
- * @returns the files that hold what was cut
- * @throws LogError `LOG_LOCKED`, or `LOG_DAMAGED` when the place does not exist or would leave nothing
+ * Truncates the log at an offset chosen by an operator, and removes all later segments. The removed
+ * bytes are saved in `.cut` files. They may include acknowledged entries, so the node must not vote
+ * or serve until it has caught up from its peers.
+ * @returns the paths of the `.cut` files
+ * @throws LogError `LOG_LOCKED`; `LOG_DAMAGED` if the segment is missing or nothing would remain
  */
 export async function cutLog(place: LogPlace, cutAt: CutAt): Promise<readonly string[]> {
   const { fileSystem, directory } = place;

@@ -1,19 +1,19 @@
-/** Every bound of the log. Sizes in bytes unless the name says otherwise. */
+/** Limits of the WAL. Sizes are in bytes unless the name says otherwise. */
 export const LOG_LIMITS = {
-  /** A segment is closed at the first sync that finds it at least this large. */
+  /** A segment is rotated at the first sync after it reaches this size. */
   segmentBytes: 64 * 1024 * 1024,
-  /** Offsets inside a segment are 32-bit; append refuses to grow a segment beyond this. */
+  /** Hard limit on the size of a segment, because offsets are 32-bit. */
   segmentBytesHardMax: 0xf000_0000,
   /** Largest payload of one record. */
   payloadBytesMax: 64 * 1024 * 1024,
-  /** One write to the file carries at most this much, or one record if that is larger. */
+  /** Maximum size of one write call, unless a single record is larger. */
   writeBytesMax: 4 * 1024 * 1024,
-  /** Recent entries kept in memory for readers, by payload bytes and by count. */
+  /** Limits of the in-memory cache of recent entries, in payload bytes and in entries. */
   tailBytesMax: 4 * 1024 * 1024,
   tailEntriesMax: 2_048,
-  /** One offset is remembered for each stretch of this many bytes. */
+  /** Granularity of the sparse index: one offset per this many bytes. */
   sparseBytes: 64 * 1024,
-  /** One read of the file when scanning a whole segment, and when serving entries. */
+  /** Read buffer sizes for scanning a whole segment and for serving entries. */
   scanBytes: 1024 * 1024,
   readBytes: 256 * 1024,
 } as const;

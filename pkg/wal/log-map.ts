@@ -2,7 +2,7 @@ import { invariant, type LogIndex, NO_POSITION, type Position, type Term } from 
 import type { LogOutline } from "../replication/ports/index.js";
 import { LOG_LIMITS } from "./limits.js";
 
-/** Entries that follow one another in one segment. */
+/** Consecutive entries within one segment, with a sparse index of their offsets. */
 interface Run {
   readonly sequence: number;
   first: number;
@@ -13,18 +13,19 @@ interface Run {
 
 type TermRun = LogOutline["terms"][number];
 
-/** Where in a segment to start looking for an entry, and where its run ends. */
+/** The offset at which to start scanning for an entry, and the last index of its run. */
 export interface Place {
   readonly sequence: number;
-  /** The entry that begins at `offset`, at or before the one asked for. */
+  /** Index of the entry at `offset`, at or before the requested one. */
   readonly index: number;
   readonly offset: number;
   readonly lastInRun: number;
 }
 
 /**
- * Which entries live, where, and their terms, in memory bounded by segments, terms and one offset
- * each 64 KiB. Runs ascend in index and in segment at once: a truncation only pops from the end.
+ * In-memory index of the live entries: their locations and terms. It holds one item per segment,
+ * per term and per 64 KiB of log. Runs ascend by both index and segment, so truncation only pops
+ * from the end.
  */
 export class LogMap {
   #base: Position = NO_POSITION;
@@ -59,12 +60,12 @@ export class LogMap {
     this.#runOpen = false;
   }
 
-  /** The entry just taken is a `config`. */
+  /** Marks the entry just added as a `config` entry. */
   markConfig(): void {
     this.#configs.push(this.#lastIndex as LogIndex);
   }
 
-  /** Takes the entry after the last one, at `offset` of that segment. */
+  /** Adds the entry that follows the last one, stored at `offset` in segment `sequence`. */
   add(sequence: number, index: number, term: number, offset: number): void {
     const run = this.#runs.at(-1);
     if (this.#runOpen && run !== undefined && run.sequence === sequence) {
@@ -84,7 +85,7 @@ export class LogMap {
     this.#lastTerm = term;
   }
 
-  /** Forgets entries from `from` on; `termBefore` is the term of the entry before it. */
+  /** Removes the entries from `from` on. `termBefore` is the term of entry `from - 1`. */
   truncate(from: number, termBefore: number): void {
     if (from - 1 <= this.#base.index) {
       this.reset({ index: (from - 1) as LogIndex, term: termBefore as Term });
@@ -134,12 +135,12 @@ export class LogMap {
     };
   }
 
-  /** @returns the last live entry of that segment, or 0 when it holds none */
+  /** @returns the index of the segment's last live entry, or 0 if it has none */
   lastIndexIn(sequence: number): number {
     return this.#runs.findLast((run) => run.sequence === sequence)?.last ?? 0;
   }
 
-  /** Forgets what lies in segments below `sequence`. */
+  /** Removes the entries of all segments numbered below `sequence`. */
   dropBelow(sequence: number): void {
     const kept = this.#runs.findIndex((run) => run.sequence >= sequence);
     const firstKept = kept < 0 ? this.#lastIndex + 1 : this.#runs[kept]!.first;
@@ -153,7 +154,7 @@ export class LogMap {
   }
 }
 
-/** @returns the last position of ascending `count` items for which `holds`, or -1 */
+/** Binary search. @returns the last position for which `holds` is true, or -1 */
 function lastAtOrBelow(count: number, holds: (at: number) => boolean): number {
   let low = 0;
   let high = count;

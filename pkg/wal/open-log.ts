@@ -9,9 +9,9 @@ import { SegmentedLog, type SegmentedLogOptions } from "./segmented-log.js";
 import { type Identity, NO_HARD_STATE } from "./walk-log.js";
 
 /**
- * Opens the log in `directory`, or makes one there, and makes durable whatever it finds.
- * @throws LogError `LOG_LOCKED` | `LOG_FOREIGN` | `LOG_DAMAGED`: nothing was changed;
- * `LOG_FULL` | `LOG_FAILED`: a write or sync of the opening itself failed
+ * Opens or creates the log in `directory`, runs crash recovery, and makes the result durable.
+ * @throws LogError `LOG_LOCKED` | `LOG_FOREIGN` | `LOG_DAMAGED`: nothing was changed; `LOG_FULL` |
+ * `LOG_FAILED`: a write or sync failed during recovery
  */
 export async function openSegmentedLog(options: SegmentedLogOptions): Promise<SegmentedLog> {
   const { directory, fileSystem, clusterId, logger } = options;

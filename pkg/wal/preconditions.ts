@@ -3,7 +3,7 @@ import type { Entry, HardState } from "../replication/ports/index.js";
 import { RECORD_BYTES } from "./format.js";
 import { LOG_LIMITS } from "./limits.js";
 
-/** @param segmentBytes - size of the segment that the entries would go to */
+/** @param segmentBytes - current size of the segment that would receive the entries */
 export function assertEntries(
   entries: readonly Entry[],
   last: Position,
@@ -13,17 +13,20 @@ export function assertEntries(
   let term: number = last.term;
   let bytes = segmentBytes;
   for (const entry of entries) {
-    invariant(entry.index === index + 1, "entries follow one another without a gap");
-    invariant(entry.term >= term, "terms do not fall from entry to entry");
+    invariant(entry.index === index + 1, "appended entries have consecutive indexes");
+    invariant(entry.term >= term, "entry terms never decrease");
     invariant(
       entry.payload.length <= LOG_LIMITS.payloadBytesMax,
-      "a payload keeps within payloadBytesMax",
+      "a payload does not exceed payloadBytesMax",
     );
     index = entry.index;
     term = entry.term;
     bytes += entry.payload.length + RECORD_BYTES;
   }
-  invariant(bytes <= LOG_LIMITS.segmentBytesHardMax, "a segment is synced before it is too large");
+  invariant(
+    bytes <= LOG_LIMITS.segmentBytesHardMax,
+    "a segment stays within segmentBytesHardMax between syncs",
+  );
 }
 
 export function assertHardState(now: HardState, next: HardState): void {
@@ -36,7 +39,7 @@ export function assertHardState(now: HardState, next: HardState): void {
   );
 }
 
-/** Whether they differ at most in what is committed, which every node may learn anew. */
+/** Whether two hard states differ at most in the commit index, which a node can relearn. */
 export function isSamePromise(one: HardState, other: HardState): boolean {
   return one.term === other.term && one.votedFor === other.votedFor && one.epoch === other.epoch;
 }

@@ -4,7 +4,7 @@ import type { LogPlace } from "./inspect.js";
 import { LOG_LIMITS } from "./limits.js";
 import { assertNoDamage, listSegments, type Segment, walkLog } from "./walk-log.js";
 
-/** A log as recovery would leave it. */
+/** A read-only view of a log, in the state that recovery would produce. */
 export interface LogView
   extends Pick<LogStore, "base" | "last" | "hardState" | "outline" | "read"> {
   /** The entries after `index` that the log still holds, in batches of bounded size. */
@@ -12,9 +12,9 @@ export interface LogView
 }
 
 /**
- * Reads a log without locking, recovering or otherwise writing it. A missing log reads as empty.
- * @param clusterId - missing: the log of any cluster is accepted
- * @throws LogError `LOG_DAMAGED` | `LOG_FOREIGN`, as opening it would
+ * Reads a log without locking, recovering or modifying it. A missing log reads as empty.
+ * @param clusterId - if omitted, the log of any cluster is accepted
+ * @throws LogError `LOG_DAMAGED` | `LOG_FOREIGN`, as opening the log would
  */
 export function readLog({ directory, fileSystem }: LogPlace, clusterId?: string): LogView {
   const segments = fileSystem.exists(directory) ? listSegments(fileSystem, directory) : [];

@@ -4,7 +4,7 @@ import { LOG_LIMITS } from "./limits.js";
 
 const FIRST_BYTES = 1024 * 1024;
 
-/** Records on their way to the file, in one buffer that is used again and again. */
+/** A reusable buffer in which records are encoded before they are written. */
 export class RecordBatch {
   #bytes = new Uint8Array(FIRST_BYTES);
   #target = { bytes: this.#bytes, view: new DataView(this.#bytes.buffer) };
@@ -18,12 +18,12 @@ export class RecordBatch {
     this.#used = 0;
   }
 
-  /** @returns the bytes gathered, valid until the next `add` or `clear` */
+  /** @returns the encoded records, valid until the next `add` or `clear` */
   bytes(): Uint8Array {
     return this.#bytes.subarray(0, this.#used);
   }
 
-  /** @returns where in the batch the record begins */
+  /** @returns the record's offset in the batch */
   add(
     type: number,
     index: number,
@@ -41,7 +41,7 @@ export class RecordBatch {
   #grow(needed: number): void {
     invariant(
       needed <= LOG_LIMITS.payloadBytesMax + LOG_LIMITS.writeBytesMax + RECORD_BYTES,
-      "a batch is written out before it outgrows its bound",
+      "a record batch is flushed before it exceeds its size limit",
     );
     const bytes = new Uint8Array(Math.max(needed, this.#bytes.length * 2));
     bytes.set(this.bytes());

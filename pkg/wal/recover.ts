@@ -12,8 +12,8 @@ import {
 } from "./walk-log.js";
 
 /**
- * Brings the directory into order after whatever ended the last run, and makes durable what was
- * found. Each step leaves a directory from which the same call gets to the same end.
+ * Crash recovery: removes superseded segments, truncates a torn tail, and syncs the rest. It is
+ * idempotent, so a crash during recovery is safe.
  * @throws LogError `LOG_DAMAGED` | `LOG_FOREIGN`: nothing was changed
  */
 export async function recoverLog(
@@ -30,7 +30,7 @@ export async function recoverLog(
     await fileSystem.syncDirectory(directory);
   }
   if (problem !== undefined) await cutTail(fileSystem, directory, walk, problem, logger);
-  // A proof in the last segment covers all before it, so at most two have an unproven end.
+  // A durable mark in the last segment covers all earlier ones, so at most two need a rewrite.
   const unproven = walk.segments.at(-1)?.provenBytes === 0 ? 2 : 1;
   for (const segment of walk.segments.slice(-unproven)) await rewriteTail(fileSystem, segment);
   await fileSystem.syncDirectory(directory);
@@ -73,8 +73,8 @@ async function cutTail(
 }
 
 /**
- * Writes the bytes that nothing proves to be on the disk once more, the same bytes at the same
- * place: after a failed sync the page cache may show as clean what the disk never got (FC-035).
+ * Rewrites in place and syncs the bytes that are not known to be durable. After a failed fsync the
+ * page cache may hold clean pages that never reached the disk (FC-035).
  */
 async function rewriteTail(fileSystem: FileSystem, segment: Segment): Promise<void> {
   const file = fileSystem.open(segment.path, "write");

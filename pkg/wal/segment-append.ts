@@ -9,10 +9,12 @@ import type { RecordBatch } from "./record-batch.js";
 const CHECKSUM_BYTES = 4;
 
 /**
- * The records of one append on their way to a segment: all of them or none, also after a power cut.
- * Several are written with the first checksum inverted, which is put right last and in place. Should
- * the disk be full before that, recovery finds no first record and cuts all that lies behind it, so
- * what was refused cannot come back. A record alone needs no second write: a part of it is none.
+ * Appends records to a segment so that an append refused for lack of space never reappears, even
+ * after a power failure.
+ *
+ * A multi-record append is written with its first checksum inverted, and that checksum is corrected
+ * in place last. If the disk fills up earlier, recovery finds an invalid first record and truncates
+ * from there. A single record needs no second write, because a partial record is invalid anyway.
  */
 export class SegmentAppend {
   readonly #segment: ActiveSegment;
@@ -21,7 +23,7 @@ export class SegmentAppend {
   #end: number;
   #records = 0;
 
-  /** @param batch - used from its start on; it belongs to this append until `finish` is over */
+  /** @param batch - cleared, and owned by this append until `finish` returns */
   constructor(segment: ActiveSegment, batch: RecordBatch) {
     this.#segment = segment;
     this.#batch = batch;
@@ -29,12 +31,12 @@ export class SegmentAppend {
     batch.clear();
   }
 
-  /** Before all others: a record that may stay whatever becomes of them. */
+  /** Adds a leading record that may safely survive even if the rest of the append is refused. */
   carry(type: number, index: number, term: number, payload: Uint8Array): void {
     this.#batch.add(type, index, term, this.#segment.durableBytes, payload);
   }
 
-  /** @returns where in the segment the record begins */
+  /** @returns the record's offset in the segment */
   add(type: number, index: number, term: number, payload: Uint8Array): number {
     const batch = this.#batch;
     if (batch.usedBytes > 0 && batch.usedBytes + payload.length > LOG_LIMITS.writeBytesMax) {
@@ -44,7 +46,7 @@ export class SegmentAppend {
     return this.#end + batch.add(type, index, term, this.#segment.durableBytes, payload);
   }
 
-  /** @throws the error of the file; then nothing was added, whatever lies behind the segment's end */
+  /** @throws the file system's error. The segment's logical size is then unchanged. */
   finish(): void {
     const isBegun = this.#end > this.#segment.sizeBytes;
     if (isBegun || this.#records > 1) {
@@ -70,8 +72,8 @@ export class SegmentAppend {
   }
 
   /**
-   * A full disk takes less than all. Over NFS a write can succeed and report that an earlier one
-   * found no room: that is a failed sync, and what was written might come back.
+   * A real ENOSPC leaves a partial write. On NFS a complete write can report the ENOSPC of an
+   * earlier one. That is treated as a failed sync, because the written records might survive.
    */
   #put(bytes: Uint8Array, position: number): void {
     const { file } = this.#segment;
@@ -89,7 +91,7 @@ function holds(file: File, bytes: Uint8Array, position: number): boolean {
   return file.read(found, position) === bytes.length && Buffer.compare(found, bytes) === 0;
 }
 
-/** @returns where in the segment each begins */
+/** @returns the offset of each entry in the segment */
 export function addEntries(to: SegmentAppend, entries: readonly Entry[]): number[] {
   return entries.map((e) => to.add(RECORD_TYPES[e.kind], e.index, e.term, e.payload));
 }
@@ -102,7 +104,9 @@ export function addHardState(
   to.add(type, state.commit, state.term, encodeHardState(state));
 }
 
-/** For a state whose only news is what was committed: that is true with or without what follows. */
+/**
+ * Adds a hard state that only advances the commit index, which is valid without the entries too.
+ */
 export function carryCommit(to: SegmentAppend, state: HardState): void {
   to.carry(RECORD_TYPES.hardState, state.commit, state.term, encodeHardState(state));
 }

@@ -9,7 +9,7 @@ import {
 } from "./format.js";
 import { LOG_LIMITS } from "./limits.js";
 
-/** A window over a file, refilled as a scan moves on; grows to the largest record met. */
+/** The read buffer of a segment scan. It grows to fit the largest record. */
 export class ScanBuffer {
   bytes: Uint8Array;
   view: DataView;
@@ -34,10 +34,9 @@ export function readHeader(file: File): SegmentHeader | undefined {
 }
 
 /**
- * Visits the records from offset `from` in order until one is bad, the file ends, or `visit`
- * answers false (that record then counts as not visited). The record is only valid during the
- * visit.
- * @returns the offset behind the last visited record
+ * Visits records in order from offset `from`, until an invalid record, the end of the file, or a
+ * record for which `visit` returns false. The record object is valid only during the call.
+ * @returns the end offset of the last accepted record
  */
 export function scanRecords(
   file: File,
@@ -74,8 +73,8 @@ export function scanRecords(
 }
 
 /**
- * Looks at every byte offset from `from` on for an intact record that proves `durable` bytes of
- * this segment, or more, had been synced when it was written.
+ * Searches every byte offset from `from` for a valid record that was written after at least
+ * `durable` bytes of this segment had been synced.
  */
 export function findProof(
   file: File,

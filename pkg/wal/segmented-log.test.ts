@@ -44,7 +44,7 @@ describe("durability", () => {
     expect(await second).toBe(3);
   });
 
-  test("LG-3 a failed sync rejects every waiter and ends the log (FC-035) (FC-043)", async () => {
+  test("LG-3 a failed sync rejects every waiter and fails the log (FC-035) (FC-043)", async () => {
     const world = newWorld(1);
     const log = await openLog(world);
     log.append(some(1, 1));
@@ -57,7 +57,7 @@ describe("durability", () => {
     await expect(log.close()).rejects.toMatchObject({ code: "LOG_FAILED" });
   });
 
-  test("LG-8 a full disk adds nothing, and the log goes on when there is room (FC-036)", async () => {
+  test("LG-8 a full disk refuses the append, and the log resumes when space is freed (FC-036)", async () => {
     const world = newWorld(1);
     const log = await openLog(world);
     log.append(some(1, 2));
@@ -72,7 +72,7 @@ describe("durability", () => {
     expect(all(again)).toEqual(some(1, 3).map(text));
   });
 
-  test("LG-16 closing seals, twice is once, and afterwards nothing is taken (FC-190)", async () => {
+  test("LG-16 close seals the log, is idempotent, and refuses later calls (FC-190)", async () => {
     const world = newWorld(1);
     const log = await openLog(world);
     log.append(some(1, 2));
@@ -100,7 +100,7 @@ describe("entries with a hard state", () => {
     return { world, log, written };
   }
 
-  test("LG-20 they are one write, in which a state that is as it was takes no room", async () => {
+  test("LG-20 uses one write, and omits an unchanged hard state", async () => {
     const { world, log, written } = await counted();
     written.length = 0;
     log.append(some(3, 1));
@@ -118,7 +118,7 @@ describe("entries with a hard state", () => {
     expect(again.hardState).toEqual(hardState(1, 2, "a"));
   });
 
-  test("LG-20 a new term, vote or epoch is saved even where the entries find no room", async () => {
+  test("LG-20 saves a new term, vote or epoch even if there is no space for the entries", async () => {
     const { world, log } = await counted();
     const next = hardState(2, 1, "b", 1);
     world.disk.capacityBytes = world.disk.capacityBytes - world.disk.freeBytes() + 100;
@@ -132,7 +132,7 @@ describe("entries with a hard state", () => {
     expect([again.hardState, again.last.index]).toEqual([next, 2]);
   });
 
-  test("LG-12 LG-20 a state that goes back is refused with its entries", async () => {
+  test("LG-12 LG-20 refuses a regressing hard state together with its entries", async () => {
     const { log } = await counted();
     log.saveHardState(hardState(1, 2, "a"));
     expect(() => log.extend(hardState(1, 1, "a"), some(3, 1))).toThrow(InvariantViolation);
@@ -142,7 +142,7 @@ describe("entries with a hard state", () => {
 });
 
 describe("refusals", () => {
-  test("LG-13 a second opening is refused as LOG_LOCKED (FC-041)", async () => {
+  test("LG-13 a second open fails with LOG_LOCKED (FC-041)", async () => {
     const world = newWorld(1);
     await openLog(world);
     await expect(openLog(world)).rejects.toMatchObject({ code: "LOG_LOCKED" });
@@ -183,7 +183,7 @@ describe("refusals", () => {
     await refused(new Uint8Array(Buffer.concat([original, batch.bytes()])), /record type 99/);
   });
 
-  test("LG-9 LG-12 a committed entry is never cut and a vote never taken back", async () => {
+  test("LG-9 LG-12 never truncates a committed entry or retracts a vote", async () => {
     const log = await openLog(newWorld(1));
     log.append(some(1, 5));
     log.saveHardState(hardState(2, 3, "a"));
@@ -192,7 +192,7 @@ describe("refusals", () => {
     expect(() => log.saveHardState(hardState(2, 3, "b"))).toThrow(InvariantViolation);
   });
 
-  test("LG-17 zeros behind the last record are no records (FC-045)", async () => {
+  test("LG-17 trailing zeros are not parsed as records (FC-045)", async () => {
     const world = newWorld(1);
     const log = await openLog(world);
     log.append(some(1, 1));
@@ -216,7 +216,7 @@ describe("segments", () => {
     return { world, log };
   }
 
-  test("LG-10 LG-14 dropping a prefix keeps what shares a segment with later entries", async () => {
+  test("LG-10 LG-14 dropping a prefix keeps entries that share a segment with later ones", async () => {
     const { log } = await filled();
     const before = log.sizeBytes;
     await log.truncatePrefix(at(40));
@@ -242,7 +242,7 @@ describe("segments", () => {
     expect(again.read(at(58), at(62), 1e9).map((e) => e.index)).toEqual([58, 59, 60, 61, 62]);
   });
 
-  test("LG-14 what memory holds is bounded; older entries come from disk", async () => {
+  test("LG-14 the entry cache is bounded, and older entries are read from disk", async () => {
     const log = await openLog(newWorld(1), { segmentBytesMax: 64 * 1024 * 1024 });
     const bytes = LOG_LIMITS.tailBytesMax / 4;
     const large = (index: number) => entry(index, 1, `${index}`.padEnd(bytes, "x"));
@@ -264,7 +264,7 @@ describe("segments", () => {
     ]);
   });
 
-  test("LG-19 the outline says where terms begin and memberships lie, also after opening again", async () => {
+  test("LG-19 the outline lists term starts and config entries, also after reopening", async () => {
     const { world, log } = await filled();
     const start = log.last;
     const entry = (offset: number, term: number, kind: Entry["kind"]): Entry => ({
@@ -291,7 +291,7 @@ describe("segments", () => {
     expect(again.outline().terms[0]?.first).toBe(again.firstIndex);
   });
 
-  test("LG-6 damage that comes while the log is open is seen when it is read", async () => {
+  test("LG-6 a read detects corruption that occurred while the log was open", async () => {
     const { world, log } = await filled();
     await log.close();
     const again = await openLog(world);
@@ -300,7 +300,7 @@ describe("segments", () => {
     expect(() => all(again)).toThrow(expect.objectContaining({ code: "LOG_DAMAGED" }));
   });
 
-  test("LG-11 a reset starts at its position, also after opening again", async () => {
+  test("LG-11 a reset restarts the log at its position, also after reopening", async () => {
     const { world, log } = await filled();
     await log.reset({ index: at(100), term: toTerm(4) });
     expect([log.firstIndex, log.last, log.hardState.commit]).toEqual([
@@ -315,7 +315,7 @@ describe("segments", () => {
     expect(again.termAt(at(100))).toBe(4);
   });
 
-  test("LG-11 what was committed stays so over a reset, unless another history takes its place", async () => {
+  test("LG-11 a reset keeps the commit index unless another history replaces the log", async () => {
     const { world, log } = await filled();
     log.saveHardState({ ...log.hardState, commit: log.last.index });
     const { index, term } = log.last;
@@ -330,7 +330,7 @@ describe("segments", () => {
     expect([again.hardState.commit, again.last]).toEqual([earlier.index, earlier]);
   });
 
-  test("LG-5 LG-15 damage is refused, named by verify, and cut only when asked; the cut is kept", async () => {
+  test("LG-5 LG-15 corruption is refused, reported by verify, and cut only on request, with a backup", async () => {
     const { world, log } = await filled();
     await log.close();
     const place = { directory: DIRECTORY, fileSystem: world.disk };
@@ -352,7 +352,7 @@ describe("segments", () => {
   });
 });
 
-test("LG-15 verify goes on behind a bad place and lists them all, telling where it is", async () => {
+test("LG-15 verify continues after a problem, lists all of them, and reports progress", async () => {
   const world = newWorld(1);
   const log = await openLog(world);
   for (let from = 1; from <= 60; from += 5) {
@@ -409,7 +409,7 @@ const ops: fc.Arbitrary<Op> = fc.oneof(
   },
 );
 
-test("LG-7 LG-9 LG-14 any interleaving equals a plain array", async () => {
+test("LG-7 LG-9 LG-14 any sequence of operations matches an array model", async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(ops, { maxLength: 40 }), async (steps) => {
       const world = newWorld("model");

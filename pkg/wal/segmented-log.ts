@@ -35,25 +35,25 @@ import { SyncQueue } from "./sync-queue.js";
 import type { Identity, Segment } from "./walk-log.js";
 
 export interface SegmentedLogOptions {
-  /** Made if missing. */
+  /** Created if missing. */
   readonly directory: string;
   readonly fileSystem: FileSystem;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly metrics: Metrics;
   readonly clusterId: string;
-  /** Group of the log when a node has several; default 0. */
+  /** Replication group of the log, if a node has several. Default: 0. */
   readonly group?: number;
-  /** A segment at least this large is closed at the next sync. */
+  /** A segment of at least this size is rotated at the next sync. */
   readonly segmentBytesMax?: number;
-  /** So is a segment with this many entries, but at most one each second. 0 or missing: no limit. */
+  /** Also rotates at this many entries, at most once per second. 0 or omitted: no limit. */
   readonly segmentEntriesMax?: number;
 }
 
 const EMPTY = new Uint8Array(0);
 const ROTATION_INTERVAL_MS_MIN = 1_000;
 
-/** The durable log of one node on disk; see `LogStore` for what each call promises. */
+/** A node's write-ahead log, stored in segment files. `LogStore` specifies each method. */
 export class SegmentedLog implements LogStore {
   readonly #fileSystem: FileSystem;
   readonly #directory: string;
@@ -76,10 +76,10 @@ export class SegmentedLog implements LogStore {
   #active: ActiveSegment;
   #hardState: HardState;
   #durable: number;
-  /** What the sync under way will make durable; a truncation meanwhile lowers it. */
+  /** The index that the sync in flight will make durable. A concurrent truncation lowers it. */
   #syncing = 0;
   readonly #syncs = new SyncQueue(() => this.#syncOnce());
-  /** Nothing is accepted until a sync that began after the cut of a failed write is over. */
+  /** A failed write was truncated. Appends are refused until a later sync makes that durable. */
   #cutPending = false;
   #failure: LogError | undefined;
   #sealed: boolean;
@@ -173,7 +173,7 @@ export class SegmentedLog implements LogStore {
   sync(): Promise<LogIndex> {
     if (this.#failure !== undefined) return Promise.reject(this.#failure);
     if (this.#closing !== undefined) return Promise.reject(closedError());
-    invariant(!this.#exclusive, "nothing is synced while a reset is under way");
+    invariant(!this.#exclusive, "no sync is requested during a reset");
     return this.#syncs.request();
   }
 
@@ -181,10 +181,13 @@ export class SegmentedLog implements LogStore {
     this.#checkOpen();
     const map = this.#map;
     invariant(from > this.#hardState.commit, "no committed entry is ever taken back");
-    invariant(from > map.base.index, "only entries that are in the log can be cut");
+    invariant(from > map.base.index, "a truncation starts after the log's base");
     if (from > map.lastIndex) return;
     const termBefore = map.termAt(from - 1);
-    invariant(termBefore !== undefined, "the entry before the cut is in the log or its base");
+    invariant(
+      termBefore !== undefined,
+      "the entry before a truncation is in the log or is its base",
+    );
     this.#write((to) => to.add(RECORD_TYPES.truncate, from, termBefore, EMPTY));
     map.truncate(from, termBefore);
     this.#tail.truncate(from);
@@ -195,7 +198,7 @@ export class SegmentedLog implements LogStore {
 
   async truncatePrefix(upTo: LogIndex): Promise<void> {
     this.#checkOpen();
-    invariant(upTo <= this.#map.lastIndex, "only entries that are in the log can be dropped");
+    invariant(upTo <= this.#map.lastIndex, "a dropped prefix ends at or before the last index");
     if (this.#active.durableBytes === 0) await this.sync();
     const drop: Segment[] = [];
     for (const segment of this.#older) {
@@ -293,7 +296,7 @@ export class SegmentedLog implements LogStore {
   #checkOpen(): void {
     if (this.#failure !== undefined) throw this.#failure;
     if (this.#closing !== undefined) throw closedError();
-    invariant(!this.#exclusive, "nothing is written while a reset is under way");
+    invariant(!this.#exclusive, "nothing is written during a reset");
     if (this.#cutPending) {
       throw new LogError("LOG_FULL", "the disk was full and the cut is not durable yet; try again");
     }
@@ -373,7 +376,7 @@ export class SegmentedLog implements LogStore {
     return this.#clock.monotonicMs() - atMs >= ROTATION_INTERVAL_MS_MIN;
   }
 
-  /** @returns the segment before, or undefined when there was no room for a new one */
+  /** @returns the previous segment; undefined if the disk has no space for a new one */
   #rotate(): ActiveSegment | undefined {
     const before = this.#active;
     try {
@@ -396,7 +399,7 @@ export class SegmentedLog implements LogStore {
     return before;
   }
 
-  /** Oldest first, each made durable: a crash may not leave a hole between segments. */
+  /** Removes segments oldest first and syncs each removal, so that a crash leaves no gap. */
   async #removeAll(segments: readonly Segment[]): Promise<void> {
     try {
       for (const { path } of segments) {
@@ -430,7 +433,7 @@ export class SegmentedLog implements LogStore {
   #nameOf(sequence: number): string {
     if (sequence === this.#active.sequence) return this.#active.name;
     const segment = this.#older.find((candidate) => candidate.sequence === sequence);
-    invariant(segment !== undefined, "a live entry lies in a segment that is kept");
+    invariant(segment !== undefined, "a live entry is in a retained segment");
     return segment.name;
   }
 

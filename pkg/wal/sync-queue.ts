@@ -1,6 +1,6 @@
 import { type Deferred, deferred, type LogIndex } from "../base/index.js";
 
-/** One sync at a time; whoever asks while one is under way shares the next. */
+/** Group commit: one sync runs at a time, and all requests made meanwhile share the next one. */
 export class SyncQueue {
   readonly #syncOnce: () => Promise<LogIndex>;
   #running: Promise<void> | undefined;
@@ -22,13 +22,13 @@ export class SyncQueue {
     return promise;
   }
 
-  /** Resolves when none is under way or asked for. */
+  /** Resolves when no sync is in flight or queued. */
   async idle(): Promise<void> {
     await this.#running;
   }
 
   async #run(): Promise<void> {
-    // One turn later, so that callers of the same turn share the first sync as well.
+    // Wait one microtask, so that requests made in the same tick share the first sync.
     await Promise.resolve();
     for (let turn = this.#next; turn !== undefined; turn = this.#next) {
       this.#next = undefined;

@@ -22,7 +22,7 @@ export interface Segment {
   readonly name: string;
   readonly path: string;
   sizeBytes: number;
-  /** What its own records prove to be durable. */
+  /** Bytes that the segment's own records prove to have been synced. */
   provenBytes: number;
 }
 
@@ -31,27 +31,27 @@ export interface Identity {
   readonly group: number;
 }
 
-/** What a walk over all segments found; `problem` ends it. */
+/** The result of scanning all segments, up to the first `problem`. */
 export interface Walk {
   readonly map: LogMap;
   hardState: HardState;
   readonly segments: Segment[];
-  /** Segments that a later reset made void. */
+  /** Segments superseded by a later reset. */
   readonly voided: Segment[];
-  /** The last record is a seal: the log was closed in order. */
+  /** The last record is a seal, which marks a clean shutdown. */
   sealed: boolean;
   problem?: Problem | undefined;
-  /** What else is bad behind it; only looked for when asked to. */
+  /** Problems after the first one. Collected only by an exhaustive scan. */
   readonly further: Problem[];
 }
 
 export interface Problem {
-  /** Index into `Walk.segments` of the segment that is bad. */
+  /** Index of the affected segment in `LogScan.segments`. */
   readonly at: number;
-  /** First bad byte; 0 when the header itself is bad. */
+  /** Offset of the first invalid byte; 0 if the header is invalid. */
   readonly offset: number;
   readonly reason: string;
-  /** Why it must be damage and not the end of an interrupted write; undefined for a torn tail. */
+  /** Evidence that the bytes had been durable, and so are corrupt. Undefined for a torn tail. */
   readonly proof?: string | undefined;
 }
 
@@ -87,20 +87,20 @@ export function damaged(segment: string, offset: number, reason: string): LogErr
   );
 }
 
-/** @throws LogError `LOG_DAMAGED` if the walk ended at corruption rather than at a torn tail */
+/** @throws LogError `LOG_DAMAGED` if the scan ended at corruption rather than at a torn tail */
 export function assertNoDamage({ problem, segments }: Walk): void {
   if (problem?.proof === undefined) return;
   const { name } = segments[problem.at] as Segment;
   throw damaged(name, problem.offset, `${problem.reason}; ${problem.proof}`);
 }
 
-/** Told before the records of a segment are read; without a header that is intact, there is none. */
+/** Called before a segment's records are read. `header` is undefined if it is invalid. */
 type OnSegment = (segment: Segment, header: SegmentHeader | undefined) => void;
 
 /**
- * Reads every record of every segment, in order, up to the first that is bad, and decides whether
- * that is the torn end of the last, never acknowledged writes or damage. Changes nothing.
- * @param thoroughly - go on behind the first bad place and list the others
+ * Reads all records in order up to the first invalid one, and classifies that as either a torn tail
+ * of unacknowledged writes or corruption. Read-only.
+ * @param exhaustive - continue after the first problem and collect the others
  */
 export function walkLog(
   fileSystem: FileSystem,
@@ -171,7 +171,7 @@ class Walker {
     return walk;
   }
 
-  /** Behind the first bad place the order of entries says nothing; each record does by itself. */
+  /** Finds further problems. After a gap only checksums can be verified, not the entry sequence. */
   #lookFurther(first: number, offset: number): void {
     const { segments, further } = this.#walk;
     for (let at = first; at < segments.length; at += 1) {
@@ -240,7 +240,9 @@ class Walker {
     return undefined;
   }
 
-  /** @returns what is wrong with the record, though it is intact */
+  /**
+   * Applies a record with a valid checksum. @returns the reason if it violates the log's invariants
+   */
   #take(segment: Segment, record: RecordView): string | undefined {
     const walk = this.#walk;
     const { type, index, term } = record;
@@ -272,8 +274,8 @@ class Walker {
   }
 
   /**
-   * Durable bytes ended at or before the bad place, unless something was written afterwards that
-   * says otherwise.
+   * Looks for a later write proving that the invalid bytes had been synced. Without one they are a
+   * torn tail.
    */
   #prove(at: number, offset: number): string | undefined {
     const { segments } = this.#walk;

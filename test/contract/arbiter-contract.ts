@@ -2,17 +2,17 @@ import { expect } from "vitest";
 import { type NodeId, parseNodeId, type Term, toTerm } from "../../pkg/base/index.js";
 import type { AcquireRequest, Arbiter, LeaseRecord } from "../../pkg/replication/ports/index.js";
 
-/** An arbiter with nothing in it, and the time it lives in. */
+/** An empty arbiter and its clock. */
 export interface ArbiterUnderTest {
-  /** A short one, whose end a test can wait for. */
+  /** A TTL short enough for a test to wait for its expiry. */
   readonly ttlMs: number;
-  /** As the node of that name in the cluster of that name sees it; made once each. */
+  /** The client of one node in one cluster, created on first use. */
   client(node: string, cluster?: string): Arbiter;
   nowMs(): number;
   pass(ms: number): Promise<void>;
-  /** Waits for it; fails after a time that is far beyond what it may take. */
+  /** Waits until the condition holds; fails after a generous timeout. */
   until(condition: () => Promise<boolean>): Promise<void>;
-  /** Ends it as `kill -9` does. */
+  /** Kills the arbiter as `kill -9` would. */
   kill(): Promise<void>;
   start(): Promise<void>;
   close(): Promise<void>;
@@ -29,13 +29,13 @@ const id = (name: string) => parseNodeId(name) as NodeId;
 const [A, B, C] = [id("a"), id("b"), id("c")];
 const term = (n: number): Term => toTerm(n);
 
-/** Of leases that a test does not see end. */
+/** TTL of leases that must not expire during a test. */
 const LONG_MS = 60_000;
 
 const take = (world: ArbiterUnderTest, node: NodeId, inSync = [A, B], ttlMs = LONG_MS) =>
   world.client(node).acquire({ candidate: node, epoch: term(0), inSync, ttlMs });
 
-/** For a TTL whose end the test waits for. */
+/** Acquires a lease with the short TTL, so that the test can wait for its expiry. */
 const takeBriefly = (world: ArbiterUnderTest, node: NodeId) =>
   take(world, node, [A, B], world.ttlMs);
 
@@ -112,7 +112,9 @@ async function lateRequest(world: ArbiterUnderTest): Promise<void> {
   expect(granted).toEqual({ ok: true, record: { epoch: 3, holder: B, inSync: [B], held: true } });
 }
 
-/** A standby that was added after the candidate looked may alone have what was acknowledged since. */
+/**
+ * A standby added after the candidate's read may be the only one with later acknowledged writes.
+ */
 async function otherSet(world: ArbiterUnderTest): Promise<void> {
   const [a, b] = [world.client(A), world.client(B)];
   const ask = { candidate: B, epoch: term(0), inSync: [B], ttlMs: LONG_MS };
@@ -208,7 +210,7 @@ async function released(world: ArbiterUnderTest): Promise<void> {
   expect((await take(world, B)).record).toMatchObject({ epoch: 2, holder: B, held: true });
 }
 
-/** A link that was lost comes back by itself. */
+/** Waits for the node's client to reconnect automatically. */
 const back = (world: ArbiterUnderTest, node: NodeId) =>
   world.until(
     async () =>
@@ -324,51 +326,35 @@ async function closed(world: ArbiterUnderTest): Promise<void> {
 
 const CASES: readonly (readonly [string, Test])[] = [
   [
-    "AR-1 of candidates that ask together one is granted; the others are told who holds it",
+    "AR-1 exactly one concurrent candidate gets the lease, and the others learn the holder",
     oneWinner,
   ],
+  ["AR-2 each grant has a higher epoch, at least the requested one (FC-083)", epochsGrow],
+  ["AR-3 a held lease is never granted to another node, even with force", runningLease],
+  ["AR-4 AR-5 a candidate outside the in-sync set is refused unless forced", inSyncOnly],
+  ["AR-18 a request with a stale epoch is refused, even with force (FC-087)", lateRequest],
+  ["AR-19 a request with a stale in-sync set is refused, even with force (FC-087)", otherSet],
+  ["AR-6 a stale holder cannot renew, release or change the in-sync set", staleHolder],
+  ["AR-7 AR-8 a lease lasts for its full TTL and then expires", wholeTtl],
+  ["AR-7 a renewal restarts the TTL", renewed],
+  ["AR-7 a renewal may request a longer TTL", longerTtl],
+  ["AR-8 the holder can renew an expired lease until another node acquires it", takenUpAgain],
   [
-    "AR-2 each grant has a new epoch, above all before and not below the wanted one (FC-083)",
-    epochsGrow,
-  ],
-  ["AR-3 nobody gets a lease that another node holds, forced or not", runningLease],
-  [
-    "AR-4 AR-5 a candidate outside the in-sync set is refused, unless an operator says so",
-    inSyncOnly,
-  ],
-  [
-    "AR-18 a request that comes after another primary came and went is refused, forced or not (FC-087)",
-    lateRequest,
-  ],
-  ["AR-19 a request that reckoned with another set is refused, forced or not (FC-087)", otherSet],
-  ["AR-6 a stale holder renews, records and releases nothing", staleHolder],
-  ["AR-7 AR-8 a lease runs its whole TTL and is free after it", wholeTtl],
-  ["AR-7 a renewal counts the whole TTL anew", renewed],
-  ["AR-7 a renewal may name a longer TTL", longerTtl],
-  [
-    "AR-8 a lease that ran out is taken up again by its holder, until another took it",
-    takenUpAgain,
-  ],
-  [
-    "AR-8 who held the lease last may still say who is in sync, until another took it",
+    "AR-8 the last holder can update the in-sync set until another node acquires the lease",
     recordedLate,
   ],
-  ["AR-9 a released lease is free at once, and its epoch is over", released],
-  ["AR-10 what was answered survives the end of the arbiter", survivesKill],
-  [
-    "AR-12 an arbiter that is gone rejects every call, and is used again when it is back",
-    unreachable,
-  ],
-  [
-    "AR-13 a watch tells of each change, of the end of a lease, and goes on after a restart",
-    watched,
-  ],
-  ["AR-14 clusters do not see each other", clustersApart],
-  ["AR-16 what is beyond a bound is refused by name, and nothing changes", invalid],
-  ["AR-17 closing is idempotent and leaves the lease as it is", closed],
+  ["AR-9 a released lease is free immediately, and its epoch cannot be renewed", released],
+  ["AR-10 acknowledged changes survive a crash of the arbiter", survivesKill],
+  ["AR-12 calls fail while the arbiter is down, and succeed after it restarts", unreachable],
+  ["AR-13 a watch reports every change and expiry, and survives a restart", watched],
+  ["AR-14 clusters are isolated from each other", clustersApart],
+  ["AR-16 an out-of-range field is refused by name, and nothing changes", invalid],
+  ["AR-17 close is idempotent and does not release the lease", closed],
 ];
 
-/** What holds for every arbiter; the runner decides how time passes and how the arbiter dies. */
+/**
+ * The test cases that every arbiter must pass. `open` supplies the clock and the fault injection.
+ */
 export function arbiterContract(open: () => Promise<ArbiterUnderTest>): readonly ArbiterCase[] {
   return CASES.map(([title, test]) => ({
     title,

@@ -2,13 +2,13 @@ import { toLogIndex, toTerm } from "../../pkg/base/index.js";
 import type { Entry } from "../../pkg/replication/ports/index.js";
 import { encodeOperations, type Operation } from "../../pkg/storage/index.js";
 
-/** A command as `Replicator.apply` takes it. */
+/** A command in the form that `Replicator.apply` accepts. */
 export interface PlainCommand {
   readonly type: number;
   readonly data: Uint8Array;
 }
 
-/** A log under construction. */
+/** Builds log entries with consecutive indexes. */
 export class Entries {
   #index = 0;
 
@@ -16,7 +16,7 @@ export class Entries {
     this.#index = after;
   }
 
-  /** Of the graph. */
+  /** An entry with a graph command. */
   command(operations: readonly Operation[], more: CommandFields = {}): Entry {
     return this.plain(encodeOperations(operations), more);
   }

@@ -3,7 +3,7 @@ import { apply, at, codes, edge, put, type StorageCase } from "./storage-calls.j
 
 export const INCREMENT_CASES: readonly StorageCase[] = [
   [
-    "ST-41 an increment adds to a whole number or to nothing, and says what it has come to",
+    "ST-41 an increment adds to an integer or missing property, and returns the new value",
     async (storage, log) => {
       const add = (property: string, by: number, id = "a") =>
         log.command([{ op: "increment_node", id, property, by }]);

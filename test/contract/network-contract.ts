@@ -3,10 +3,10 @@ import type { Address, Listener, Network, Stream, TlsOptions } from "../../pkg/r
 import { systemClock, systemTimers } from "../../pkg/runtime/node/index.js";
 import type { ContractCase } from "./state-machine-contract.js";
 
-/** A transport under test. It both listens and connects. */
+/** A transport under test, used for both listening and connecting. */
 export interface NetworkUnderTest {
   readonly network: Network;
-  /** An address that it can listen on, and that nothing listens on yet. */
+  /** A free address on which the transport can listen. */
   readonly address: Address;
   /** How long to wait for an expected event; 30,000 if missing. */
   readonly timeoutMs?: number | undefined;
@@ -14,8 +14,8 @@ export interface NetworkUnderTest {
 }
 
 /**
- * What the replicator requires of a `Network`, as cases for any test runner: each opens its own,
- * asserts, and closes what it opened.
+ * The test cases that every `Network` must pass, for any test runner. Each case opens and closes
+ * its own transport.
  */
 export function networkContract(
   open: () => NetworkUnderTest | Promise<NetworkUnderTest>,
@@ -36,7 +36,9 @@ export function networkContract(
 /** How long to watch for an event that must not occur. */
 const QUIET_MS = 50;
 const CHUNK_BYTES = 256 * 1024;
-/** A stream that takes this much for a paused peer buffers without bound. */
+/**
+ * A stream that accepts this many bytes for a paused peer is considered to buffer without bound.
+ */
 const BUFFERED_BYTES_MAX = 64 * 1024 * 1024;
 
 const sleep = (ms: number) => new Promise<void>((resolve) => void systemTimers.after(ms, resolve));

@@ -29,7 +29,7 @@ async function openCatalogue() {
   };
 }
 
-/** Segments, and one object after the other on the first of them. */
+/** Mounts two segments, then puts objects on the first. */
 function effective(n: number): ObjectOperation {
   if (n < 2) return { op: "mount_segment", segment: `s${n}`, bytes: 1_000_000, address: `h${n}:1` };
   return {

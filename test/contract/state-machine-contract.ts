@@ -3,22 +3,22 @@ import type { Position } from "../../pkg/base/index.js";
 import type { ApplyResult, Entry, StateMachine } from "../../pkg/replication/ports/index.js";
 import { Entries, type PlainCommand } from "./entries.js";
 
-/** One state machine under test, empty at first. */
+/** A state machine under test, initially empty. */
 export interface MachineUnderTest<M extends StateMachine = StateMachine> {
   readonly machine: M;
-  /** Closes it in an orderly way and opens what it left; missing for one without a disk. */
+  /** Closes the machine cleanly and reopens its data. Omit it for a machine without a disk. */
   reopen?(): Promise<M>;
   destroy(): Promise<void>;
 }
 
-/** Commands of the state machine that is under test. */
+/** Sample commands for the state machine under test. */
 export interface CommandSamples {
-  /** The nth of a series, from 0: each changes something after those before it, and succeeds. */
+  /** The nth command of a series, from 0. Applied in order, each succeeds and changes the state. */
   effective(n: number): PlainCommand;
-  /** Refused by an empty state, with the code `refusal`. */
+  /** A command that an empty state refuses with the code `refusal`. */
   readonly refused: PlainCommand;
   readonly refusal: string;
-  /** Whatever nobody should have sent; each is `INVALID`. */
+  /** Malformed commands, each of which is refused with `INVALID`. */
   readonly senseless: readonly PlainCommand[];
 }
 
@@ -31,13 +31,13 @@ interface Subject {
   readonly under: MachineUnderTest;
   readonly machine: StateMachine;
   readonly samples: CommandSamples;
-  /** A second one, empty too; destroyed with the first. */
+  /** Opens a second empty machine, which is destroyed with the first. */
   another(): Promise<StateMachine>;
 }
 
 /**
- * What every state machine must do, whatever its commands are, as cases for any test runner: each
- * opens its own, asserts, and destroys it.
+ * The test cases that every state machine must pass, for any test runner. Each case opens and
+ * destroys its own machine.
  */
 export function stateMachineContract(
   open: () => Promise<MachineUnderTest>,
@@ -62,7 +62,7 @@ export function stateMachineContract(
   }));
 }
 
-/** The first `count` of the series, each with a request id. */
+/** Entries for the first `count` effective commands, each with a request id. */
 function series(samples: CommandSamples, log: Entries, count: number): Entry[] {
   return Array.from({ length: count }, (_, n) =>
     log.plain(samples.effective(n), { RequestID: `r${n}` }),
@@ -88,7 +88,7 @@ type Body = (subject: Subject, log: Entries) => Promise<void>;
 
 const CASES: readonly (readonly [string, Body])[] = [
   [
-    "ST-3 a refused command is a result and leaves nothing",
+    "ST-3 a refused command returns a result and changes nothing",
     async ({ machine, samples }, log) => {
       const before = await machine.digest();
       const results = await apply(machine, log.plain(samples.refused));
@@ -99,7 +99,7 @@ const CASES: readonly (readonly [string, Body])[] = [
     },
   ],
   [
-    "ST-8 a repeated request id does nothing and answers as the first time did",
+    "ST-8 a repeated request id changes nothing and returns the first result",
     async ({ machine, samples }, log) => {
       const { effective, refused } = samples;
       const [first] = await apply(machine, log.plain(effective(0), { RequestID: "r1" }));
@@ -114,7 +114,7 @@ const CASES: readonly (readonly [string, Body])[] = [
     },
   ],
   [
-    "ST-10 an entry that makes no sense is refused and moves the position",
+    "ST-10 a malformed entry is refused and advances the position",
     async ({ machine, samples }, log) => {
       const before = await machine.digest();
       const results = await apply(
@@ -134,7 +134,7 @@ const CASES: readonly (readonly [string, Body])[] = [
     },
   ],
   [
-    "ST-15 a snapshot onto a dirty store leaves exactly what was copied (FC-056, FC-057)",
+    "ST-15 a restore replaces all existing state with the snapshot (FC-056, FC-057)",
     async ({ machine, samples }, log) => {
       const [first, second, third] = series(samples, log, 3) as [Entry, Entry, Entry];
       const [result] = await apply(machine, first);
@@ -150,7 +150,7 @@ const CASES: readonly (readonly [string, Body])[] = [
     },
   ],
   [
-    "ST-16 a damaged or cut snapshot is refused and nothing changes (FC-053, FC-054)",
+    "ST-16 a corrupt or truncated snapshot is refused and nothing changes (FC-053, FC-054)",
     async ({ machine, samples }, log) => {
       await apply(machine, ...series(samples, log, 200));
       const digest = await machine.digest();
@@ -168,7 +168,7 @@ const CASES: readonly (readonly [string, Body])[] = [
     },
   ],
   [
-    "ST-18 the state and its position survive closing and opening",
+    "ST-18 the state and its position survive a restart",
     async ({ machine, under, samples }, log) => {
       if (under.reopen === undefined) return;
       await apply(machine, ...series(samples, log, 1), log.other("noop"));
@@ -192,7 +192,7 @@ const CASES: readonly (readonly [string, Body])[] = [
     },
   ],
   [
-    "ST-21 flush makes durable what was applied, as far as anything is",
+    "ST-21 flush makes applied entries durable if the machine has a disk",
     async ({ machine, under, samples }, log) => {
       await apply(machine, ...series(samples, log, 2));
       const survives = under.reopen === undefined ? 0 : 2;
@@ -201,7 +201,7 @@ const CASES: readonly (readonly [string, Body])[] = [
     },
   ],
   [
-    "ST-24 results and state depend on the log alone, not on how it falls into batches or on when they come",
+    "ST-24 results and state depend only on the log, not on batching or timing",
     async ({ machine, samples, another }, log) => {
       const entries = [
         ...series(samples, log, 8),
@@ -220,7 +220,7 @@ const CASES: readonly (readonly [string, Body])[] = [
     },
   ],
   [
-    "ST-35 content that is fixed stays while applying goes on, and its sums are the digest's",
+    "ST-35 a content snapshot is stable while entries are applied, and matches the digest",
     async ({ machine, samples }, log) => {
       const { content } = machine;
       if (content === undefined) return;

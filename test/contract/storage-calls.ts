@@ -4,7 +4,7 @@ import type { Operation, Properties, Storage } from "../../pkg/storage/index.js"
 import type { Entries } from "./entries.js";
 
 type Body = (storage: Storage, entries: Entries) => Promise<void>;
-/** A title, and what is done to a storage that was just opened. */
+/** A test title, and a test body that receives a newly opened storage. */
 export type StorageCase = readonly [title: string, body: Body];
 
 export const put = (

@@ -34,8 +34,8 @@ const GRAPH_SAMPLES: CommandSamples = {
 };
 
 /**
- * What every implementation of `Storage` must do, as cases for any test runner: each opens its own
- * storage, asserts, and destroys it. Those of `stateMachineContract` are among them.
+ * The test cases that every `Storage` must pass, including those of `stateMachineContract`, for any
+ * test runner. Each case opens and destroys its own storage.
  */
 export function storageContract(open: () => Promise<StorageUnderTest>): readonly ContractCase[] {
   const own = CASES.map(([title, body]) => ({
@@ -60,7 +60,7 @@ async function idsOf(storage: Storage, query: object): Promise<string[]> {
 const CASES: readonly StorageCase[] = [
   ...INCREMENT_CASES,
   [
-    "ST-1 a put node is read back with its labels, properties and the index as version",
+    "ST-1 put_node stores labels and properties, with the log index as the version",
     async (storage, log) => {
       await apply(storage, log.other("noop"), log.command([put("a", { x: 1 }, ["B", "A", "B"])]));
       const node = await storage.getNode("a", await at(storage));
@@ -68,7 +68,7 @@ const CASES: readonly StorageCase[] = [
     },
   ],
   [
-    "ST-2 equal content keeps its version and answers unchanged",
+    "ST-2 writing equal content keeps the version and returns unchanged",
     async (storage, log) => {
       await apply(storage, log.command([put("a", { x: 1, y: { b: 1, a: 2 } })]));
       const results = await apply(storage, log.command([put("a", { y: { a: 2, b: 1 }, x: 1 })]));
@@ -79,7 +79,7 @@ const CASES: readonly StorageCase[] = [
     },
   ],
   [
-    "ST-3 a batch with one bad step leaves nothing (FC-155)",
+    "ST-3 a batch with one failing operation changes nothing (FC-155)",
     async (storage, log) => {
       const before = await storage.digest();
       const results = await apply(
@@ -92,7 +92,7 @@ const CASES: readonly StorageCase[] = [
     },
   ],
   [
-    "ST-4 later steps of a batch see earlier ones",
+    "ST-4 later operations of a batch see earlier ones",
     async (storage, log) => {
       const results = await apply(
         storage,
@@ -115,7 +115,7 @@ const CASES: readonly StorageCase[] = [
     },
   ],
   [
-    "ST-5 a patch changes what it names, null deletes, a missing node is NOT_FOUND",
+    "ST-5 a patch merges properties, null deletes, and a missing node is NOT_FOUND",
     async (storage, log) => {
       await apply(storage, log.command([put("a", { keep: 1, gone: 2, map: { x: 1 } }, ["L"])]));
       const results = await apply(
@@ -130,7 +130,7 @@ const CASES: readonly StorageCase[] = [
     },
   ],
   [
-    "ST-6 a node with edges is not deleted unless they go with it",
+    "ST-6 deleting a node with edges requires detach",
     async (storage, log) => {
       const results = await apply(
         storage,
@@ -164,7 +164,7 @@ const CASES: readonly StorageCase[] = [
     },
   ],
   [
-    "ST-9 NornicDB's seven commands do what they say",
+    "ST-9 applies NornicDB's seven command types",
     async (storage, log) => {
       const send = (type: number, data: unknown) =>
         log.raw({
@@ -212,7 +212,7 @@ const CASES: readonly StorageCase[] = [
     },
   ],
   [
-    "ST-10 a committed entry that makes no sense is refused and moves the position (FC-175, FC-189)",
+    "ST-10 malformed operations are refused and advance the position (FC-175, FC-189)",
     async (storage, log) => {
       const ops = (json: string) =>
         log.raw({ Type: 7, Data: Buffer.from(`{"ops":${json}}`).toString("base64") });
@@ -231,7 +231,7 @@ const CASES: readonly StorageCase[] = [
     },
   ],
   [
-    "ST-11 pages are in order of UTF-8 bytes and go on behind their cursor",
+    "ST-11 pages are in UTF-8 byte order and resume after their cursor",
     async (storage, log) => {
       const ids = ["b", "a", "\u{1f600}", "\uff5e", "ä", "B"];
       await apply(storage, log.command(ids.map((id) => put(id, {}, ["L"]))));
@@ -247,7 +247,7 @@ const CASES: readonly StorageCase[] = [
     },
   ],
   [
-    "ST-11 a page of large things ends early and goes on, one of edges and a read of changes too",
+    "ST-11 pages of large nodes, edges and changes end early and can be resumed",
     async (storage, log) => {
       const text = "x".repeat(STORAGE_LIMITS.pageCharsMax / 2);
       const ids = ["a", "b", "c"];
@@ -271,13 +271,13 @@ const CASES: readonly StorageCase[] = [
           [cursor, count] = [next, count + 1];
         } while (cursor !== undefined);
         assert.deepEqual(seen, ids);
-        assert.ok(count > 1, "it took several pages");
+        assert.ok(count > 1, "the result must span several pages");
       }
       assert.ok((await storage.changes(NO_POSITION.index, 100)).length < 6);
     },
   ],
   [
-    "ST-12 where finds by exact typed value, the same with and without an index",
+    "ST-12 where matches by exact type and value, with and without an index",
     async (storage, log) => {
       await apply(
         storage,
@@ -319,7 +319,7 @@ const CASES: readonly StorageCase[] = [
     },
   ],
   [
-    "ST-71 nodes are found by ranges, in any order, counted, and by their ids",
+    "ST-71 finds nodes by range and by id, with sorting and counting",
     async (storage, log) => {
       await apply(
         storage,
@@ -362,7 +362,7 @@ const CASES: readonly StorageCase[] = [
     },
   ],
   [
-    "ST-13 edges are found by node, direction and type, also after they moved",
+    "ST-13 finds edges by node, direction and type, also after an endpoint changes",
     async (storage, log) => {
       await apply(
         storage,
@@ -389,7 +389,7 @@ const CASES: readonly StorageCase[] = [
     },
   ],
   [
-    "ST-14 the change stream tells each command's effects in order, and can be taken up anywhere",
+    "ST-14 the change stream lists each command's effects in order, and resumes at any index",
     async (storage, log) => {
       await apply(
         storage,
@@ -412,7 +412,7 @@ const CASES: readonly StorageCase[] = [
     },
   ],
   [
-    "ST-17 offline writes fill a store until a log drives it",
+    "ST-17 offline writes work until the first log entry is applied",
     async (storage) => {
       await storage.createNode("a", ["L"], {});
       await storage.createNode("b", [], {});
@@ -431,7 +431,7 @@ const CASES: readonly StorageCase[] = [
     },
   ],
   [
-    "ST-19 reads beyond what is applied are refused, bad limits and cursors too",
+    "ST-19 refuses reads beyond the applied position, and invalid limits and cursors",
     async (storage) => {
       const ahead = { index: toLogIndex(5), term: toTerm(1) };
       await assert.rejects(storage.getNode("a", ahead), { code: "LAGGING" });

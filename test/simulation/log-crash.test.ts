@@ -18,7 +18,7 @@ import {
 
 const SEEDS = runsOf(500);
 
-/** Every state the log went through, one for each record; crashes may fall back to `acked`. */
+/** The model's states, one per record. A crash may revert to any state from `acked` on. */
 class History {
   states: ModelState[] = [{ baseIndex: 0, entries: [], hardState: hardState(0, 0, null) }];
   acked = 0;
@@ -32,7 +32,7 @@ class History {
   ack(upTo: number): void {
     this.acked = Math.max(this.acked, upTo);
   }
-  /** Goes on from the state that was found; it is durable now. */
+  /** Checks the recovered state and continues from it, since recovery made it durable. */
   restart(log: SegmentedLog): void {
     const at = this.states.findLastIndex((state, i) => i >= this.acked && holds(log, state));
     expect(at, describeLog(log, this)).toBeGreaterThanOrEqual(0);
@@ -106,7 +106,7 @@ function saveSome(log: SegmentedLog, history: History, random: SeededRandom): vo
   if (unlessFull(() => log.saveHardState(next))) history.add({ hardState: next });
 }
 
-/** As `persist` of a driver: mostly the state is as it was, or more is committed. */
+/** Mimics the driver's `persist`: usually the hard state is unchanged or only the commit grows. */
 function extendSome(log: SegmentedLog, history: History, random: SeededRandom): void {
   const { hardState: now } = history.now;
   const next = random.chance(1, 4)
@@ -118,12 +118,12 @@ function extendSome(log: SegmentedLog, history: History, random: SeededRandom): 
   try {
     taken = unlessFull(() => log.extend(next, added));
   } finally {
-    // A new promise is there even if the power goes before its entries.
+    // A new term, vote or epoch may persist even if power fails before the entries are written.
     if (sameHardState(log.hardState, next)) history.add({ hardState: next });
   }
   if (taken) addAll(history, added);
   else if (next.term === now.term && next.epoch === now.epoch && added.length === 1) {
-    // What was committed may be found though the entry was refused.
+    // The commit index may survive although the entry was refused.
     history.add({ hardState: next });
     history.add({ hardState: now });
   }
@@ -215,12 +215,12 @@ async function runAll(grow: Grow): Promise<void> {
   }
 }
 
-describe("crashes of the log", () => {
-  test("LG-1 LG-4 LG-7 LG-12 after any crash the log is a state at or after the last one acknowledged (FC-007) (FC-034) (FC-040) (FC-043) (FC-044)", async () => {
+describe("WAL crash recovery", () => {
+  test("LG-1 LG-4 LG-7 LG-12 recovers a state at or after the last acknowledged one (FC-007) (FC-034) (FC-040) (FC-043) (FC-044)", async () => {
     await runAll(appendSome);
   });
 
-  test("LG-1 LG-7 LG-12 LG-20 so it is where entries come together with a hard state", async () => {
+  test("LG-1 LG-7 LG-12 LG-20 recovers such a state when entries are written with a hard state", async () => {
     await runAll(extendSome);
   });
 });

@@ -15,7 +15,7 @@ import {
 
 const SMALL = { segmentBytesMax: 500 };
 
-/** Three segments with a cut inside; `closed` tells whether the log was closed in order. */
+/** Builds three segments that include a truncation. `closed` selects a clean shutdown. */
 async function smallLog(
   seed: string,
   closed: boolean,
@@ -53,7 +53,7 @@ async function openOrCode(world: World): Promise<SegmentedLog | string> {
   }
 }
 
-/** Flips the bit in copies of the files, so that each position starts from the same log. */
+/** Flips each bit in a fresh copy of the files, and counts the outcomes of opening the log. */
 async function flipEverywhere(
   closed: boolean,
   bitsOf: (offset: number) => readonly number[],
@@ -89,22 +89,22 @@ async function flipEverywhere(
   return outcome;
 }
 
-describe("damage to the log", () => {
-  test("LG-5 in a log that was closed in order each bit of each byte, when flipped, is refused or costs only the seal", async () => {
+describe("WAL corruption", () => {
+  test("LG-5 after a clean shutdown, any bit flip is refused or loses only the seal", async () => {
     const outcome = await flipEverywhere(true, () => [0, 1, 2, 3, 4, 5, 6, 7]);
     expect(outcome.tailCut).toBe(0);
     expect(outcome.refused).toBeGreaterThan(8_000);
     expect(outcome.sealCut).toBeLessThan(8 * 64);
   });
 
-  test("LG-5 LG-6 in a log that was not, a flipped bit at any byte is refused or cuts only within the last batch", async () => {
+  test("LG-5 LG-6 after a crash, any bit flip is refused or truncates only the last batch", async () => {
     const outcome = await flipEverywhere(false, (offset) => [offset % 8]);
     expect(outcome.refused).toBeGreaterThan(800);
     const lastBatchBytes = 4 * (32 + "t2-11".length) + 41;
     expect((outcome.tailCut ?? 0) + (outcome.sealCut ?? 0)).toBeLessThanOrEqual(lastBatchBytes);
   });
 
-  test("LG-4 a log torn at any length inside the last batch opens with what came before (FC-034)", async () => {
+  test("LG-4 a log torn anywhere in the last batch recovers all earlier entries (FC-034)", async () => {
     const { world: origin, entries } = await smallLog("torn", false);
     const good = entries.map(text);
     const files = [...origin.disk.snapshotFiles()].filter(([path]) => path.endsWith(".log"));
@@ -126,7 +126,7 @@ describe("damage to the log", () => {
   });
 });
 
-/** Rotates, cuts, drops a prefix and resets; tells what was certain at the end of each step. */
+/** Rotates, truncates and drops a prefix. Returns the last index known durable before the crash. */
 async function script(world: World, crashAt: number): Promise<{ certain: number; calls: number }> {
   const crashing = crashingFileSystem(world.disk, crashAt);
   let certain = 0;
@@ -152,8 +152,8 @@ async function script(world: World, crashAt: number): Promise<{ certain: number;
   return { certain, calls: crashing.calls() };
 }
 
-describe("a kill at every call", () => {
-  test("LG-7 LG-10 the log opens after a crash at any call of the file system (FC-037) (FC-046)", async () => {
+describe("a crash at every file system call", () => {
+  test("LG-7 LG-10 the log recovers from a crash at any file system call (FC-037) (FC-046)", async () => {
     const { calls } = await script(newWorld("all"), Number.MAX_SAFE_INTEGER);
     expect(calls).toBeGreaterThan(60);
     for (let crashAt = 1; crashAt <= calls; crashAt += 1) {

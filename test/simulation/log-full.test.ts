@@ -18,7 +18,7 @@ import {
 
 const SEEDS = runsOf(300);
 
-/** Answers ENOSPC to the n-th write from now on, which writes a part. */
+/** A file system on which the nth next write is partial and fails with ENOSPC. */
 function fillingFileSystem(world: World): {
   fileSystem: FileSystem;
   failWrite: (countdown: number) => void;
@@ -55,8 +55,8 @@ function isRefused(action: () => void): boolean {
   }
 }
 
-describe("a full disk and then a power cut", () => {
-  test("LG-8 nothing of a refused append comes back, however much of it had been written (FC-036)", async () => {
+describe("a full disk followed by a power failure", () => {
+  test("LG-8 a refused append never reappears, however much of it was written (FC-036)", async () => {
     const seen = { refused: 0, taken: 0, cutDurable: 0 };
     for (let seed = 1; seed <= SEEDS; seed += 1) {
       const random = seededRandom(seed);
@@ -87,7 +87,7 @@ describe("a full disk and then a power cut", () => {
     expect(seen.cutDurable).toBeGreaterThan(0);
   });
 
-  test("LG-8 neither does a refused append that is written in several pieces (FC-036)", async () => {
+  test("LG-8 a refused append that spans several writes never reappears (FC-036)", async () => {
     for (let seed = 1; seed <= 8; seed += 1) {
       const world = newWorld(`pieces-${seed}`);
       const { fileSystem, failWrite } = fillingFileSystem(world);
@@ -104,7 +104,7 @@ describe("a full disk and then a power cut", () => {
     }
   });
 
-  test("LG-8 LG-20 nor do entries that came with a hard state; what was committed may be known", async () => {
+  test("LG-8 LG-20 entries of a refused extend never reappear, though its commit index may", async () => {
     const seen = { refused: 0, promised: 0, onlyCommit: 0 };
     for (let seed = 1; seed <= SEEDS; seed += 1) {
       const random = seededRandom(seed);
@@ -148,9 +148,9 @@ describe("a full disk and then a power cut", () => {
     expect(Math.min(...Object.values(seen))).toBeGreaterThan(0);
   });
 
-  test("LG-8 LG-20 nor do entries of several MiB that came with a hard state", async () => {
+  test("LG-8 LG-20 entries of several MiB in a refused extend never reappear", async () => {
     const mib = 1024 * 1024;
-    // Not the texts: their difference would take minutes to print.
+    // Compare sizes only: a diff of the payloads would take minutes to print.
     const size = ({ index, payload }: Entry) => [index, payload.length];
     const sizes = (log: SegmentedLog) => log.read(log.firstIndex, log.last.index, 1e9).map(size);
     const cases: [number[], number][] = [
@@ -179,7 +179,7 @@ describe("a full disk and then a power cut", () => {
     }
   });
 
-  test("LG-3 a disk that takes all and then says that it is full ends the log: it may come back", async () => {
+  test("LG-3 ENOSPC after a complete write fails the log, because the write may survive", async () => {
     for (const count of [1, 2]) {
       const world = newWorld("late");
       let isFull = false;
@@ -197,7 +197,7 @@ describe("a full disk and then a power cut", () => {
     }
   });
 
-  test("LG-8 LG-12 a refused hard state does not come back either", async () => {
+  test("LG-8 LG-12 a refused hard state never reappears", async () => {
     for (let seed = 1; seed <= SEEDS; seed += 1) {
       const world = newWorld(`state-${seed}`);
       const { fileSystem, failWrite } = fillingFileSystem(world);
@@ -213,7 +213,7 @@ describe("a full disk and then a power cut", () => {
     }
   });
 
-  test("LG-8 a segment that finds no room is begun later, and no crash between brings a hole", async () => {
+  test("LG-8 a rotation without free space is retried later, and a crash leaves no gap", async () => {
     for (let seed = 1; seed <= SEEDS; seed += 1) {
       const world = newWorld(`rotate-${seed}`);
       const { fileSystem, failWrite } = fillingFileSystem(world);
@@ -235,7 +235,7 @@ describe("a full disk and then a power cut", () => {
     }
   });
 
-  test("LG-8 LG-11 a reset without room changes nothing and can be repeated", async () => {
+  test("LG-8 LG-11 a reset without free space changes nothing and can be retried", async () => {
     const world = newWorld("reset");
     const { fileSystem, failWrite } = fillingFileSystem(world);
     const log = await openLog(world, { fileSystem });
@@ -254,8 +254,8 @@ describe("a full disk and then a power cut", () => {
   });
 });
 
-describe("a disk that stands still", () => {
-  test("LG-1 nothing is acknowledged, everything is once it goes on (FC-047)", async () => {
+describe("a stalled disk", () => {
+  test("LG-1 appends are acknowledged only after the disk resumes (FC-047)", async () => {
     const world = newWorld("stalled");
     const log = await openLog(world);
     world.disk.stall();
@@ -279,8 +279,8 @@ describe("a disk that stands still", () => {
   });
 });
 
-describe("who writes where", () => {
-  test("LG-18 every write names its place and none overlaps one that may be under way (FC-186)", async () => {
+describe("write offsets", () => {
+  test("LG-18 every write has an explicit offset and overlaps no write in flight (FC-186)", async () => {
     const world = newWorld("places");
     const ends = new Map<string, number>();
     const fileSystem = withFiles(world.disk, (file, mode) => {

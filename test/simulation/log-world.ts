@@ -63,7 +63,7 @@ export function hardState(
   return { term: term as Term, commit: commit as LogIndex, votedFor: votedFor as NodeId, epoch };
 }
 
-/** What a log holds at one point of its history. `entries` begins right after `baseIndex`. */
+/** The expected log contents at one point in time. `entries` starts at `baseIndex + 1`. */
 export interface ModelState {
   readonly baseIndex: number;
   readonly entries: readonly Entry[];
@@ -79,7 +79,7 @@ export function sameHardState(a: HardState, b: HardState): boolean {
   );
 }
 
-/** @returns whether the log holds just this state, but for a dropped prefix */
+/** @returns whether the log equals this state, apart from a dropped prefix */
 export function holds(log: SegmentedLog, state: ModelState): boolean {
   const lastIndex = state.baseIndex + state.entries.length;
   if (log.last.index !== lastIndex || !sameHardState(log.hardState, state.hardState)) return false;
@@ -92,7 +92,7 @@ export function holds(log: SegmentedLog, state: ModelState): boolean {
   );
 }
 
-/** Throws out of every call of the file system from the `crashAt`-th on; the power goes there. */
+/** Simulates a power failure at call number `crashAt`. That call and all later ones throw. */
 export function crashingFileSystem(
   disk: SimDisk,
   crashAt: number,
@@ -149,7 +149,7 @@ export function crashingFileSystem(
   return { fileSystem, calls: () => calls };
 }
 
-/** The disk as it is, but that each file passes through `wrap`, which gets the mode it was opened in. */
+/** Wraps the disk so that `wrap` can override methods of each opened file. */
 export function withFiles(
   disk: SimDisk,
   wrap: (file: File, mode: "read" | "write" | "create") => Partial<File>,

@@ -36,7 +36,7 @@ import { Entries } from "../contract/entries.js";
 import { type SeededRandom, SimDisk, seededRandom, VirtualTime } from "../support/index.js";
 import { type Rot, rot } from "./rot.js";
 
-/** Mistakes that the checks must notice; each takes one defence away. */
+/** Injected bugs that the checks must detect. Each disables one defence. */
 export type Mistake = "no scrub" | "rows unchecked" | "damage untold";
 
 export interface RotOptions {
@@ -55,15 +55,15 @@ interface Member {
   applied: number;
   applying: boolean;
   isDown: boolean;
-  /** Since then its file is not what it wrote. */
+  /** When the node's file was corrupted. */
   hurtMs: number | undefined;
-  /** From here on commands may have built on a page whose last write was lost. */
+  /** Commands after this index may have read a stale page, caused by a lost write. */
   staleFrom: number | undefined;
-  /** The file as it was a while ago, for pages whose last write is lost. */
+  /** An earlier copy of the file, used to simulate lost writes. */
   earlier: Buffer | undefined;
 }
 
-/** Damage that one defence alone notices or heals. */
+/** Corruptions that only one defence each detects or repairs. */
 const WOUNDS = {
   rows: `UPDATE nodes SET properties = '{"value":"wrong"}'`,
   "look-ups": "DELETE FROM node_labels",
@@ -71,39 +71,39 @@ const WOUNDS = {
 } as const;
 export type Wound = keyof typeof WOUNDS;
 
-/** Between two checks; a test is not to wait for a quarter of an hour. */
+/** Scrub interval, shortened from the default of 15 minutes. */
 const SCRUB_MS = 1_000;
-/** A check begins at most 2 s after a start, and has ended that long after it. */
+/** Time after a restart by which a scrub, which starts within 2 s, has finished. */
 export const SCRUBBED_MS = 6_000;
 const KEYS = 40;
-/** So far the world goes on before it looks whether somebody waits for a disk. */
+/** Virtual time that passes between checks for real disk I/O in flight. */
 const STEP_MS = 5;
-/** Steps in which every node applies what it has not yet, if it can. */
+/** Steps of virtual time allowed for all nodes to catch up. */
 const CATCH_UP_STEPS = 100;
 
 /**
- * Three real stores that apply one log, with scrubbing, repairs and copies between them, while their files
- * rot. Clients read all the time and know what each node must answer at its position.
+ * Simulates bit rot on three real stores that apply one log, with scrubbing, repair and snapshot
+ * transfer. Clients read continuously and compare each result with a model at the node's position.
  */
 export class RotWorld {
   readonly time = new VirtualTime();
   readonly random: SeededRandom;
   readonly members = new Map<NodeId, Member>();
   readonly violations: string[] = [];
-  /** What the nodes told their operators. */
+  /** The nodes' log output. */
   readonly lines: string[] = [];
   readonly #options: RotOptions;
   readonly #folder = mkdtempSync(join(existsSync("/dev/shm") ? "/dev/shm" : tmpdir(), "rot-"));
   readonly #log: Entry[] = [];
   readonly #truth = createMemoryStorage();
-  /** What each key held from which index on. */
+  /** The values of each key, with the index at which each was written. */
   readonly #history = new Map<string, { readonly index: number; readonly value: string }[]>();
   readonly #commands = new Entries();
   #leader = "n1" as NodeId;
-  /** Entries up to here are in no log any more. */
+  /** The logs are compacted up to this position. */
   #base: Position = NO_POSITION;
   #ended = false;
-  /** Copies that are being written or read. */
+  /** Snapshot reads and writes in flight. */
   #busy = 0;
 
   private constructor(options: RotOptions) {
@@ -130,7 +130,7 @@ export class RotWorld {
     return world;
   }
 
-  /** What a server does at its start. */
+  /** Opens a store as a server does at startup. */
   async #open(id: NodeId, path: string, disk: SimDisk) {
     const { time } = this;
     const open = () => openSqliteStorage({ path, threads: "single" });
@@ -167,7 +167,7 @@ export class RotWorld {
     return { storage, state, verification, scrubbing };
   }
 
-  /** True time, in which the world's stands still. */
+  /** Pauses virtual time during real disk I/O. */
   async #atDisk<T>(work: Promise<T>): Promise<T> {
     this.#busy += 1;
     try {
@@ -224,7 +224,7 @@ export class RotWorld {
     };
     await this.#atDisk(read());
     await this.#wait(this.random.between(1, 200));
-    // What arrived was compared with its checksum; on the disk it may rot like anything else.
+    // The transfer was checksummed, but the received file can still rot on disk.
     const last = chunks.at(-1);
     if (last !== undefined && this.random.chance(1, 8))
       rot(Buffer.from(last.buffer), "bit", this.random);
@@ -251,7 +251,7 @@ export class RotWorld {
     return JSON.parse(JSON.stringify(answer)) as PeerMessage;
   }
 
-  /** Somebody else leads, damaged or not: elections know nothing of content. */
+  /** Elects another leader, possibly a corrupt node: elections do not consider data. */
   elect(but: NodeId = this.#leader): void {
     const others = [...this.members.values()].filter(({ id, isDown }) => id !== but && !isDown);
     if (others.length > 0) this.#leader = this.random.pick(others).id;
@@ -297,7 +297,7 @@ export class RotWorld {
     this.#applySoon(member);
   }
 
-  /** As the driver does: a state that fell back gets its entries again, any other error ends the process. */
+  /** Mimics the driver: entries are reapplied after a rollback, and any other error is fatal. */
   async #onApplyError(member: Member, error: unknown): Promise<void> {
     if (member.isDown) return;
     if (error instanceof StateMachineError && error.code === "STORAGE_FULL") {
@@ -308,7 +308,7 @@ export class RotWorld {
     this.violations.push(`${member.id} ends, and at each start again: ${String(error)}`);
   }
 
-  /** Writes, and reads anywhere, for so many milliseconds. */
+  /** Runs writes, and reads on every node, for `ms` milliseconds. */
   load(ms: number): void {
     const untilMs = this.time.monotonicMs() + ms;
     let value = 0;
@@ -345,7 +345,7 @@ export class RotWorld {
     if (seen === right) return;
     const nowMs = this.time.monotonicMs();
     const what = `${id} answers ${seen} for ${key} at ${index}, not ${right}`;
-    // An old row is sound by itself: what a command made of it is wrong until a check, as the row is.
+    // A stale row has a valid hash, so it and any update of it stay wrong until the next scrub.
     const { version = 0 } = seen === "none" ? {} : (JSON.parse(seen) as { version?: number });
     const isOfOld = member.staleFrom !== undefined && version > member.staleFrom;
     const isChanged = seen !== "none" && !isOfOld && !known.some(({ value }) => value === seen);
@@ -373,13 +373,13 @@ export class RotWorld {
     }
   }
 
-  /** True: a node other than these two has its data. Without it nobody could prove what was written. */
+  /** Whether the third node still has its data. Without it no replica could supply a repair. */
   isThirdWhole(...two: readonly NodeId[]): boolean {
     const third = [...this.members.values()].find(({ id }) => !two.includes(id));
     return third !== undefined && third.state.lost === undefined;
   }
 
-  /** Keeps a file as it is now: a page of it may come back. */
+  /** Saves a copy of the node's file, as the source of stale pages. */
   async remember(id: NodeId): Promise<void> {
     const member = this.#member(id);
     await this.#stop(member);
@@ -387,13 +387,13 @@ export class RotWorld {
     await this.#start(member);
   }
 
-  /** The node stops, its file changes under it or is emptied, and it starts again. */
+  /** Stops the node, corrupts or deletes its file, and restarts it. */
   async hurt(id: NodeId, kind: Rot | Wound | "empty"): Promise<string> {
     const member = this.#member(id);
     await this.#stop(member);
     let done = "emptied";
     if (kind === "empty") {
-      // As the runbook says for a damaged log; what the others have cut off theirs is gone for it.
+      // Follows the runbook for a corrupt log. The peers' compacted entries are unavailable to it.
       const applied = [...this.members.values()].map((one) => one.applied);
       this.#base = { index: toLogIndex(Math.min(...applied)), term: toTerm(1) };
       if (this.#base.index === 0) this.#base = NO_POSITION;
@@ -416,7 +416,7 @@ export class RotWorld {
     return `${id}: ${done}`;
   }
 
-  /** Virtual time stands still while files are closed and opened: that takes true time. */
+  /** Virtual time is paused while files are closed and opened, which takes real time. */
   async #stop(member: Member): Promise<void> {
     member.isDown = true;
     if (this.#leader === member.id) this.elect();
@@ -442,9 +442,9 @@ export class RotWorld {
     this.#applySoon(member);
   }
 
-  /** Why the nodes are not all healthy and equal to what was written; undefined: they are. */
+  /** Describes a node that is unhealthy or differs from the model; undefined if there is none. */
   async unhealed(): Promise<string | undefined> {
-    // A marker may have come this very moment.
+    // A verification marker may have just been appended.
     const isBehind = () => [...this.members.values()].some((one) => one.applied < this.#log.length);
     for (let left = CATCH_UP_STEPS; left > 0 && isBehind(); left -= 1) await this.advance(STEP_MS);
     const right = this.#truth.digest();

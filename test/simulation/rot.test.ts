@@ -5,22 +5,22 @@ import { type Mistake, RotWorld, SCRUBBED_MS, type Wound } from "./rot-world.js"
 
 const SEEDS = Number(process.env.SIM_COUNT ?? 1);
 const FIRST_SEED = Number(process.env.SIM_SEED ?? 1);
-/** Seeds that once found a mistake. */
+/** Seeds that once found a bug. */
 const KEPT_SEEDS = [3, 45, 74, 425, 427];
 const ALL_SEEDS = new Set([
   ...Array.from({ length: SEEDS }, (_, at) => FIRST_SEED + at),
   ...KEPT_SEEDS,
 ]);
 
-/** For what hangs: a seed takes a second or two, on a busy machine many times that. */
+/** Only guards against hangs. A seed takes 1 to 2 s, and much longer on a busy machine. */
 const TIMEOUT_MS = 300_000 + ALL_SEEDS.size * 30_000;
 
-/** For whoever runs many. */
+/** Prints progress in long runs. */
 function tell(line: string): void {
   if (process.env.SIM_COUNT !== undefined) process.stdout.write(`${line}\n`);
 }
 
-/** @returns what went wrong, if anything */
+/** @returns descriptions of the violations, if any */
 async function run(seed: number, mistake?: Mistake): Promise<readonly string[]> {
   const world = await RotWorld.make({ seed, mistake });
   const { random } = world;
@@ -35,7 +35,7 @@ async function run(seed: number, mistake?: Mistake): Promise<readonly string[]> 
       done.push(await world.hurt(victim, random.pick(ROTS)));
       if (random.chance(1, 2)) world.elect();
       await world.advance(random.between(100, 3_000));
-      // Another node is emptied, and copied from whoever is there: the damaged one must not be it.
+      // Wipe another node. It must not be reseeded from the corrupt one.
       const other = `n${random.between(1, 3)}` as NodeId;
       if (random.chance(1, 3) && other !== victim) {
         await world.advance(SCRUBBED_MS);
@@ -56,9 +56,9 @@ async function run(seed: number, mistake?: Mistake): Promise<readonly string[]> 
   }
 }
 
-describe("VF-14 VF-15 rot does not spread", () => {
+describe("VF-14 VF-15 corruption does not spread", () => {
   test(
-    "VF-14 VF-15 whatever rots in one of three nodes is not served, not copied, and heals",
+    "VF-14 VF-15 corruption on one of three nodes is not served or copied, and is repaired",
     async () => {
       const problems: string[] = [];
       for (const seed of ALL_SEEDS) {
@@ -75,7 +75,7 @@ describe("VF-14 VF-15 rot does not spread", () => {
     ["rows unchecked", "rows"],
     ["no scrub", "look-ups"],
     ["damage untold", "history"],
-  ] as const)("VF-15 a planted mistake is noticed: %s", async (mistake, wound) => {
+  ] as const)("VF-15 detects an injected bug: %s", async (mistake, wound) => {
     expect(await wounded(wound)).toEqual([]);
     expect(await wounded(wound, mistake)).not.toEqual([]);
   });

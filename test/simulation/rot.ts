@@ -1,15 +1,15 @@
 import type { SeededRandom } from "../support/index.js";
 
-/** What disks, memory and controllers do to files that nobody writes to. */
+/** Kinds of silent corruption that disks, memory and controllers cause in files at rest. */
 export const ROTS = ["bit", "page", "swap", "old"] as const;
 export type Rot = (typeof ROTS)[number];
 
 const PAGE_BYTES = 4_096;
 
 /**
- * Damages a file in place: a bit flips, a page is filled with noise, two pages change places, or a page
- * is as it was before the last write to it got lost.
- * @param earlier - the same file at an earlier time, for `old`
+ * Corrupts a file in place: flips a bit, fills a page with noise, swaps two pages, or reverts a
+ * page as after a lost write.
+ * @param earlier - an earlier copy of the file, for `old`
  */
 export function rot(bytes: Buffer, kind: Rot, random: SeededRandom, earlier?: Buffer): string {
   const pages = Math.floor(bytes.length / PAGE_BYTES);

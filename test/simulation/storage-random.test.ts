@@ -7,7 +7,7 @@ import { createMemoryStorage, type Operation, openSqliteStorage } from "../../pk
 import { Entries } from "../contract/entries.js";
 import { seededRandom, VirtualTime } from "../support/index.js";
 
-/** Commands of the run; the long lane asks for more. */
+/** Number of commands. The long test lane raises it. */
 const COMMANDS = Number(process.env.SIM_OPERATIONS ?? 20_000);
 
 const WINDOW = 200;
@@ -53,7 +53,7 @@ function randomLog(seed: number, commands: number): Entry[] {
   });
 }
 
-test("ST-22 ST-24 after random operations both stores agree with each other and with their content, over restarts (FC-018)", async () => {
+test("ST-22 ST-24 SQLite and memory stores agree after random operations and restarts (FC-018)", async () => {
   const folder = mkdtempSync(join(tmpdir(), "digest-"));
   const open = () =>
     openSqliteStorage({
@@ -86,7 +86,7 @@ test("ST-22 ST-24 after random operations both stores agree with each other and 
   rmSync(folder, { recursive: true });
 });
 
-test("ST-26 after a full disk the position fell back, and applying again from there ends in the same state", async () => {
+test("ST-26 a full disk rolls back the position, and reapplying reaches the same state", async () => {
   const folder = mkdtempSync(join(tmpdir(), "full-"));
   const path = join(folder, "graph.db");
   const open = (sizeBytesMax?: number) =>

@@ -6,7 +6,7 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import { openSqliteStorage } from "../../pkg/storage/index.js";
 import { Entries } from "../contract/entries.js";
 
-/** Calls that change what a crash would leave. */
+/** File system calls that change the state left by a crash. */
 const WATCHED = ["openSync", "closeSync", "fsyncSync", "rmSync", "renameSync"] as const;
 
 let folder: string;
@@ -17,7 +17,7 @@ afterEach(() => rmSync(folder, { recursive: true }));
 
 const open = (path: string) => openSqliteStorage({ path, threads: "single" });
 
-/** Calls `look` before and after each of the watched calls of the file system. */
+/** Calls `observe` before and after each watched file system call. */
 function watchFiles(look: (call: string, target: unknown) => void): () => void {
   const originals = WATCHED.map((name) => [name, fs[name]] as const);
   for (const [name, original] of originals) {
@@ -40,7 +40,7 @@ function watchFiles(look: (call: string, target: unknown) => void): () => void {
   };
 }
 
-test("ST-28 ST-29 whatever a crash leaves of a restore opens as the old state or as the new one (FC-054, FC-056)", async () => {
+test("ST-28 ST-29 a crash during a restore leaves either the old or the new state (FC-054, FC-056)", async () => {
   const live = join(folder, "live");
   const states = join(folder, "states");
   for (const path of [live, states]) mkdirSync(path);

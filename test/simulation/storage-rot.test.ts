@@ -17,7 +17,7 @@ import { ROTS, type Rot, rot } from "./rot.js";
 
 const SEEDS = Number(process.env.SIM_COUNT ?? 20);
 const FIRST_SEED = Number(process.env.SIM_SEED ?? 1);
-/** Seeds that once found a mistake. */
+/** Seeds that once found a bug. */
 const KEPT_SEEDS = [363, 368];
 const NODES = 120;
 
@@ -35,7 +35,7 @@ interface Seen {
 
 const open = (path: string) => openSqliteStorage({ path, threads: "single" });
 
-/** Everything that clients can ask for; what is refused as damaged counts as not answered. */
+/** Runs every kind of client read. Reads refused because of corruption are omitted. */
 async function look(storage: SqliteStorage): Promise<Partial<Seen>> {
   const seen: { -readonly [name in keyof Seen]?: Seen[name] } = {};
   const ids = Array.from({ length: NODES }, (_, at) => `k${at}`);
@@ -93,7 +93,7 @@ beforeAll(async () => {
 });
 afterAll(() => rmSync(folder, { recursive: true }));
 
-/** Says little when it fails: everything would be a megabyte. */
+/** Compares booleans, because a full diff would print a megabyte. */
 function expectTruth(seen: Partial<Seen>): void {
   for (const name of ["nodes", "edges", "people", "changes"] as const) {
     const isRight = JSON.stringify(seen[name]) === JSON.stringify(truth[name]);
@@ -103,7 +103,7 @@ function expectTruth(seen: Partial<Seen>): void {
 
 type Outcome = "refused" | "sound" | "mended" | "known";
 
-/** @returns what became of the damaged store, once everything that heals has had its turn */
+/** @returns the outcome for a corrupt store after a check and a local repair */
 async function outcomeOf(path: string, kind: Rot): Promise<Outcome> {
   let storage: SqliteStorage;
   try {
@@ -113,7 +113,7 @@ async function outcomeOf(path: string, kind: Rot): Promise<Outcome> {
     return "refused";
   }
   try {
-    // Before any check a value is right or refused; only a page whose last write was lost looks sound.
+    // Even before a check, a read is correct or refused. Only a stale page can pass as valid.
     const seen = kind === "old" ? {} : await look(storage);
     for (const [at, node] of (seen.nodes ?? []).entries()) {
       if (node !== undefined) expect(node).toEqual(truth.nodes[at]);
@@ -136,7 +136,7 @@ async function outcomeOf(path: string, kind: Rot): Promise<Outcome> {
 }
 
 test(
-  "DG-1 DG-2 DG-3 a damaged store is harmless, put right, known or refused: never another value",
+  "DG-1 DG-2 DG-3 corruption is harmless, repaired, reported or refused, and never returns wrong data",
   async () => {
     const outcomes = { refused: 0, sound: 0, mended: 0, known: 0 };
     const seeds = Array.from({ length: SEEDS }, (_, at) => FIRST_SEED + at);
@@ -144,7 +144,7 @@ test(
       const random = seededRandom(seed);
       const path = join(folder, `${seed}.db`);
       const bytes = Buffer.from(whole);
-      // Half of all are single bits, as on disks.
+      // Half of the cases are single-bit errors, as on real disks.
       const kind = seed % 2 === 0 ? "bit" : random.pick(ROTS);
       const done = rot(bytes, kind, random, earlier);
       writeFileSync(path, bytes);

@@ -35,7 +35,7 @@ async function apply(...operations: readonly ObjectOperation[]): Promise<void> {
     expect(result).toMatchObject({ ok: true });
 }
 
-/** Objects of 100 bytes, put in this order. */
+/** Puts objects of 100 bytes in this order. */
 async function fill(segment: string, ...keys: readonly string[]): Promise<void> {
   await apply({ op: "mount_segment", segment, bytes: 10_000, address: "here" });
   for (const key of keys) {
@@ -51,7 +51,7 @@ async function plan(bytes: number) {
   return planned && { ...planned, keys: planned.operation.objects.map(({ key }) => key) };
 }
 
-test("OC-10 leases and pins are in no digest and in no snapshot", async () => {
+test("OC-10 leases and pins are not part of digests or snapshots", async () => {
   await fill("s1", "a");
   const before = await catalogue.digest();
   leases.lease("a", LEASE_MS_MAX);
@@ -65,7 +65,7 @@ test("OC-10 leases and pins are in no digest and in no snapshot", async () => {
   await other.close();
 });
 
-test("OC-11 a lease lasts by the monotonic clock and is never shortened", async () => {
+test("OC-11 a lease is timed by the monotonic clock and is never shortened", async () => {
   await time.advance(LEASE_MS_MAX);
   expect(leases.isLeased("a")).toBe(false);
   leases.lease("a", 3_000);
@@ -81,7 +81,7 @@ test("OC-11 a lease lasts by the monotonic clock and is never shortened", async 
   }
 });
 
-test("OC-11 whoever begins to lead waits out the leases that others may have given", async () => {
+test("OC-11 a new leader waits for the previous leader's leases to expire", async () => {
   await fill("s1", "a");
   expect(leases.isLeased("a")).toBe(true);
   expect(await plan(100)).toBeUndefined();
@@ -93,7 +93,7 @@ test("OC-11 whoever begins to lead waits out the leases that others may have giv
   expect((await plan(100))?.keys).toEqual(["a"]);
 });
 
-test("OC-12 a plan takes what is hidden, then the oldest, then what is pinned, and never what is leased", async () => {
+test("OC-12 evicts unreadable objects, then the oldest, then pinned ones, and never leased ones", async () => {
   await fill("s1", "gone");
   await apply({ op: "unmount_segment", segment: "s1" });
   await fill("s2", "pinned", "oldest", "leased", "newest");

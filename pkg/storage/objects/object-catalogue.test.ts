@@ -50,7 +50,7 @@ const usedOf = async () =>
 const keysOf = async () =>
   (await catalogue.findObjects({ limit: 100 }, await at())).items.map(({ key }) => key);
 
-test("OC-1 a put under way cannot be seen, one that has ended can", async () => {
+test("OC-1 an object is invisible until its put completes", async () => {
   await apply(mount("s1"), start("a", on("s1")));
   expect(await catalogue.getObject("a", await at())).toBeUndefined();
   expect(await keysOf()).toEqual([]);
@@ -68,7 +68,7 @@ test("OC-1 a put under way cannot be seen, one that has ended can", async () => 
   expect(await catalogue.counts(await at())).toEqual({ objects: 1, pending: 0, segments: 1 });
 });
 
-test("OC-2 only the put that is named is ended or revoked; a revoked one gives back key and room", async () => {
+test("OC-2 put_end and put_revoke need the matching put; revoking frees the key and the space", async () => {
   await apply(mount("s1"), start("a", on("s1")));
   const revoke = (put: number): ObjectOperation => ({ op: "put_revoke", key: "a", put });
   expect(codes(await apply(end("a", 1), revoke(1), end("b", 2)))).toEqual(
@@ -82,7 +82,7 @@ test("OC-2 only the put that is named is ended or revoked; a revoked one gives b
   expect(await usedOf()).toEqual({ s1: 100 });
 });
 
-test("OC-3 a key that can be read or is being put is not put again", async () => {
+test("OC-3 refuses a put of a key that exists or has a put in flight", async () => {
   await apply(mount("s1"), start("a", on("s1")), start("b", on("s1")), end("b", 3));
   expect(codes(await apply(start("a", on("s1")), start("b", on("s1"))))).toEqual([
     "CONFLICT",
@@ -91,7 +91,7 @@ test("OC-3 a key that can be read or is being put is not put again", async () =>
   expect(await usedOf()).toEqual({ s1: 200 });
 });
 
-test("OC-4 copies need mounted segments with room, and a refused put takes none", async () => {
+test("OC-4 replicas need mounted segments with free space, and a refused put allocates none", async () => {
   await apply(mount("s1", 250), mount("s2", 50));
   const results = await apply(
     start("a", on("s1"), on("missing")),
@@ -106,7 +106,7 @@ test("OC-4 copies need mounted segments with room, and a refused put takes none"
   expect(await usedOf()).toEqual({ s1: 200, s2: 50 });
 });
 
-test("OC-5 remove takes what can be read, at the version that is named", async () => {
+test("OC-5 remove deletes a readable object if its version matches", async () => {
   await apply(mount("s1"), start("a", on("s1")), end("a", 2), start("b", on("s1")));
   const remove = (key: string, version?: number): ObjectOperation =>
     version === undefined ? { op: "remove", key } : { op: "remove", key, version };
@@ -116,7 +116,7 @@ test("OC-5 remove takes what can be read, at the version that is named", async (
   expect(await usedOf()).toEqual({ s1: 100 });
 });
 
-test("OC-6 a segment is mounted once; the same again is unchanged, another is refused", async () => {
+test("OC-6 mounting is idempotent, and a conflicting mount is refused", async () => {
   const results = await apply(mount("s1"), mount("s1"), mount("s1", 5), {
     op: "unmount_segment",
     segment: "s2",
@@ -125,7 +125,7 @@ test("OC-6 a segment is mounted once; the same again is unchanged, another is re
   expect(results[1]).toMatchObject({ value: { outcome: "unchanged", version: 1 } });
 });
 
-test("OC-7 unmounting hides what has no other copy, for good, and leaves the key free", async () => {
+test("OC-7 unmounting permanently hides objects without another replica and frees their keys", async () => {
   await apply(mount("s1"), mount("s2"));
   await apply(start("one", on("s1")), end("one", 3));
   await apply(start("two", on("s1"), on("s2")), end("two", 5));
@@ -143,7 +143,7 @@ test("OC-7 unmounting hides what has no other copy, for good, and leaves the key
   expect(await keysOf()).toEqual(["one", "two"]);
 });
 
-test("OC-8 eviction takes what it lists at those versions, and every replay takes the same", async () => {
+test("OC-8 eviction removes exactly the listed versions, also on replay", async () => {
   const operations: readonly ObjectOperation[] = [
     mount("s1"),
     start("a", on("s1")),
@@ -174,7 +174,7 @@ test("OC-8 eviction takes what it lists at those versions, and every replay take
   await replica.close();
 });
 
-test("OC-9 each of the seven operations is one command and one entry, and names a field that is wrong", async () => {
+test("OC-9 each of the seven operations is one command and entry, and errors name the field", async () => {
   const seven: readonly ObjectOperation[] = [
     mount("s1"),
     start("a", on("s1")),
@@ -211,7 +211,7 @@ test("OC-9 each of the seven operations is one command and one entry, and names 
   }
 });
 
-test("OC-13 pages are in order, go on behind their cursor, and keep to the prefix", async () => {
+test("OC-13 pages are ordered, resume after their cursor, and respect the prefix", async () => {
   await apply(mount("s1"));
   for (const key of ["b/1", "a/2", "a/1", "a/3", "b/2"]) await apply(start(key, on("s1")));
   const puts = (await catalogue.pendingPuts({ limit: 100 }, await at())).items;
@@ -240,7 +240,7 @@ test("OC-13 pages are in order, go on behind their cursor, and keep to the prefi
   await expect(catalogue.segments({ ...late })).rejects.toMatchObject({ code: "LAGGING" });
 });
 
-test("OC-14 the change stream tells what each command did", async () => {
+test("OC-14 the change stream reports the effects of each command", async () => {
   await apply(mount("s1"), start("a", on("s1")), end("a", 2), { op: "remove", key: "a" });
   await apply(start("b", on("s1")), { op: "put_revoke", key: "b", put: 5 });
   await apply({ op: "unmount_segment", segment: "s1" });
@@ -256,7 +256,7 @@ test("OC-14 the change stream tells what each command did", async () => {
   ]);
 });
 
-test("OC-16 a file of the graph is refused, and one of the catalogue by the graph", async () => {
+test("OC-16 the catalogue and the graph refuse each other's files", async () => {
   const path = join(folder, "graph.db");
   await (await openSqliteStorage({ path, threads: "single" })).close();
   await expect(openObjectCatalogue({ path })).rejects.toMatchObject({

@@ -54,7 +54,7 @@ function slicesOf(from: SqliteWriter<GraphRules>, entries: readonly Entry[]) {
   return slices;
 }
 
-it("ST-78 of a batch that may take long nothing happens, and the rest comes out as ever", () => {
+it("ST-78 a long batch is left unapplied, and short ones give the usual results", () => {
   const log = new Entries();
   const put = (count: number) => log.command(puts(count));
   const short = [put(3), log.other("noop"), put(1)];
@@ -62,7 +62,7 @@ it("ST-78 of a batch that may take long nothing happens, and the rest comes out 
     { index: 1, ok: true },
     { index: 3, ok: true },
   ]);
-  // Each alone could be applied here.
+  // Each command would be short enough by itself.
   const many = [put(5_001), put(5_001)];
   expect(writer.applyIfShort(many)).toBeUndefined();
   expect(writer.applied.index).toBe(3);
@@ -73,7 +73,7 @@ it("ST-78 of a batch that may take long nothing happens, and the rest comes out 
   expect(digest.position.index).toBe(5);
 });
 
-it("ST-78 a new format level is short, unless it brings a command along or is not the last", () => {
+it("ST-78 a level entry is short only if it is last and embeds no command", () => {
   const log = new Entries();
   const [first, second] = [log.command([{ op: "put_node", id: "a" }]), log.other("noop")];
   const level = (command?: Uint8Array): Entry => ({
@@ -87,7 +87,7 @@ it("ST-78 a new format level is short, unless it brings a command along or is no
   expect(writer.format).toMatchObject({ level: 2 });
 });
 
-it("ST-79 a batch in slices ends as it does in one go: applied, refused and repeated commands", () => {
+it("ST-79 slicing does not change the results of applied, refused and duplicate commands", () => {
   const log = new Entries();
   const whole = open();
   const start: Entry[] = [
@@ -116,7 +116,7 @@ it("ST-79 a batch in slices ends as it does in one go: applied, refused and repe
   expect(writer.rules.counts).toEqual({ nodes: 2_500, edges: 1 });
 });
 
-it("ST-79 each slice changes few things, and no timer commits half a command", async () => {
+it("ST-79 each slice changes few records, and no timer commits a partial command", async () => {
   const time = new VirtualTime();
   const timed = open({ timers: time });
   const log = new Entries();
@@ -133,7 +133,7 @@ it("ST-79 each slice changes few things, and no timer commits half a command", a
   expect(timed.committed.index).toBe(2);
 });
 
-it("ST-79 a disk that fills up between slices leaves nothing of the batch", () => {
+it("ST-79 a full disk between slices rolls back the whole batch", () => {
   const small = open({ sizeBytesMax: 700 * 1024 });
   const log = new Entries();
   small.applyBatch([log.command(puts(1))]);
@@ -148,7 +148,7 @@ it("ST-79 a disk that fills up between slices leaves nothing of the batch", () =
   expect(small.rules.counts.nodes).toBe(1);
 });
 
-it("ST-79 an operation that may touch many things cannot pause", () => {
+it("ST-79 an operation that may touch many records cannot be sliced", () => {
   const detach: Operation = { op: "delete_node", id: "n0", detach: true };
   expect(writer.applyIfShort([new Entries().command([...puts(3_000), detach])])).toBeUndefined();
 });

@@ -37,7 +37,7 @@ async function fill(): Promise<void> {
   await catalogue.applyBatch(operations.map((one) => log.plain(encodeObjectOperation(one))));
 }
 
-/** Changes the file behind the back of everybody, while nobody has it open. */
+/** Modifies the closed file directly, bypassing the storage. */
 async function tamper(sql: string): Promise<void> {
   await catalogue.close();
   const file = new Database(path());
@@ -46,7 +46,7 @@ async function tamper(sql: string): Promise<void> {
   catalogue = await open();
 }
 
-test("OC-15 rows changed in the file are found by their bytes, and a repair puts them right", async () => {
+test("OC-15 detects rows modified in the file, and repairs them", async () => {
   await fill();
   const good = await catalogue.digest();
   await catalogue.content?.fix();

@@ -58,7 +58,7 @@ async function fill(storage: Storage, nodes: number, log = new Entries()): Promi
 const total = (sums: ContentSums) => sums.counts.reduce((sum, count) => sum + count, 0);
 
 describe.each(STORES)("content: %s", (_name, open) => {
-  test("ST-35 what was fixed stays as it was while applying goes on, and its sums are the digest's", async () => {
+  test("ST-35 a content snapshot is stable while entries are applied, and matches the digest", async () => {
     const storage = await open();
     const log = await fill(storage, 40);
     const content = contentOf(storage);
@@ -78,7 +78,7 @@ describe.each(STORES)("content: %s", (_name, open) => {
     await storage.close();
   });
 
-  test("ST-36 shards narrow to buckets, buckets to keys with hash and version", async () => {
+  test("ST-36 narrows shards to buckets, and buckets to keys with hash and version", async () => {
     const storage = await open();
     await fill(storage, 60);
     const content = contentOf(storage);
@@ -95,7 +95,7 @@ describe.each(STORES)("content: %s", (_name, open) => {
     await storage.close();
   });
 
-  test("ST-37 a sample has at most so many keys of a shard, with checksum and prefix hash; the seed decides which", async () => {
+  test("ST-37 a sample has a bounded, seeded choice of keys with checksums and prefix hashes", async () => {
     const storage = await open();
     const log = new Entries();
     const ids: string[] = [];
@@ -122,7 +122,7 @@ describe.each(STORES)("content: %s", (_name, open) => {
     await storage.close();
   });
 
-  test("ST-38 a repair replaces, adds and removes, makes the sums those of the content, and keeps the position", async () => {
+  test("ST-38 a repair replaces, adds and removes records, recomputes the digest, and keeps the position", async () => {
     const good = await open();
     const log = await fill(good, 20);
     const content = contentOf(good);
@@ -157,7 +157,7 @@ describe.each(STORES)("content: %s", (_name, open) => {
     await good.close();
   });
 
-  test("ST-39 what a command did is told as long as it is kept", async () => {
+  test("ST-39 reports a command's effects while they are retained", async () => {
     const storage = await open();
     const log = await fill(storage, 3);
     await storage.applyBatch([log.command([{ op: "delete_node", id: "n0", detach: true }])]);
@@ -169,14 +169,14 @@ describe.each(STORES)("content: %s", (_name, open) => {
   });
 });
 
-/** Changes the file behind the back of everybody, while nobody has it open. */
+/** Modifies the closed file directly, bypassing the storage. */
 function tamper(sql: string): void {
   const file = new Database(path);
   file.exec(sql);
   file.close();
 }
 
-test("ST-36 rows changed in the file are found by their bytes, whatever hash stands beside them", async () => {
+test("ST-36 detects rows modified in the file, whatever their stored hash", async () => {
   const storage = await openSqlite();
   await fill(storage, 30);
   const before = await storage.digest();
@@ -194,7 +194,7 @@ test("ST-36 rows changed in the file are found by their bytes, whatever hash sta
   await reopened.close();
 });
 
-test("ST-38 a repaired file is found by label and index again, and writes go on from there", async () => {
+test("ST-38 a repair restores label and property indexes, and writes continue", async () => {
   const good = createMemoryStorage();
   const goodLog = await fill(good, 30);
   const storage = await openSqlite();
@@ -223,7 +223,7 @@ test("ST-38 a repaired file is found by label and index again, and writes go on 
   await reopened.close();
 });
 
-test("ST-35 a question ends when what it looks at is let go; applying has its turn between two slices", async () => {
+test("ST-35 a content query fails when its snapshot is released, and yields between slices", async () => {
   const time = new VirtualTime();
   const storage = await openSqliteStorage({ path, threads: "single", timers: time });
   const log = await fill(storage, 600);
@@ -242,7 +242,7 @@ test("ST-35 a question ends when what it looks at is let go; applying has its tu
   await storage.close();
 });
 
-/** Timers that count how often somebody gave others their turn. */
+/** Timers that count yields. */
 class CountingTime extends VirtualTime {
   turns = 0;
 
@@ -260,31 +260,28 @@ test.each<[string, ContentQuery, number]>([
   ["sums of buckets", { kind: "buckets", shards: [1, 2] }, 1_200 / 256],
   ["keys of places", { kind: "keys", places: [1], keysMax: 10 }, 1_200 / 256],
   ["a sample", { kind: "sample", shards: ALL_SHARDS, keysMax: 100, seed: 1 }, 1_200 / 16],
-])(
-  "ST-40 writes have their turn all along while %s is made (FC-128)",
-  async (_, query, turnsMin) => {
-    const time = new CountingTime();
-    const storage = await openSqliteStorage({ path, threads: "single", timers: time });
-    const log = await fill(storage, 600);
-    const content = contentOf(storage);
-    await content.fix();
-    let answered = false;
-    const asked = content.inspect(query).finally(() => {
-      answered = true;
-    });
-    let between = 0;
-    for (; !answered && between < 1_000; between += 1) {
-      await storage.applyBatch([log.command([{ op: "put_node", id: `between${between}` }])]);
-      await time.run(settle(), { ticksMax: 10 });
-    }
-    await time.run(asked, { ticksMax: 10_000 });
-    expect(time.turns).toBeGreaterThanOrEqual(Math.floor(turnsMin));
-    expect(between).toBeGreaterThanOrEqual(Math.floor(turnsMin));
-    await storage.close();
-  },
-);
+])("ST-40 writes keep running during %s (FC-128)", async (_, query, turnsMin) => {
+  const time = new CountingTime();
+  const storage = await openSqliteStorage({ path, threads: "single", timers: time });
+  const log = await fill(storage, 600);
+  const content = contentOf(storage);
+  await content.fix();
+  let answered = false;
+  const asked = content.inspect(query).finally(() => {
+    answered = true;
+  });
+  let between = 0;
+  for (; !answered && between < 1_000; between += 1) {
+    await storage.applyBatch([log.command([{ op: "put_node", id: `between${between}` }])]);
+    await time.run(settle(), { ticksMax: 10 });
+  }
+  await time.run(asked, { ticksMax: 10_000 });
+  expect(time.turns).toBeGreaterThanOrEqual(Math.floor(turnsMin));
+  expect(between).toBeGreaterThanOrEqual(Math.floor(turnsMin));
+  await storage.close();
+});
 
-test("ST-40 large things make slices of few (FC-128)", async () => {
+test("ST-40 slices hold fewer records when the records are large (FC-128)", async () => {
   const time = new CountingTime();
   const storage = await openSqliteStorage({ path, threads: "single", timers: time });
   const log = new Entries();

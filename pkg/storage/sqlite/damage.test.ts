@@ -23,7 +23,7 @@ afterEach(() => rmSync(folder, { recursive: true }));
 const open = () => openSqliteStorage({ path, threads: "single" });
 const LONG = "x".repeat(5_000);
 
-/** Two nodes, an edge and an index; `long` is too long to be mended bit by bit. */
+/** Two nodes, an edge and an index. `long` is too large for single-bit repair. */
 async function fill(entries = new Entries()): Promise<Entries> {
   const storage = await open();
   await storage.applyBatch([
@@ -44,7 +44,7 @@ function change(...statements: readonly string[]): void {
   file.close();
 }
 
-/** Nothing is remembered, and nothing tells that it was: as versions left it that kept no checksums. */
+/** Removes all applied rows without a trace, as in a store from a version without checksums. */
 const FORGET = [
   "DELETE FROM applied",
   `UPDATE meta SET value = substr(value, 1, instr(value, ',"lastRow"') - 1) || '}' WHERE key = 'state'`,
@@ -56,7 +56,7 @@ async function checkOf(storage: SqliteStorage): Promise<ContentCheck> {
   return found;
 }
 
-test("DG-1 a damaged thing is refused by name, and no command builds on it", async () => {
+test("DG-1 reads name the corrupt record, and no command uses it", async () => {
   const entries = await fill();
   change(`UPDATE nodes SET properties = '{"v":2}' WHERE id = 'long'`, "DELETE FROM applied");
   const storage = await open();
@@ -74,7 +74,7 @@ test("DG-1 a damaged thing is refused by name, and no command builds on it", asy
 });
 
 test.each(["state", "digest", "format"])(
-  "DG-1 a store that lost its record of %s is not taken for a new one",
+  "DG-1 a store that lost its record of %s is not mistaken for a new one",
   async (key) => {
     await fill();
     change(`UPDATE meta SET key = 'x' WHERE key = '${key}'`);
@@ -82,7 +82,7 @@ test.each(["state", "digest", "format"])(
   },
 );
 
-test("DG-2 a check names what is damaged, missing, or not found by its label", async () => {
+test("DG-2 a check reports corrupt records, missing records and missing label entries", async () => {
   await fill();
   const found = async (...statements: readonly string[]) => {
     rmSync(path);
@@ -109,7 +109,7 @@ test.each([
   ["middle", "last_index = 20", "20 to 20"],
   ["newest", "last_index > 38", "39 to 40"],
   ["all", "true", "1 to 40"],
-])("DG-5 changes are refused where records are gone: the %s", async (_, gone, named) => {
+])("DG-5 refuses change stream reads over missing applied rows: the %s", async (_, gone, named) => {
   const entries = new Entries();
   let storage = await open();
   for (let at = 1; at <= 40; at += 1) {
@@ -122,7 +122,7 @@ test.each([
   const refused = { code: "STORAGE_FAILED", message };
   expect((await checkOf(storage)).other).toEqual([message]);
   await expect(storage.changes(0 as never, 1_000)).rejects.toMatchObject(refused);
-  // What is written next does not hide it.
+  // A later write does not hide the gap.
   await storage.applyBatch([entries.command([{ op: "put_node", id: "next" }])]);
   expect((await checkOf(storage)).other).toEqual([message]);
   await expect(storage.changes(0 as never, 1_000)).rejects.toMatchObject(refused);
@@ -130,7 +130,7 @@ test.each([
   await storage.close();
 });
 
-test("DG-2 a check of a table whose pages changed places comes to an end", async () => {
+test("DG-2 a check terminates on a table with swapped pages", async () => {
   const entries = new Entries();
   let storage = await open();
   const properties = { text: "x".repeat(100) };
@@ -146,7 +146,7 @@ test("DG-2 a check of a table whose pages changed places comes to an end", async
   const rowsOf = file
     .prepare("SELECT ncell FROM dbstat WHERE name = 'nodes' AND pageno = ?")
     .pluck();
-  // The slice of 256 rows ends inside this one, which then holds the first rows.
+  // The first slice of 256 rows ends in this page, which holds the first rows after the swap.
   let rows = 0;
   const other = leaves.find((page) => {
     rows += rowsOf.get(page) as number;
@@ -165,7 +165,7 @@ test("DG-2 a check of a table whose pages changed places comes to an end", async
   await storage.close();
 });
 
-test("DG-6 look-ups that contradict the nodes are made anew when a command meets them", async () => {
+test("DG-6 rebuilds inconsistent secondary indexes when a command hits them", async () => {
   const entries = await fill();
   change("INSERT INTO node_labels VALUES ('M', 'a')");
   const storage = await open();
@@ -176,7 +176,7 @@ test("DG-6 look-ups that contradict the nodes are made anew when a command meets
   await storage.close();
 });
 
-test("DG-3 a changed bit, a remembered write and look-ups are put right; a thing without proof is not", async () => {
+test("DG-3 repairs bit flips, retained writes and indexes, but nothing that a hash cannot confirm", async () => {
   const entries = await fill();
   change(
     // One bit: 1 is 0x31, 3 is 0x33.
@@ -197,7 +197,7 @@ test("DG-3 a changed bit, a remembered write and look-ups are put right; a thing
   storage = await open();
   expect(await storage.content?.mend?.(await checkOf(storage))).toEqual([]);
   expect((await checkOf(storage)).damaged).toEqual(["n:long"]);
-  // What a command uses is put right on the way.
+  // A record that a command uses is repaired during the apply.
   change(`UPDATE nodes SET properties = '{"v":3}' WHERE id = 'a'`);
   await storage.applyBatch([
     entries.command([{ op: "patch_node", id: "a", properties: { w: 1 } }]),
@@ -206,7 +206,7 @@ test("DG-3 a changed bit, a remembered write and look-ups are put right; a thing
   await storage.close();
 });
 
-test("DG-4 a store without checksums opens whole, and is sound", async () => {
+test("DG-4 a store without checksums opens and passes the check", async () => {
   const entries = await fill();
   change(
     `UPDATE applied SET requests = substr(requests, 1, instr(requests, ',"=') - 1) || ']'`,
@@ -221,7 +221,7 @@ test("DG-4 a store without checksums opens whole, and is sound", async () => {
   await storage.close();
 });
 
-test("DR-10 damage is found soon after the start, told while it is there, and then no more", async () => {
+test("DR-10 detects corruption soon after startup, and reports it until it is repaired", async () => {
   await fill();
   const wrong = `UPDATE nodes SET properties = '{"v":"gone"}' WHERE id = 'long'`;
   change(wrong, ...FORGET);

@@ -37,7 +37,7 @@ const NAMED = indexRecord({
 const entriesOf = (connection: Connection) =>
   connection.prepare("SELECT * FROM index_entries").raw().all();
 
-test("ST-72 an index that is filled beside random writes, failures and restarts has what one made at once has", async () => {
+test("ST-72 a backfill under random writes, failures and restarts equals a synchronous build", async () => {
   const below = fromSeed(11);
   const connection = openConnection(join(folder, "graph.db"), "write");
   prepareSchema(
@@ -92,7 +92,7 @@ test("ST-72 an index that is filled beside random writes, failures and restarts 
   connection.close();
 });
 
-test("ST-73 commands about constraints end alike, however far the index that they take over is", async () => {
+test("ST-73 constraint commands give the same result at any backfill progress", async () => {
   const below = fromSeed(23);
   const time = new VirtualTime();
   const path = join(folder, "graph.db");

@@ -46,7 +46,7 @@ async function latest<T>(read: (source: GraphSource) => T): Promise<T> {
 const edge = (id: string, from: string, to: string, type: string) =>
   ({ op: "put_edge", id, from, to, type }) as const;
 
-/** In pages of two, so that every order is also an order to go on in. */
+/** Reads in pages of two, so that every ordering is also tested with a cursor. */
 function allEdges(source: GraphSource, node: string, filter: EdgeFilter): string[] {
   const found: SourceEdge[] = [];
   for (;;) {
@@ -56,7 +56,7 @@ function allEdges(source: GraphSource, node: string, filter: EdgeFilter): string
   }
 }
 
-test("ST-42 a snapshot stays as it was while writing goes on", async () => {
+test("ST-42 a snapshot is isolated from later writes", async () => {
   await write({ op: "put_node", id: "a", properties: { n: 1 } });
   await storage.committed(await storage.getWALPosition());
   const before = snapshots.open();
@@ -76,7 +76,7 @@ test("ST-42 a snapshot stays as it was while writing goes on", async () => {
   ]);
 });
 
-test("ST-42 a snapshot that is closed twice takes nothing from the next one", async () => {
+test("ST-42 closing a snapshot twice does not affect the next one", async () => {
   await write({ op: "put_node", id: "a", properties: { n: 1 } });
   await storage.committed(await storage.getWALPosition());
   const first = snapshots.open();
@@ -89,7 +89,7 @@ test("ST-42 a snapshot that is closed twice takes nothing from the next one", as
   second.close();
 });
 
-test("ST-42 edges of a node come whole in pages, by direction, type and other end", async () => {
+test("ST-42 paginates a node's edges by direction, type and other endpoint", async () => {
   await write(
     { op: "put_node", id: "a" },
     { op: "put_node", id: "b" },
@@ -142,7 +142,7 @@ test("ST-42 nodes are found by label and by indexed value, and counted", async (
   });
 });
 
-test("ST-42 a restore waits for other connections to let go, which then see the new state", async () => {
+test("ST-42 a restore waits for other connections to close, which then see the new state", async () => {
   await write({ op: "put_node", id: "old" });
   const copy = await storage.snapshot();
   await write({ op: "put_node", id: "new" });
@@ -155,7 +155,7 @@ test("ST-42 a restore waits for other connections to let go, which then see the 
   expect(await latest((source) => source.nodes({ limit: 9 }).map(({ id }) => id))).toEqual(["old"]);
 });
 
-test("ST-43 a file from before has the indexes for steps along edges once it is open", async () => {
+test("ST-43 opening an older file creates the edge traversal indexes", async () => {
   const names = () => {
     const connection = openConnection(storage.path, "write");
     const sql = "SELECT name FROM sqlite_schema WHERE name LIKE 'edges_by_%_type' ORDER BY name";

@@ -26,7 +26,7 @@ const open = (more: Partial<SqliteStorageOptions> = {}) =>
 const put = (log: Entries, id: string, properties = {}) =>
   log.command([{ op: "put_node", id, properties }]);
 
-test("ST-18, ST-21 what was not committed is gone after a crash, position and data alike (FC-038, FC-039)", async () => {
+test("ST-18, ST-21 a crash loses uncommitted data and its position together (FC-038, FC-039)", async () => {
   const storage = await open();
   const log = new Entries();
   await storage.applyBatch([put(log, "a")]);
@@ -34,7 +34,7 @@ test("ST-18, ST-21 what was not committed is gone after a crash, position and da
   await storage.applyBatch([put(log, "b"), put(log, "c")]);
   expect((await storage.getWALPosition()).index).toBe(3);
   expect(await storage.durablePosition()).toEqual(durable);
-  // A second process that looks at the same files sees what a crash would leave.
+  // A second connection to the same files sees the state that a crash would leave.
   const files = openConnection(path, "read");
   const ids = files.prepare("SELECT id FROM nodes ORDER BY id").pluck().all();
   const state = files.prepare("SELECT value FROM meta WHERE key = 'state'").pluck().get() as string;
@@ -58,7 +58,7 @@ test("ST-18 an open transaction is committed after a bounded time", async () => 
   await storage.close();
 });
 
-test("ST-26 a full disk undoes to the last commit, keeps reads alive, and applying goes on", async () => {
+test("ST-26 a full disk rolls back to the last commit, reads keep working, and applying resumes", async () => {
   const storage = await open({ sizeBytesMax: 400 * 1024 });
   const log = new Entries();
   await storage.applyBatch([put(log, "a")]);
@@ -78,7 +78,7 @@ test("ST-26 a full disk undoes to the last commit, keeps reads alive, and applyi
   await storage.close();
 });
 
-describe("ST-27 a file that must not be used is refused", () => {
+describe("ST-27 refuses incompatible files", () => {
   test("ST-27 pragmas hold on a new and on a reopened file", async () => {
     await (await open()).close();
     for (const mode of ["write", "read"] as const) {
@@ -105,7 +105,7 @@ describe("ST-27 a file that must not be used is refused", () => {
     await expect(open({ clusterId: "two" })).rejects.toThrow(/"one".*"two"/);
   });
 
-  test("ST-27 another window of remembered requests", async () => {
+  test("ST-27 a different idempotency window", async () => {
     await (await open({ rememberedRequestsMax: 10 })).close();
     await expect(open({ rememberedRequestsMax: 20 })).rejects.toThrow(/10.*20/);
   });
@@ -118,13 +118,13 @@ describe("ST-27 a file that must not be used is refused", () => {
     await expect(open()).rejects.toThrow("99");
   });
 
-  test("ST-27 a file that is no database", async () => {
+  test("ST-27 a file that is not a database", async () => {
     writeFileSync(path, "x".repeat(8192));
     await expect(open()).rejects.toThrow();
   });
 });
 
-test("ST-28 what a crash left of copies is removed at open and never read (FC-053, FC-127)", async () => {
+test("ST-28 temporary snapshot files left by a crash are removed on open, unread (FC-053, FC-127)", async () => {
   await (await open()).close();
   const leftovers = ["graph.db.snapshot-3", "graph.db.restoring", "graph.db.restoring-journal"];
   for (const name of leftovers) writeFileSync(join(folder, name), "half");
@@ -135,7 +135,7 @@ test("ST-28 what a crash left of copies is removed at open and never read (FC-05
   await storage.close();
 });
 
-test("ST-16 a snapshot of another cluster is refused and the state stays", async () => {
+test("ST-16 refuses a snapshot of another cluster and keeps the state", async () => {
   const storage = await open({ clusterId: "one" });
   await storage.applyBatch([put(new Entries(), "mine")]);
   const other = await openSqliteStorage({
@@ -154,7 +154,7 @@ test("ST-16 a snapshot of another cluster is refused and the state stays", async
   await storage.close();
 });
 
-test("ST-29 a restore leaves no side file of the old state beside the new one (FC-056)", async () => {
+test("ST-29 a restore leaves no -wal or -shm file of the old state (FC-056)", async () => {
   const storage = await open();
   const log = new Entries();
   await storage.applyBatch([put(log, "a")]);
@@ -169,7 +169,7 @@ test("ST-29 a restore leaves no side file of the old state beside the new one (F
   expect(readdirSync(folder)).toEqual(["graph.db", "graph.db.lock.kernel"]);
 });
 
-test("ST-29 a restore is refused while another program reads the file, and the old state stays", async () => {
+test("ST-29 refuses a restore while another process reads the file, and keeps the state", async () => {
   const storage = await open();
   const log = new Entries();
   await storage.applyBatch([put(log, "a")]);
@@ -187,8 +187,8 @@ test("ST-29 a restore is refused while another program reads the file, and the o
   await storage.close();
 });
 
-describe("ST-34 one opener a file", () => {
-  test("ST-34 the second is refused with the pid, and touches nothing (FC-041)", async () => {
+describe("ST-34 exclusive lock on the file", () => {
+  test("ST-34 a second open fails with the holder's pid and changes nothing (FC-041)", async () => {
     const storage = await open();
     await storage.applyBatch([put(new Entries(), "a")]);
     const copy = await storage.snapshot();
@@ -204,27 +204,27 @@ describe("ST-34 one opener a file", () => {
     expect(readdirSync(folder)).toEqual(["graph.db", "graph.db.lock.kernel"]);
   });
 
-  test("ST-34 an opening that fails lets go", async () => {
+  test("ST-34 a failed open releases the lock", async () => {
     await (await open({ clusterId: "one" })).close();
     await expect(open({ clusterId: "two" })).rejects.toThrow(/"one".*"two"/);
     await (await open({ clusterId: "one" })).close();
   });
 });
 
-test("ST-21 a commit is made durable by itself, within a second or so", async () => {
+test("ST-21 a commit is synced automatically within about a second", async () => {
   const timers = new VirtualTime();
   const storage = await open({ timers });
   await storage.applyBatch([put(new Entries(), "a")]);
   while (timers.monotonicMs() < 1_100 && timers.step());
   const durable = async () => (await storage.durablePosition()).index;
   expect(await durable()).toBe(0);
-  // The sync runs in the pool; each of these takes a turn there too.
+  // The sync runs in the libuv thread pool, and so does each `stat`.
   for (let turn = 0; turn < 10_000 && (await durable()) === 0; turn += 1) await stat(folder);
   expect(await durable()).toBe(1);
   await storage.close();
 });
 
-test("ST-26 what SQLite throws is told in the port's words, and anything else is left as it is", () => {
+test("ST-26 converts SQLite errors to StateMachineError and passes other errors through", () => {
   const thrown = (code: string) => Object.assign(new Error("no"), { code });
   expect(toStateMachineError(thrown("SQLITE_FULL"), path)).toMatchObject({ code: "STORAGE_FULL" });
   expect(toStateMachineError(thrown("SQLITE_CORRUPT"), path)).toMatchObject({
@@ -238,7 +238,7 @@ test("ST-26 what SQLite throws is told in the port's words, and anything else is
     code: "STORAGE_FAILED",
   });
   const full = () => {
-    // As Node says EDQUOT.
+    // This is how Node reports EDQUOT.
     throw Object.assign(new Error("quota"), { code: "UNKNOWN", errno: -122 });
   };
   expect(toStateMachineError(thrown("SQLITE_IOERR_WRITE"), path, full)).toMatchObject({
@@ -248,6 +248,6 @@ test("ST-26 what SQLite throws is told in the port's words, and anything else is
   expect(toStateMachineError(other, path)).toBe(other);
 });
 
-test("ST-27 the version that is linked in can be used", () => {
+test("ST-27 the linked SQLite version is supported", () => {
   expect(() => checkSqliteVersion(sqliteVersion())).not.toThrow();
 });

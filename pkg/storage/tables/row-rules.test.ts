@@ -50,8 +50,8 @@ async function checkDigest(storage: Storage) {
   return kept.shards;
 }
 
-describe.each(STORES)("rows of tables: %s", (_name, open) => {
-  test("ST-74 rows change all together or not at all, guarded by what was there before", async () => {
+describe.each(STORES)("table rows: %s", (_name, open) => {
+  test("ST-74 a row command is atomic, and its preconditions see the prior state", async () => {
     const storage = await open();
     const log = new Entries();
     expect(await apply(storage, log, [row("a", "[1]")])).toBe("INVALID");
@@ -82,7 +82,7 @@ describe.each(STORES)("rows of tables: %s", (_name, open) => {
     await storage.close();
   });
 
-  test("ST-74 what makes no sense is INVALID, and the state stays", async () => {
+  test("ST-74 a malformed row command is INVALID and changes nothing", async () => {
     const storage = await open();
     const log = new Entries();
     await storage.applyBatch([log.level(2)]);
@@ -103,7 +103,7 @@ describe.each(STORES)("rows of tables: %s", (_name, open) => {
     await storage.close();
   });
 
-  test("ST-77 notices are told in the change stream, and not kept", async () => {
+  test("ST-77 notifications appear in the change stream and are not stored", async () => {
     const storage = await open();
     const log = new Entries();
     await storage.applyBatch([log.level(2)]);
@@ -127,7 +127,7 @@ describe.each(STORES)("rows of tables: %s", (_name, open) => {
     await storage.close();
   });
 
-  test("ST-75 rows are compared, repaired, and part of a copy", async () => {
+  test("ST-75 rows are covered by digests, repairs and snapshots", async () => {
     const storage = await open();
     const log = new Entries();
     const before = await checkDigest(storage);
@@ -156,10 +156,10 @@ describe.each(STORES)("rows of tables: %s", (_name, open) => {
   });
 });
 
-test("ST-75 a damaged row is found, put right, and can be replaced", async () => {
+test("ST-75 a corrupt row is detected, repaired, and can be overwritten", async () => {
   const damage = (before: string, after: string) => {
     const bytes = readFileSync(path);
-    // The row alone: its look-up has the item without the list around it.
+    // Corrupts only the row: the index entry holds the value without the enclosing array.
     bytes.write(after, bytes.indexOf(before));
     writeFileSync(path, bytes);
   };
@@ -185,7 +185,7 @@ test("ST-75 a damaged row is found, put right, and can be replaced", async () =>
   }
 });
 
-test("ST-76 a store with rows of tables does not become one of several regions", async () => {
+test("ST-76 a store with table rows cannot be converted to a region store", async () => {
   const log = new Entries();
   const storage = await openSqlite();
   await storage.applyBatch([log.level(2)]);

@@ -11,13 +11,13 @@ const LIMIT = { ticksMax: 10_000 };
 let time: VirtualTime;
 let storage: MemoryStorage;
 let log: Entries;
-/** What happened to the writer, in order. */
+/** The writer's events, in order. */
 let history: string[];
 let writing: MovableWriting;
-/** Entries that take long, by index. */
+/** Indexes of the entries that count as long. */
 let long: Set<number>;
 let sliced: Set<number>;
-/** What the next attempt to leave this thread meets. */
+/** The error with which the next migration from this thread fails. */
 let obstacle: Error | undefined;
 
 beforeEach(async () => {
@@ -39,7 +39,7 @@ beforeEach(async () => {
   writing.share();
 });
 
-/** One storage for both places, as both open the same file. */
+/** Both writers share one storage, as the real ones open the same file. */
 function placeOf(place: string) {
   const apply = (entries: readonly Entry[]) => {
     history.push(`${place} ${entries.map(({ index }) => index).join()}`);
@@ -94,14 +94,14 @@ const entries = (count: number) =>
 const apply = async (batch: readonly Entry[]) => writing.machine.applyBatch(batch);
 
 describe("a writer that shares its thread", () => {
-  it("ST-78 applies what is short in that thread, after what the thread has to do first", async () => {
+  it("ST-78 applies short batches inline, after the thread's queued work", async () => {
     const applying = apply(entries(2));
     expect(history).toEqual(["here opens"]);
     expect(await time.run(applying, LIMIT)).toHaveLength(2);
     expect(history).toEqual(["here opens", "here 1,2"]);
   });
 
-  it("ST-78 moves before anything long, and whole batches keep their order", async () => {
+  it("ST-78 migrates before a long batch, and keeps batches in order", async () => {
     long.add(2);
     const all = Promise.all([apply(entries(1)), apply(entries(2)), apply(entries(1))]);
     const results = (await time.run(all, LIMIT)).flat();
@@ -110,7 +110,7 @@ describe("a writer that shares its thread", () => {
     expect(history).toEqual(["here opens", "here 1", ...moved]);
   });
 
-  it("ST-79 between slices the thread goes on, and calls to the writer wait", async () => {
+  it("ST-79 other work runs between slices, while calls to the writer wait", async () => {
     sliced.add(1);
     const applying = apply(entries(1));
     const commitBetween = async () => {
@@ -122,7 +122,7 @@ describe("a writer that shares its thread", () => {
     expect(history).toEqual(["here opens", "first slice", "second slice", "here 1"]);
   });
 
-  it("ST-79 batches end in order, however many sliced ones each has waited for", async () => {
+  it("ST-79 batches finish in order, however many sliced batches each waited for", async () => {
     sliced = new Set([1, 2]);
     const ended: number[] = [];
     const next = async () => {
@@ -132,7 +132,7 @@ describe("a writer that shares its thread", () => {
     expect(ended).toEqual([1, 2, 3, 4]);
   });
 
-  it("ST-78 comes back after a rest, and rests twice as long the next time", async () => {
+  it("ST-78 migrates back after a delay that doubles each time", async () => {
     const applyLong = async () => {
       const [entry] = entries(1);
       long.add(entry?.index ?? 0);
@@ -152,7 +152,7 @@ describe("a writer that shares its thread", () => {
     expect(history.at(-1)).toBe("here 3");
   });
 
-  it("ST-78 a copy is put in place apart, and the writer stays with it until that is over", async () => {
+  it("ST-78 a restore runs in the worker, and the writer stays there until it ends", async () => {
     await time.run(apply(entries(1)), LIMIT);
     const copy = await storage.snapshot();
     const ending = deferred();
@@ -169,7 +169,7 @@ describe("a writer that shares its thread", () => {
     expect(history.at(-1)).toBe("here opens");
   });
 
-  it("ST-78 a full disk that keeps it from moving is told, and it goes on where it is", async () => {
+  it("ST-78 a migration that fails on a full disk is reported, and the writer keeps working", async () => {
     long.add(1);
     obstacle = new StateMachineError("STORAGE_FULL", "no room");
     const [first] = entries(1);

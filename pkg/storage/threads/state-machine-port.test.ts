@@ -30,7 +30,7 @@ async function* broken(chunk: Uint8Array): AsyncIterable<Uint8Array> {
 }
 
 describe("a state machine behind a port", () => {
-  test("ST-30 entries arrive as they were, whatever their kind, term and length", () => {
+  test("ST-30 entries arrive unchanged, whatever their kind, term and length", () => {
     const log = new Entries(41);
     const entries = [put(log, "a"), log.other("noop"), log.bytes("{}"), log.other("marker")];
     expect(
@@ -53,7 +53,7 @@ describe("a state machine behind a port", () => {
     expect(await remote.durablePosition()).toEqual(NO_POSITION);
   });
 
-  test("ST-15 ST-30 a copy that was taken and put back through the port is the same state", async () => {
+  test("ST-15 ST-30 a snapshot and restore through the port preserve the state", async () => {
     const log = new Entries();
     await remote.applyBatch([put(log, "a"), put(log, "b")]);
     const digest = await remote.digest();
@@ -64,7 +64,7 @@ describe("a state machine behind a port", () => {
     expect(await remote.digest()).toEqual(digest);
   });
 
-  test("ST-16 a copy that breaks off, or is none, is refused with its reason; the state stays", async () => {
+  test("ST-16 refuses a truncated or invalid snapshot with the reason, and keeps the state", async () => {
     await remote.applyBatch([put(new Entries(), "a")]);
     const digest = storage.digest();
     await expect(remote.restore(broken(new Uint8Array(9)))).rejects.toThrow("the link broke");
@@ -75,7 +75,7 @@ describe("a state machine behind a port", () => {
     expect(storage.digest()).toEqual(digest);
   });
 
-  test("ST-20 ST-33 errors keep their code, and calls after the other end is gone fail", async () => {
+  test("ST-20 ST-33 errors keep their code, and calls fail once the other end has closed", async () => {
     await storage.close();
     await expect(remote.applyBatch([put(new Entries(), "a")])).rejects.toMatchObject({
       code: "CLOSED",
