@@ -9,7 +9,10 @@ const SEED = Number(process.env.SIM_SEED ?? 1);
 const ROUNDS = 400;
 const ROUND_MS = 50;
 
-/** A node that counts its lease from when it sent a request, and does something every now and then. */
+/**
+ * A node that randomly acquires, renews and releases the lease, counting the TTL from each
+ * request's send time.
+ */
 class Candidate {
   readonly id: NodeId;
   readonly #world: WitnessWorld;
@@ -67,7 +70,10 @@ class Candidate {
   }
 }
 
-/** Cuts, lost power and restarts of the witness. @returns whether it runs */
+/**
+ * Injects partitions, power losses and restarts of the witness.
+ * @returns whether the witness is running
+ */
 async function disturb(world: WitnessWorld, runs: boolean): Promise<boolean> {
   const { random, network } = world;
   if (random.chance(1, 20)) {
@@ -113,8 +119,8 @@ async function play(seed: number): Promise<{ grants: number; kills: number }> {
   return { grants: nodes.reduce((sum, { grants }) => sum + grants, 0), kills };
 }
 
-describe("a witness among faults", () => {
-  it(`AR-1 AR-2 AR-20 at no instant do two nodes hold a lease, ${COUNT} seeds from ${SEED}`, async () => {
+describe("a witness under faults", () => {
+  it(`AR-1 AR-2 AR-20 two nodes never hold the lease at once, ${COUNT} seeds from ${SEED}`, async () => {
     let [grants, kills] = [0, 0];
     for (let seed = SEED; seed < SEED + COUNT; seed += 1) {
       const played = await play(seed);

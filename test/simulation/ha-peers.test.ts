@@ -7,7 +7,7 @@ import { id, World } from "./transport-world.js";
 
 const BACKOFF_MS = 4_000;
 
-it("HB-5 a refused connection counts only if the peer was not heard after it", async () => {
+it("HB-5 a refused connection counts only if the peer has sent no request since", async () => {
   const world = new World();
   const told: string[] = [];
   const primary = world.node("a");
@@ -35,7 +35,7 @@ it("HB-5 a refused connection counts only if the peer was not heard after it", a
     await world.time.advance(100);
     return told.splice(0);
   };
-  // The standby starts first: its link is refused, and waits before it dials again.
+  // The standby starts first: its connection is refused, and it backs off before redialing.
   await world.run(standby.listen());
   await world.time.advance(100);
   await world.run(primary.listen(() => expect.unreachable()));

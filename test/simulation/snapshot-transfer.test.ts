@@ -16,7 +16,7 @@ async function world(seed = 1): Promise<SnapshotWorld> {
   return made;
 }
 
-/** The same message with one bit of its data turned round. */
+/** The message with one bit of its data flipped. */
 function damaged(message: PeerMessage): PeerMessage {
   const payload = message.payload as { readonly data?: Uint8Array };
   if (payload.data === undefined) return message;
@@ -28,8 +28,8 @@ function damaged(message: PeerMessage): PeerMessage {
 const isChunk = (message: PeerMessage) =>
   (message.payload as { readonly kind?: string }).kind === "chunk";
 
-describe("a copy on its way", () => {
-  it("SX-1 SX-3 arrives whole, with never more than a window on its way", async () => {
+describe("a snapshot transfer", () => {
+  it("SX-1 SX-3 completes with at most one window in flight", async () => {
     const w = await world();
     const sender = w.send();
     const position = w.source.getWALPosition();
@@ -42,7 +42,7 @@ describe("a copy on its way", () => {
     expect(w.stagedFiles()).toEqual([]);
   });
 
-  it("SX-1 writes that come meanwhile are not in it, and it is consistent", async () => {
+  it("SX-1 is consistent and excludes concurrent writes", async () => {
     const w = await world();
     const before = w.source.digest();
     const sender = w.send();
@@ -52,7 +52,7 @@ describe("a copy on its way", () => {
     expect(w.target.digest()).toEqual(before);
   });
 
-  it("SX-4 after a lost link it goes on where it was (FC-026, FC-059)", async () => {
+  it("SX-4 resumes after a lost connection (FC-026, FC-059)", async () => {
     const w = await world();
     const sender = w.send();
     await w.until(() => w.chunks.length > 25);
@@ -71,7 +71,7 @@ describe("a copy on its way", () => {
   });
 
   it.each([true, false])(
-    "SX-2 SX-4 after a restart of the receiver it goes on where it is durable (power cut: %s)",
+    "SX-2 SX-4 resumes from the last durable chunk after a receiver restart (power loss: %s)",
     async (power) => {
       const w = await world();
       const sender = w.send();
@@ -88,7 +88,7 @@ describe("a copy on its way", () => {
     },
   );
 
-  it("SX-6 a chunk damaged on its way is sent again (FC-126)", async () => {
+  it("SX-6 resends a chunk that was corrupted in transit (FC-126)", async () => {
     const w = await world();
     let damage = 0;
     w.fault = (message) => {
@@ -101,7 +101,7 @@ describe("a copy on its way", () => {
     expect(damage).toBe(3);
   });
 
-  it("SX-6 SX-14 a link that always damages ends the transfer, and nothing is installed", async () => {
+  it("SX-6 SX-14 fails without installing if the link corrupts every chunk", async () => {
     const w = await world();
     const before = w.target.digest();
     w.fault = damaged;
@@ -111,7 +111,7 @@ describe("a copy on its way", () => {
     expect(w.stagedFiles()).toEqual([]);
   });
 
-  it("SX-8 a later copy replaces one that is under way", async () => {
+  it("SX-8 is replaced by the transfer of a newer snapshot", async () => {
     const w = await world();
     const first = w.send();
     await w.until(() => w.chunks.length > 20);
@@ -122,7 +122,7 @@ describe("a copy on its way", () => {
     w.expectEqual();
   });
 
-  it("SX-8 the sender learns of a higher term", async () => {
+  it("SX-8 reports a higher term to the sender", async () => {
     const w = await world();
     const sender = w.send();
     await w.until(() => w.chunks.length > 20);
@@ -131,7 +131,7 @@ describe("a copy on its way", () => {
     expect(w.stagedFiles()).toEqual([]);
   });
 
-  it("SX-9 what is applied already is not replaced, unless it is forced", async () => {
+  it("SX-9 does not replace up-to-date state unless it is forced", async () => {
     const w = await world();
     await w.run(w.send().ended);
     const { index } = w.source.getWALPosition();
@@ -140,7 +140,7 @@ describe("a copy on its way", () => {
     expect(w.logged).toContain("snapshot_sent installed");
   });
 
-  it("SX-14 the owner ends it; the receiver drops what it has", async () => {
+  it("SX-14 can be aborted, and the receiver discards its staging file", async () => {
     const w = await world();
     const sender = w.send();
     await w.until(() => w.chunks.length > 20);
@@ -153,13 +153,13 @@ describe("a copy on its way", () => {
     expect(await w.run(early.ended)).toEqual({ kind: "failed", reason: "aborted" });
   });
 
-  it("SX-14 a receiver that never answers stalls it (FC-059)", async () => {
+  it("SX-14 times out if the receiver never responds (FC-059)", async () => {
     const w = await world();
     w.fault = () => "lost";
     expect(await w.run(w.send().ended)).toEqual({ kind: "failed", reason: "stalled" });
   });
 
-  it("SX-14 a receiver that hears nothing any more frees the disk", async () => {
+  it("SX-14 frees the receiver's disk after the idle timeout", async () => {
     const w = await world();
     w.send();
     await w.until(() => w.chunks.length > 20);
@@ -168,7 +168,7 @@ describe("a copy on its way", () => {
     expect([w.receiver?.progress(), w.stagedFiles()]).toEqual([null, []]);
   });
 
-  it("SX-14 a source that gives more or less than it said, or fails, ends it", async () => {
+  it("SX-14 fails if the source fails or its size is wrong", async () => {
     const w = await world();
     const reader = await w.source.snapshot();
     const outcome = async (sizeBytes: number, fail = false) => {
@@ -190,7 +190,7 @@ describe("a copy on its way", () => {
   });
 });
 
-describe("a copy that is whole", () => {
+describe("a complete snapshot", () => {
   async function received(): Promise<SnapshotWorld> {
     const w = await world();
     w.install = false;
@@ -199,7 +199,7 @@ describe("a copy that is whole", () => {
     return w;
   }
 
-  it("SX-12 is handed over again after a power cut, until it was finished with", async () => {
+  it("SX-12 is delivered again after a power loss, until it is installed", async () => {
     const w = await received();
     expect(w.received[0]?.offer).toMatchObject({ config: { index: NODES }, chunkBytes: 1_000 });
     w.crash(true);
@@ -215,7 +215,7 @@ describe("a copy that is whole", () => {
     expect([w.received.length, w.receiver?.progress()]).toEqual([2, null]);
   });
 
-  it("SX-10 is not disturbed by another, which waits for its turn", async () => {
+  it("SX-10 makes another offer wait until it is installed", async () => {
     const w = await received();
     await w.fill(2);
     const second = w.send();
@@ -228,7 +228,7 @@ describe("a copy that is whole", () => {
     w.expectEqual();
   });
 
-  it("SX-11 SX-13 is read with its checksum: what the disk changed is not installed (FC-126)", async () => {
+  it("SX-11 SX-13 is not installed if it was corrupted on disk (FC-126)", async () => {
     const w = await world();
     w.install = false;
     const sender = w.send();
@@ -244,7 +244,7 @@ describe("a copy that is whole", () => {
   });
 });
 
-describe("a sender that makes mistakes", () => {
+describe("a faulty sender", () => {
   const offer = {
     id: "a",
     term: toTerm(1),
@@ -257,7 +257,10 @@ describe("a sender that makes mistakes", () => {
   const content = Buffer.from("abcdef");
   const piece = (index: number) => content.subarray(index * 4, index * 4 + 4);
 
-  /** A receiver with the offer, and a way to hand it chunks. */
+  /**
+   * A receiver that has accepted the offer, with functions to send it chunks and the finish
+   * request.
+   */
   async function offered() {
     const w = new SnapshotWorld();
     w.install = false;
@@ -275,7 +278,7 @@ describe("a sender that makes mistakes", () => {
     return { w, chunk, finish };
   }
 
-  it("SX-7 a chunk that does not continue what is staged ends the transfer", async () => {
+  it("SX-7 a chunk that fails the running checksum ends the transfer", async () => {
     const { w, chunk } = await offered();
     await chunk(0);
     expect(await chunk(1, { sum: 7 })).toMatchObject({ kind: "refuse", reason: "foreign" });
@@ -283,7 +286,7 @@ describe("a sender that makes mistakes", () => {
     expect(w.stagedFiles()).toEqual([]);
   });
 
-  it("SX-6 a chunk of the wrong length is not taken", async () => {
+  it("SX-6 a chunk of the wrong length is rejected", async () => {
     const { chunk } = await offered();
     for (const bytes of [content.subarray(0, 3), content.subarray(0, 5), new Uint8Array(0)]) {
       expect(await chunk(0, { bytes })).toMatchObject({ kind: "resend", reason: "corrupt" });
@@ -291,7 +294,7 @@ describe("a sender that makes mistakes", () => {
     expect(await chunk(0)).toMatchObject({ kind: "ack", next: 1 });
   });
 
-  it("SX-11 a whole whose checksum differs is not handed over (FC-126)", async () => {
+  it("SX-11 a snapshot whose checksum does not match is not delivered (FC-126)", async () => {
     const { w, chunk, finish } = await offered();
     await chunk(0);
     await chunk(1);
@@ -300,7 +303,7 @@ describe("a sender that makes mistakes", () => {
     expect([w.received, w.stagedFiles()]).toEqual([[], []]);
   });
 
-  it("SX-11 a checksum that the disk changed shows when the copy is read", async () => {
+  it("SX-11 a corrupt trailer is detected when the snapshot is read", async () => {
     const { w, chunk, finish } = await offered();
     await chunk(0);
     await chunk(1);
@@ -316,7 +319,7 @@ describe("a sender that makes mistakes", () => {
     await expect(w.run(read())).rejects.toMatchObject({ code: "SNAPSHOT_INVALID" });
   });
 
-  it("SX-14 messages beyond the limit are refused, not kept", async () => {
+  it("SX-14 requests beyond the queue limit are refused", async () => {
     const w = new SnapshotWorld();
     await w.open();
     const abort = { kind: "abort", id: "a" } as const;
@@ -328,7 +331,7 @@ describe("a sender that makes mistakes", () => {
   });
 });
 
-describe("a disk that does not do its work", () => {
+describe("a faulty disk", () => {
   it.each(["ENOSPC", "EIO"])(
     "SX-13 a write that fails with %s ends the transfer (FC-052)",
     async (code) => {
@@ -343,7 +346,7 @@ describe("a disk that does not do its work", () => {
     },
   );
 
-  it("SX-13 a sync that fails ends the transfer: what it covered is not trusted again", async () => {
+  it("SX-13 a failed sync ends the transfer, and its data is discarded", async () => {
     const w = await world();
     for (const where of ["folder", "file"]) {
       const before = w.chunks.length;
@@ -360,7 +363,7 @@ describe("a disk that does not do its work", () => {
     w.expectEqual();
   });
 
-  it("SX-15 an offer for which there is no room is refused at once", async () => {
+  it("SX-15 an offer is refused at once if there is not enough free space", async () => {
     const w = await world();
     const { sizeBytes } = await w.source.snapshot();
     w.disk.capacityBytes = sizeBytes * 2 - 1;
@@ -370,7 +373,7 @@ describe("a disk that does not do its work", () => {
     expect((await w.run(w.send().ended)).kind).toBe("installed");
   });
 
-  it("SX-7 durable chunks that the disk lost make the sender begin with a fresh copy", async () => {
+  it("SX-7 the loss of durable chunks restarts the transfer with a new snapshot", async () => {
     const w = await world();
     const sender = w.send();
     await w.until(() => w.chunks.length > 30);
@@ -382,7 +385,7 @@ describe("a disk that does not do its work", () => {
     expect(w.logged).toContain("snapshot_restarted receiver_lost_chunks");
   });
 
-  it("SX-17 whatever lies in the place of the staged file is no copy of ours, and goes; ids name no files (FC-173)", async () => {
+  it("SX-17 an invalid staging file is deleted, and ids are never used as file names (FC-173)", async () => {
     const w = new SnapshotWorld();
     await w.fill(NODES);
     await w.run(w.disk.makeDirectory(DIRECTORY));
@@ -402,7 +405,7 @@ describe("a disk that does not do its work", () => {
 });
 
 describe("closing", () => {
-  it("SX-12 answers whoever waits, and leaves what is staged for the next start", async () => {
+  it("SX-12 rejects pending requests, and keeps the staging file for the next start", async () => {
     const w = await world();
     const sender = w.send();
     await w.until(() => w.chunks.length > 20);
@@ -420,8 +423,8 @@ describe("closing", () => {
   });
 });
 
-describe("everything at once", () => {
-  it("SX-1 SX-13 SX-14 whatever breaks, a copy arrives once it is whole, or the target stays as it was, in 60 seeded runs", async () => {
+describe("combined faults", () => {
+  it("SX-1 SX-13 SX-14 the target either installs the complete snapshot or is unchanged, in 60 seeded runs", async () => {
     const outcomes = new Map<string, number>();
     for (let seed = 1; seed <= 60; seed += 1) {
       const w = await world(seed);

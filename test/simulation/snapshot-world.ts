@@ -33,12 +33,12 @@ const TICK_MS = 100;
 const LINK_MS = 2;
 const EVENTS_MAX = 400_000;
 
-/** What may happen to one message; the answer comes back as good as it left. */
+/** The fault applied to one request. Responses may be lost but are never corrupted. */
 export type Fault = (message: PeerMessage) => "lost" | "answer_lost" | PeerMessage;
 
 /**
- * A node that sends copies of its state to a node that installs them, over a link that tests break,
- * onto a disk that tests break. Messages cross the real codec.
+ * A snapshot sender and a receiver, with fault injection on the link and on the receiver's disk.
+ * Messages pass through the real codec.
  */
 export class SnapshotWorld {
   readonly time = new VirtualTime();
@@ -47,7 +47,7 @@ export class SnapshotWorld {
   readonly source: MemoryStorage = createMemoryStorage();
   target: MemoryStorage = createMemoryStorage();
   receiver: SnapshotReceiver | undefined;
-  /** Handed over and not finished with, when `install` is off. */
+  /** Snapshots that were delivered but not installed, while `install` is off. */
   readonly received: ReceivedSnapshot[] = [];
   /** Indexes of the chunks that reached the receiver, in order. */
   readonly chunks: number[] = [];
@@ -57,7 +57,7 @@ export class SnapshotWorld {
   install = true;
   up = true;
   fault: Fault = (message) => message;
-  /** The timers of the receiver's process, which end with it. */
+  /** The receiver process's timers, which stop when it crashes. */
   #process: NodeTime = this.time.clock();
   #flying = 0;
   #senders: SnapshotSender[] = [];
@@ -92,7 +92,7 @@ export class SnapshotWorld {
     return this.time.runUntil(condition, { ticksMax: EVENTS_MAX });
   }
 
-  /** Nodes of about a kilobyte each, so that a copy has about as many chunks. */
+  /** Writes graph nodes of about 1 kB each, so a snapshot has about one chunk per node. */
   async fill(nodes: number): Promise<void> {
     const entries = new Entries(this.source.getWALPosition().index);
     const text = (i: number) => `${i} `.repeat(200).slice(0, 900);
@@ -136,7 +136,7 @@ export class SnapshotWorld {
     await receiver?.installed(id).catch((error: Error) => this.logged.push(error.message));
   }
 
-  /** The process of the receiver ends, by a power cut or not; the target's state survives. */
+  /** Kills the receiver's process, optionally with a power loss. The target's state survives. */
   crash(power: boolean): void {
     this.receiver = undefined;
     this.#process.halt();
@@ -216,7 +216,7 @@ export class SnapshotWorld {
     return toMessage(encodeFrame(await receiver.handle("n1" as NodeId, message)));
   }
 
-  /** The target holds what the source holds. */
+  /** Asserts that the target's state equals the source's. */
   expectEqual(): void {
     expect(this.target.digest()).toEqual(this.source.digest());
   }

@@ -13,9 +13,9 @@ export interface WorldOptions {
   readonly seed: number;
   readonly nodes: number;
   readonly intervalMs?: number;
-  /** Questions and answers that get lost, in a hundred. */
+  /** Percentage of requests and responses that are lost. */
   readonly lossPercent?: number;
-  /** The storage of a node; memory without it. */
+  /** Opens a node's storage. Default: in memory. */
   readonly open?: (id: NodeId) => Promise<TestStorage>;
 }
 
@@ -36,9 +36,9 @@ interface WorldNode {
 }
 
 /**
- * One log that several nodes apply at their own pace, with the comparison of replicas on top: what
- * raft does is left out, so that nothing but the comparison is under test. A further storage applies
- * the same log and is never touched: it is what every replica must be like in the end.
+ * Several nodes apply one shared log at their own pace and run replica verification. There is no
+ * Raft, so only verification is under test. A reference storage applies the same log without
+ * faults; every replica must equal it in the end.
  */
 export class VerificationWorld {
   readonly time = new VirtualTime();
@@ -149,7 +149,7 @@ export class VerificationWorld {
     return new Promise((resolve) => void this.time.after(ms, resolve));
   }
 
-  /** Messages cross as text, so that no two nodes share an object. */
+  /** Messages pass through JSON, so that nodes share no objects. */
   async #call(from: NodeId, to: NodeId, message: PeerMessage): Promise<PeerMessage> {
     const lost = () => this.random.chance(this.#lossPercent, 100);
     await this.#wait(this.random.between(1, 4));
@@ -190,7 +190,7 @@ export class VerificationWorld {
     this.#applySoon(node);
   }
 
-  /** Writes of all kinds to few keys, every few milliseconds, for so many milliseconds. */
+  /** Writes random operations to a few keys every few milliseconds, for `ms` milliseconds. */
   load(ms: number, keys = 30): void {
     const untilMs = this.time.monotonicMs() + ms;
     let value = 0;
@@ -216,7 +216,7 @@ export class VerificationWorld {
     this.#lossPercent = 0;
   }
 
-  /** All that is written is applied everywhere. */
+  /** Waits until every running node has applied the whole log. */
   async settled(): Promise<void> {
     const done = () =>
       [...this.nodes.values()].every((node) => node.isDown || node.applied === this.log.length);
@@ -230,7 +230,7 @@ export class VerificationWorld {
     return (await this.time.run(asked, { ticksMax: 500_000 })) as never;
   }
 
-  /** @returns `done`, or the code of the refusal */
+  /** @returns `done`, or the error code */
   async reseed(node: string): Promise<string> {
     const asked = this.node(this.leader).verification.reseed(node as NodeId);
     const outcome = asked.then(
@@ -240,7 +240,7 @@ export class VerificationWorld {
     return this.time.run(outcome, { ticksMax: 500_000 });
   }
 
-  /** What the nodes hold, and what they should. */
+  /** The digests of the running nodes and of the reference storage. */
   async digests() {
     await this.settled();
     const right = await this.truth.digest();

@@ -8,7 +8,7 @@ import type { ContentRecord } from "../../pkg/replication/ports/index.js";
 import { openSqliteStorage } from "../../pkg/storage/index.js";
 import { VerificationWorld } from "./verification-world.js";
 
-/** Things that were never written so, put where they do not belong. */
+/** Records that the log never wrote, used to make a replica diverge. */
 function strange(keys: readonly string[]): readonly ContentRecord[] {
   return keys.map((key) => ({
     key: `n:${key}`,
@@ -29,13 +29,13 @@ async function expectEqual(world: VerificationWorld): Promise<void> {
 
 const names = (count: number) => Array.from({ length: count }, (_, i) => `strange${i}`);
 
-describe("VF-6 what differs is repaired up to ten things, and replaced beyond", () => {
+describe("VF-6 up to ten records are repaired individually, more by a snapshot", () => {
   test.each([
     [1, "repair"],
     [10, "repair"],
     [11, "sync"],
   ] as const)(
-    "VF-6 VF-7 %i things: %s, while writes go on (FC-123, FC-125)",
+    "VF-6 VF-7 %i records: %s, under concurrent writes (FC-123, FC-125)",
     async (count, how) => {
       const world = await VerificationWorld.make({ seed: count, nodes: 3, intervalMs: 3_600_000 });
       world.load(500);
@@ -55,7 +55,7 @@ describe("VF-6 what differs is repaired up to ten things, and replaced beyond", 
     },
   );
 
-  test("VF-6 VF-10 what was found is logged, counted and written down with keys and commands", async () => {
+  test("VF-6 VF-10 a difference is logged, counted and reported with its keys and commands", async () => {
     const world = await VerificationWorld.make({ seed: 5, nodes: 3, intervalMs: 3_600_000 });
     world.write([{ op: "put_node", id: "a", properties: { v: 1 } }]);
     world.write([{ op: "put_node", id: "b", properties: { v: 1 } }]);
@@ -83,7 +83,7 @@ describe("VF-6 what differs is repaired up to ten things, and replaced beyond", 
     await expectEqual(world);
   });
 
-  test("VF-5 a round by itself finds a difference within ten intervals, and sees its repair through", async () => {
+  test("VF-5 periodic rounds find and repair a difference within ten intervals", async () => {
     const world = await VerificationWorld.make({ seed: 6, nodes: 3, intervalMs: 1_000 });
     world.load(2_000);
     await world.settled();
@@ -95,7 +95,7 @@ describe("VF-6 what differs is repaired up to ten things, and replaced beyond", 
     expect(world.refusal("n2")).toBeUndefined();
   });
 
-  test("VF-8 a leader that differs hands over, and its successor has it put right", async () => {
+  test("VF-8 a divergent leader transfers leadership, and its successor repairs it", async () => {
     const world = await VerificationWorld.make({ seed: 7, nodes: 3, intervalMs: 3_600_000 });
     world.load(300);
     await world.time.advance(400);
@@ -109,7 +109,7 @@ describe("VF-6 what differs is repaired up to ten things, and replaced beyond", 
     expect(world.refusal("n1")).toBeUndefined();
   });
 
-  test("VF-4 two that differ are reported and left alone: nobody can say who is right", async () => {
+  test("VF-4 two differing replicas are reported but not repaired, as there is no majority", async () => {
     const world = await VerificationWorld.make({ seed: 8, nodes: 2, intervalMs: 3_600_000 });
     world.load(300);
     await world.time.advance(400);
@@ -124,7 +124,7 @@ describe("VF-6 what differs is repaired up to ten things, and replaced beyond", 
     expect(world.events("replica_repaired")).toHaveLength(0);
   });
 
-  test("VF-4 without a majority that answers nothing is judged, and unknown is not equal (FC-124)", async () => {
+  test("VF-4 nothing is repaired without a responding majority, and unknown is not equal (FC-124)", async () => {
     const world = await VerificationWorld.make({ seed: 9, nodes: 3, intervalMs: 3_600_000 });
     world.load(300);
     await world.time.advance(400);
@@ -140,7 +140,7 @@ describe("VF-6 what differs is repaired up to ten things, and replaced beyond", 
   });
 });
 
-test("VF-9 while it waits to be put right a replica refuses strong reads, until it is proven equal (FC-130)", async () => {
+test("VF-9 a replica under repair refuses strong reads until it is verified (FC-130)", async () => {
   const world = await VerificationWorld.make({ seed: 10, nodes: 3, intervalMs: 3_600_000 });
   world.load(300);
   await world.time.advance(400);
@@ -153,7 +153,7 @@ test("VF-9 while it waits to be put right a replica refuses strong reads, until 
   expect(world.refusal("n3")).toBeUndefined();
 });
 
-test("VF-9 a replica that is elected although it differs hands over again, and is put right (FC-130)", async () => {
+test("VF-9 a divergent replica that is elected transfers leadership again and is repaired (FC-130)", async () => {
   const world = await VerificationWorld.make({ seed: 11, nodes: 3, intervalMs: 3_600_000 });
   world.load(300);
   await world.time.advance(400);
@@ -173,7 +173,7 @@ test("VF-9 a replica that is elected although it differs hands over again, and i
   await expectEqual(world);
 });
 
-test("VF-2 rounds amid writes, delays and lost messages raise no alarm (FC-123)", async () => {
+test("VF-2 concurrent writes, delays and lost messages cause no false alarm (FC-123)", async () => {
   for (const seed of [20]) {
     const world = await VerificationWorld.make({
       seed,
@@ -189,7 +189,7 @@ test("VF-2 rounds amid writes, delays and lost messages raise no alarm (FC-123)"
   }
 });
 
-test("VF-13 rounds that take longer than the interval do not follow each other at once (FC-128)", async () => {
+test("VF-13 rounds that exceed the interval do not run back to back (FC-128)", async () => {
   const [intervalMs, answerMs, ms] = [1_000, 3_000, 40_000];
   const world = await VerificationWorld.make({ seed: 21, nodes: 3, intervalMs });
   let under = 0;
@@ -216,7 +216,7 @@ test("VF-13 rounds that take longer than the interval do not follow each other a
   expect(length).toBeLessThanOrEqual(rounds + 1);
 });
 
-test("VF-11 whatever differs, gets lost or stops, in the end every replica is what the log says", async () => {
+test("VF-11 every replica converges to the log's state after divergence, message loss and outages", async () => {
   for (let seed = 100; seed < 112; seed += 1) {
     const world = await VerificationWorld.make({
       seed,
@@ -256,26 +256,34 @@ describe("the SQLite file was changed while its node was stopped", () => {
     [1, "repair"],
     [10, "repair"],
     [11, "sync"],
-  ] as const)("VF-3 VF-6 %i changed rows are found by their bytes: %s", async (count, how) => {
-    const path = (id: string) => join(folder, id, "graph.db");
-    const open = (id: string) => openSqliteStorage({ path: path(id), threads: "single" });
-    const world = await VerificationWorld.make({ seed: 3, nodes: 3, intervalMs: 3_600_000, open });
-    const put = (i: number) => ({ op: "put_node", id: `r${i}`, properties: { i } }) as const;
-    for (let i = 0; i < 60; i += 1) world.write([put(i)]);
-    await world.settled();
-    const file = new Database(path("n2"));
-    const sql = `UPDATE nodes SET properties = '{"i":-1}' WHERE rowid <= ?`;
-    expect(file.prepare(sql).run(count).changes).toBe(count);
-    file.close();
-    world.load(1_000);
-    const report = await world.verify();
-    expect(report).toMatchObject({ result: "equal" });
-    expect(world.events("replica_repaired")).toMatchObject([{ node: "n2", fields: { how } }]);
-    await expectEqual(world);
-    await world.close();
-  });
+  ] as const)(
+    "VF-3 VF-6 %i changed rows are found by recomputed checksums: %s",
+    async (count, how) => {
+      const path = (id: string) => join(folder, id, "graph.db");
+      const open = (id: string) => openSqliteStorage({ path: path(id), threads: "single" });
+      const world = await VerificationWorld.make({
+        seed: 3,
+        nodes: 3,
+        intervalMs: 3_600_000,
+        open,
+      });
+      const put = (i: number) => ({ op: "put_node", id: `r${i}`, properties: { i } }) as const;
+      for (let i = 0; i < 60; i += 1) world.write([put(i)]);
+      await world.settled();
+      const file = new Database(path("n2"));
+      const sql = `UPDATE nodes SET properties = '{"i":-1}' WHERE rowid <= ?`;
+      expect(file.prepare(sql).run(count).changes).toBe(count);
+      file.close();
+      world.load(1_000);
+      const report = await world.verify();
+      expect(report).toMatchObject({ result: "equal" });
+      expect(world.events("replica_repaired")).toMatchObject([{ node: "n2", fields: { how } }]);
+      await expectEqual(world);
+      await world.close();
+    },
+  );
 
-  test("VF-5 a sample finds it without being asked, in ten rounds at most", async () => {
+  test("VF-5 periodic sampling finds the change within ten rounds", async () => {
     const path = (id: string) => join(folder, id, "graph.db");
     const open = (id: string) => openSqliteStorage({ path: path(id), threads: "single" });
     const world = await VerificationWorld.make({ seed: 4, nodes: 3, intervalMs: 1_000, open });
@@ -297,8 +305,8 @@ describe("the SQLite file was changed while its node was stopped", () => {
   });
 });
 
-describe("VF-16 a replica is given all data anew", () => {
-  test("VF-16 while writes go on, and nobody is said to differ", async () => {
+describe("VF-16 reseeding a replica", () => {
+  test("VF-16 works under concurrent writes and reports no difference", async () => {
     const world = await VerificationWorld.make({ seed: 16, nodes: 3, intervalMs: 3_600_000 });
     world.load(500);
     await world.settled();
@@ -315,7 +323,7 @@ describe("VF-16 a replica is given all data anew", () => {
   test.each([
     ["n1", "CONFLICT"],
     ["n9", "NOT_FOUND"],
-  ])("VF-16 %s is refused with %s: it leads, or is no member", async (id, code) => {
+  ])("VF-16 %s is refused with %s: it is the leader, or not a member", async (id, code) => {
     const world = await VerificationWorld.make({ seed: 17, nodes: 3, intervalMs: 3_600_000 });
     world.load(10);
     expect(await world.reseed(id)).toBe(code);

@@ -25,7 +25,7 @@ async function world() {
 }
 
 describe("a pause of automatic failover", () => {
-  it("HB-70 is kept over a power cut, and ends by itself", async () => {
+  it("HB-70 survives a power loss, and expires", async () => {
     const { time, disk, open } = await world();
     const first = open();
     await first.pause.work("pause failover", { for_ms: HOUR_MS })?.();
@@ -41,7 +41,7 @@ describe("a pause of automatic failover", () => {
     expect([second.pause.untilMs, second.held]).toEqual([null, [true, false]]);
   });
 
-  it("HB-70 names the nodes that did not take it, and is resumed before its end", async () => {
+  it("HB-70 names the nodes that failed, and can be ended early", async () => {
     const { disk, open } = await world();
     const { pause, held } = open(new ReplicationError("COMMIT_UNKNOWN", "b did not answer"));
     const paused = await pause.work("pause failover", { for_ms: HOUR_MS })?.();
@@ -52,7 +52,7 @@ describe("a pause of automatic failover", () => {
     expect(open().held).toEqual([false]);
   });
 
-  it("HB-70 has an end within seven days", async () => {
+  it("HB-70 lasts at most seven days", async () => {
     const { open } = await world();
     const { pause, held } = open();
     for (const for_ms of [0, 169 * HOUR_MS, "1h", 1.5]) {

@@ -11,8 +11,8 @@ async function open() {
   return { disk, file: new InstallingFile(disk, "/data") };
 }
 
-describe("a copy that is being put in place", () => {
-  it("HB-11 is known after a power cut, and forgotten once it is there", async () => {
+describe("the snapshot install marker", () => {
+  it("HB-11 survives a power loss, and is cleared after the install", async () => {
     const { disk, file } = await open();
     expect(file.read()).toBeNull();
     await file.write(POSITION);
@@ -23,7 +23,7 @@ describe("a copy that is being put in place", () => {
     expect(file.read()).toBeNull();
   });
 
-  it("HB-11 a file that names no position is refused with what to do", async () => {
+  it("HB-11 fails with a hint if the file has no position", async () => {
     const { disk, file } = await open();
     disk.open("/data/installing.json", "create").write(Buffer.from("{}"), 0);
     expect(() => file.read()).toThrow(/installing.json cannot be read/);

@@ -10,15 +10,15 @@ function membersAt(self: NodeId, primary: NodeId | null) {
   return comparedMembers(self, peers, primary);
 }
 
-describe("whose content is right", () => {
-  it("HB-12 the primary's, on every node; the standbys are the ones that are put right", () => {
+describe("the reference replica for verification", () => {
+  it("HB-12 is the primary on every node, so only standbys are repaired", () => {
     for (const self of ids) {
       const { voters, learners, joint } = membersAt(self, b);
       expect([voters, [...learners].sort(), joint]).toEqual([[b], [a, c], false]);
     }
   });
 
-  it("HB-12 without a primary nobody's is but the node's own", () => {
+  it("HB-12 is the node itself when there is no primary", () => {
     expect(membersAt(a, null)).toEqual({ voters: [a], learners: [b, c], joint: false });
   });
 });

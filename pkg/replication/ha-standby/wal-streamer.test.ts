@@ -59,8 +59,8 @@ function open(gatherMs = GATHER_MS) {
   return { time, sender, state, lead, stream, ask, sent, told };
 }
 
-describe("HB-52 entries that nobody waits for", () => {
-  it("gather, and leave together with what came meanwhile", async () => {
+describe("HB-52 entries that no write waits on", () => {
+  it("are batched with the entries appended during the delay", async () => {
     const { time, state, ask, sent, told } = open();
     ask();
     expect(told).toEqual([]);
@@ -79,7 +79,7 @@ describe("HB-52 entries that nobody waits for", () => {
     ["the role is handed over", (lab) => Object.assign(lab.lead, { switchover: {} })],
     ["its place is searched", (lab) => Object.assign(lab.stream, { phase: "probe" })],
   ] satisfies [string, (lab: ReturnType<typeof open>) => unknown][])(
-    "leave at once when %s",
+    "are sent at once when %s",
     (_, change) => {
       const lab = open();
       change(lab);
@@ -89,13 +89,13 @@ describe("HB-52 entries that nobody waits for", () => {
     },
   );
 
-  it("leave at once in the other modes", () => {
+  it("are sent at once in the other sync modes", () => {
     const { ask, sent } = open(0);
     ask();
     expect(sent()).toEqual([[1]]);
   });
 
-  it("leave when a write begins to wait for a standby's word, and once", async () => {
+  it("are flushed once when a write waits for a standby's acknowledgement", async () => {
     const { time, sender, ask, sent, told } = open();
     ask();
     const write = { durability: undefined };
@@ -117,7 +117,7 @@ describe("HB-52 entries that nobody waits for", () => {
     expect(told).toMatchObject([{ kind: "sent", upTo: 2, bytes: 0 }]);
   });
 
-  it("do not leave after the epoch, or after the close", async () => {
+  it("are not sent after the epoch ends or the streamer closes", async () => {
     const later = open();
     later.ask();
     later.state.hard.term = 2;
@@ -131,7 +131,7 @@ describe("HB-52 entries that nobody waits for", () => {
     }
   });
 
-  it("that were cut off meanwhile are not sent, and the stream goes on", async () => {
+  it("are not sent if they were truncated, and the stream continues", async () => {
     const { time, state, ask, sent, told } = open();
     ask();
     state.log.last = 0;
@@ -140,7 +140,7 @@ describe("HB-52 entries that nobody waits for", () => {
     expect(told).toMatchObject([{ kind: "sent", upTo: 0, bytes: 0 }]);
   });
 
-  it("are sent once when the stream asks again before they left", async () => {
+  it("are sent once if the core requests them again during the delay", async () => {
     const { time, stream, state, ask, sent } = open();
     state.log.last = 2;
     ask();

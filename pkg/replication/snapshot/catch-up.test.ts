@@ -6,7 +6,7 @@ const at = (index: number) => index as LogIndex;
 const [a, b] = ["a" as NodeId, "b" as NodeId];
 
 describe("CatchUp", () => {
-  it("RA-21 what follows a copy is kept for its receiver, for as long as was said (FC-026)", () => {
+  it("RA-21 retains the log after a snapshot for the configured time (FC-026)", () => {
     const catchUp = new CatchUp(2);
     catchUp.begin(a, at(70));
     catchUp.tick();
@@ -15,7 +15,7 @@ describe("CatchUp", () => {
     expect(catchUp.needed()).toEqual([]);
   });
 
-  it("RA-21 each receiver has its own time, and a newer copy of its own starts it again", () => {
+  it("RA-21 tracks each receiver separately, and restarts its time on a newer snapshot", () => {
     const catchUp = new CatchUp(2);
     catchUp.begin(a, at(70));
     catchUp.tick();

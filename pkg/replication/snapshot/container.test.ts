@@ -32,19 +32,19 @@ const invalid = (file: Uint8Array) =>
   expect(decode(file, 64)).rejects.toMatchObject({ code: "SNAPSHOT_INVALID" });
 
 describe("snapshot container", () => {
-  it("SN-1 gives back what went in, however it is cut into pieces", async () => {
+  it("SN-1 round-trips a snapshot, however the stream is split", async () => {
     for (const text of ["", "a", "a body of some length"]) {
       const file = await encode(Buffer.from(text));
       for (const size of [1, 3, 1000]) expect((await decode(file, size)).toString()).toBe(text);
     }
   });
 
-  it("SN-2 a file cut off at any byte is refused (FC-053, FC-127)", async () => {
+  it("SN-2 refuses a file truncated at any byte (FC-053, FC-127)", async () => {
     const file = await encode(Buffer.from("twelve bytes"));
     for (let bytes = 0; bytes < file.length; bytes += 1) await invalid(file.subarray(0, bytes));
   });
 
-  it("SN-3 a file with any byte changed, or one more, is refused (FC-126)", async () => {
+  it("SN-3 refuses a file with any changed or extra byte (FC-126)", async () => {
     const file = await encode(Buffer.from("twelve bytes"));
     for (let at = 0; at < file.length; at += 1) {
       const changed = Buffer.from(file);
@@ -54,7 +54,7 @@ describe("snapshot container", () => {
     await invalid(Buffer.concat([file, Buffer.from([0])]));
   });
 
-  it("SN-4 a chunk is never longer than its limit, and a longer one is refused", async () => {
+  it("SN-4 never writes a chunk above the size limit, and refuses to read one", async () => {
     const body = Buffer.alloc(CHUNK_BYTES_MAX * 2 + 1, 7);
     const file = await encode(body, body.length);
     expect((await decode(file, 65_536)).equals(body)).toBe(true);

@@ -16,7 +16,7 @@ interface State {
 type Begin = { readonly kind: "begin"; readonly upTo: LogIndex };
 type Nothing = { readonly kind: "nothing" };
 
-/** Has everything applied at once, and answers ticket 1 for entry 3, a marker. */
+/** A stub core that applies all entries at once, and answers ticket 1 for the marker at index 3. */
 const core: Core<State, Begin, Nothing> = {
   initial: { appliedIndex: 0 as LogIndex },
   step: (state, input) => {
@@ -37,7 +37,7 @@ const core: Core<State, Begin, Nothing> = {
   assertInvariants: () => {},
 };
 
-test("VF-1 nothing after a marker is applied before it is dealt with, and its proposer is answered", async () => {
+test("VF-1 pauses apply until a marker is handled, and answers its proposer", async () => {
   const time = new VirtualTime();
   const disk = new SimDisk({ time, random: seededRandom(1) });
   const log = await openSegmentedLog({
@@ -63,7 +63,7 @@ test("VF-1 nothing after a marker is applied before it is dealt with, and its pr
       clock: time,
       timers: time,
       isAwaited: () => true,
-      // Two batches may be under way: the one behind a marker must not be.
+      // Two batches may be in flight, but not the one after a marker.
       stateMachine: Object.assign(storage, { applyAheadMax: 2 }),
       limits: { ...DEFAULT_LIMITS, applyBatchEntriesMax: 2 },
       listener: {

@@ -77,8 +77,8 @@ const answer = fc.oneof(
   ),
 );
 
-describe("VF-12 on the wire", () => {
-  test("VF-12 questions come back equal (S1.56)", () => {
+describe("VF-12 verification messages", () => {
+  test("VF-12 queries round-trip", () => {
     fc.assert(
       fc.property(fc.nat().map(toLogIndex), query, (index, asked) => {
         const message = cross(requestToPeer({ index, query: asked }));
@@ -89,7 +89,7 @@ describe("VF-12 on the wire", () => {
     );
   });
 
-  test("VF-12 answers come back equal", () => {
+  test("VF-12 responses round-trip", () => {
     fc.assert(
       fc.property(answer, fc.boolean(), ([kind, result], quarantined) => {
         const reply = {
@@ -131,7 +131,7 @@ describe("VF-12 on the wire", () => {
       { kind: "digest", sample: { kind: "sample", shards: [], keysMax: 1 } },
       "verify.query.sample.seed",
     ],
-  ])("VF-12 a question with %s is refused by the name of the field", (_what, asked, field) => {
+  ])("VF-12 a query with %s is refused with the field's name", (_what, asked, field) => {
     expect(ask(asked)).toBe(field);
   });
 
@@ -149,11 +149,11 @@ describe("VF-12 on the wire", () => {
     ["progress", "well", "verifyResponse.result"],
     ["commands", [5], "verifyResponse.result"],
     ["keys", [{ key: "n:a", hash: -1, version: 1 }], "verifyResponse.result.hash"],
-  ])("VF-12 a wrong answer about %s is refused", (kind, result, field) => {
+  ])("VF-12 an invalid response to %s is refused", (kind, result, field) => {
     expect(told(kind, result)).toBe(field);
   });
 
-  test("VF-12 markers come back from the log; one that is not understood is passed over", () => {
+  test("VF-12 markers round-trip, and an unknown marker is ignored", () => {
     const node = "n1" as NodeId;
     const markers: Marker[] = [
       { id: "m", ask: "compare" },

@@ -7,21 +7,21 @@ export interface Answer {
   readonly record: LeaseRecord;
 }
 
-/** The linearizable register that a witness or etcd is, on its own clock. */
+/** A linearizable lease register with its own clock, standing in for a witness or etcd. */
 export class SimArbiter {
   epoch = 0;
   holder: NodeId | null = null;
   inSync: readonly NodeId[] = [];
-  /** Who held it before the newest grant. */
+  /** The holder before the newest grant. */
   before: NodeId | null = null;
-  /** The newest grants answered an operator's order, and nobody has served since. */
+  /** The newest grant was for a forced promotion, and no node has become primary since. */
   ordered = false;
   #endsAt = 0;
   #released = false;
 
   constructor(
     readonly now: () => number,
-    /** How long a lease lasts by this clock, in true time. */
+    /** The lease TTL in simulation time, including this clock's drift. */
     readonly ttl: number,
   ) {}
 
@@ -30,7 +30,7 @@ export class SimArbiter {
     return { epoch: this.epoch as Term, holder: this.holder, inSync: this.inSync, held };
   }
 
-  /** Its process died and came back: a lease that was held counts as held for one more term. */
+  /** Simulates a restart: an unreleased lease counts as held for one more TTL. */
   restart(): void {
     if (!this.#released) this.#endsAt = this.now() + this.ttl;
   }

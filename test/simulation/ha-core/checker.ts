@@ -11,9 +11,12 @@ import type { Swarm } from "./swarm.js";
 interface Acked {
   readonly entry: Entry;
   readonly by: NodeId;
-  /** The mode or an operator gave it up. */
+  /** Its loss is permitted by the sync mode or by a forced promotion. */
   excused: boolean;
-  /** Every standby that had only received it lost power; until all have it, only its primary does. */
+  /**
+   * Every standby that had received it lost it in a crash, so only its primary has it until it is
+   * replicated again.
+   */
   fragile: boolean;
 }
 
@@ -21,13 +24,13 @@ interface Ticket {
   readonly kind: "write" | "read" | "order";
   readonly node: NodeId;
   readonly payload: Uint8Array | null;
-  /** The newest acknowledged write when a read began. */
+  /** For a read: the newest write acknowledged before it began. */
   readonly floor: Entry | null;
 }
 
-/** Looks at every step from outside and knows what no node knows. */
+/** Checks the safety invariants after every step, with a global view that no node has. */
 export class Checker {
-  /** Every acknowledged write, in the order of the answers. */
+  /** All acknowledged writes, in acknowledgement order. */
   readonly acked: Acked[] = [];
   readonly salvaged = new Set<Uint8Array>();
   readonly #primaries = new Map<number, string>();
@@ -36,14 +39,20 @@ export class Checker {
   readonly #held = new Map<number, Entry>();
   readonly #refused = new Set<Uint8Array>();
   readonly #hard = new Map<string, { term: number; votedFor: NodeId | null }>();
-  /** The newest epoch whose first entry a disk has kept: until then nothing is served in it. */
+  /** The newest epoch whose first entry is durable. No epoch serves requests before that. */
   #newest = { epoch: 0, id: "" };
-  /** Who led that one, and who was promoted since and served nothing: each may take its role back. */
+  /**
+   * The primary of that epoch, and nodes promoted since that served nothing. Each may take its role
+   * back.
+   */
   #holders = new Set<string>();
   #wasPrimary = false;
-  /** An operator vouched for a node that did not know of one he had vouched for before. */
+  /**
+   * An operator forced a promotion on a node that did not know of a newer epoch, so the history has
+   * forked.
+   */
   #forked = false;
-  /** Entries that a crash took from a node that had received them. */
+  /** Entries that a node had received but lost in a crash. */
   readonly #forgotten = new Set<Entry>();
   answers = 0;
   reads = 0;
@@ -56,7 +65,7 @@ export class Checker {
     readonly arbiter: SimArbiter,
   ) {}
 
-  /** Two nodes that acknowledge at once are a violation. */
+  /** Whether the configuration guarantees a single acknowledging primary. */
   get isExclusive(): boolean {
     return this.swarm.arbiter === "lease" || this.swarm.policy === "consistency";
   }
@@ -66,7 +75,7 @@ export class Checker {
     this.#tickets.set(ticket, { ...one, floor: last?.entry ?? null });
   }
 
-  /** The process died: its callers know nothing. */
+  /** Drops the tickets of a crashed node: their callers get no response. */
   forget(node: NodeId): void {
     for (const [ticket, one] of this.#tickets) if (one.node === node) this.#tickets.delete(ticket);
   }
@@ -81,14 +90,16 @@ export class Checker {
       const isObeyed = after.follow !== before.follow || after.log.last > before.log.last;
       const { kind } = input.body;
       if (isObeyed && (kind === "heartbeat" || kind === "wal_batch")) {
-        throw new Violation(`${node.id} obeys epoch ${input.body.epoch} of ${input.from}`);
+        throw new Violation(
+          `${node.id} accepts stale epoch ${input.body.epoch} from ${input.from}`,
+        );
       }
     }
-    // A step may answer the last write and then hand over.
+    // One step may acknowledge the last write and then switch over.
     this.#wasPrimary = before.lead !== null || after.lead !== null;
     this.#checkHard(node, after);
     if (after.lost && !before.lost)
-      throw new Violation(`${node.id} lost its log; the disk is honest`);
+      throw new Violation(`${node.id} lost its log without a disk fault`);
     if (after.lead !== null && (before.lead === null || after.hard.term > before.hard.term)) {
       this.#onPrimary(node, before, after);
     }
@@ -103,23 +114,26 @@ export class Checker {
     const { term, votedFor } = after.hard;
     const known = this.#hard.get(node.disk);
     if (known !== undefined) {
-      if (term < known.term) throw new Violation(`${node.id}: the epoch fell to ${term}`);
+      if (term < known.term) throw new Violation(`${node.id}: the epoch decreased to ${term}`);
       const changed = known.votedFor !== null && votedFor !== known.votedFor;
       if (term === known.term && changed)
-        throw new Violation(`${node.id}: epoch ${term} given twice`);
+        throw new Violation(`${node.id}: epoch ${term} was assigned twice`);
     }
     if (known?.term !== term || known.votedFor !== votedFor) {
       this.#hard.set(node.disk, { term, votedFor });
     }
   }
 
-  /** What the disk survived with is the new truth about that disk. */
+  /** Resets the node's expected hard state to what survived on its disk. */
   onBoot(node: SimNode): void {
     const { term, votedFor } = node.live.hard;
     this.#hard.set(node.disk, { term, votedFor });
   }
 
-  /** What a crash took from a disk that had only received it, and no other standby has. */
+  /**
+   * Records the unsynced entries that a crash loses, and marks acknowledged writes that no other
+   * standby has.
+   */
   onCrash(node: SimNode): void {
     for (const entry of node.live.entries) {
       if (!node.durable.holds(entry)) this.#forgotten.add(entry);
@@ -134,7 +148,7 @@ export class Checker {
     }
   }
 
-  /** Now and then: what every disk has is as safe as ever. */
+  /** Called periodically: a write that is durable on every node is no longer fragile. */
   onPause(): void {
     const nodes = [...this.nodes.values()];
     for (const one of this.acked.slice(-400)) {
@@ -157,31 +171,35 @@ export class Checker {
     this.arbiter.ordered = false;
     if (before.claim?.othersStopped === true && epoch < this.#newest.epoch) this.#forked = true;
     if (grounds === "follow" && !node.contact) {
-      throw new Violation(`${node.id} is promoted and never heard a primary since it started`);
+      throw new Violation(`${node.id} is promoted without contact with a primary since it started`);
     }
     if (grounds === "follow") this.#checkHeard(node, before.claim);
     if (grounds === "own" && this.isExclusive && this.#newest.epoch > 0) {
       const { before: id } = this.arbiter;
       const isHolder = id === null ? this.#holders.has(node.id) : id === node.id;
       if (!isHolder)
-        throw new Violation(`${node.id} takes back what ${id ?? this.#newest.id} leads`);
+        throw new Violation(
+          `${node.id} returns as last primary, but that is ${id ?? this.#newest.id}`,
+        );
     }
     this.#holders.add(node.id);
     this.#checkLoss(node, forced, grounds === "own");
   }
 
-  /** In semi_sync any other of the set may be the only one that has what was acknowledged. */
+  /**
+   * In `semi_sync` mode any other in-sync standby may be the only one with an acknowledged write.
+   */
   #checkHeard(node: SimNode, claim: HaState["claim"]): void {
     if (this.swarm.arbiter !== "lease" || this.swarm.syncMode !== "semi_sync") return;
     const { holder, inSync } = claim?.record ?? { holder: node.id, inSync: [] };
     const needed = inSync.filter((id) => id !== node.id && id !== holder);
     const missing = needed.filter((id) => claim?.fenced.has(id) !== true);
     if (holder !== node.id && missing.length > 0) {
-      throw new Violation(`${node.id} is promoted and did not hear ${missing.join()}`);
+      throw new Violation(`${node.id} is promoted without a fence response from ${missing.join()}`);
     }
   }
 
-  /** What a new primary lacks of what was acknowledged. */
+  /** Checks that a new primary has every acknowledged write whose loss is not permitted. */
   #checkLoss(node: SimNode, forced: boolean, isOwn: boolean): void {
     for (const one of this.acked) {
       const { index, term } = one.entry;
@@ -196,7 +214,10 @@ export class Checker {
     }
   }
 
-  /** An operator's word, the mode, the disks that were thrown away, or the policy. */
+  /**
+   * A loss is permitted by a forced promotion, the sync mode, a wiped disk or the availability
+   * policy.
+   */
   #mayLose({ entry }: Acked, forced: boolean): boolean {
     const { syncMode, arbiter, policy, fallbackTicks } = this.swarm;
     if (forced || this.#forked || syncMode === "async") return true;
@@ -206,12 +227,15 @@ export class Checker {
     return syncMode === "semi_sync" || fallbackTicks !== null;
   }
 
-  /** The same index and epoch mean the same entry and the same entry before it, everywhere. */
+  /**
+   * Log matching: on every node, the same index and epoch imply the same entry and the same
+   * predecessor.
+   */
   onPersist(node: SimNode, persist: Persist): void {
     const { truncateFrom } = persist;
     if (truncateFrom !== undefined) {
-      if (node.state.lead !== null) throw new Violation(`primary ${node.id} cuts its own log`);
-      if (truncateFrom <= node.applied) throw new Violation(`${node.id} cuts what it applied`);
+      if (node.state.lead !== null) throw new Violation(`primary ${node.id} truncates its own log`);
+      if (truncateFrom <= node.applied) throw new Violation(`${node.id} truncates applied entries`);
       this.#onDropped(node, truncateFrom);
     }
     let prevTerm: number | undefined;
@@ -228,7 +252,7 @@ export class Checker {
     }
   }
 
-  /** Nothing that a client may have written leaves a log before it is in a salvage file. */
+  /** A client's write must be in a salvage file before it is truncated. */
   #onDropped(node: SimNode, from: number): void {
     for (const entry of node.live.entries) {
       if (entry.index < from || entry.kind === "noop") continue;
@@ -248,19 +272,21 @@ export class Checker {
       body.kind === "wal_ack" ||
       body.kind === "heartbeat"
     ) {
-      if (hard.term < body.epoch) throw new Violation(`${node.id} speaks for an epoch not durable`);
+      if (hard.term < body.epoch)
+        throw new Violation(`${node.id} sends a message before its epoch is durable`);
     }
     if (body.kind === "wal_ack" || body.kind === "heartbeat_response") {
       if (body.durable > last.index) {
         throw new Violation(`${node.id} acknowledges ${body.durable} before it is durable`);
       }
-      if (body.received > node.live.last.index) throw new Violation(`${node.id} received too much`);
+      if (body.received > node.live.last.index)
+        throw new Violation(`${node.id} reports entries that it has not received`);
     }
   }
 
   onApply(node: SimNode, upTo: number): void {
     if (upTo > node.durable.last.index)
-      throw new Violation(`${node.id} applies what is not durable`);
+      throw new Violation(`${node.id} applies entries that are not durable`);
   }
 
   onAnswer(node: SimNode, effect: HaEffect): void {
@@ -287,7 +313,9 @@ export class Checker {
     if (one === undefined) throw new Violation(`ticket ${ticket} is answered twice`);
     const entry = node.live.at(index);
     if (entry === undefined || entry.payload !== one.payload) {
-      throw new Violation(`ticket ${ticket} is answered with entry ${index}, which is another`);
+      throw new Violation(
+        `ticket ${ticket} is answered with entry ${index}, which is another write`,
+      );
     }
     if (this.#refused.has(entry.payload)) throw new Violation("a refused write was answered");
     return entry;
@@ -322,7 +350,10 @@ export class Checker {
     this.answers += 1;
   }
 
-  /** What the mode says of those whom the arbiter would let be promoted at this very moment. */
+  /**
+   * Checks the sync mode's guarantee against the in-sync set that the arbiter holds at this
+   * instant.
+   */
   #checkSet(node: SimNode, entry: Entry): void {
     const { syncMode, arbiter } = this.swarm;
     const { holder, epoch, inSync } = this.arbiter;
@@ -337,11 +368,11 @@ export class Checker {
       durable(other) || other.live.holds(entry) || this.#forgotten.has(entry);
     const holds = syncMode === "sync" ? others.every(durable) : others.some(received);
     if (others.length > 0 && !holds) {
-      throw new Violation(`${node.id} acknowledges ${entry.index} that the set has not`);
+      throw new Violation(`${node.id} acknowledges ${entry.index}, which the in-sync set lacks`);
     }
   }
 
-  /** At no instant do two nodes acknowledge. */
+  /** No two nodes may have write authority at the same instant. */
   #checkAlone(node: SimNode): void {
     if (!this.isExclusive) return;
     for (const other of this.nodes.values()) {
@@ -366,19 +397,19 @@ export class Checker {
   }
 
   /**
-   * Every acknowledged write is in the one log there is. What the mode or an operator gave up is
-   * there or in a salvage file.
+   * Every acknowledged write is in the final log. A write whose loss was permitted may be in a
+   * salvage file instead.
    */
   checkEnd(primary: SimNode): void {
     this.#checkLoss(primary, false, false);
     for (const { entry } of this.acked) {
       if (primary.live.holds(entry) || this.salvaged.has(entry.payload)) continue;
       if (this.burnt.has(entry.payload)) continue;
-      throw new Violation(`acknowledged write ${entry.index} of epoch ${entry.term} is nowhere`);
+      throw new Violation(`acknowledged write ${entry.index} of epoch ${entry.term} is lost`);
     }
   }
 
-  /** What was on disks that were thrown away. */
+  /** Payloads that were on wiped disks. */
   readonly burnt = new Set<Uint8Array>();
 
   onWipe(node: SimNode): void {
@@ -388,7 +419,7 @@ export class Checker {
     if (this.#newest.id === node.id) this.#newest = { epoch: 0, id: "" };
     const { past, entries } = node.durable;
     for (const entry of [...past, ...entries]) this.burnt.add(entry.payload);
-    // Nobody is left who knows that its newest epoch was ever taken.
+    // No remaining node may know the wiped node's newest epoch, so that epoch can be reused.
     const others = [...this.nodes.values()].filter((other) => other !== node);
     const isKept = (entry: Entry) =>
       others.some(({ live, durable }) => live.holds(entry) || durable.holds(entry));
@@ -399,7 +430,7 @@ export class Checker {
   }
 }
 
-/** Only where nothing milder would do does an operator's force accept a loss. */
+/** A forced promotion accepts data loss only if no safer promotion reason applied. */
 export function isLossAccepted(claim: HaState["claim"]): boolean {
   return claim?.force === true && (claim.grounds === "order" || claim.grounds === "founding");
 }

@@ -6,11 +6,16 @@ import { MUTATIONS } from "./mutations.js";
 import { runOrders, runSeed } from "./run.js";
 import { CORNERS, cornerOf } from "./swarm.js";
 
-/** `SIM_SEED`, `SIM_COUNT` and `SIM_STEPS` run other seeds, more of them, and longer. */
+/**
+ * `SIM_SEED`, `SIM_COUNT` and `SIM_STEPS` set the first seed, the number of runs and their length.
+ */
 const first = Number(process.env.SIM_SEED ?? 1);
 const count = runsOf(160);
 const steps = Number(process.env.SIM_STEPS ?? 4000);
-/** With `SIM_MUTATIONS=all` every planted bug is searched from seed 1 on, not only where it was seen. */
+/**
+ * With `SIM_MUTATIONS=all`, the search for each planted bug starts at seed 1 instead of its known
+ * seed.
+ */
 const searchAll = process.env.SIM_MUTATIONS === "all";
 const MUTATION_STEPS = 4000;
 const ORDER_SEEDS = runsOf(60);
@@ -62,7 +67,7 @@ describe("simulated primaries and standbys", () => {
     runSeed(seed, steps, RULES, cornerOf(seed, corner)).answers;
 
   it.each(corners)(
-    "HA-27 is safe and live in a corner: %s",
+    "HA-27 are safe and live in a corner case: %s",
     (corner) => {
       const seeds = Array.from({ length: CORNER_SEEDS }, (_, at) => first + at);
       expect(seeds.reduce((sum, seed) => sum + inCorner(seed, corner), 0)).toBeGreaterThan(0);
@@ -77,13 +82,13 @@ describe("simulated primaries and standbys", () => {
     expect(runSeed(seed, 4000, RULES, cornerOf(seed, corner)).steps).toBeGreaterThan(0);
   });
 
-  it("HA-33 whatever is ordered, a group that has a primary and can keep one has one afterwards", () => {
+  it("HA-33 no admin command leaves a healthy cluster without a primary", () => {
     let served = 0;
     for (let seed = first; seed < first + ORDER_SEEDS; seed += 1) served += runOrders(seed);
     expect(served).toBeGreaterThan(ORDER_SEEDS);
   }, 600_000);
 
-  it("HA-28 the same seed ends in the same trace", () => {
+  it("HA-28 the same seed gives the same trace", () => {
     const again = (seed: number) => runSeed(seed, 2000).trace;
     for (const seed of [2, 7, 11]) expect(again(seed)).toBe(again(seed));
   });

@@ -18,7 +18,7 @@ export interface Report {
   readonly notes: ReadonlyMap<string, number>;
 }
 
-/** First safe, then live: faults for `steps` steps of the core, then none until all is well. */
+/** Checks safety under faults for `steps` core steps, then stops the faults and checks liveness. */
 export function runSeed(
   seed: number,
   steps: number,
@@ -34,7 +34,10 @@ export function runSeed(
   return { seed, steps: world.steps, trace, answers, reads, promotions, lostByMode, notes };
 }
 
-/** HA-33: part of the group is gone, nothing else happens, and an operator types whatever comes to mind. */
+/**
+ * HA-33: with some nodes permanently down and no other faults, an operator issues random admin
+ * commands.
+ */
 export function runOrders(seed: number): number {
   const run = new Run({ ...swarmOf(seed), misconfigured: [0, 1], autoFailover: true }, RULES);
   return run.orders();
@@ -67,12 +70,12 @@ class Run extends CoreRun<HaKind, SimNode, World, OwnFault, "write" | "read" | "
     watch();
   }
 
-  /** @returns orders given to a group that served; it still does after each of them */
+  /** @returns how many command bursts hit a serving cluster; it must serve again after each */
   orders(): number {
     const { world } = this;
     world.calm = true;
     this.until(
-      "a primary at the founding",
+      "a primary after bootstrap",
       60 * FAILOVER,
       () => this.world.serving() !== undefined,
     );
@@ -89,7 +92,7 @@ class Run extends CoreRun<HaKind, SimNode, World, OwnFault, "write" | "read" | "
       this.#pass(world.random.between(TICK, FAILOVER));
       if (before === undefined) continue;
       served += 1;
-      const who = `primary after orders to a group that had ${before.id}`;
+      const who = `a primary after admin commands to a cluster led by ${before.id}`;
       this.until(who, 8 * FAILOVER, () => this.world.serving() !== undefined);
       if (world.random.chance(1, 2)) this.writeTo(this.world.serving() as SimNode);
     }
@@ -102,7 +105,7 @@ class Run extends CoreRun<HaKind, SimNode, World, OwnFault, "write" | "read" | "
     while (world.now < end && world.turn()) {}
   }
 
-  /** For good: standbys that died, are cut off from their primary, or the arbiter that is away. */
+  /** Injects permanent failures: crashed standbys, an unreachable arbiter, or both. */
   #loseSome(primary: SimNode): void {
     const { world } = this;
     const { random, ids } = world;
@@ -114,7 +117,7 @@ class Run extends CoreRun<HaKind, SimNode, World, OwnFault, "write" | "read" | "
     for (const id of shape === 2 ? others : [random.pick(others)]) world.crash(world.node(id));
   }
 
-  /** Any order to any node; only what an operator vouches for is true. */
+  /** Sends a random admin command to a random node. `othersStopped` is only set when it is true. */
   #order(): void {
     const { world } = this;
     const up = [...world.nodes.values()].filter((node) => node.up);
@@ -189,7 +192,10 @@ class Run extends CoreRun<HaKind, SimNode, World, OwnFault, "write" | "read" | "
     world.external(primary, { kind: "switchover", ticket, target });
   }
 
-  /** An operator stops all others first, and starts none before the order is carried out. */
+  /**
+   * An operator stops all other nodes, forces a promotion, and restarts none until it has
+   * completed.
+   */
   #promoteLast(): void {
     const { world } = this;
     const node = world.random.pick([...world.nodes.values()]);
@@ -223,7 +229,7 @@ class Run extends CoreRun<HaKind, SimNode, World, OwnFault, "write" | "read" | "
     });
   }
 
-  /** What makes a second primary likely while the first still thinks it is one. */
+  /** Partitions or pauses the primary to provoke a split brain. */
   #duel(): void {
     const { world } = this;
     const { random } = world;
@@ -247,7 +253,10 @@ class Run extends CoreRun<HaKind, SimNode, World, OwnFault, "write" | "read" | "
     }
   }
 
-  /** No more faults: one primary, an answered write, all standbys streaming, equal states. */
+  /**
+   * Stops the faults, and waits for one primary, an acknowledged write, streaming standbys and
+   * equal states.
+   */
   calm(): void {
     const { world } = this;
     world.noBootUntil = 0;
@@ -256,11 +265,11 @@ class Run extends CoreRun<HaKind, SimNode, World, OwnFault, "write" | "read" | "
     this.until("a primary that serves", 60 * FAILOVER, () => world.serving() !== undefined);
     const time = () => 20 * FAILOVER + this.#entries() * UNITS_PER_ENTRY;
     this.untilAnswered(time);
-    this.until("equal nodes and no open question", time(), () => this.#isEven());
+    this.until("equal nodes and no pending request", time(), () => this.#isEven());
     world.checker.checkEnd(world.leader() as SimNode);
   }
 
-  /** The first epoch may need an operator, and all do where promotion is by hand; none needs force. */
+  /** Acts as the operator for bootstrap, and when automatic failover is off. Never uses force. */
   #operate(): void {
     const { world } = this;
     const hasBegun = [...world.nodes.values()].some(({ durable }) => durable.last.index > 0);

@@ -13,18 +13,18 @@ import type { Entry } from "../../../pkg/replication/ports/index.js";
 import { LogImage } from "../cores/log-image.js";
 import { SimProcess } from "../cores/sim-process.js";
 
-/** What a disk holds of the log, and what was made of the entries that it no longer has. */
+/** A disk's log, together with the compacted entries that its state machine reflects. */
 export class HaImage extends LogImage {
-  /** Every entry up to the base: what only the state machine knows of now. */
+  /** The entries up to the log base, which only the state machine still reflects. */
   past: readonly Entry[] = [];
 
-  /** This very entry is here, in the log or in what was made of it. */
+  /** Whether this exact entry is in the log or in its compacted prefix. */
   holds(entry: Entry): boolean {
     const { index, payload } = entry;
     return (this.past[index - 1] ?? this.at(index))?.payload === payload;
   }
 
-  /** The history up to there. */
+  /** All entries up to `index`, including compacted ones. */
   upTo(index: number): readonly Entry[] {
     return [...this.past, ...this.entries.slice(0, Math.max(0, index - this.base.index))];
   }
@@ -41,7 +41,7 @@ export class HaImage extends LogImage {
   }
 }
 
-/** What a state machine of this history looks like, for comparing. */
+/** Folds an entry into the state machine digest that is compared between nodes. */
 export function digestAfter(before: number, entry: Entry): number {
   let sum = Math.imul(before ^ entry.index, 0x9e3779b1) ^ Math.imul(entry.term, 0x85ebca6b);
   for (const byte of entry.payload) sum = Math.imul(sum ^ byte, 0x01000193);
@@ -57,15 +57,15 @@ export interface HaKind {
   readonly image: HaImage;
 }
 
-/** One simulated node of a pair with its disk. */
+/** A simulated hot standby node and its disk. */
 export class SimNode extends SimProcess<HaKind> {
   core: HaCore;
   state: HaState;
   /** Digest of the state machine by position. */
   digests = new Map<number, number>([[0, 0]]);
-  /** A primary's word reached this process since it started. */
+  /** The process has received a heartbeat since it started. */
   contact = false;
-  /** Copies of another node's state, ready to be put in place, by position. */
+  /** Received snapshots that are ready to install, by position. */
   readonly copies = new Map<string, { digest: number; past: readonly Entry[] }>();
 
   constructor(

@@ -2,7 +2,10 @@ import type { HaOptions } from "../../../pkg/replication/ha-standby/core/index.j
 import { type Ratio, type SeededRandom, seededRandom } from "../../support/index.js";
 import { drawSurroundings, mixFaults, type WorldSwarm } from "../cores/swarm.js";
 
-/** Everything about one run that is not code; derived from its seed. Times in units, a tick is 100. */
+/**
+ * The parameters of one run, derived from its seed (swarm testing). Times are in units; one tick is
+ * 100.
+ */
 export interface Swarm extends WorldSwarm {
   readonly nodes: number;
   readonly arbiter: HaOptions["arbiter"];
@@ -10,17 +13,17 @@ export interface Swarm extends WorldSwarm {
   readonly syncMode: HaOptions["syncMode"];
   readonly fallbackTicks: number | null;
   readonly autoFailover: boolean;
-  /** How often a process starts with a role that has nothing to do with the truth. */
+  /** Probability that a process starts with a random configured role. */
   readonly misconfigured: Ratio;
   readonly wants: Ratio;
   readonly inSyncLagMax: number;
   readonly arbiterLoss: Ratio;
   readonly arbiterSpike: Ratio;
-  /** How often a change of the set takes effect much later, and its answer never comes. */
+  /** Probability that an in-sync set update takes effect much later, without a response. */
   readonly recordStray: Ratio;
-  /** Entries that a log keeps for whom it may, and no more. */
+  /** The most entries that a log retains for lagging standbys. */
   readonly retainedMax: number;
-  /** Weights of what the world does next to clients' writes and reads. */
+  /** Relative weights of the faults injected alongside client writes and reads. */
   readonly faults: Readonly<Record<Fault, number>>;
 }
 
@@ -46,7 +49,7 @@ const WEIGHT = {
 } as const;
 export type Fault = keyof typeof WEIGHT;
 
-/** Where roles change by other ways than an arbiter's word, and often. Few seeds get there by themselves. */
+/** Configurations with frequent manual role changes, which few random seeds reach. */
 export const CORNERS = {
   "the nodes alone, consistency": { arbiter: "peer", policy: "consistency" },
   "the nodes alone, availability": { arbiter: "peer", policy: "availability", syncMode: "sync" },
@@ -60,7 +63,7 @@ export function cornerOf(seed: number, corner: keyof typeof CORNERS): Swarm {
   return { ...swarm, ...CORNERS[corner], faults: { ...swarm.faults, ...often } };
 }
 
-/** Some bugs only show when other faults are absent, so every seed has its own mixture. */
+/** Some bugs only appear when other faults are absent, so each seed gets its own fault mix. */
 export function swarmOf(seed: number): Swarm {
   const random: SeededRandom = seededRandom(`ha-swarm-${seed}`);
   const faults = mixFaults<Fault>(random, WEIGHT, ["duel", "cut", "crash", "pause"]);

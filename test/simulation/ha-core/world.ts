@@ -21,13 +21,16 @@ type Of<Kind extends HaEffect["kind"]> = Extract<HaEffect, { kind: Kind }>;
 
 const copyOf = ({ index, term }: Position) => `${index}@${term}`;
 
-/** A group, its disks, the arbiter and the network between them, in virtual time, from one seed. */
+/** A cluster with its disks, arbiter and network, running in virtual time from one seed. */
 export class World extends CoreWorld<HaKind, SimNode> {
   readonly checker: Checker;
   readonly arbiter: SimArbiter;
-  /** Nodes that do not reach the arbiter. */
+  /** Nodes that cannot reach the arbiter. */
   readonly cutOff = new Set<NodeId>();
-  /** Nobody starts a process before then: an operator vouched for it. */
+  /**
+   * No process starts before this time, because an operator has confirmed that the others are
+   * stopped.
+   */
   noBootUntil = 0;
 
   constructor(
@@ -87,7 +90,7 @@ export class World extends CoreWorld<HaKind, SimNode> {
     return new SimNode(id, optionsOf, rules, TICK + drift, () => this.now);
   }
 
-  /** Whatever a process does, it looks at its clock first. */
+  /** A process checks for a stall before it handles any input. */
   protected override whenAwake(node: SimNode, life: number, run: () => void): void {
     super.whenAwake(node, life, () => {
       this.noticeGap(node);
@@ -122,7 +125,7 @@ export class World extends CoreWorld<HaKind, SimNode> {
     }
   }
 
-  /** Before anything else that waits. */
+  /** Puts the `sent` input at the front of the node's queue. */
   protected override tellSent(node: SimNode, input: HaInput): void {
     node.queue.unshift(input);
   }
@@ -187,7 +190,7 @@ export class World extends CoreWorld<HaKind, SimNode> {
     });
   }
 
-  /** A watch tells nodes what it sees, now and then. */
+  /** Simulates the arbiter watch: delivers the lease record to some nodes, with a delay. */
   watch(): void {
     if (this.swarm.arbiter !== "lease") return;
     for (const node of this.nodes.values()) {
@@ -232,7 +235,8 @@ export class World extends CoreWorld<HaKind, SimNode> {
 
   #install(node: SimNode, position: Position): void {
     const copy = node.copies.get(copyOf(position));
-    if (copy === undefined) throw new Violation(`${node.id} installs a copy it does not have`);
+    if (copy === undefined)
+      throw new Violation(`${node.id} installs a snapshot that it does not have`);
     this.replaceState(node, position, (image) => image.restore(position, copy.past));
     node.digests = new Map([[position.index, copy.digest]]);
     this.input(node, { kind: "installed", position });

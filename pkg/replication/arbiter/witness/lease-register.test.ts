@@ -53,7 +53,7 @@ class World {
 }
 
 describe("after a restart", () => {
-  it("AR-20 a lease that was held counts as held for one more whole TTL", async () => {
+  it("AR-20 an unreleased lease counts as held for one more full TTL", async () => {
     const world = new World();
     await world.take(await world.open());
     await world.time.advance(10 * TTL_MS);
@@ -67,7 +67,7 @@ describe("after a restart", () => {
     expect((await world.take(again, B)).record.epoch).toBe(2);
   });
 
-  it("AR-20 a lease that was released does not", async () => {
+  it("AR-20 a released lease stays free", async () => {
     const world = new World();
     const register = await world.open();
     await world.take(register);
@@ -78,7 +78,7 @@ describe("after a restart", () => {
 });
 
 describe("time", () => {
-  it("AR-7 a wall clock that is set, either way, neither ends nor prolongs a lease (FC-079)", async () => {
+  it("AR-7 a wall clock jump neither ends nor extends a lease (FC-079)", async () => {
     const world = new World();
     const clock = world.time.clock();
     const register = await world.open(clock);
@@ -96,7 +96,7 @@ describe("time", () => {
 });
 
 describe("the disk", () => {
-  it("AR-23 a power cut at any moment leaves what was answered, or what was asked for", async () => {
+  it("AR-23 a power loss at any moment leaves the acknowledged record or the requested one", async () => {
     for (let seed = 1; seed <= 150; seed += 1) {
       const world = new World(seed);
       const random = seededRandom(seed);
@@ -127,7 +127,7 @@ describe("the disk", () => {
     }
   });
 
-  it("AR-23 after a failed sync nothing is answered any more (FC-035)", async () => {
+  it("AR-23 all requests fail after a failed sync (FC-035)", async () => {
     const world = new World();
     const register = await world.open();
     await world.take(register);
@@ -140,7 +140,7 @@ describe("the disk", () => {
     expect((await world.open()).read("c").epoch).toBe(1);
   });
 
-  it("AR-24 a full disk refuses changes and lets renewals go on", async () => {
+  it("AR-24 a full disk refuses changes but allows renewals", async () => {
     const world = new World();
     const register = await world.open();
     await world.take(register);
@@ -157,7 +157,7 @@ describe("the disk", () => {
     ["a cut", (text: string) => text.slice(0, 20)],
     ["a newer format", (text: string) => text.replace('"format":1', '"format":2')],
     ["the record of another cluster", (text: string) => text.replace('"c"', '"d"')],
-  ])("AR-22 %s stops the start, and names the file", async (_what, spoil) => {
+  ])("AR-22 %s prevents startup with an error that names the file", async (_what, spoil) => {
     const world = new World();
     await world.take(await world.open());
     world.disk.crash();
@@ -171,8 +171,8 @@ describe("the disk", () => {
   });
 });
 
-describe("bounds", () => {
-  it("AR-16 the cluster beyond the last is refused; those that are known go on", async () => {
+describe("limits", () => {
+  it("AR-16 a new cluster beyond the limit is refused; known clusters are still served", async () => {
     const world = new World();
     const register = await world.open();
     await world.take(register);
@@ -194,7 +194,7 @@ describe("bounds", () => {
     expect(register.read("c").epoch).toBe(ARBITER_LIMITS.requestsMax);
   });
 
-  it("AR-16 watches are bounded, and held open no longer than agreed", async () => {
+  it("AR-16 watches are limited in number and duration", async () => {
     const world = new World();
     const register = await world.open();
     const known = register.read("c");
@@ -208,8 +208,8 @@ describe("bounds", () => {
   });
 });
 
-describe("what a witness serves", () => {
-  it("AR-21 a node speaks for itself only, and about leases only", async () => {
+describe("the witness's request handler", () => {
+  it("AR-21 accepts only lease requests, and only on the sender's own behalf", async () => {
     const world = new World();
     const serve = witnessHandler(await world.open());
     const ask = { candidate: A, epoch: toTerm(0), inSync: [A], ttlMs: TTL_MS };
@@ -228,7 +228,7 @@ describe("what a witness serves", () => {
     [{ kind: "acquire", candidate: "a b", epoch: 0, inSync: [], ttlMs: 1 }, /lease.candidate/],
     [{ kind: "in_sync", holder: "a", epoch: 1, inSync: [7] }, /lease.inSync/],
     [{ kind: "wait", known: {}, waitMs: 1 }, /lease.known.epoch/],
-  ])("AR-16 %j is refused by name", async (payload, message) => {
+  ])("AR-16 %j is refused with the field's name", async (payload, message) => {
     const world = new World();
     const serve = witnessHandler(await world.open());
     await expect(serve(A, { type: MessageType.lease, payload }, "c")).rejects.toThrow(message);

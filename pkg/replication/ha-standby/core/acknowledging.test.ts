@@ -4,7 +4,7 @@ import type { Rules } from "./rules.js";
 import { at, inEpoch, Lab, TICKS } from "./testing.js";
 
 describe("semi_sync", () => {
-  it("HA-7 is acknowledged when durable here and received by one standby in sync", () => {
+  it("HA-7 acknowledges a write that is durable on the primary and received by one in-sync standby", () => {
     const lab = new Lab(["a", "b", "c"]).found();
     lab.node("b").syncs = false;
     lab.isolate("c");
@@ -15,7 +15,7 @@ describe("semi_sync", () => {
     expect(lab.node("b").durable.entries).toHaveLength(lab.node("b").entries.length - 1);
   });
 
-  it("HA-7 not before it is durable here", () => {
+  it("HA-7 does not acknowledge a write before it is durable on the primary", () => {
     const lab = new Lab(["a", "b"]).found();
     lab.node("a").syncs = false;
     lab.propose("a", 1);
@@ -25,7 +25,7 @@ describe("semi_sync", () => {
     expect(lab.answers("a")).toEqual(["answer 1"]);
   });
 
-  it("HA-7 alone only when the set is recorded empty (FC-102, FC-104)", () => {
+  it("HA-7 acknowledges without a standby only after an empty in-sync set is recorded (FC-102, FC-104)", () => {
     const lab = new Lab(["a", "b"]).found();
     lab.arbiter.fate = (_, { op }) => (op === "record" ? "failed" : "answered");
     lab.isolate("b");
@@ -43,7 +43,7 @@ describe("semi_sync", () => {
 describe("sync", () => {
   const sync = { syncMode: "sync" } as const;
 
-  it("HA-8 is acknowledged when durable on every standby of the set (FC-105)", () => {
+  it("HA-8 acknowledges a write that is durable on every in-sync standby (FC-105)", () => {
     const lab = new Lab(["a", "b", "c"], sync).found();
     lab.node("c").syncs = false;
     lab.propose("a", 1);
@@ -54,7 +54,7 @@ describe("sync", () => {
     expect(lab.answers("a")).toEqual(["answer 1"]);
   });
 
-  it("HA-8 without any standby it refuses, and nothing happened", () => {
+  it("HA-8 refuses writes without effect when there is no standby", () => {
     const lab = new Lab(["a", "b"], sync).found();
     const { last } = lab.state("a").log;
     lab.isolate("b");
@@ -65,7 +65,7 @@ describe("sync", () => {
     expect(lab.arbiter.inSync).toEqual(["a", "b"]);
   });
 
-  it("HA-8 the fallback lets it go on alone, once that is recorded", () => {
+  it("HA-8 falls back to writing without a standby once its removal is recorded", () => {
     const lab = new Lab(["a", "b"], { ...sync, ticks: { ...TICKS, fallbackTicks: 20 } }).found();
     lab.isolate("b");
     lab.tick(19);
@@ -89,7 +89,7 @@ const wordOf = (lab: Lab, over: Partial<Extract<HaMessage, { kind: "wal_ack" }>>
   ...over,
 });
 
-describe("a standby's word", () => {
+describe("a standby's acknowledgement", () => {
   function countsWordOfBefore(rules: Partial<Rules>): boolean {
     const lab = new Lab(["a", "b"], { syncMode: "sync" }, rules).found();
     lab.propose("a", 1);
@@ -98,12 +98,12 @@ describe("a standby's word", () => {
     return lab.answers("a").includes("answer 1");
   }
 
-  it("HA-9 counts in its epoch only (FC-107)", () => {
+  it("HA-9 counts only in its own epoch (FC-107)", () => {
     expect(countsWordOfBefore({})).toBe(false);
     expect(countsWordOfBefore({ counts: () => true })).toBe(true);
   });
 
-  it("HA-9 beyond what there is counts for nothing", () => {
+  it("HA-9 is ignored if it exceeds the primary's log", () => {
     const lab = new Lab(["a", "b"], { syncMode: "sync" }).found();
     lab.propose("a", 1);
     const beyond = at(lab.state("a").log.last + 5);
@@ -111,7 +111,7 @@ describe("a standby's word", () => {
     expect(lab.answers("a")).toEqual([]);
   });
 
-  it("HA-24 what comes back on another disk starts from nothing", () => {
+  it("HA-24 is forgotten when the standby returns with another disk", () => {
     const lab = new Lab(["a", "b"], { syncMode: "sync" }).found();
     lab.propose("a", 1);
     lab.letters = [];
@@ -123,7 +123,7 @@ describe("a standby's word", () => {
   });
 });
 
-describe("a write that asks for more than the mode", () => {
+describe("a write that requests more durability than the sync mode", () => {
   const ask = (lab: Lab, ticket: number, durability: "received" | "persisted") =>
     lab.input("a", {
       kind: "propose",
@@ -133,7 +133,7 @@ describe("a write that asks for more than the mode", () => {
       ],
     });
 
-  it("HA-30 is held until a standby has it, and the others are not", () => {
+  it("HA-30 waits for a standby without delaying other writes", () => {
     const lab = new Lab(["a", "b"], { syncMode: "async" }).found();
     lab.node("b").syncs = false;
     ask(lab, 1, "persisted");
@@ -146,7 +146,7 @@ describe("a write that asks for more than the mode", () => {
     expect(lab.asked("a", "settle")).toMatchObject([{ ticket: 1, durability: "persisted" }]);
   });
 
-  it("HA-30 without a standby in contact is refused, and the others are not", () => {
+  it("HA-30 is refused while no standby is in contact; other writes succeed", () => {
     const lab = new Lab(["a", "b"], { syncMode: "async" }).found();
     const { last } = lab.state("a").log;
     lab.isolate("b");
@@ -156,7 +156,7 @@ describe("a write that asks for more than the mode", () => {
     expect(lab.state("a").log.last).toBe(last + 1);
   });
 
-  it("HA-30 of unknown fate when the role is lost first", () => {
+  it("HA-30 has an unknown outcome if the primary steps down first", () => {
     const lab = new Lab(["a", "b"], { syncMode: "async" }).found();
     lab.node("b").syncs = false;
     ask(lab, 1, "persisted");

@@ -5,8 +5,8 @@ import { Lab, name } from "./testing.js";
 const LONG = 100;
 const leads = (lab: Lab, id: string) => () => lab.view(id).isLeader;
 
-describe("those in sync change while a node seeks promotion", () => {
-  /** The arbiter's record changes just before it takes a request for the lease. */
+describe("an in-sync set that changes during a promotion", () => {
+  /** Changes the arbiter's in-sync set just before each lease acquisition. */
   const changing = (lab: Lab, ...sets: string[][]) => {
     lab.arbiter.fate = (_, { op }) => {
       const next = op === "acquire" ? sets.shift() : undefined;
@@ -22,7 +22,10 @@ describe("those in sync change while a node seeks promotion", () => {
     return lab;
   };
 
-  /** Before `b`'s request arrives `c` is added, and alone has what is answered; then `a` is gone. */
+  /**
+   * Before `b`'s lease request arrives, `c` joins the in-sync set and alone receives an
+   * acknowledged write. Then `a` fails.
+   */
   function leadsWithoutWrite(rules: Partial<Rules>): boolean {
     const lab = withoutThird(rules);
     lab.isolate("b");
@@ -50,12 +53,12 @@ describe("those in sync change while a node seeks promotion", () => {
 
   const anySet: Partial<Rules> = { asReckoned: () => undefined };
 
-  it("HA-32 who was added meanwhile may alone have what was answered, and is heard (FC-090)", () => {
+  it("HA-32 waits for a newly added standby, which may alone have an acknowledged write (FC-090)", () => {
     expect(leadsWithoutWrite({})).toBe(false);
     expect(leadsWithoutWrite(anySet)).toBe(true);
   });
 
-  it("HA-32 the claim begins anew, and is granted once it has reckoned with all of them", () => {
+  it("HA-32 restarts the attempt, which succeeds with the current set", () => {
     const lab = withoutThird();
     lab.crash("a");
     changing(lab, ["a", "b", "c"]);
@@ -68,7 +71,7 @@ describe("those in sync change while a node seeks promotion", () => {
     ]);
   });
 
-  it("HA-32 it begins anew three times at most", () => {
+  it("HA-32 restarts the attempt at most three times", () => {
     const lab = withoutThird();
     const [all, two] = [
       ["a", "b", "c"],
@@ -82,7 +85,10 @@ describe("those in sync change while a node seeks promotion", () => {
     lab.until(leads(lab, "b"), "the next one does not");
   });
 
-  /** `a` seemed to have nobody's word; by the time the order is carried out it has that of `b`. */
+  /**
+   * `a` has no in-sync standby when the promotion starts, but has `b`'s promise when the lease is
+   * requested.
+   */
   function leadsBesideWhoHasWord(rules: Partial<Rules>): boolean {
     const lab = new Lab(["a", "b", "c"], {}, rules).found();
     for (const id of ["b", "c"]) lab.isolate(id);
@@ -95,7 +101,7 @@ describe("those in sync change while a node seeks promotion", () => {
     return lab.view("c").isLeader;
   }
 
-  it("HA-32 an operator's force, too, is for the set that it reckoned with (FC-084)", () => {
+  it("HA-32 makes a forced promotion conditional on the set too (FC-084)", () => {
     expect(leadsBesideWhoHasWord({})).toBe(false);
     expect(leadsBesideWhoHasWord(anySet)).toBe(true);
   });

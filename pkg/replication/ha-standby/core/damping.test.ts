@@ -5,7 +5,10 @@ const DAMPING = 300;
 const OTHER = { a: "b", b: "a" } as const;
 type Id = keyof typeof OTHER;
 
-/** A blip that lasts until the other node has taken over. @returns its ticks */
+/**
+ * Causes an outage that lasts until the other node has taken over.
+ * @returns its duration in ticks
+ */
 function blip(lab: Lab, primary: Id): number {
   const heir = OTHER[primary];
   lab.isolate(primary);
@@ -28,7 +31,7 @@ function blip(lab: Lab, primary: Id): number {
 }
 
 describe("damping", () => {
-  it("HA-31 blips one after another: whoever was deposed soon waits longer each time, within a bound; a long leadership ends that (FC-098)", () => {
+  it("HA-31 lengthens the failover timeout after each short term, up to a limit, and resets it after a long one (FC-098)", () => {
     const lab = new Lab(["a", "b"], { ticks: { ...TICKS, dampingTicks: DAMPING } }).found();
     const first = blip(lab, "a");
     const ticks = [first];

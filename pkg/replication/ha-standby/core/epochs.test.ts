@@ -10,7 +10,7 @@ const fence = (epoch: number, candidate: string): HaMessage => ({
 });
 
 describe("epochs", () => {
-  it("HA-1 an epoch is given to one node, and never falls", () => {
+  it("HA-1 an epoch is assigned to one node and never decreases", () => {
     const lab = new Lab(["a", "b", "c"]);
     lab.boot("a");
     lab.message("b", "a", fence(5, "b"));
@@ -20,7 +20,7 @@ describe("epochs", () => {
     expect(lab.posted("fence_response").map(({ fenced }) => fenced)).toEqual([true, false, false]);
   });
 
-  it("HA-1 without an arbiter every node takes only epochs of its own remainder", () => {
+  it("HA-1 without an arbiter each node uses its own residue class of epochs", () => {
     const taken = ["a", "b", "c"].map((id) => {
       const lab = new Lab(["a", "b", "c"], { arbiter: "peer" });
       lab.boot(id, { terms: [7], votedFor: id });
@@ -50,7 +50,7 @@ describe("epochs", () => {
   });
 });
 
-describe("promises", () => {
+describe("epoch durability", () => {
   it("HA-2 a fence is answered only when its epoch is durable (FC-084)", () => {
     const lab = new Lab(["a", "b"]).found();
     lab.node("b").syncs = false;
@@ -61,7 +61,7 @@ describe("promises", () => {
     expect(lab.node("b").durable.hard.term).toBe(9);
   });
 
-  it("HA-2 a candidate fences only with an epoch that it has durably taken", () => {
+  it("HA-2 a candidate sends fences only after its epoch is durable", () => {
     const lab = new Lab(["a", "b"]).found();
     const before = lab.state("b").hard.term;
     lab.crash("a");
@@ -76,7 +76,7 @@ describe("promises", () => {
     expect(lab.node("b").durable.hard.term).toBe(lab.state("b").hard.term);
   });
 
-  it("HA-2 a position in a new epoch is told only when the epoch is durable", () => {
+  it("HA-2 a position is reported in a new epoch only after the epoch is durable", () => {
     const lab = new Lab(["a", "b"]).found();
     const b = lab.crash("b");
     const reborn = lab.restart({ ...b, durable: { ...b.durable, hard: { ...b.hard } } });
@@ -106,8 +106,8 @@ function heartbeatOf(lab: Lab, epoch: number): HaMessage {
   };
 }
 
-describe("words of an older epoch", () => {
-  it("HA-3 are not followed, and answered with the newer epoch (FC-088)", () => {
+describe("messages from an older epoch", () => {
+  it("HA-3 are rejected, and answered with the newer epoch (FC-088)", () => {
     const lab = new Lab(["a", "b"], { syncMode: "sync" });
     lab.boot("b", { terms: [4, 4], votedFor: "a" });
     lab.boot("a", { terms: [3] });
@@ -122,7 +122,7 @@ describe("words of an older epoch", () => {
     expect(lab.terms("b")).toEqual([4, 4]);
   });
 
-  it("HA-3 a fence at or below the own epoch changes nothing (FC-089)", () => {
+  it("HA-3 a fence at or below the current epoch changes nothing (FC-089)", () => {
     const lab = new Lab(["a", "b"]).found();
     const { hard } = lab.state("a");
     for (const epoch of [hard.term - 1, hard.term]) lab.message("b", "a", fence(epoch, "b"));

@@ -12,7 +12,7 @@ describe("the first entries of an epoch", () => {
   it("HA-40 an async takeover skips the indexes of entries that it may lack", () => {
     const lab = new Lab(["a", "b"], { syncMode: "async" }).found();
     lab.loses = "wal_batch";
-    // The heartbeats tell of these; of the last three the standby never hears.
+    // Heartbeats announce these entries; the standby never learns of the last three.
     lab.propose("a", 1, 2, 3, 4, 5, 6);
     lab.tick(2);
     lab.propose("a", 7, 8, 9);

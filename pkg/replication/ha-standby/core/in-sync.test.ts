@@ -10,7 +10,7 @@ import { Lab, TICKS } from "./testing.js";
 const own = "a" as NodeId;
 const NOTHING: Position = { index: toLogIndex(0), term: toTerm(0) };
 
-/** A primary of a pair without an arbiter that was one before, alone, for so many ticks. */
+/** A former primary without an arbiter, running alone for the given number of ticks. */
 function alone(policy: HaOptions["policy"], syncMode: SyncMode, ticks: number) {
   const core = createHaCore({
     id: own,
@@ -52,15 +52,15 @@ function alone(policy: HaOptions["policy"], syncMode: SyncMode, ticks: number) {
 const { failoverTicks, lostTicks } = DEFAULT_HA_TICKS;
 const LONG = 3 * (failoverTicks + lostTicks);
 
-describe("a primary whose standby never came", () => {
-  it("HA-11 under availability begins its epoch without it, and says so (FC-108)", () => {
+describe("a primary whose standby never connects", () => {
+  it("HA-11 starts its epoch alone under the availability policy, and logs it (FC-108)", () => {
     const { state, notes } = alone("availability", "semi_sync", LONG);
     expect(notes).toEqual(expect.arrayContaining(["became_primary", "degraded", "primary_ready"]));
     expect(state.lead).toMatchObject({ inSync: [] });
     expect(state.hard.commit).toBe(state.lead?.readyIndex);
   });
 
-  it("HA-11 serves nobody where a standby's word is needed: sync, or consistency (FC-086, FC-104)", () => {
+  it("HA-11 serves nothing in sync mode or under the consistency policy (FC-086, FC-104)", () => {
     for (const [policy, mode] of [
       ["availability", "sync"],
       ["consistency", "semi_sync"],
@@ -79,8 +79,8 @@ const outcomeOfRecords = (lab: Lab, fate: "failed" | "unheard" | "under way" | "
 const records = (lab: Lab) =>
   lab.arbiter.asked.flatMap(({ request }) => (request.op === "record" ? [request.inSync] : []));
 
-describe("a change of the set whose outcome is not learned", () => {
-  it("HA-11 is asked for again: who is back in contact is named again", () => {
+describe("an in-sync set update with an unknown outcome", () => {
+  it("HA-11 is retried, and includes a standby that has reconnected", () => {
     const lab = new Lab(["a", "b"]).found();
     outcomeOfRecords(lab, "unheard");
     lab.isolate("b");
@@ -94,7 +94,7 @@ describe("a change of the set whose outcome is not learned", () => {
     lab.until(() => lab.view("b").isLeader, "b takes over");
   });
 
-  it("HA-11 a standby that it names is dropped by a new epoch, in which it is void", () => {
+  it("HA-11 is invalidated by a new epoch before a standby in it is removed", () => {
     const lab = new Lab(["a", "b", "c"]).found();
     const { term } = lab.state("a").hard;
     outcomeOfRecords(lab, "under way");
@@ -111,7 +111,9 @@ describe("a change of the set whose outcome is not learned", () => {
     expect(lab.state("a").hard.term).toBeGreaterThan(term);
   });
 
-  /** The arbiter may hold `c` alone by now; what `b` alone has is lost when `c` is promoted. */
+  /**
+   * The arbiter may already list only `c`, so a write that only `b` has is lost if `c` is promoted.
+   */
   function countsWhoIsBeingDropped(rules: Partial<Rules>): boolean {
     const lab = new Lab(["a", "b", "c"], {}, rules).found();
     outcomeOfRecords(lab, "under way");
@@ -127,12 +129,12 @@ describe("a change of the set whose outcome is not learned", () => {
     return lab.answers("a").includes("answer 1");
   }
 
-  it("HA-11 in semi_sync the word of one whom it drops is not enough (FC-102)", () => {
+  it("HA-11 makes an acknowledgement from the removed standby insufficient in semi_sync mode (FC-102)", () => {
     expect(countsWhoIsBeingDropped({})).toBe(false);
     expect(countsWhoIsBeingDropped({ setsInForce: (known) => [known] })).toBe(true);
   });
 
-  it("HA-11 an arbiter that goes away while it is asked stops no pair in contact", () => {
+  it("HA-11 does not stop a connected pair if the arbiter fails during the update", () => {
     const lab = new Lab(["a", "b"]);
     lab.boot("a");
     lab.until(() => lab.view("a").isLeader, "a leads alone");
@@ -149,7 +151,7 @@ describe("a change of the set whose outcome is not learned", () => {
     expect(lab.answers("a")).toEqual(["answer 2"]);
   });
 
-  it("HA-11 is asked for no more than once a heartbeat, however much is written", () => {
+  it("HA-11 is retried at most once per heartbeat, regardless of the write load", () => {
     const lab = new Lab(["a", "b"]).found();
     outcomeOfRecords(lab, "failed");
     lab.isolate("b");
@@ -164,8 +166,8 @@ describe("a change of the set whose outcome is not learned", () => {
   });
 });
 
-describe("a standby that is there and does not follow", () => {
-  it("HA-11 is taken out after the time of one that is lost, and is back with its copy", () => {
+describe("a standby that responds but does not replicate", () => {
+  it("HA-11 is removed after the same timeout as a lost one, and rejoins after its snapshot", () => {
     const lab = new Lab(["a", "b"]).found();
     lab.crash("b");
     const b = lab.boot("b", {}, { disk: "b-new" });

@@ -2,7 +2,7 @@ import { describe, expect, it } from "vitest";
 import type { Rules } from "./rules.js";
 import { Lab, TICKS } from "./testing.js";
 
-/** `b` was gone while `a` wrote; now it is back and answers, but gets no entries. */
+/** `b` was down while `a` wrote. It is back and responds, but receives no entries. */
 function backWithout(rules: Partial<Rules> = {}): Lab {
   const lab = new Lab(["a", "b"], {}, rules).found();
   const b = lab.crash("b");
@@ -15,8 +15,8 @@ function backWithout(rules: Partial<Rules> = {}): Lab {
   return lab;
 }
 
-describe("a standby that is back", () => {
-  it("HA-10 joins the set once it holds all that was acknowledged (FC-106)", () => {
+describe("a returning standby", () => {
+  it("HA-10 joins the in-sync set once it has all acknowledged writes (FC-106)", () => {
     const lab = backWithout();
     expect(lab.arbiter.inSync).toEqual(["a"]);
     lab.loses = null;
@@ -27,7 +27,7 @@ describe("a standby that is back", () => {
     expect(tooEarly.node("b").entries.length).toBeLessThan(tooEarly.node("a").entries.length);
   });
 
-  it("HA-10 is told so only after it is recorded", () => {
+  it("HA-10 is reported in sync only after the arbiter has recorded it", () => {
     const lab = backWithout();
     lab.arbiter.fate = (_, { op }) => (op === "record" ? "under way" : "answered");
     lab.loses = null;
@@ -40,7 +40,7 @@ describe("a standby that is back", () => {
     expect(lab.arbiter.inSync).toEqual(["a", "b"]);
   });
 
-  it("HA-10 is told nothing before the first entry of the epoch is committed", () => {
+  it("HA-10 is not reported in sync before the epoch's first entry is committed", () => {
     const lab = new Lab(["a", "b"], { arbiter: "peer", syncMode: "sync" }).found();
     lab.restart(lab.crash("a"));
     lab.loses = "wal_batch";

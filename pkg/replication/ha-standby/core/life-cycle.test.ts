@@ -4,7 +4,7 @@ import type { HaInput } from "./effects.js";
 import { STAGES, type Stage } from "./stage.js";
 import { at, inEpoch, Lab, name, TICKS } from "./testing.js";
 
-/** A pair whose node `b` is in that stage. */
+/** For each stage, builds a pair whose node `b` is in that stage. */
 const REACHED: Record<Stage, () => Lab> = {
   stopped: () => {
     const lab = new Lab(["a", "b"]).found();
@@ -103,7 +103,7 @@ const order = (force: boolean): HaInput => ({
 
 const position = { index: at(1), term: inEpoch(1) };
 
-/** Everything that may happen to it. */
+/** The events that are applied to `b` in each stage. */
 const EVENTS = {
   tick: () => ({ kind: "tick" }),
   "a stall of the loop": () => ({ kind: "stalled" }),
@@ -159,7 +159,7 @@ const EVENTS = {
 } satisfies Record<string, (lab: Lab) => HaInput>;
 type Event = keyof typeof EVENTS;
 
-/** What follows in the order of `STAGES`; `-`: it stays. */
+/** For each event, the expected next stage, in the order of `STAGES`. `-` means no change. */
 const NEXT: Record<Event, string> = {
   tick: "- - - - - - - - - -",
   "a stall of the loop": "- - - - - - - - - -",

@@ -19,11 +19,11 @@ function refusal(lab: Lab, id: string): Extract<HaEffect, { kind: "refuse" }> {
   return found;
 }
 
-describe("what is told of a change of roles", () => {
+describe("role change events", () => {
   const told = (lab: Lab, id: string) =>
     lab.asked(id, "note").map(({ event, reason }) => `${event}: ${reason}`);
 
-  it("HA-34 a switchover is no loss: who handed over is named", () => {
+  it("HA-34 a switchover reports no loss, and names the old primary", () => {
     const lab = new Lab(["a", "b"]).found();
     lab.input("a", { kind: "switchover", ticket: 1, target: null });
     lab.until(() => lab.view("b").isLeader, "b takes over");
@@ -32,7 +32,7 @@ describe("what is told of a change of roles", () => {
     expect(lab.state("b").lead?.cause).toBe("order");
   });
 
-  it("HA-34 a takeover says who was silent, and for how long writes paused, in seconds", () => {
+  it("HA-34 a failover names the silent primary and the write pause in seconds", () => {
     const lab = new Lab(["a", "b"], { tickMs: 500 }).found();
     lab.crash("a");
     lab.until(() => lab.view("b").isLeader, "b takes over");
@@ -44,7 +44,7 @@ describe("what is told of a change of roles", () => {
     expect(lab.state("b").lead?.cause).toBe("automatic");
   });
 
-  it("HA-34 a silence is told once, however often the standby asks in vain to take over", () => {
+  it("HA-34 a silent primary is logged once, however many promotion attempts fail", () => {
     const lab = new Lab(["a", "b"]).found();
     lab.crash("a");
     lab.arbiter.fate = () => "failed";
@@ -55,7 +55,7 @@ describe("what is told of a change of roles", () => {
     );
   });
 
-  it("HA-34 a takeover says when writes may be missing", () => {
+  it("HA-34 a failover reports when writes may be missing", () => {
     const why = (options: ConstructorParameters<typeof Lab>[1], force = false) => {
       const lab = new Lab(["a", "b"], options).found();
       lab.crash("a");
@@ -74,7 +74,7 @@ describe("what is told of a change of roles", () => {
     );
   });
 
-  it("HA-34 the last primary that returns, and the first of all, are no takeovers", () => {
+  it("HA-34 a bootstrap and the return of the last primary are not reported as failovers", () => {
     const lab = new Lab(["a", "b"]).found();
     expect(lab.state("a").lead?.cause).toBe("founding");
     lab.restart(lab.crash("a"));
@@ -82,7 +82,7 @@ describe("what is told of a change of roles", () => {
     expect(lab.state("a").lead?.cause).toBe("restart");
   });
 
-  it("HA-34 of a standby that was not heard in this epoch nobody knows what it has", () => {
+  it("HA-34 a standby that has not responded in this epoch has an unknown position", () => {
     const lab = new Lab(["a", "b"]).found();
     lab.crash("a");
     lab.until(() => lab.view("b").isLeader, "b takes over");
@@ -90,8 +90,8 @@ describe("what is told of a change of roles", () => {
   });
 });
 
-describe("an order never makes it worse", () => {
-  it("HA-33 a standby that is asked to promote goes on promising its primary what keeps that one going", () => {
+describe("admin commands never reduce availability", () => {
+  it("HA-33 a standby keeps sending promises to its primary during a manual promotion", () => {
     const lab = new Lab(["a", "b"]).found();
     lab.arbiter.fate = () => "failed";
     lab.tick(2 * TICKS.ttlTicks);
@@ -104,7 +104,7 @@ describe("an order never makes it worse", () => {
   });
 
   it.each(["lease", "peer"] as const)(
-    "HA-33 a primary that serves is told that it is primary already, whatever the flags (%s)",
+    "HA-33 promoting a serving primary is a no-op, whatever the flags (%s)",
     (arbiter) => {
       for (const [force, othersStopped] of FLAGS) {
         const lab = new Lab(["a", "b"], { arbiter, policy: "availability" }).found();
@@ -118,7 +118,7 @@ describe("an order never makes it worse", () => {
     },
   );
 
-  it("HA-33 a primary that waits for a standby goes on alone once that one is known to be stopped", () => {
+  it("HA-33 a blocked primary resumes alone once the operator confirms that its standby is stopped", () => {
     const lab = new Lab(["a", "b"], { arbiter: "peer" }).found();
     lab.crash("b");
     lab.tick(2 * TICKS.lostTicks);
@@ -134,7 +134,7 @@ describe("an order never makes it worse", () => {
     expect(lab.answers("a")).toEqual(["refuse 7 NO_STANDBY", "done 7", "answer 8"]);
   });
 
-  it("HA-33 a primary whose arbiter is away stays primary: no flag takes the arbiter's place", () => {
+  it("HA-33 a primary whose arbiter is unreachable stays primary, whatever the flags", () => {
     const lab = new Lab(["a", "b"]).found();
     lab.crash("b");
     lab.arbiter.fate = () => "failed";
@@ -146,7 +146,7 @@ describe("an order never makes it worse", () => {
     expect(lab.view("a").isLeader).toBe(true);
   });
 
-  /** Its loop stood still, and the arbiter was not heard since. */
+  /** Requests a switchover after an event loop stall, before the arbiter has responded again. */
   function switchedAfterStall(): Lab {
     const lab = new Lab(["a", "b"]).found();
     lab.arbiter.fate = () => "under way";
@@ -157,7 +157,7 @@ describe("an order never makes it worse", () => {
     return lab;
   }
 
-  it("HA-33 a primary whose loop stood still asks the arbiter before it refuses a switchover", () => {
+  it("HA-33 after a stall, a primary waits for the arbiter before it refuses a switchover", () => {
     const lab = switchedAfterStall();
     const id = lab.state("a").lead?.renewal?.id ?? 0;
     lab.arbiter.fate = () => "answered";
@@ -166,7 +166,7 @@ describe("an order never makes it worse", () => {
     expect(lab.answers("a")).toEqual(["done 1"]);
   });
 
-  it("HA-33 a switchover ends as soon as the arbiter is known to be silent: writes go on", () => {
+  it("HA-33 a switchover is aborted and writes resume as soon as the arbiter is unreachable", () => {
     const lab = switchedAfterStall();
     lab.tick(TICKS.requestTicks);
     expect(refusal(lab, "a").reason).toContain("the arbiter does not answer");
@@ -175,7 +175,7 @@ describe("an order never makes it worse", () => {
     expect(lab.answers("a")).toEqual(["refuse 1 CONFLICT", "answer 2"]);
   });
 
-  it("HA-25 a primary that stops while the arbiter is away stays until its standby has all there is", () => {
+  it("HA-25 a primary that stops while the arbiter is unreachable waits until its standby has caught up", () => {
     const lab = new Lab(["a", "b"], { syncMode: "async" }).found();
     lab.arbiter.fate = () => "failed";
     lab.tick(2 * TICKS.ttlTicks);
@@ -191,7 +191,7 @@ describe("an order never makes it worse", () => {
     expect(lab.view("a").role).toBe("primary");
   });
 
-  it("HA-33 a refused promotion leaves a standby as it was: its copy under way goes on", () => {
+  it("HA-33 a refused promotion does not interrupt the standby's snapshot transfer", () => {
     const lab = new Lab(["a", "b"]).found();
     lab.crash("b");
     const { applied, hard } = lab.state("a");
@@ -206,7 +206,7 @@ describe("an order never makes it worse", () => {
     expect(lab.view("a").isLeader).toBe(true);
   });
 
-  it("HA-33 a refused promotion names who is missing and the flags that accept it", () => {
+  it("HA-33 a refused promotion names the unreachable nodes and the flags that override them", () => {
     const lab = new Lab(["a", "b", "c"], { arbiter: "peer" }).found();
     const b = lab.crash("b");
     lab.crash("a");
@@ -222,7 +222,7 @@ describe("an order never makes it worse", () => {
     });
   });
 
-  it("HA-33 a switchover that cannot be is refused with the standbys that could take over", () => {
+  it("HA-33 a refused switchover names the standbys that could take over", () => {
     const lab = new Lab(["a", "b", "c"], { syncMode: "sync" }).found();
     lab.isolate("c");
     lab.tick(2 * TICKS.lostTicks);

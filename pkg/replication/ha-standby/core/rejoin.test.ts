@@ -3,7 +3,7 @@ import type { HaEffect } from "./effects.js";
 import { DEFAULT_HA_LIMITS } from "./options.js";
 import { at, type Disk, inEpoch, Lab, name, TICKS } from "./testing.js";
 
-/** `b` leads epoch 3 behind entries of epoch 1; `a` comes back with what it had. */
+/** `b` leads epoch 3 on top of entries of epoch 1; `a` restarts with its old disk. */
 function comesBack(primary: Disk, returning: Disk, works = true): Lab {
   const lab = new Lab(["a", "b"]);
   const epoch = primary.epoch ?? 2;
@@ -19,8 +19,8 @@ const kinds = (effects: readonly HaEffect[]) => effects.map(({ kind }) => kind);
 const cuts = (lab: Lab) =>
   lab.asked("a", "persist").filter((one) => one.truncateFrom !== undefined);
 
-describe("a tail that differs", () => {
-  it("HA-15 is in a salvage file before it is cut (FC-091)", () => {
+describe("a divergent log tail", () => {
+  it("HA-15 is saved to a salvage file before it is truncated (FC-091)", () => {
     const lab = comesBack({ terms: [1, 1] }, { terms: [1, 1, 1, 1], commit: 1 }, false);
     lab.until(() => lab.asked("a", "salvage").length > 0, "a keeps its tail aside");
     const [salvage] = lab.asked("a", "salvage");
@@ -36,7 +36,7 @@ describe("a tail that differs", () => {
     expect(lab.node("a").entries).toEqual(lab.node("b").entries);
   });
 
-  it("HA-15 a heartbeat from before the newest entries cuts none of them", () => {
+  it("HA-15 a stale heartbeat does not truncate newer entries", () => {
     const lab = new Lab(["a", "b"], { syncMode: "sync" }).found();
     const { log, hard } = lab.state("a");
     lab.propose("a", 1, 2);
@@ -59,7 +59,7 @@ describe("a tail that differs", () => {
     expect([lab.state("b").aligned, lab.asked("b", "salvage")]).toEqual([true, []]);
   });
 
-  it("HA-15 what was kept for a primary that is gone is kept again for the next", () => {
+  it("HA-15 is salvaged again if the primary changes during the salvage", () => {
     const lab = comesBack({ terms: [1, 1] }, { terms: [1, 1, 1, 1], commit: 1 }, false);
     lab.until(() => lab.asked("a", "salvage").length > 0, "a keeps its tail aside");
     const [salvage] = lab.asked("a", "salvage");
@@ -79,7 +79,7 @@ describe("a tail that differs", () => {
     expect(cuts(lab)).toEqual([]);
   });
 
-  it("HA-15 where the log no longer reaches the fork, a copy of the state is kept beside it", () => {
+  it("HA-15 is saved with a snapshot if the divergence point is compacted", () => {
     const base = { index: at(3), term: inEpoch(1) };
     const lab = comesBack(
       { terms: [1] },
@@ -91,8 +91,8 @@ describe("a tail that differs", () => {
   });
 });
 
-describe("where nothing is known of the fork", () => {
-  /** `b` forgot the beginning of its log, and `a` ends before that. */
+describe("an unknown divergence point", () => {
+  /** `b` has compacted its log, and `a`'s log ends before `b`'s base. */
   const forgot = (epoch: number) => ({
     base: { index: at(9), term: inEpoch(epoch) },
     terms: [epoch],
@@ -102,21 +102,21 @@ describe("where nothing is known of the fork", () => {
   });
   const returning = { terms: [1, 5, 6], commit: 3, applied: 3, epoch: 6 };
 
-  it("HA-15 all of the log is kept aside: it may be of several epochs of its own", () => {
+  it("HA-15 salvages the whole log, which may span several divergent epochs", () => {
     const lab = comesBack(forgot(8), returning, false);
     lab.until(() => lab.asked("a", "salvage").length > 0, "a keeps its log aside");
     expect(lab.asked("a", "salvage")).toMatchObject([{ from: 1, upTo: 3, state: false }]);
   });
 
-  it("HA-15 entries of a later epoch than the primary's there are not its own", () => {
+  it("HA-15 treats entries of a later epoch than the primary's base as divergent", () => {
     const lab = comesBack(forgot(4), returning, false);
     lab.until(() => lab.asked("a", "salvage").length > 0, "a keeps its state aside");
     expect(lab.asked("a", "salvage")).toMatchObject([{ from: 1, upTo: 3, state: true }]);
   });
 });
 
-describe("what may be nowhere else", () => {
-  it("HA-37 stays in the log until it was compared with a primary's", () => {
+describe("entries that may exist on no other node", () => {
+  it("HA-37 are not compacted until the log is aligned with a primary's", () => {
     const base = { index: at(2), term: inEpoch(1) };
     const alone = { base, terms: [1, 1, 1], commit: 5, applied: 5 };
     const lab = comesBack({ base, terms: [1, 1, 1] }, alone);
@@ -129,8 +129,8 @@ describe("what may be nowhere else", () => {
   });
 });
 
-describe("what was committed", () => {
-  it("HA-16 is never rewound: the node gets a copy (FC-092)", () => {
+describe("snapshots for standbys", () => {
+  it("HA-16 a node with divergent committed entries gets a snapshot instead of truncating (FC-092)", () => {
     const lab = comesBack({ terms: [1, 1] }, { terms: [1, 1, 1], commit: 3, applied: 3 });
     lab.until(() => lab.stage("a") === "streaming", "a streams");
     expect(lab.asked("a", "salvage")).toMatchObject([{ from: 3, upTo: 3 }]);
@@ -139,7 +139,7 @@ describe("what was committed", () => {
     expect(lab.state("a")).toMatchObject({ applied: lab.state("b").applied, lost: false });
   });
 
-  it("HA-16 a standby that was away for longer than its primary's log reaches back gets a copy, too", () => {
+  it("HA-16 a standby whose next entries are compacted gets a snapshot", () => {
     const lab = new Lab(["a", "b"]).found();
     lab.isolate("b");
     lab.tick(2 * TICKS.lostTicks);
@@ -153,7 +153,7 @@ describe("what was committed", () => {
     expect([lab.asked("b", "full_sync").length, lab.asked("b", "salvage")]).toEqual([1, []]);
   });
 
-  it("HA-16 a copy is gone on from, though its primary began more epochs since than a table names", () => {
+  it("HA-16 streaming resumes after a snapshot that is older than the epoch table's usual range", () => {
     const limits = { ...DEFAULT_HA_LIMITS, tableRunsMax: 2 };
     const waits = { arbiter: "peer", policy: "availability", syncMode: "sync", limits } as const;
     const lab = new Lab(["a", "b"], waits);
@@ -165,7 +165,7 @@ describe("what was committed", () => {
     expect(lab.view("a").isLeader).toBe(true);
   });
 
-  it("HA-16 a copy that nobody waits for any more is put away", () => {
+  it("HA-16 a snapshot that is no longer needed is discarded", () => {
     const lab = new Lab(["a", "b"]).found();
     const position = { index: lab.state("a").applied, term: lab.state("a").hard.term };
     const epoch = lab.state("a").hard.term;
@@ -174,7 +174,7 @@ describe("what was committed", () => {
     expect(lab.asked("b", "install")).toEqual([]);
   });
 
-  it("HA-16 a node that lost what it had committed is never promoted, and gets a copy", () => {
+  it("HA-16 a node that lost committed entries is never promoted, and gets a snapshot", () => {
     const lab = new Lab(["a", "b"]);
     lab.boot("a", { terms: [1], epoch: 1, votedFor: "a", commit: 5 });
     lab.tick(100);

@@ -2,7 +2,7 @@ import { describe, expect, it } from "vitest";
 import { Lab, TICKS } from "./testing.js";
 import type { Fate } from "./testing-arbiter.js";
 
-/** One tick starts the claim, the others are heartbeats that align the standby. */
+/** One tick starts the promotion attempt; the others are heartbeats that align the standby. */
 const RECOVERY_TICKS_MAX = 2 * TICKS.heartbeatTicks;
 
 /**
@@ -53,7 +53,7 @@ describe.each(["async", "semi_sync", "sync"] as const)("competing promotions, %s
     expect(lab.state("a").setbacks).toBe(0);
   });
 
-  it("HA-39 the lease holder does not wait for a candidate whose fence came to nothing", () => {
+  it("HA-39 the lease holder does not wait for a candidate that failed to get the lease", () => {
     const lab = race(syncMode, 1);
     // The fence arrives before the candidate hears of the new primary.
     lab.letters = [];

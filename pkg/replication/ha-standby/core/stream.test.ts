@@ -4,7 +4,7 @@ import type { HaMessage } from "../messages.js";
 import type { Rules } from "./rules.js";
 import { at, inEpoch, Lab, name, TICKS } from "./testing.js";
 
-/** A standby in step with its primary, which says nothing by itself any more. */
+/** A standby that is caught up with its primary. The primary sends nothing further on its own. */
 function follower(rules: Partial<Rules> = {}): Lab {
   const lab = new Lab(["a", "b"], {}, rules).found();
   lab.propose("a", 1, 2);
@@ -31,8 +31,8 @@ const acks = (lab: Lab) => {
   return posted.map(({ received, durable, gapAt }) => ({ received, durable, gapAt }));
 };
 
-describe("the stream", () => {
-  it("HA-12 begins at what is durable at the standby", () => {
+describe("the WAL stream", () => {
+  it("HA-12 starts at the standby's durable index", () => {
     const lab = follower();
     const durable = lab.state("b").log.last;
     lab.node("b").syncs = false;
@@ -53,7 +53,7 @@ describe("the stream", () => {
     expect(sent()?.entries.map(({ index }) => index)).toEqual([durable + 1, durable + 2]);
   });
 
-  it("HA-12 every answer carries true positions, whatever came (FC-094)", () => {
+  it("HA-12 every acknowledgement carries the standby's actual positions (FC-094)", () => {
     const lab = follower();
     const { last } = lab.state("b").log;
     lab.message("a", "b", batch(lab, last - 1, last));
@@ -63,7 +63,7 @@ describe("the stream", () => {
     expect(lab.state("b").log.last).toBe(last);
   });
 
-  it("HA-12 what is received is not told as durable (FC-105)", () => {
+  it("HA-12 received entries are not reported as durable (FC-105)", () => {
     const lab = follower();
     const { last } = lab.state("b").log;
     lab.node("b").syncs = false;
@@ -71,7 +71,7 @@ describe("the stream", () => {
     expect(acks(lab)).toEqual([{ received: last + 1, durable: last, gapAt: null }]);
   });
 
-  it("HA-12 a position is not told in a later epoch, whose log was not compared yet", () => {
+  it("HA-12 no position is reported in a later epoch before the logs are compared", () => {
     const lab = follower();
     const { last } = lab.state("b").log;
     const late = batch(lab, last, last);
@@ -83,8 +83,8 @@ describe("the stream", () => {
   });
 });
 
-describe("what is taken", () => {
-  it("HA-13 what comes early waits for what is missing (FC-093)", () => {
+describe("incoming batches", () => {
+  it("HA-13 an out-of-order batch is buffered until the gap is filled (FC-093)", () => {
     const lab = follower();
     const { last } = lab.state("b").log;
     lab.message("a", "b", batch(lab, last + 2, last + 2));
@@ -95,7 +95,7 @@ describe("what is taken", () => {
     expect(acks(lab).at(-1)).toEqual({ received: last + 2, durable: last + 2, gapAt: null });
   });
 
-  it("HA-13 no more waits than the bound, and the primary sends the rest again", () => {
+  it("HA-13 the buffer is bounded, and the primary resends the rest", () => {
     const lab = follower();
     const { last } = lab.state("b").log;
     for (let from = last + 2; from < last + 40; from += 1) {
@@ -105,7 +105,7 @@ describe("what is taken", () => {
     expect(lab.state("b").log.last).toBe(last);
   });
 
-  it("HA-13 entries that were lost on the way are sent again", () => {
+  it("HA-13 lost entries are resent", () => {
     const lab = follower();
     lab.loses = "wal_batch";
     lab.propose("a", 3, 4);
@@ -122,12 +122,12 @@ describe("what is taken", () => {
     return lab.state("b").log.last > last;
   }
 
-  it("HA-13 entries behind one of another epoch are not taken", () => {
+  it("HA-13 a batch is rejected if the preceding entry has another epoch", () => {
     expect(takesWhatDoesNotFit({})).toBe(false);
     expect(takesWhatDoesNotFit({ fits: () => true })).toBe(true);
   });
 
-  it("HA-13 a batch with a hole or of a later epoch than its primary's changes nothing", () => {
+  it("HA-13 a batch with a gap, or with entries above its primary's epoch, is ignored", () => {
     const lab = follower();
     const { last } = lab.state("b").log;
     const sound = batch(lab, last + 1, last + 2);
@@ -140,8 +140,8 @@ describe("what is taken", () => {
   });
 });
 
-describe("what a standby applies", () => {
-  it("HA-14 is committed by the primary's word and durable here, one apply at a time", () => {
+describe("apply on a standby", () => {
+  it("HA-14 covers only committed, durable entries, one apply at a time", () => {
     const lab = follower();
     const { last } = lab.state("b").log;
     Object.assign(lab.node("b"), { syncs: false, works: false });
@@ -159,7 +159,7 @@ describe("what a standby applies", () => {
     expect(lab.asked("b", "apply").at(-1)).toEqual({ kind: "apply", upTo: last + 4 });
   });
 
-  it("HA-14 nothing above what the primary says is committed", () => {
+  it("HA-14 never passes the primary's commit index", () => {
     const lab = follower();
     const { last } = lab.state("b").log;
     lab.message("a", "b", batch(lab, last + 1, last + 2));
@@ -167,8 +167,8 @@ describe("what a standby applies", () => {
   });
 });
 
-describe("a log without room", () => {
-  it("HA-26 refuses the newest entries as if they never were (FC-017)", () => {
+describe("a full log", () => {
+  it("HA-26 refuses the newest entries without any effect (FC-017)", () => {
     const lab = follower();
     const { last } = lab.state("a").log;
     lab.answers("a");
@@ -184,7 +184,7 @@ describe("a log without room", () => {
     expect(lab.node("b").entries).toEqual(lab.node("a").entries);
   });
 
-  it("HA-26 a standby whose log is full reports nothing of it as received", () => {
+  it("HA-26 a standby does not report refused entries as received", () => {
     const lab = follower();
     const { last } = lab.state("b").log;
     lab.answers("a");

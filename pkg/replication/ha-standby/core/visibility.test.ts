@@ -3,12 +3,12 @@ import { Lab } from "./testing.js";
 
 const READ = 50;
 
-describe("what readers see", () => {
+describe("read visibility", () => {
   it.each([
     ["semi_sync", "received"],
     ["sync", "persisted"],
   ] as const)(
-    "HA-7 HA-8 %s: what no standby has %s is not applied on the primary, and no read sees it (FC-103)",
+    "HA-7 HA-8 %s: a write that no standby has %s is neither applied nor visible on the primary (FC-103)",
     (syncMode, _what) => {
       const lab = new Lab(["a", "b"], { syncMode }).found();
       const { applied } = lab.state("a");
@@ -29,7 +29,7 @@ describe("what readers see", () => {
     },
   );
 
-  it("HA-14 a standby does not apply what the primary has not called committed (FC-103)", () => {
+  it("HA-14 a standby does not apply uncommitted entries (FC-103)", () => {
     const lab = new Lab(["a", "b", "c"], { syncMode: "sync" }).found();
     const { applied } = lab.state("b");
     lab.cut.add("a>c");

@@ -8,7 +8,10 @@ import type { Entry } from "../../ports/index.js";
 import { Replay } from "./replay.js";
 import { ReplayJournal } from "./replay-journal.js";
 
-/** A surviving history that shares `common` with a lost one and is ten entries ahead of it. */
+/**
+ * A surviving history that shares the prefix `common` with a lost one and is ten entries ahead of
+ * it.
+ */
 async function survivor(common: readonly Entry[]) {
   const storage = createMemoryStorage();
   const disk = new SimDisk({ time: new VirtualTime(), random: seededRandom(1) });
@@ -59,7 +62,7 @@ describe("salvage replay", () => {
     expect(await propertiesOf("x")).toEqual({ n: 4 });
   });
 
-  it("HB-32 does not continue a chain from a request that its client has run again", async () => {
+  it("HB-32 does not continue a chain after a request that its client has retried", async () => {
     const { log, common, lost } = chain();
     const { replay, propertiesOf, apply } = await survivor(common);
     const rerun: Operation = { op: "put_node", id: "x", properties: { n: 50 } };

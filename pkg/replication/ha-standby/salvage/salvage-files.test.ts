@@ -39,7 +39,7 @@ async function open(count: number, pageEntries = 3) {
 }
 
 describe("salvage files", () => {
-  it("LW-1 a tail comes back entry by entry, bytes and all, also after a power cut", async () => {
+  it("LW-1 returns a saved tail byte for byte, even after a power loss", async () => {
     const { disk, files, all, save } = await open(11);
     const id = await save();
     disk.crash({ keepPercent: 0 });
@@ -56,12 +56,12 @@ describe("salvage files", () => {
     expect([...files.entries(id)]).toEqual(all);
   });
 
-  it("LW-1 without a directory there is nothing to list", async () => {
+  it("LW-1 lists nothing if the directory does not exist", async () => {
     const { files } = await open(1);
     expect(files.list()).toEqual([]);
   });
 
-  it("LW-2 a file that is not what was written gives none of its entries, and is not listed", async () => {
+  it("LW-2 a corrupt file yields no entries and is not listed", async () => {
     const { disk, files, save } = await open(6);
     const id = await save();
     const path = `${DIRECTORY}/${id}.salvage`;
@@ -73,7 +73,7 @@ describe("salvage files", () => {
     expect(files.list()).toEqual([]);
   });
 
-  it("LW-3 what was offered again is marked, what is discarded is gone", async () => {
+  it("LW-3 marks a replayed file and deletes a discarded one", async () => {
     const { files, save } = await open(2);
     const id = await save();
     await files.markReplayed(id);
@@ -85,7 +85,7 @@ describe("salvage files", () => {
   });
 
   it.each(["../../etc/passwd", "", "1-2", "1-2-3/../4"])(
-    "LW-3 no id leads out of the folder: %j",
+    "LW-3 rejects path traversal in an id: %j",
     async (id) => {
       const { files, save } = await open(2);
       await save();

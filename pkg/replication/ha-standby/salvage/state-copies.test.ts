@@ -42,8 +42,8 @@ async function* bytesOf(disk: SimDisk, path: string): AsyncGenerator<Uint8Array>
   yield bytes;
 }
 
-describe("copies of a whole state", () => {
-  it("LW-4 are snapshots like any other, and survive a power cut with their tail", async () => {
+describe("salvage snapshots", () => {
+  it("LW-4 use the snapshot file format, and survive a power loss with their salvage file", async () => {
     const { disk, files, stateMachine, save } = await open();
     const id = await save("n2");
     disk.crash({ keepPercent: 0 });
@@ -57,7 +57,7 @@ describe("copies of a whole state", () => {
     expect([...files.entries(id)]).toHaveLength(2);
   });
 
-  it("LW-4 are made once for all tails that need the same, and go with the last of them", async () => {
+  it("LW-4 are shared between salvage files, and deleted with the last of them", async () => {
     const { disk, time, files, save } = await open();
     const copies = () => disk.list(DIRECTORY).filter((name) => name.startsWith("state-"));
     const both = [save("n2")];
@@ -71,7 +71,7 @@ describe("copies of a whole state", () => {
     expect(disk.list(DIRECTORY)).toEqual([]);
   });
 
-  it("LW-4 without room nothing counts as kept, and the error says what is at stake", async () => {
+  it("LW-4 fail on a full disk, with an error that names the writes at risk", async () => {
     const { disk, files, save } = await open();
     disk.capacityBytes = 400;
     await expect(save("n2")).rejects.toMatchObject({

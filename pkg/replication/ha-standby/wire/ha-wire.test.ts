@@ -128,8 +128,8 @@ const message: fc.Arbitrary<HaMessage> = fc.oneof(
   }),
 );
 
-describe("messages of a pair", () => {
-  it("HW-1 each comes back equal through a frame", () => {
+describe("hot standby messages", () => {
+  it("HW-1 every message round-trips through a frame", () => {
     fc.assert(
       fc.property(message, (body) => {
         expect(plain(roundTrip(body))).toEqual(plain(body));
@@ -147,7 +147,7 @@ describe("messages of a pair", () => {
     return { ...body, entries };
   }
 
-  it("HW-2 fields stand in NornicDB's order, and ours behind them", () => {
+  it("HW-2 fields are in NornicDB's order, followed by the extensions", () => {
     const shapes: readonly [HaMessage["kind"], RegExp][] = [
       [
         "heartbeat",
@@ -180,7 +180,7 @@ describe("messages of a pair", () => {
     expect(seen.size).toBe(shapes.length);
   });
 
-  it("HW-3 whatever a field is replaced by, it is read or refused by name", () => {
+  it("HW-3 any field value is either decoded or refused with the field's name", () => {
     const junk = fc.constantFrom<PeerPayload>(null, -1, 0.5, "", "x", true, [], [1], {}, 2 ** 53);
     fc.assert(
       fc.property(message, junk, fc.nat(), (body, value, at) => {
@@ -210,13 +210,13 @@ describe("messages of a pair", () => {
     return (payload as PeerPayload[]).map((item, i) => (i === Number(key) ? next : item));
   }
 
-  it("HW-4 another sender's name is refused", () => {
+  it("HW-4 a forged sender name is refused", () => {
     const query: HaMessage = { kind: "fence", epoch: toTerm(3), candidate: ID, reason: "r" };
     const given = cross(toPeerMessage(query, SENDER));
     expect(() => toHaMessage("n2" as NodeId, given)).toThrow(/candidate must be the sender/);
   });
 
-  it("HW-5 a gap, a fallen term, a term above the epoch and a wrong start are refused (FC-093)", () => {
+  it("HW-5 a gap, a decreasing term, a term above the epoch and a wrong start are refused (FC-093)", () => {
     const entry = (at: number, of: number): Entry => ({
       index: toLogIndex(at),
       term: toTerm(of),
@@ -239,7 +239,7 @@ describe("messages of a pair", () => {
     expect(read([entry(5, 3)])).toMatchObject({ epoch: 3 });
   });
 
-  it("HW-7 a long epoch table is told from its newer end", () => {
+  it("HW-7 a long epoch table is cut to its newest epochs", () => {
     const runs = Array.from({ length: HA_WIRE_LIMITS.runsMax + 10 }, (_, at) => ({
       first: toLogIndex(10 + 2 * at),
       term: toTerm(1 + at),
@@ -270,13 +270,16 @@ describe("captured messages of NornicDB", () => {
     return { name, message: decodeEnvelope(body, "exact") };
   }).filter(({ message: { type } }) => type >= MessageType.walBatch && isHaType(type));
 
-  it.each(captured)("HW-6 $name is not one of ours", ({ message: { type, payload } }) => {
-    const given = { type, payload: payload ?? null };
-    expect(isOwnMessage(given)).toBe(false);
-    expect(() => toHaMessage(ID, given)).toThrow(ReplicationError);
-  });
+  it.each(captured)(
+    "HW-6 $name is recognized as a NornicDB message",
+    ({ message: { type, payload } }) => {
+      const given = { type, payload: payload ?? null };
+      expect(isOwnMessage(given)).toBe(false);
+      expect(() => toHaMessage(ID, given)).toThrow(ReplicationError);
+    },
+  );
 
-  it("HW-6 there is one of every code from 5 to 12", () => {
+  it("HW-6 the captures cover message types 5 to 12", () => {
     const codes = new Set(captured.map(({ message: { type } }) => type));
     expect([...codes].sort((a, b) => a - b)).toEqual([5, 6, 7, 8, 9, 10, 11, 12]);
   });

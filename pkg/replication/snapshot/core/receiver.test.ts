@@ -22,7 +22,7 @@ const offer = (more: Partial<SnapshotOffer> = {}): SnapshotOffer => ({
   ...more,
 });
 
-/** A receiver; its answers by ticket, and what else it asked for. */
+/** Drives a receiver, and records its responses by ticket and its other effects. */
 class Receiver {
   state: ReceiverState;
   readonly replies = new Map<number, SnapshotReply>();
@@ -75,7 +75,7 @@ class Receiver {
     return this.step({ kind: "synced", id, chunks });
   }
 
-  /** With `chunks` of the three written and durable. */
+  /** A receiver with `chunks` of its three chunks written and durable. */
   static at(chunks: number, limits: Partial<SnapshotLimits> = {}): Receiver {
     const receiver = new Receiver(limits);
     receiver.offer();
@@ -98,8 +98,8 @@ class Receiver {
 const ack = (next: number, id = "a") => ({ kind: "ack", id, next });
 const refused = (reason: string) => expect.objectContaining({ kind: "refuse", reason });
 
-describe("receiver of a copy", () => {
-  it("SX-2 an offer and each chunk are answered once they are durable, one sync for many", () => {
+describe("snapshot receiver", () => {
+  it("SX-2 acknowledges the offer and the chunks once they are durable, with one sync for many", () => {
     const receiver = new Receiver();
     const offered = receiver.offer();
     expect(offered.effects).toEqual([
@@ -124,7 +124,7 @@ describe("receiver of a copy", () => {
     expect(chunks.map(({ reply }) => reply())).toEqual([ack(1), ack(3), ack(3)]);
   });
 
-  it("SX-4 the same offer again is answered with where to go on", () => {
+  it("SX-4 answers a repeated offer with the chunk to resume from", () => {
     const receiver = Receiver.at(1);
     receiver.chunk(1);
     const again = receiver.offer();
@@ -132,14 +132,14 @@ describe("receiver of a copy", () => {
     expect(again.reply()).toEqual(ack(1));
   });
 
-  it("SX-4 what was found on disk at the start is not asked for again", () => {
+  it("SX-4 does not request chunks that it recovered from disk", () => {
     const receiver = new Receiver();
     receiver.step({ kind: "recovered", offer: offer(), chunks: 2, whole: false });
     expect(receiver.offer().reply()).toEqual(ack(2));
     expect(receiver.chunk(2).effects[0]).toEqual({ kind: "write", index: 2 });
   });
 
-  it("SX-5 chunks out of their turn change nothing", () => {
+  it("SX-5 ignores out-of-order chunks", () => {
     const receiver = Receiver.at(1);
     expect(receiver.chunk(0).reply()).toEqual(ack(1));
     const late = receiver.chunk(2);
@@ -152,7 +152,7 @@ describe("receiver of a copy", () => {
     expect(receiver.chunk(7, "corrupt").reply()).toMatchObject({ kind: "resend", next: 2 });
   });
 
-  it("SX-5 a flood of doubled chunks holds back no more answers than the limit", () => {
+  it("SX-5 bounds pending responses under a flood of duplicate chunks", () => {
     const receiver = new Receiver({ waitingMax: 16 });
     receiver.offer();
     const doubled = Array.from({ length: 40 }, () => receiver.chunk(0));
@@ -160,7 +160,7 @@ describe("receiver of a copy", () => {
     expect(doubled.at(-1)?.reply()).toEqual(ack(0));
   });
 
-  it("SX-6 a damaged chunk is asked for again, a few times only", () => {
+  it("SX-6 requests a corrupt chunk again, a limited number of times", () => {
     const receiver = Receiver.at(1, { attemptsMax: 3 });
     const resend = { kind: "resend", id: "a", next: 1, reason: "corrupt" };
     expect(receiver.chunk(1, "corrupt").reply()).toEqual(resend);
@@ -171,7 +171,7 @@ describe("receiver of a copy", () => {
     expect(receiver.state.transfer).toBe(null);
   });
 
-  it("SX-7 a sound chunk of something else ends the transfer", () => {
+  it("SX-7 ends the transfer on a valid chunk of another snapshot", () => {
     const receiver = Receiver.at(1);
     const waiting = receiver.chunk(1);
     const foreign = receiver.chunk(2, "foreign");
@@ -180,7 +180,7 @@ describe("receiver of a copy", () => {
     expect(foreign.effects).toEqual([{ kind: "discard", reason: "foreign" }]);
   });
 
-  it("SX-7 a known id with other facts, and chunks of an unknown id, are refused", () => {
+  it("SX-7 refuses a known id with different parameters, and chunks with an unknown id", () => {
     const receiver = Receiver.at(1);
     expect(receiver.offer({ sizeBytes: 26 }).reply()).toEqual(refused("changed"));
     expect(receiver.chunk(1, "intact", "b").reply()).toEqual(refused("unknown"));
@@ -202,7 +202,7 @@ describe("receiver of a copy", () => {
     expect(later.effects.map(({ kind }) => kind)).toEqual(["discard", "begin", "sync"]);
   });
 
-  it("SX-8 a higher term ends a transfer, but not the installing of a whole copy", () => {
+  it("SX-8 a higher term ends a transfer, but not an install", () => {
     const receiver = Receiver.at(1);
     const waiting = receiver.chunk(1);
     expect(receiver.step({ kind: "term", term: toTerm(3) })).toEqual([]);
@@ -216,14 +216,14 @@ describe("receiver of a copy", () => {
     expect(whole.state.transfer?.phase).toBe("installing");
   });
 
-  it("SX-9 a copy not newer than what is applied is refused, unless it is forced (FC-055)", () => {
+  it("SX-9 refuses a snapshot at or below the applied index unless it is forced (FC-055)", () => {
     const receiver = new Receiver();
     expect(receiver.offer({}, 50).reply()).toMatchObject({ reason: "not_newer", index: 50 });
     expect(receiver.offer({ force: true }, 50).effects[0]?.kind).toBe("begin");
     expect(new Receiver().offer({}, 49).effects[0]?.kind).toBe("begin");
   });
 
-  it("SX-10 SX-11 the end is proven once, then handed over; others wait", () => {
+  it("SX-10 SX-11 verifies a snapshot once, then delivers it while other offers wait", () => {
     const receiver = Receiver.at(3);
     const first = receiver.finish();
     const second = receiver.finish();
@@ -244,7 +244,7 @@ describe("receiver of a copy", () => {
     expect(receiver.offer().reply()).toEqual({ kind: "installed", id: "a" });
   });
 
-  it("SX-11 nothing is proven before every chunk is durable (FC-053)", () => {
+  it("SX-11 does not verify before every chunk is durable (FC-053)", () => {
     const receiver = Receiver.at(2);
     receiver.chunk(2);
     const early = receiver.finish();
@@ -252,7 +252,7 @@ describe("receiver of a copy", () => {
     expect(early.reply()).toMatchObject({ kind: "resend", next: 2 });
   });
 
-  it("SX-11 a whole that differs from its checksum is dropped (FC-126)", () => {
+  it("SX-11 discards a snapshot whose checksum does not match (FC-126)", () => {
     const receiver = Receiver.at(3);
     const asked = receiver.finish();
     expect(receiver.step({ kind: "verified", id: "a", intact: false })).toEqual([
@@ -261,7 +261,7 @@ describe("receiver of a copy", () => {
     expect(asked.reply()).toEqual(refused("corrupt"));
   });
 
-  it("SX-12 a whole copy that was found at the start is handed over", () => {
+  it("SX-12 delivers a complete snapshot found at startup", () => {
     const receiver = new Receiver();
     expect(receiver.step({ kind: "recovered", offer: offer(), chunks: 3, whole: true })).toEqual([
       { kind: "received", offer: offer() },
@@ -269,7 +269,7 @@ describe("receiver of a copy", () => {
     expect(receiver.finish().reply()).toEqual({ kind: "installing", id: "a" });
   });
 
-  it("SX-13 when the disk fails, everybody who waits is told (FC-052)", () => {
+  it("SX-13 fails all pending requests on a disk error (FC-052)", () => {
     const receiver = new Receiver();
     const offered = receiver.offer();
     expect(receiver.step({ kind: "stage_failed", id: "a" })).toEqual([
@@ -282,7 +282,7 @@ describe("receiver of a copy", () => {
     expect(whole.offer().reply()).toEqual(refused("failed"));
   });
 
-  it("SX-14 an abort, or too long a silence, drops what is staged (FC-059)", () => {
+  it("SX-14 discards the staging file on an abort or an idle timeout (FC-059)", () => {
     const receiver = Receiver.at(1);
     expect(receiver.abort().effects).toEqual([{ kind: "discard", reason: "aborted" }]);
     const silent = Receiver.at(1, { idleTicksMax: 3 });
@@ -295,7 +295,7 @@ describe("receiver of a copy", () => {
     expect(silent.chunk(1).reply()).toEqual(refused("unknown"));
   });
 
-  it("SX-15 an offer without room, or with chunks too long, is refused before anything happens", () => {
+  it("SX-15 refuses an offer up front if space is short or its chunks are too large", () => {
     const receiver = new Receiver();
     expect(receiver.offer({}, 0, false).reply()).toEqual(refused("no_room"));
     const long = receiver.offer({ chunkBytes: SNAPSHOT_LIMITS.chunkBytesMax + 1 });
@@ -303,7 +303,7 @@ describe("receiver of a copy", () => {
     expect([long.effects, receiver.state.transfer]).toEqual([[], null]);
   });
 
-  it("SX-7 what the disk reports of an earlier transfer means nothing any more", () => {
+  it("SX-7 ignores disk completions of an earlier transfer", () => {
     const receiver = Receiver.at(1);
     const before = receiver.state;
     for (const input of [

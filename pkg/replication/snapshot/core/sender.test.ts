@@ -21,7 +21,7 @@ const refuse = (reason: Refusal): SnapshotReply => ({
   index: toLogIndex(8),
 });
 
-/** A sender whose chunks are in memory as soon as it asks for them. */
+/** Drives a sender whose chunks load immediately. */
 class Sender {
   state: SenderState;
   readonly effects: SenderEffect[] = [];
@@ -61,8 +61,8 @@ const indexes = (effects: readonly SenderEffect[]) =>
 const ended = (effects: readonly SenderEffect[]) =>
   effects.flatMap((effect) => (effect.kind === "ended" ? [effect.outcome] : []));
 
-describe("sender of a copy", () => {
-  it("SX-3 offers first, then keeps a window of chunks on its way", () => {
+describe("snapshot sender", () => {
+  it("SX-3 sends the offer, then keeps one window of chunks in flight", () => {
     const sender = new Sender(10);
     expect(sender.effects.filter(({ kind }) => kind.startsWith("send"))).toEqual([
       { kind: "send_offer", round: 1 },
@@ -76,7 +76,7 @@ describe("sender of a copy", () => {
     expect(sender.state.flying).toBe(4);
   });
 
-  it("SX-3 chunks of an earlier round that have no answer yet take room in the window", () => {
+  it("SX-3 counts unanswered chunks of an earlier round against the window", () => {
     const sender = new Sender(10);
     sender.reply("offer", ack(0));
     sender.lost("chunk", 1);
@@ -85,7 +85,7 @@ describe("sender of a copy", () => {
     expect(indexes(sender.lost("chunk", 1))).toEqual([1]);
   });
 
-  it("SX-4 after a lost answer it asks where the receiver is, and goes on there", () => {
+  it("SX-4 resumes from the receiver's position after a lost response", () => {
     const sender = new Sender(10);
     sender.reply("offer", ack(0));
     for (let i = 0; i < 4; i += 1) sender.lost("chunk", 1);
@@ -94,7 +94,7 @@ describe("sender of a copy", () => {
     expect(indexes(sender.reply("offer", ack(3)))).toEqual([3, 4, 5, 6]);
   });
 
-  it("SX-4 a lost offer is sent again after some ticks, a lost finish asks anew", () => {
+  it("SX-4 repeats the offer after a lost offer or finish request", () => {
     const sender = new Sender(1);
     sender.lost("offer");
     expect(sender.ticks(LIMITS.retryTicks)).toEqual([{ kind: "send_offer", round: 2 }]);
@@ -105,7 +105,7 @@ describe("sender of a copy", () => {
     expect(sender.reply("offer", ack(1))).toEqual([{ kind: "send_finish", round: 3 }]);
   });
 
-  it("SX-5 told of a gap it rewinds once, whatever the chunks behind the gap report", () => {
+  it("SX-5 rewinds once per gap, whatever later chunks report", () => {
     const sender = new Sender(10);
     sender.reply("offer", ack(0));
     const gap: SnapshotReply = { kind: "resend", id: "a", next: 0, reason: "gap" };
@@ -115,7 +115,7 @@ describe("sender of a copy", () => {
     expect(sender.state.round).toBe(2);
   });
 
-  it("SX-5 acknowledgements in any order never take it back", () => {
+  it("SX-5 never moves backwards on reordered acknowledgements", () => {
     const sender = new Sender(10);
     sender.reply("offer", ack(0));
     sender.reply("chunk", ack(3));
@@ -123,7 +123,7 @@ describe("sender of a copy", () => {
     expect(sender.state.acked).toBe(3);
   });
 
-  it("SX-6 a chunk that arrives damaged too often ends the transfer by name", () => {
+  it("SX-6 fails the transfer when a chunk arrives corrupt too often", () => {
     const sender = new Sender(3, { attemptsMax: 3 });
     sender.reply("offer", ack(0));
     const corrupt: SnapshotReply = { kind: "resend", id: "a", next: 0, reason: "corrupt" };
@@ -135,7 +135,7 @@ describe("sender of a copy", () => {
     ]);
   });
 
-  it("SX-6 progress forgives earlier damage", () => {
+  it("SX-6 resets the corruption count on progress", () => {
     const sender = new Sender(10, { attemptsMax: 2 });
     sender.reply("offer", ack(0));
     for (let next = 0; next < 5; next += 1) {
@@ -145,7 +145,7 @@ describe("sender of a copy", () => {
     expect(sender.state.phase).toBe("streaming");
   });
 
-  it("SX-7 a receiver that lost what it acknowledged needs a fresh copy", () => {
+  it("SX-7 restarts with a new snapshot if the receiver lost acknowledged chunks", () => {
     const sender = new Sender(10);
     sender.reply("offer", ack(0));
     sender.reply("chunk", ack(4));
@@ -155,7 +155,7 @@ describe("sender of a copy", () => {
     expect(ended(sender.reply("offer", ack(2)))).toEqual([restart]);
   });
 
-  it("SX-14 each refusal ends it, or makes it ask again", () => {
+  it("SX-14 ends or retries on each kind of refusal", () => {
     const outcomes = (reason: Refusal) => ended(new Sender(2).reply("offer", refuse(reason)));
     expect(outcomes("not_newer")).toEqual([{ kind: "not_needed", index: 8 }]);
     expect(outcomes("older_term")).toEqual([{ kind: "older_term", term: 9 }]);
@@ -171,7 +171,7 @@ describe("sender of a copy", () => {
     }
   });
 
-  it("SX-10 asks until the copy is installed", () => {
+  it("SX-10 polls until the snapshot is installed", () => {
     const sender = new Sender(0);
     expect(sender.reply("offer", ack(0))).toEqual([{ kind: "send_finish", round: 1 }]);
     for (let i = 0; i < 200; i += 1) {
@@ -183,7 +183,7 @@ describe("sender of a copy", () => {
     expect(sender.ticks(LIMITS.stallTicksMax)).toEqual([]);
   });
 
-  it("SX-14 gives up after so many ticks without progress, and says so to the receiver (FC-059)", () => {
+  it("SX-14 times out without progress, and sends an abort to the receiver (FC-059)", () => {
     const sender = new Sender(10);
     sender.reply("offer", ack(0));
     sender.ticks(LIMITS.stallTicksMax - 1);
@@ -195,7 +195,7 @@ describe("sender of a copy", () => {
     ]);
   });
 
-  it("SX-14 ends when its owner aborts it, its source fails, or the receiver makes no sense", () => {
+  it("SX-14 ends on an abort, a source failure or a protocol error", () => {
     const last = (input: SenderInput) => new Sender(4).step(input).at(-1);
     const failed = (reason: string) => ({ kind: "ended", outcome: { kind: "failed", reason } });
     expect(last({ kind: "abort" })).toEqual(failed("aborted"));

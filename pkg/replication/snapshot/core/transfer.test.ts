@@ -32,7 +32,7 @@ const LIMITS: SnapshotLimits = {
 };
 const CALM_STEPS_MAX = 2_000;
 
-/** A message on its way there, or its answer on its way back. */
+/** A request or a response in flight. */
 interface Flight {
   readonly to: SentMessage;
   readonly request:
@@ -43,8 +43,8 @@ interface Flight {
 }
 
 /**
- * One copy after the other from a sender to a receiver over a network that loses, doubles, delays
- * and damages, to a node that crashes and forgets what was not synced. Time is the steps taken.
+ * Sends successive snapshots over a network that drops, duplicates, delays and corrupts messages,
+ * to a receiver that crashes and loses unsynced data. Time is counted in steps.
  */
 class World {
   readonly hits = new Map<string, number>();
@@ -56,10 +56,12 @@ class World {
   outcome: SenderOutcome | undefined;
   #receiver: ReceiverState = newReceiver(toTerm(1), LIMITS);
   #flights: Flight[] = [];
-  /** Messages that wait for the receiver's answer, by ticket. */
+  /** Requests that wait for the receiver's response, by ticket. */
   #asked = new Map<number, Flight>();
   #ticket = 0;
-  /** What is staged: the copy that each chunk is of; the first `durable` survive. */
+  /**
+   * The staging file, as the snapshot id of each chunk. The first `durable` chunks survive a crash.
+   */
   #staged: { offer: SnapshotOffer; chunks: string[]; durable: number; whole: boolean } | undefined;
   #syncs: { id: string; chunks: number }[] = [];
   installed: string | undefined;
@@ -124,7 +126,7 @@ class World {
     }
   }
 
-  /** The answer to a message that came a second time goes nowhere. */
+  /** Delivers a message. The response to a duplicate is dropped. */
   #arrive(flight: Flight, doubled: boolean): void {
     this.#ticket += 1;
     const ticket = this.#ticket;
@@ -240,7 +242,7 @@ class World {
     this.#toReceiver({ ...sync, kind: "synced" });
   }
 
-  /** The receiver's power goes: every call is lost, and some of what was not synced. */
+  /** A power loss at the receiver: all calls fail, and some unsynced chunks are lost. */
   #crash(): void {
     const staged = this.#staged;
     this.#syncs = [];
@@ -256,7 +258,7 @@ class World {
   }
 }
 
-/** The answer will never come; the sender's call ends all the same. */
+/** A call that fails at the sender without a response. */
 function lostFlight(to: SentMessage): Flight {
   const reply: SnapshotReply = {
     kind: "refuse",
@@ -268,8 +270,8 @@ function lostFlight(to: SentMessage): Flight {
   return { to, request: { kind: "finish" }, reply };
 }
 
-describe("a transfer over a bad network to a node that crashes", () => {
-  it("SX-1 SX-2 SX-4 SX-14 ends with one whole copy installed, in 3,000 seeded runs", () => {
+describe("a transfer over a faulty network to a crashing node", () => {
+  it("SX-1 SX-2 SX-4 SX-14 installs one complete snapshot, in 3,000 seeded runs", () => {
     const hits = new Map<string, number>();
     for (let seed = 1; seed <= 3_000; seed += 1) {
       const world = new World(seed);

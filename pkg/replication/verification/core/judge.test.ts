@@ -13,7 +13,7 @@ import { VERIFY_LIMITS } from "./limits.js";
 
 const id = (name: string) => name as NodeId;
 
-/** A replica whose sums are all 1 but for the shards given. */
+/** A replica whose checksums are all 1, except in the given shards. */
 function node(
   name: string,
   stored: Record<number, number>,
@@ -25,8 +25,8 @@ function node(
 
 const kept = (shards: Record<number, number>) => node("x", shards).stored;
 
-describe("VF-4 who is right", () => {
-  test("VF-4 whoever differs from what a majority of the voters holds is wrong, shard by shard", () => {
+describe("VF-4 majority voting", () => {
+  test("VF-4 flags each shard in which a replica differs from the majority of voters", () => {
     const verdict = judge(3, [node("a", { 5: 9 }), node("b", {}), node("c", { 7: 2, 8: 3 })]);
     expect([...verdict.differing]).toEqual([
       [id("a"), [5]],
@@ -36,14 +36,14 @@ describe("VF-4 who is right", () => {
     expect(verdict.miscounted.size).toBe(0);
   });
 
-  test("VF-4 silent voters count as if they had another content", () => {
+  test("VF-4 counts unresponsive voters as disagreeing", () => {
     expect(judge(3, [node("a", {}), node("b", { 5: 9 })]).undecided).toEqual([5]);
     expect(judge(5, [node("a", {}), node("b", {}), node("c", { 5: 9 })]).undecided).toEqual([5]);
     const four = [node("a", {}), node("b", {}), node("c", {}), node("d", { 5: 9 })];
     expect([...judge(5, four).differing]).toEqual([[id("d"), [5]]]);
   });
 
-  test("VF-4 two replicas that differ are undecided, two that agree are not", () => {
+  test("VF-4 is undecided between two replicas only if they differ", () => {
     expect(judge(2, [node("a", {}), node("b", { 0: 2, 1023: 2 })])).toMatchObject({
       undecided: [0, 1023],
       differing: new Map(),
@@ -52,14 +52,14 @@ describe("VF-4 who is right", () => {
     expect(judge(1, [node("a", {})]).undecided).toEqual([]);
   });
 
-  test("VF-4 a learner is compared and has no say", () => {
+  test("VF-4 compares a learner but gives it no vote", () => {
     const learner = node("l", { 3: 4 }, { isVoter: false });
     const twin = node("m", { 3: 4 }, { isVoter: false });
     const verdict = judge(3, [node("a", {}), node("b", {}), node("c", {}), learner, twin]);
     expect([...verdict.differing.keys()]).toEqual(["l", "m"]);
   });
 
-  test("VF-4 sums that were kept wrongly over the right content are told apart", () => {
+  test("VF-4 distinguishes a wrong incremental checksum from wrong content", () => {
     const verdict = judge(3, [
       node("a", {}),
       node("b", {}),
@@ -69,29 +69,30 @@ describe("VF-4 who is right", () => {
     expect([...verdict.miscounted]).toEqual([[id("c"), [4]]]);
   });
 
-  test("VF-4 bytes that rotted and were copied are outvoted by what was kept", () => {
+  test("VF-4 incremental checksums outvote corruption that a snapshot has copied", () => {
     const rotten = { 5: 9 };
     const copied = ["b", "c"].map((name) => node(name, rotten, { kept: kept({}) }));
     expect([...judge(3, [node("a", {}), ...copied]).differing]).toEqual([
       [id("b"), [5]],
       [id("c"), [5]],
     ]);
-    // One of three is silent: two that kept the same know which of them rotted.
+    // One of three is unresponsive: two equal incremental checksums still identify the corrupt
+    // replica.
     const [b] = copied as [NodeSums];
     expect([...judge(3, [node("a", {}), b]).differing]).toEqual([[id("b"), [5]]]);
-    // Nobody holds what all kept: there is nothing to repair from.
+    // No replica's data matches the agreed checksum, so there is no repair source.
     expect(judge(2, copied)).toMatchObject({ undecided: [5], differing: new Map() });
   });
 
-  test("VF-4 a majority needs that many, not just the most", () => {
+  test("VF-4 requires a majority, not a plurality", () => {
     expect(majorityOf(["a", "b", "a", "c"], 3)).toBeUndefined();
     expect(majorityOf(["a", "b", "a", "a"], 3)).toBe("a");
     expect(majorityOf([], 1)).toBeUndefined();
   });
 });
 
-describe("VF-5 the sample", () => {
-  test("VF-5 ten rounds in a row take every shard exactly once", () => {
+describe("VF-5 sampling", () => {
+  test("VF-5 ten consecutive rounds cover every shard exactly once", () => {
     for (const first of [0, 3, 17]) {
       const rounds = Array.from({ length: 10 }, (_, at) => sampleShards(first + at));
       const taken = rounds.flat().sort((a, b) => a - b);
@@ -101,7 +102,7 @@ describe("VF-5 the sample", () => {
   });
 
   test.each([0.001, 0.03, 0.3, 0.75, 1])(
-    "VF-5 a ratio of %d takes that share, and every shard in turn",
+    "VF-5 a ratio of %d samples that fraction, and eventually every shard",
     (ratio) => {
       for (const first of [0, 999_999, 1_798_000_000]) {
         const length = Math.ceil(1 / ratio);
@@ -130,7 +131,7 @@ describe("VF-5 the sample", () => {
   });
 });
 
-describe("VF-6 what is done about it", () => {
+describe("VF-6 choice of repair", () => {
   test.each([
     [1, 0, "repair"],
     [10, 1_000, "repair"],
@@ -141,7 +142,7 @@ describe("VF-6 what is done about it", () => {
     expect(decide({ count, gapEntries })).toBe(how);
   });
 
-  test("VF-6 keys that are missing, too many, or of other content are named with their versions", () => {
+  test("VF-6 lists missing, extra and changed keys with their versions", () => {
     const here = [
       { key: "n:a", hash: 1, version: 4 },
       { key: "n:b", hash: 2, version: 5 },

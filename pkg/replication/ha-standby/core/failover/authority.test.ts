@@ -4,7 +4,7 @@ import { Lab, TICKS } from "../testing.js";
 
 const LEASE = TICKS.ttlTicks - TICKS.driftTicks;
 
-/** A pair whose primary nobody hears any more: neither its standby nor its arbiter. */
+/** A pair whose primary is partitioned from both its standby and the arbiter. */
 function alone(rules: Partial<Rules> = {}): Lab {
   const lab = new Lab(["a", "b"], {}, rules).found();
   lab.arbiter.fate = (from) => (from === "a" ? "failed" : "answered");
@@ -13,7 +13,7 @@ function alone(rules: Partial<Rules> = {}): Lab {
 }
 
 describe("a lease", () => {
-  it("HA-4 counts from when the request left, less the drift", () => {
+  it("HA-4 is valid from when the request was sent, minus the drift margin", () => {
     const lab = alone();
     const { leaseAt } = lab.state("a").lead ?? { leaseAt: 0 };
     const { now } = lab.state("a");
@@ -23,7 +23,7 @@ describe("a lease", () => {
     expect([before, lab.view("a").authority]).toEqual([true, false]);
   });
 
-  it("HA-4 an answer that took long prolongs it from when it was asked for", () => {
+  it("HA-4 is extended from the send time even if the response is slow", () => {
     const lab = alone();
     lab.arbiter.fate = () => "under way";
     lab.until(() => lab.state("a").lead?.renewal !== null, "a renewal is under way");
@@ -37,7 +37,7 @@ describe("a lease", () => {
     expect(lab.state("a").lead?.leaseAt).toBe(renewal?.sentAt);
   });
 
-  it("HA-4 after the loop stood still nothing asked before gives authority (FC-079)", () => {
+  it("HA-4 is invalidated by an event loop stall (FC-079)", () => {
     const lab = new Lab(["a", "b"]).found();
     lab.propose("a", 1);
     lab.arbiter.fate = () => "under way";
@@ -50,7 +50,7 @@ describe("a lease", () => {
     expect(lab.answers("a")).toEqual(["answer 1"]);
   });
 
-  it("HA-4 after the loop stood still it is asked for again at once, and so is every standby", () => {
+  it("HA-4 is renewed immediately after a stall, along with the standbys' promises", () => {
     const lab = new Lab(["a", "b"]).found();
     lab.input("a", { kind: "stalled" });
     expect(lab.view("a").authority).toBe(true);
@@ -61,7 +61,7 @@ describe("a lease", () => {
     expect(lab.view("a").authority).toBe(true);
   });
 
-  it("HA-4 a grant whose answer took longer than the lease is not taken up", () => {
+  it("HA-4 is not used if it has expired by the time the grant arrives", () => {
     const lab = new Lab(["a", "b"]).found();
     lab.crash("a");
     lab.arbiter.fate = (_, { op }) => (op === "acquire" ? "under way" : "answered");
@@ -75,7 +75,7 @@ describe("a lease", () => {
 });
 
 describe("a renewal that fails at once", () => {
-  it("HA-4 is asked for again after a heartbeat's time, and after an answer as ever", () => {
+  it("HA-4 is retried after one heartbeat interval, and at the normal interval after a success", () => {
     const lab = new Lab(["a", "b"]).found();
     const leftAt: number[] = [];
     lab.arbiter.fate = (_, { op }) => {
@@ -96,7 +96,7 @@ describe("without its arbiter", () => {
     return lab;
   };
 
-  it("HA-5 a pair in contact goes on for as long as it likes", () => {
+  it("HA-5 a connected pair accepts writes indefinitely", () => {
     const lab = withoutArbiter(["a", "b"]);
     lab.tick(20 * TICKS.ttlTicks);
     lab.propose("a", 1);
@@ -105,7 +105,7 @@ describe("without its arbiter", () => {
     expect(lab.notes("a")).not.toContain("authority_lost");
   });
 
-  /** c, which may be promoted, is cut off; a and b still hear each other. */
+  /** The promotable standby `c` is partitioned away; `a` and `b` stay connected. */
   function goesOnWithOneWord(rules: Partial<Rules>): boolean {
     const lab = withoutArbiter(["a", "b", "c"], rules);
     lab.isolate("c");
@@ -115,13 +115,13 @@ describe("without its arbiter", () => {
     return lab.answers("a").includes("answer 1");
   }
 
-  it("HA-5 the word of every standby that may be promoted is needed, not of one (FC-087)", () => {
+  it("HA-5 the primary needs a promise from every promotable standby (FC-087)", () => {
     expect(goesOnWithOneWord({})).toBe(false);
     const anyOne: Partial<Rules> = { agrees: (promises) => promises.includes(true) };
     expect(goesOnWithOneWord(anyOne)).toBe(true);
   });
 
-  it("HA-5 an empty set promises nothing", () => {
+  it("HA-5 an empty in-sync set gives no write authority", () => {
     const lab = new Lab(["a", "b"]);
     lab.boot("a");
     lab.until(() => lab.view("a").isLeader, "a leads alone");
@@ -132,8 +132,8 @@ describe("without its arbiter", () => {
   });
 });
 
-describe("what may be said", () => {
-  it("HA-6 an applied write is held without authority, and told when there is some (FC-101)", () => {
+describe("write authority", () => {
+  it("HA-6 defers the acknowledgement of an applied write until authority returns (FC-101)", () => {
     const lab = new Lab(["a", "b"]).found();
     lab.node("a").works = false;
     lab.propose("a", 1);
@@ -151,7 +151,7 @@ describe("what may be said", () => {
     expect(lab.answers("a")).toEqual(["settle 1"]);
   });
 
-  it("HA-6 a write whose primary loses its role gets one answer: nobody knows", () => {
+  it("HA-6 answers a pending write once, with an unknown outcome, on step-down", () => {
     const lab = alone();
     lab.propose("a", 1);
     lab.until(() => lab.view("b").role === "primary", "b takes over");
@@ -161,7 +161,7 @@ describe("what may be said", () => {
     expect(lab.answers("a")).toEqual(["refuse 1 COMMIT_UNKNOWN"]);
   });
 
-  it("HA-6 neither writes nor reads are taken without authority", () => {
+  it("HA-6 refuses writes and reads without authority", () => {
     const lab = alone();
     lab.tick(LEASE, ["a"]);
     lab.propose("a", 1);
@@ -170,8 +170,11 @@ describe("what may be said", () => {
   });
 });
 
-describe("a renewal that is refused", () => {
-  /** The arbiter gave the lease to another, and the primary has not heard of it otherwise. */
+describe("a refused renewal", () => {
+  /**
+   * The arbiter has granted the lease to another node, and the primary has no other evidence of
+   * that.
+   */
   function goesOn(rules: Partial<Rules>): boolean {
     const lab = new Lab(["a", "b"], {}, rules).found();
     lab.arbiter.epoch += 1;
@@ -180,12 +183,12 @@ describe("a renewal that is refused", () => {
     return lab.view("a").role === "primary";
   }
 
-  it("HA-23 ends the role at once", () => {
+  it("HA-23 makes the primary step down at once", () => {
     expect(goesOn({})).toBe(false);
     expect(goesOn({ mustYield: () => false })).toBe(true);
   });
 
-  it("HA-23 and what waits gets its answer", () => {
+  it("HA-23 fails the pending requests", () => {
     const lab = new Lab(["a", "b"]).found();
     lab.loses = "wal_ack";
     lab.propose("a", 1);

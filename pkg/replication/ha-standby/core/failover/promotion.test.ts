@@ -6,8 +6,10 @@ import { inEpoch, Lab, name, TICKS } from "../testing.js";
 const LONG = 100;
 const leads = (lab: Lab, id: string) => () => lab.view(id).isLeader;
 
-describe("the first epoch", () => {
-  /** Its settings say primary, its disk knows the epoch of another; the arbiter is new. */
+describe("bootstrap", () => {
+  /**
+   * The node is configured as primary, but its disk has another node's epoch. The arbiter is empty.
+   */
   function obeysSettings(rules: Partial<Rules>): boolean {
     const lab = new Lab(["a", "b"], {}, rules);
     lab.boot("a", { terms: [1, 3], votedFor: "b" });
@@ -20,7 +22,7 @@ describe("the first epoch", () => {
     expect(obeysSettings({ startsAsPrimary: (configured) => configured })).toBe(true);
   });
 
-  it("HA-17 without an arbiter it needs an answer of every node (FC-096)", () => {
+  it("HA-17 needs a response from every node when there is no arbiter (FC-096)", () => {
     const lab = new Lab(["a", "b", "c"], { arbiter: "peer" });
     lab.boot("a");
     lab.boot("b");
@@ -30,7 +32,7 @@ describe("the first epoch", () => {
     lab.until(leads(lab, "a"), "a founds the epoch");
   });
 
-  it("HA-17 who is configured as standby founds none", () => {
+  it("HA-17 a node configured as standby does not bootstrap", () => {
     const lab = new Lab(["a", "b"]);
     lab.boot("b");
     lab.tick(LONG);
@@ -39,7 +41,7 @@ describe("the first epoch", () => {
 });
 
 describe("a promotion", () => {
-  it("HA-18 asks, writes the epoch down, fences, takes the lease, and only then serves", () => {
+  it("HA-18 queries positions, persists the epoch, fences, acquires the lease, and only then serves", () => {
     const lab = new Lab(["a", "b"]).found();
     lab.crash("a");
     lab.until(leads(lab, "b"), "b takes over");
@@ -53,7 +55,7 @@ describe("a promotion", () => {
     expect([...new Set(steps)].filter((step) => order.includes(step))).toEqual(order);
   });
 
-  it("HA-38 waits for an operator's word while automatic failover is paused", () => {
+  it("HA-38 waits for an operator while automatic failover is paused", () => {
     const lab = new Lab(["a", "b"]).found();
     lab.input("b", { kind: "pause", on: true });
     lab.crash("a");
@@ -64,7 +66,7 @@ describe("a promotion", () => {
     lab.until(leads(lab, "b"), "an order is carried out");
   });
 
-  it("HA-38 goes on by itself once the pause is over", () => {
+  it("HA-38 proceeds automatically when the pause ends", () => {
     const lab = new Lab(["a", "b"]).found();
     lab.input("b", { kind: "pause", on: true });
     lab.crash("a");
@@ -73,7 +75,7 @@ describe("a promotion", () => {
     lab.until(leads(lab, "b"), "b takes over");
   });
 
-  it("HA-18 that the arbiter does not answer leaves a standby", () => {
+  it("HA-18 leaves a standby if the arbiter does not respond", () => {
     const lab = new Lab(["a", "b"]).found();
     lab.crash("a");
     lab.arbiter.fate = (_, { op }) => (op === "acquire" ? "failed" : "answered");
@@ -83,7 +85,7 @@ describe("a promotion", () => {
     lab.until(leads(lab, "b"), "the next one does not");
   });
 
-  it("HA-18 that a crash interrupts leaves a standby, also where it was granted (FC-099)", () => {
+  it("HA-18 leaves a standby after a crash, even if the lease was granted (FC-099)", () => {
     const lab = new Lab(["a", "b"]).found();
     lab.crash("a");
     lab.arbiter.fate = (_, { op }) => (op === "acquire" ? "unheard" : "answered");
@@ -98,8 +100,8 @@ describe("a promotion", () => {
   });
 });
 
-describe("by itself a standby is promoted only if", () => {
-  it("HA-19 it heard its primary since its own start (FC-095)", () => {
+describe("a standby is promoted automatically only if", () => {
+  it("HA-19 it has heard from its primary since it started (FC-095)", () => {
     const lab = new Lab(["a", "b"]).found();
     lab.crash("a");
     lab.restart(lab.crash("b"));
@@ -107,7 +109,7 @@ describe("by itself a standby is promoted only if", () => {
     expect(lab.view("b").role).not.toBe("primary");
   });
 
-  it("HA-19 it was told that it is in sync, and holds what it was told of (FC-106)", () => {
+  it("HA-19 it was reported in sync and has all entries known to be committed (FC-106)", () => {
     const lab = new Lab(["a", "b"]).found();
     lab.loses = "wal_batch";
     lab.propose("a", 1);
@@ -131,7 +133,7 @@ describe("by itself a standby is promoted only if", () => {
     expect(lab.view("b").role).not.toBe("primary");
   });
 
-  /** An `async` pair whose standby has heard of a write that it never got. */
+  /** An `async` pair whose standby knows of a write that it never received. */
   function behind(change: Parameters<Lab["options"]>[1] = {}): Lab {
     const lab = new Lab(["a", "b"], { syncMode: "async", ...change }).found();
     lab.loses = "wal_batch";
@@ -143,13 +145,13 @@ describe("by itself a standby is promoted only if", () => {
     return lab;
   }
 
-  it("HA-19 in async it may lack what was written after it came in sync", () => {
+  it("HA-19 in async mode it may lack writes from after it joined the in-sync set", () => {
     const lab = behind();
     lab.crash("a");
     lab.until(leads(lab, "b"), "b takes over");
   });
 
-  it("HA-19 in async it must hold what was written before that", () => {
+  it("HA-19 in async mode it must have the writes from before it joined", () => {
     const lab = behind();
     lab.restart(lab.crash("b"));
     lab.until(() => lab.state("b").follow?.told === true, "b is told that it is in sync");
@@ -158,7 +160,7 @@ describe("by itself a standby is promoted only if", () => {
     expect(lab.view("b").role).not.toBe("primary");
   });
 
-  it("HA-19 an operator still has to accept a loss that the standby knows of", () => {
+  it("HA-19 a manual promotion still needs force if the standby knows of missing writes", () => {
     const lab = behind({ autoFailover: false });
     lab.crash("a");
     lab.tick(LONG);
@@ -167,7 +169,7 @@ describe("by itself a standby is promoted only if", () => {
     expect(lab.answers("b")).toEqual(["refuse 2 CONFLICT"]);
   });
 
-  it("HA-19 the arbiter names it", () => {
+  it("HA-19 it is in the arbiter's in-sync set", () => {
     const lab = new Lab(["a", "b"]).found();
     lab.crash("a");
     lab.arbiter.inSync = [name("a")];
@@ -179,7 +181,9 @@ describe("by itself a standby is promoted only if", () => {
 });
 
 describe("the old primary", () => {
-  /** Cut off from `b` whose word it has, after its lease at the arbiter lapsed. */
+  /**
+   * The primary's lease has expired, and it is partitioned from `b`, whose promise it still holds.
+   */
   function leadsBesideIt(rules: Partial<Rules>): boolean {
     const lab = new Lab(["a", "b"], {}, rules).found();
     lab.arbiter.fate = (from) => (from === "a" ? "failed" : "answered");
@@ -193,12 +197,12 @@ describe("the old primary", () => {
     throw new Error("b never took over");
   }
 
-  it("HA-20 has what a standby promised it: nobody leads beside it (FC-084)", () => {
+  it("HA-20 is not replaced while a standby's promise to it is valid (FC-084)", () => {
     expect(leadsBesideIt({})).toBe(false);
     expect(leadsBesideIt({ promiseIsOver: () => true })).toBe(true);
   });
 
-  it("HA-20 whose process is gone is waited for no longer than the promise", () => {
+  it("HA-20 is replaced as soon as the promise expires if its process is down", () => {
     const ticksUntil = (isGone: boolean) => {
       const lab = new Lab(["a", "b"]).found();
       lab.crash("a");
@@ -211,7 +215,7 @@ describe("the old primary", () => {
     expect(ticksUntil(true)).toBeLessThan(ticksUntil(false));
   });
 
-  it("HA-20 after a restart a standby counts as having just promised", () => {
+  it("HA-20 is protected by a full promise period after a standby restarts", () => {
     const lab = new Lab(["a", "b"]).found();
     const { now, promiseUntil } = lab.restart(lab.crash("b")).state;
     expect(promiseUntil - now).toBe(TICKS.ttlTicks + 1);
@@ -219,7 +223,7 @@ describe("the old primary", () => {
 });
 
 describe("with several standbys", () => {
-  it("HA-21 in semi_sync every other one of the set must have answered", () => {
+  it("HA-21 in semi_sync mode all other in-sync standbys must respond", () => {
     const lab = new Lab(["a", "b", "c"]).found();
     lab.crash("a");
     const c = lab.crash("c");
@@ -229,7 +233,7 @@ describe("with several standbys", () => {
     lab.until(() => lab.view("b").isLeader || lab.view("c").isLeader, "they hear each other");
   });
 
-  it("HA-21 whoever has less than one who answered gives way (FC-090)", () => {
+  it("HA-21 a candidate yields to a responding node with a newer log (FC-090)", () => {
     const lab = new Lab(["a", "b", "c"]).found();
     lab.isolate("b");
     lab.propose("a", 1);
@@ -241,14 +245,14 @@ describe("with several standbys", () => {
     expect(lab.view("c").isLeader).toBe(true);
   });
 
-  it("HA-21 in sync one of the set needs no other", () => {
+  it("HA-21 in sync mode an in-sync standby needs no other standby", () => {
     const lab = new Lab(["a", "b", "c"], { syncMode: "sync" }).found();
     lab.crash("a");
     lab.crash("c");
     lab.until(leads(lab, "b"), "b takes over");
   });
 
-  it("HA-21 fences of others that are not promoted put nobody off for ever", () => {
+  it("HA-21 fences from failing candidates do not delay a promotion forever", () => {
     const lab = new Lab(["a", "b", "c"]).found();
     lab.crash("a");
     lab.crash("c");
@@ -261,7 +265,7 @@ describe("with several standbys", () => {
     expect(lab.notes("b")).toContain("claim_started");
   });
 
-  it("HA-21 in sync, too, a standby gives way to one that was there in a later epoch", () => {
+  it("HA-21 in sync mode a candidate yields to a node with entries of a later epoch", () => {
     const ticks = { ...TICKS, fallbackTicks: 0 };
     const lab = new Lab(["a", "b", "c"], { arbiter: "peer", syncMode: "sync", ticks }).found();
     const order = { kind: "promote", ticket: 7, force: false, othersStopped: false } as const;
@@ -281,8 +285,8 @@ describe("with several standbys", () => {
   });
 });
 
-describe("whoever is entitled", () => {
-  it("HA-22 the last holder takes its role back, in a new epoch", () => {
+describe("eligibility", () => {
+  it("HA-22 the last lease holder takes its role back in a new epoch", () => {
     const lab = new Lab(["a", "b"]).found();
     const { term } = lab.state("a").hard;
     lab.restart(lab.crash("a"));
@@ -290,7 +294,7 @@ describe("whoever is entitled", () => {
     expect(lab.state("a").hard.term).toBeGreaterThan(term);
   });
 
-  it("HA-22 when every node is there and none has a primary, the newest log takes over", () => {
+  it("HA-22 the newest log takes over when all nodes respond and none has a primary", () => {
     const lab = new Lab(["a", "b", "c"]);
     Object.assign(lab.arbiter, { epoch: 2, holder: name("c"), inSync: [name("c")] });
     lab.boot("a", { terms: [1, 1], epoch: 1, votedFor: "c" });
@@ -302,11 +306,11 @@ describe("whoever is entitled", () => {
   });
 });
 
-describe("an operator's force", () => {
+describe("a forced promotion", () => {
   const order = (lab: Lab, id: string, force: boolean, othersStopped = false) =>
     lab.input(id, { kind: "promote", ticket: 7, force, othersStopped });
 
-  it("HA-22 accepts losses; without it who was not in sync stays standby", () => {
+  it("HA-22 accepts data loss; without force an out-of-sync node stays standby", () => {
     const lab = new Lab(["a", "b"]).found();
     lab.isolate("b");
     lab.propose("a", 1);
@@ -321,7 +325,7 @@ describe("an operator's force", () => {
     expect(lab.answers("b")).toContain("done 7");
   });
 
-  it("HA-22 makes no second primary beside one that has others' word", () => {
+  it("HA-22 creates no second primary while the first has its standbys' promises", () => {
     const lab = new Lab(["a", "b", "c"], { syncMode: "sync" }).found();
     lab.isolate("c");
     lab.tick(2 * TICKS.lostTicks);
@@ -339,7 +343,7 @@ describe("an operator's force", () => {
     lab.until(leads(lab, "c"), "an operator vouches that the others are stopped");
   });
 
-  it("HA-22 without an arbiter an operator must vouch that the others are stopped", () => {
+  it("HA-22 needs the operator to confirm that the others are stopped when there is no arbiter", () => {
     const lab = new Lab(["a", "b"], { arbiter: "peer" }).found();
     lab.restart(lab.crash("b"));
     lab.crash("a");
@@ -352,7 +356,7 @@ describe("an operator's force", () => {
 });
 
 describe("without an arbiter", () => {
-  it("HA-22 the last holder does not take back what another began to lead since it answered", () => {
+  it("HA-22 the last primary does not return if another node took over after its position response", () => {
     const lab = new Lab(["a", "b"], { arbiter: "peer" }).found();
     lab.loses = "promote";
     lab.input("a", { kind: "switchover", ticket: 1, target: null });
@@ -377,7 +381,7 @@ describe("without an arbiter", () => {
     expect([written("a"), written("b")]).toEqual([true, true]);
   });
 
-  it("HA-22 who was forced outranks what others went through unseen, and keeps its writes", () => {
+  it("HA-22 a forced primary outranks epochs that it never saw, and keeps its writes", () => {
     const lab = new Lab(["a", "b"], { arbiter: "peer" }).found();
     const a = lab.crash("a");
     lab.restart(lab.crash("b"));
@@ -393,7 +397,7 @@ describe("without an arbiter", () => {
     expect(lab.node("b").entries.filter(({ index }) => index <= last)).toHaveLength(last);
   });
 
-  it("HA-22 who led last does not insist while another node knows a newer epoch", () => {
+  it("HA-22 the last primary does not return while another node knows a newer epoch", () => {
     const lab = new Lab(["a", "b"], { arbiter: "peer" }).found();
     const epoch = lab.state("a").hard.term + 1;
     const [a, b] = [lab.crash("a"), lab.crash("b")];
@@ -405,7 +409,7 @@ describe("without an arbiter", () => {
 });
 
 describe("a switchover", () => {
-  it("HA-25 changes the roles, and nothing acknowledged is lost (FC-097)", () => {
+  it("HA-25 swaps the roles without losing an acknowledged write (FC-097)", () => {
     const lab = new Lab(["a", "b"]).found();
     lab.propose("a", 1);
     lab.input("a", { kind: "switchover", ticket: 2, target: null });
@@ -418,7 +422,7 @@ describe("a switchover", () => {
     expect(lab.state("b").now).toBeLessThan(LONG);
   });
 
-  it("HA-25 whose standby does not catch up is given up, and the primary goes on", () => {
+  it("HA-25 times out if the standby does not catch up, and the primary resumes", () => {
     const lab = new Lab(["a", "b"]).found();
     lab.loses = "wal_batch";
     lab.propose("a", 1);
@@ -429,7 +433,7 @@ describe("a switchover", () => {
     lab.until(() => lab.answers("a").includes("answer 1"), "a goes on");
   });
 
-  it("HA-36 is what a primary does whose disk is full, if a standby has room (FC-036)", () => {
+  it("HA-36 starts when the primary's disk is full and a standby has free space (FC-036)", () => {
     const lab = new Lab(["a", "b"]).found();
     lab.input("b", { kind: "disk", low: true });
     lab.input("a", { kind: "disk", low: true });
@@ -439,7 +443,7 @@ describe("a switchover", () => {
     lab.until(leads(lab, "b"), "b takes over");
   });
 
-  it("HA-25 to a node that is not in sync is refused", () => {
+  it("HA-25 is refused if the target is not in sync", () => {
     const lab = new Lab(["a", "b", "c"], { syncMode: "sync" }).found();
     lab.isolate("c");
     lab.tick(2 * TICKS.lostTicks);
@@ -447,7 +451,7 @@ describe("a switchover", () => {
     expect(lab.answers("a")).toEqual(["refuse 1 NO_STANDBY"]);
   });
 
-  it("HA-25 only the primary that is followed may ask a standby to go on", () => {
+  it("HA-25 is accepted by a standby only from its current primary", () => {
     const lab = new Lab(["a", "b"]).found();
     const { log, hard } = lab.state("b");
     const asks = (epoch: number): HaMessage => ({
