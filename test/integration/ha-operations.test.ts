@@ -124,7 +124,7 @@ describe("what a pair tells its operators", () => {
     const founded = onA.find(({ event }) => event === "became_primary");
     expect(founded?.cause).toBe("first primary of the pair");
     const story = (await nornicctl("b", "explain", "failover")).out;
-    expect(story).toContain("b became primary: an operator ordered it; writes that only ");
+    expect(story).toContain("b became primary: promoted by an operator; writes that only ");
     expect(story).toMatch(/^ {2}a says: the process before was killed or crashed/m);
     expect(story).toMatch(/^ {2}\d+ entries that only a had are kept in a salvage file\.$/m);
     expect(story).toMatch(new RegExp(`^ {2}next: nornicctl .*salvage show ${file.id}$`, "m"));

@@ -40,24 +40,21 @@ describe("simulated primaries and standbys", () => {
   );
 
   it.each([
-    [373, "a standby waited for ever for entries that its primary's log no longer held"],
-    [29, "who led last and who sought an epoch since each waited for the other"],
-    [1031, "entries of several own epochs were in no salvage file"],
-    [1085, "who had led alone cut its log before it met the next primary"],
-    [
-      1088,
-      "a copy lay before the epochs that its primary's table named, and was made again for ever",
-    ],
-    [1385, "a log that ends before the primary's begins was cut unseen"],
-    [1456, "what a forced promotion left behind was charged to a later one"],
-    [1872, "who was forced was outranked by epochs that it had not seen"],
-    [3082, "an epoch of a disk that is gone is taken again"],
-    [4017, "who was promoted by order was outranked by a silent node's epoch"],
-    [5416, "a position in the old primary's log was told in the next epoch"],
-    [6194, "the same, in the answer to a heartbeat"],
-    [6460, "the same, told after the tail was cut"],
-    [14202, "two standbys that had less put off the one that had all, by turns"],
-    [8615, "a promotion whose first entry found no room counted as the last one"],
+    [373, "a standby waited forever for compacted entries"],
+    [29, "the last primary and a later candidate waited for each other"],
+    [1031, "entries of several divergent epochs were not salvaged"],
+    [1085, "an isolated primary compacted its log before it met its successor"],
+    [1088, "a snapshot older than the epoch table was requested forever"],
+    [1385, "a log that ended before the primary's base was dropped without salvage"],
+    [1456, "a forced promotion's data loss was attributed to a later promotion"],
+    [1872, "a forced primary was outranked by epochs that it had not seen"],
+    [3082, "the epoch of a wiped disk was reused"],
+    [4017, "a manually promoted primary was outranked by a silent node's epoch"],
+    [5416, "a position in the old primary's log was reported in the next epoch"],
+    [6194, "a stale position was reported in a heartbeat response"],
+    [6460, "a stale position was reported after a truncation"],
+    [14202, "two lagging standbys kept fencing the one with the newest log"],
+    [8615, "a promotion whose first entry hit a full log counted as the last one"],
   ])("HA-27 seed %i: %s", (seed) => {
     expect(runSeed(seed, 4000).steps).toBeGreaterThan(0);
   });
@@ -76,8 +73,8 @@ describe("simulated primaries and standbys", () => {
   );
 
   it.each([
-    [229, "the nodes alone, consistency", "a standby passed over writes of a later primary"],
-    [198, "the nodes alone, availability", "a late heartbeat cut acknowledged entries"],
+    [229, "no arbiter, consistency", "a standby ignored writes of a later primary"],
+    [198, "no arbiter, availability", "a stale heartbeat truncated acknowledged entries"],
   ] as const)("HA-27 seed %i, %s: %s", (seed, corner, _) => {
     expect(runSeed(seed, 4000, RULES, cornerOf(seed, corner)).steps).toBeGreaterThan(0);
   });

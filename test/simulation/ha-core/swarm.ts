@@ -51,8 +51,8 @@ export type Fault = keyof typeof WEIGHT;
 
 /** Configurations with frequent manual role changes, which few random seeds reach. */
 export const CORNERS = {
-  "the nodes alone, consistency": { arbiter: "peer", policy: "consistency" },
-  "the nodes alone, availability": { arbiter: "peer", policy: "availability", syncMode: "sync" },
+  "no arbiter, consistency": { arbiter: "peer", policy: "consistency" },
+  "no arbiter, availability": { arbiter: "peer", policy: "availability", syncMode: "sync" },
   "a witness, semi_sync": { arbiter: "lease", syncMode: "semi_sync" },
 } as const satisfies Record<string, Partial<Swarm>>;
 

@@ -178,7 +178,7 @@ describe("limits", () => {
     await world.take(register);
     for (let n = 1; n < ARBITER_LIMITS.clustersMax; n += 1) register.read(`c${n}`);
     expect(register.clusters).toBe(ARBITER_LIMITS.clustersMax);
-    expect(() => register.read("one-more")).toThrow(/takes no more/);
+    expect(() => register.read("one-more")).toThrow(/has reached its limit/);
     expect((await world.renew(register, A, 1)).ok).toBe(true);
   });
 

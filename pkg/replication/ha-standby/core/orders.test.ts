@@ -70,7 +70,7 @@ describe("role change events", () => {
     expect(why({ arbiter: "peer", policy: "availability" })).toContain("only a had may be missing");
     const ordered = why({ arbiter: "peer", policy: "consistency", syncMode: "async" }, true);
     expect(ordered).toBe(
-      "became_primary: an operator ordered it; writes that only a had may be missing",
+      "became_primary: promoted by an operator; writes that only a had may be missing",
     );
   });
 

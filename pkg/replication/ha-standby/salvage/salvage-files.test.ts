@@ -67,7 +67,7 @@ describe("salvage files", () => {
     const path = `${DIRECTORY}/${id}.salvage`;
     const file = disk.open(path, "write");
     file.write(Buffer.from("X"), 200);
-    expect(() => [...files.entries(id)]).toThrow(/is not what was written/);
+    expect(() => [...files.entries(id)]).toThrow(/is corrupt/);
     file.truncate(40);
     file.close();
     expect(files.list()).toEqual([]);
