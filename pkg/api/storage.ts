@@ -17,8 +17,8 @@ export {
 } from "../storage/crdt/region-settings.js";
 export type { Choice } from "../storage/crdt/resolve-conflict.js";
 export {
-  APPLIES_FROM,
-  isInForce,
+  FEATURE_LEVELS as APPLIES_FROM,
+  isFeatureEnabled as isInForce,
   LEVEL_FIRST,
   LEVEL_NEWEST,
   type LevelFeature,
@@ -26,9 +26,9 @@ export {
 export {
   type DecodedCommand,
   decodeCommand,
-  encodeOfQuery,
+  encodeCanonicalOperations as encodeRepeatable,
   encodeOperations,
-  encodeRepeatable,
+  encodeQueryWrites as encodeOfQuery,
 } from "../storage/graph/commands.js";
 export type {
   Change,
@@ -94,7 +94,7 @@ export {
 } from "../storage/objects/open-object-catalogue.js";
 export {
   type EvictionPlan,
-  type EvictionWish,
+  type EvictionRequest as EvictionWish,
   planEviction,
 } from "../storage/objects/plan-eviction.js";
 export {
@@ -109,13 +109,17 @@ export { copyRegionAsGraph, dropRegionTables } from "../storage/revert-region.js
 export { sqliteVersion } from "../storage/sqlite/connection.js";
 export { type GraphSnapshot, GraphSnapshots } from "../storage/sqlite/graph-snapshots.js";
 export { renameCluster } from "../storage/sqlite/rename-cluster.js";
-export type { OwnRow, OwnSteps, RowOverlay } from "../storage/sqlite/row-overlay.js";
+export type {
+  RowOverlay,
+  UncommittedRow as OwnRow,
+  UncommittedSteps as OwnSteps,
+} from "../storage/sqlite/row-overlay.js";
 export { isRegionFileError } from "../storage/sqlite/schema.js";
 export { type SqlExtensions, SqlReader, type SqlRows } from "../storage/sqlite/sql-reader.js";
 export type { SqliteStorage, SqliteStorageOptions } from "../storage/sqlite/sqlite-storage.js";
 export type { Storage } from "../storage/storage.js";
 export { encodeRows, type RowCommand, type RowStep } from "../storage/tables/row-command.js";
-export { NOTICE_SPACE } from "../storage/tables/row-store.js";
+export { NOTIFICATION_KEYSPACE as NOTICE_SPACE } from "../storage/tables/row-store.js";
 export { serveSharedWriter } from "../storage/threads/serve-shared-writer.js";
 export {
   connectStateMachine,

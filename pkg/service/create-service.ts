@@ -23,9 +23,9 @@ import {
   checkBookmark,
   checkNotLost,
   edgeKey,
-  encodeOfQuery,
+  encodeCanonicalOperations,
   encodeOperations,
-  encodeRepeatable,
+  encodeQueryWrites,
   encodeRows,
   inspectOperations,
   KEY_REUSED,
@@ -369,7 +369,7 @@ class NodeService implements Service {
     const { storage, timers } = this.#parts;
     await checkChanges(valid, storage, timers, () => this.allows("changesBound"));
     const requestId = toRequestId(options.requestId);
-    const encode = options.isQuery ? encodeOfQuery : encodeRepeatable;
+    const encode = options.isQuery ? encodeQueryWrites : encodeCanonicalOperations;
     const { type, data } = (requestId === undefined ? encodeOperations : encode)(valid);
     const receipt = await this.#replicate({ type, data, requestId }, options);
     if (receipt.replayed && !options.isQuery) checkSameRequest(valid, receipt.result);

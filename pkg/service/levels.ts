@@ -2,8 +2,8 @@ import { ReplicationError } from "../replication/index.js";
 import { delay, type Timers } from "../runtime/index.js";
 import type { LevelFeature } from "../storage/index.js";
 import {
-  APPLIES_FROM,
-  isInForce,
+  FEATURE_LEVELS,
+  isFeatureEnabled,
   LEVEL_FIRST,
   LEVEL_NEWEST,
   validateOperations,
@@ -35,7 +35,7 @@ export class Levels {
   }
 
   async allows(feature: LevelFeature): Promise<boolean> {
-    return isInForce(feature, await this.#inForce(APPLIES_FROM[feature]));
+    return isFeatureEnabled(feature, await this.#inForce(FEATURE_LEVELS[feature]));
   }
 
   /**
@@ -62,7 +62,7 @@ export class Levels {
    * @throws ReplicationError `INVALID`
    */
   async need(feature: LevelFeature, what: string, signal?: AbortSignal): Promise<void> {
-    const wanted = APPLIES_FROM[feature];
+    const wanted = FEATURE_LEVELS[feature];
     const level = await this.#awaitLevel(wanted, signal);
     if (level >= wanted) return;
     const message = `${what} need format level ${wanted}, and the data has level ${level}: a member may still run an older version`;

@@ -1,4 +1,4 @@
-import { RequestMemory } from "../storage/request-memory.js";
+import { IdempotencyCache } from "../storage/request-memory.js";
 import { MACHINE_LIMITS } from "./limits.js";
 
 const WINDOW = MACHINE_LIMITS.rememberedRequestsMax;
@@ -46,7 +46,7 @@ export class RequestCache {
   readonly #kinds = new Uint8Array(WINDOW);
   readonly #checksums = new Uint32Array(WINDOW);
   readonly #timestamps = new Float64Array(WINDOW);
-  readonly #lookup = new RequestMemory({ window: WINDOW, idAt: (at) => this.#ids[at % WINDOW] });
+  readonly #lookup = new IdempotencyCache({ window: WINDOW, idAt: (at) => this.#ids[at % WINDOW] });
   #resultChars = 0;
   /** No result before this index is left to evict. */
   #evictFrom = 0;

@@ -9,7 +9,9 @@ export function canonicalText(value: JsonValue): string {
   if (typeof value === "string") return quoted(value);
   if (value === null || typeof value !== "object") return JSON.stringify(value);
   if (Array.isArray(value)) {
-    return value.some(isMany) ? `[${value.map(canonicalText).join(",")}]` : JSON.stringify(value);
+    return value.some(isComposite)
+      ? `[${value.map(canonicalText).join(",")}]`
+      : JSON.stringify(value);
   }
   const map = value as { readonly [key: string]: JsonValue | undefined };
   let text = "";
@@ -20,16 +22,16 @@ export function canonicalText(value: JsonValue): string {
   return `{${text}}`;
 }
 
-function isMany(value: JsonValue): boolean {
+function isComposite(value: JsonValue): boolean {
   return typeof value === "object" && value !== null;
 }
 
 /** Up to this many keys, insertion sort is faster than the setup cost of `Array.sort`. */
-const FEW_KEYS_MAX = 12;
+const INSERTION_SORT_KEYS_MAX = 12;
 
 function sortedKeys(map: object): readonly string[] {
   const keys = Object.keys(map);
-  if (keys.length > FEW_KEYS_MAX) return keys.sort();
+  if (keys.length > INSERTION_SORT_KEYS_MAX) return keys.sort();
   for (let next = 1; next < keys.length; next += 1) {
     const key = keys[next] as string;
     let at = next;
@@ -40,11 +42,11 @@ function sortedKeys(map: object): readonly string[] {
 }
 
 /** Matches strings that need no escaping in JSON. */
-const PLAIN = /^[ !#-[\]-\ud7ff\ue000-\uffff]*$/;
+const NEEDS_NO_ESCAPE = /^[ !#-[\]-\ud7ff\ue000-\uffff]*$/;
 
 /** Quotes a string like `JSON.stringify`, about three times faster if nothing needs escaping. */
 export function quoted(text: string): string {
-  return PLAIN.test(text) ? `"${text}"` : JSON.stringify(text);
+  return NEEDS_NO_ESCAPE.test(text) ? `"${text}"` : JSON.stringify(text);
 }
 
 /** The stored form of a label set: a sorted JSON array without duplicates. */

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { Draft } from "./graph/draft.js";
+import { WriteSet } from "./graph/draft.js";
 import { effectsText } from "./graph/effects.js";
 import type { Operation } from "./graph/graph.js";
 import { GraphRules } from "./graph/graph-rules.js";
@@ -24,7 +24,7 @@ function rulesOver(count: number, mib: number) {
 }
 
 it("ST-70 refuses a command whose effects exceed the maximum string length", () => {
-  const draft = new Draft(new MemoryStore());
+  const draft = new WriteSet(new MemoryStore());
   const node = { labels: "[]", properties: textOf(16), version: 1, hash: 0 };
   for (const id of ids(34)) draft.setNode(id, undefined, { ...node, id });
   expect(effectsText(draft)).toBeUndefined();

@@ -5,7 +5,7 @@
  * level, so all replicas switch at the same index. To change the semantics, add a feature here,
  * test it with `isFeatureEnabled`, and keep the old behaviour for lower levels.
  */
-export const APPLIES_FROM = {
+export const FEATURE_LEVELS = {
   /** The `touch_node` and `touch_edge` operations. */
   touch: 2,
   /** The `check` operation. */
@@ -34,14 +34,14 @@ export const APPLIES_FROM = {
   wholeLabels: 3,
 } as const;
 
-export type LevelFeature = keyof typeof APPLIES_FROM;
+export type LevelFeature = keyof typeof FEATURE_LEVELS;
 
 /** The level of stores written by the first release, which record no level. */
 export const LEVEL_FIRST = 1;
 
 /** The highest level that this version can apply. New clusters start at it. */
-export const LEVEL_NEWEST = Math.max(...Object.values(APPLIES_FROM));
+export const LEVEL_NEWEST = Math.max(...Object.values(FEATURE_LEVELS));
 
-export function isInForce(feature: LevelFeature, level: number): boolean {
-  return level >= APPLIES_FROM[feature];
+export function isFeatureEnabled(feature: LevelFeature, level: number): boolean {
+  return level >= FEATURE_LEVELS[feature];
 }

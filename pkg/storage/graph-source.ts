@@ -9,16 +9,16 @@ export interface GraphSource {
   node(id: string): SourceNode | undefined;
   edge(id: string): SourceEdge | undefined;
   /** Ordered by id. */
-  nodes(place: Place): readonly SourceNode[];
-  nodesByLabel(label: string, place: Place): readonly SourceNode[];
+  nodes(page: PageRequest): readonly SourceNode[];
+  nodesByLabel(label: string, page: PageRequest): readonly SourceNode[];
   /** @returns undefined if no usable index covers the label and property; scan the label instead */
-  nodesByValue(seek: ValueSeek, place: Place): readonly SourceNode[] | undefined;
+  nodesByValue(seek: ValueSeek, page: PageRequest): readonly SourceNode[] | undefined;
   /**
    * Returns outgoing edges, then incoming ones; a self-loop appears once, as outgoing. Each
    * direction is ordered by id or, with a type filter, by the other endpoint's id and then by id.
    */
-  edgesOf(nodeId: string, filter: EdgeFilter, place: EdgePlace): readonly SourceEdge[];
-  edges(type: string | undefined, place: Place): readonly SourceEdge[];
+  edgesOf(nodeId: string, filter: EdgeFilter, page: EdgePageRequest): readonly SourceEdge[];
+  edges(type: string | undefined, page: PageRequest): readonly SourceEdge[];
   countNodes(label?: string): number;
   countEdges(type?: string): number;
   labels(): readonly string[];
@@ -33,13 +33,13 @@ export interface GraphSource {
   /** Named indexes and constraints, with the stored names of their properties. */
   definitions(): readonly SchemaDefinition[];
   /** Indexes whose backfill is in progress. */
-  filling(): readonly Filling[];
+  filling(): readonly BackfillProgress[];
   /** Statistics of a named index; undefined until its backfill is complete. */
-  indexed(name: string): Indexed | undefined;
+  indexed(name: string): IndexStats | undefined;
   /** Fully built indexes that support range scans. */
   orderedIndexes(): readonly OrderedIndex[];
   /** Range scan, ordered by index key and then by node id. */
-  nodesByRange(seek: RangeSeek, place: RangePlace): RangePage;
+  nodesByRange(seek: RangeSeek, page: RangePageRequest): RangePage;
 }
 
 export interface SourceNode {
@@ -61,13 +61,13 @@ export interface SourceEdge {
 }
 
 /** Keyset pagination: at most `limit` items with an id greater than `after`. */
-export interface Place {
+export interface PageRequest {
   readonly after?: string | undefined;
   readonly limit: number;
 }
 
 /** Keyset pagination over a node's edges. `after` is the last edge of the previous page. */
-export interface EdgePlace {
+export interface EdgePageRequest {
   readonly after?: SourceEdge | undefined;
   readonly limit: number;
 }
@@ -112,7 +112,7 @@ export interface RangeSeek {
   readonly isDescending: boolean;
 }
 
-export interface RangePlace {
+export interface RangePageRequest {
   readonly after?: RangeEntry | undefined;
   readonly limit: number;
 }
@@ -128,7 +128,7 @@ export interface RangePage {
   readonly last: RangeEntry | undefined;
 }
 
-export interface Indexed {
+export interface IndexStats {
   /** Number of indexed nodes. */
   readonly nodes: number;
   /** A few pairs of node ids with duplicate values. */
@@ -136,7 +136,7 @@ export interface Indexed {
 }
 
 /** Progress of an index backfill. An unnamed index is identified by its property. */
-export interface Filling {
+export interface BackfillProgress {
   readonly label: string;
   readonly property?: string;
   readonly name?: string;

@@ -26,8 +26,8 @@ export type { ConflictPage, EndedConflict } from "./crdt/region-reader.js";
 export { type RegionSettings, STRATEGIES, type StrategyName } from "./crdt/region-settings.js";
 export type { Choice } from "./crdt/resolve-conflict.js";
 export {
-  APPLIES_FROM,
-  isInForce,
+  FEATURE_LEVELS,
+  isFeatureEnabled,
   LEVEL_FIRST,
   LEVEL_NEWEST,
   type LevelFeature,
@@ -35,9 +35,9 @@ export {
 export {
   type DecodedCommand,
   decodeCommand,
-  encodeOfQuery,
+  encodeCanonicalOperations,
   encodeOperations,
-  encodeRepeatable,
+  encodeQueryWrites,
 } from "./graph/commands.js";
 export type {
   Change,
@@ -93,7 +93,7 @@ export {
 } from "./objects/open-object-catalogue.js";
 export {
   type EvictionPlan,
-  type EvictionWish,
+  type EvictionRequest,
   planEviction,
 } from "./objects/plan-eviction.js";
 export {
@@ -108,13 +108,13 @@ export { copyRegionAsGraph, dropRegionTables } from "./revert-region.js";
 export { sqliteVersion } from "./sqlite/connection.js";
 export { type GraphSnapshot, GraphSnapshots } from "./sqlite/graph-snapshots.js";
 export { renameCluster } from "./sqlite/rename-cluster.js";
-export type { OwnRow, OwnSteps, RowOverlay } from "./sqlite/row-overlay.js";
+export type { RowOverlay, UncommittedRow, UncommittedSteps } from "./sqlite/row-overlay.js";
 export { isRegionFileError } from "./sqlite/schema.js";
 export { type SqlExtensions, SqlReader, type SqlRows } from "./sqlite/sql-reader.js";
 export type { SqliteStorage, SqliteStorageOptions } from "./sqlite/sqlite-storage.js";
 export type { Storage } from "./storage.js";
 export { encodeRows, type RowCommand, type RowStep } from "./tables/row-command.js";
-export { NOTICE_SPACE } from "./tables/row-store.js";
+export { NOTIFICATION_KEYSPACE } from "./tables/row-store.js";
 export { serveSharedWriter } from "./threads/serve-shared-writer.js";
 export {
   connectStateMachine,

@@ -71,7 +71,9 @@ export async function openRegionStorage(options: RegionStorageOptions): Promise<
   }
   if (options.threads === "worker") checkStorageThreads();
   return openFile<RegionStorage>(options.path, (lock) => {
-    return options.threads === "worker" ? openThreads(options, lock) : openHere(options, lock);
+    return options.threads === "worker"
+      ? openThreads(options, lock)
+      : openSingleThread(options, lock);
   });
 }
 
@@ -98,7 +100,7 @@ function openThreads(options: RegionStorageOptions, lock: FileLock): Promise<Wor
   return WorkerRegion.open({ settings: settingsOf(options), lock, logger, timers, onFailure });
 }
 
-function openHere(options: RegionStorageOptions, lock: FileLock): SingleThreadRegion {
+function openSingleThread(options: RegionStorageOptions, lock: FileLock): SingleThreadRegion {
   const { timers, resolver } = options;
   const regional: RegionalOptions = { rules: options.rules ?? REGION_RULES, resolver };
   const settings = settingsOf(options);
@@ -165,6 +167,6 @@ class WorkerRegion extends WorkerStorage implements RegionStorage {
   }
 
   conflictNews(after: number): Promise<ConflictNews> {
-    return this.askWriter("conflictNews", after);
+    return this.callWriter("conflictNews", after);
   }
 }

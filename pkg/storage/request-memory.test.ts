@@ -1,12 +1,12 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { RequestMemory } from "./request-memory.js";
+import { IdempotencyCache } from "./request-memory.js";
 
 /** A cache over a log that starts at index 1 and records each entry's request id. */
 function open(window: number, seed?: number) {
   const ids = new Map<number, string>();
   let looks = 0;
-  const memory = new RequestMemory({
+  const memory = new IdempotencyCache({
     window,
     seed,
     idAt: (index) => {

@@ -5,17 +5,22 @@ import type { Envelope, Refusal } from "./envelope.js";
 import { STORAGE_LIMITS } from "./limits.js";
 
 /** Suffix of a command whose data may differ between retries of the same request. */
-export const MADE_ANEW = ',"anew":true}';
-const MADE_ANEW_BYTES = [...Buffer.from(MADE_ANEW)];
+export const NON_REPEATABLE_SUFFIX = ',"anew":true}';
+const NON_REPEATABLE_BYTES = [...Buffer.from(NON_REPEATABLE_SUFFIX)];
 
 /**
  * Checksum that detects a different batch under a reused request id.
  * @returns undefined if retries of this command cannot be compared
  */
-export function requestSum({ type, data }: Pick<Envelope, "type" | "data">): number | undefined {
+export function requestChecksum({
+  type,
+  data,
+}: Pick<Envelope, "type" | "data">): number | undefined {
   if (type !== CommandType.batchWrite) return undefined;
-  const start = data.length - MADE_ANEW_BYTES.length;
-  return MADE_ANEW_BYTES.every((byte, at) => data[start + at] === byte) ? undefined : crc32(data);
+  const start = data.length - NON_REPEATABLE_BYTES.length;
+  return NON_REPEATABLE_BYTES.every((byte, at) => data[start + at] === byte)
+    ? undefined
+    : crc32(data);
 }
 
 /** The refusal for a different request under a used id. */
@@ -27,7 +32,7 @@ export const KEY_REUSED: Refusal = {
 
 const UUID_V7 = /^[0-9a-f]{8}-[0-9a-f]{4}-7[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$/i;
 
-export interface RequestMemoryOptions {
+export interface IdempotencyCacheOptions {
   /** Number of most recent log entries whose request ids are retained. */
   readonly window: number;
   /** Loads the stored request id of an entry. Called only to confirm a hash match. */
@@ -43,8 +48,8 @@ export interface RequestMemoryOptions {
  * hashes are held in memory, in a chained hash table over ring buffers: hundreds of thousands of id
  * strings would dominate the heap.
  */
-export class RequestMemory {
-  readonly #options: RequestMemoryOptions;
+export class IdempotencyCache {
+  readonly #options: IdempotencyCacheOptions;
   /** Bucket heads: the newest log index in each hash bucket, or 0. Chains continue in `#back`. */
   readonly #newest: Float64Array;
   /** Hash of each entry's request id, at `index % window`. */
@@ -56,7 +61,7 @@ export class RequestMemory {
   /** The latest leader timestamp among the entries that have left the window. */
   #horizonMs = 0;
 
-  constructor(options: RequestMemoryOptions) {
+  constructor(options: IdempotencyCacheOptions) {
     const { window } = options;
     invariant(
       Number.isSafeInteger(window) && window > 0,
@@ -94,8 +99,8 @@ export class RequestMemory {
    */
   isExpired(requestId: string, timestampMs: number): boolean {
     if (this.#horizonMs === 0 || !UUID_V7.test(requestId)) return false;
-    const madeMs = Number.parseInt(requestId.slice(0, 8) + requestId.slice(9, 13), 16);
-    return madeMs < this.#horizonMs && madeMs < timestampMs - STORAGE_LIMITS.expiryGraceMs;
+    const createdMs = Number.parseInt(requestId.slice(0, 8) + requestId.slice(9, 13), 16);
+    return createdMs < this.#horizonMs && createdMs < timestampMs - STORAGE_LIMITS.expiryGraceMs;
   }
 
   /** Moves the window to `index`. Must be called for every index, in order. */

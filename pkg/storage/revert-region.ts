@@ -3,7 +3,7 @@ import { ReplicationError } from "../replication/errors.js";
 import type { Entry } from "../replication/ports/index.js";
 import type { Region } from "./crdt/region-record.js";
 import { REGION_TABLE_NAMES } from "./crdt/sqlite-regions.js";
-import { assertSound } from "./damage.js";
+import { assertNoCorruption } from "./damage.js";
 import { openRegionStorage } from "./open-region-storage.js";
 import { openSqliteStorage } from "./open-sqlite-storage.js";
 import { openConnection, readStore } from "./sqlite/connection.js";
@@ -53,7 +53,7 @@ export async function copyRegionAsGraph(
     assertNoOtherRegions(source.region());
     // Recomputing the digest below would hide existing corruption.
     const found = await source.content?.check?.();
-    if (found !== undefined) assertSound(found);
+    if (found !== undefined) assertNoCorruption(found);
   } finally {
     await source.close();
   }

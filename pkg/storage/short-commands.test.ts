@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import type { Operation } from "./graph/graph.js";
-import { SHORT_STEPS_MAX, stepsOf, stepsOfRows } from "./short-commands.js";
-import { LOOK_UP_SPACE } from "./tables/row-store.js";
+import { estimateCost, estimateRowsCost, SHORT_COST_MAX } from "./short-commands.js";
+import { INDEX_KEYSPACE } from "./tables/row-store.js";
 
 const puts = (count: number): Operation[] =>
   Array.from({ length: count }, (_, n) => ({ op: "put_node", id: `n${n}` }));
@@ -9,21 +9,21 @@ const lonely = { edgesOf: () => 0, isIndexed: (label: string) => label === "Inde
 
 describe("command cost estimation", () => {
   it("ST-78 counts each operation, and the edges of a deleted node", () => {
-    expect(stepsOf(puts(20), lonely)).toBe(20);
+    expect(estimateCost(puts(20), lonely)).toBe(20);
     const edgesOf = (id: string, limit: number) => (id === "hub" ? limit : 3);
     const linked = { ...lonely, edgesOf };
-    expect(stepsOf([{ op: "delete_node", id: "a" }], linked)).toBe(4);
+    expect(estimateCost([{ op: "delete_node", id: "a" }], linked)).toBe(4);
     const hub: Operation = { op: "delete_node", id: "hub", detach: true };
-    expect(stepsOf([hub], linked)).toBeGreaterThan(SHORT_STEPS_MAX);
-    expect(stepsOf(puts(SHORT_STEPS_MAX + 1), lonely)).toBeGreaterThan(SHORT_STEPS_MAX);
+    expect(estimateCost([hub], linked)).toBeGreaterThan(SHORT_COST_MAX);
+    expect(estimateCost(puts(SHORT_COST_MAX + 1), lonely)).toBeGreaterThan(SHORT_COST_MAX);
   });
 
   it("ST-78 counts the matches of a check, and a scan if there is no index", () => {
     const check = { op: "check", count: 2, version: 9 } as const;
     const nodes = (label: string) => ({ ...check, label, property: "p", value: 1 });
-    expect(stepsOf([nodes("Indexed")], lonely)).toBe(3);
-    expect(stepsOf([{ ...check, node: "a", direction: "both" }], lonely)).toBe(3);
-    expect(stepsOf([nodes("Other")], lonely)).toBeGreaterThan(100);
+    expect(estimateCost([nodes("Indexed")], lonely)).toBe(3);
+    expect(estimateCost([{ ...check, node: "a", direction: "both" }], lonely)).toBe(3);
+    expect(estimateCost([nodes("Other")], lonely)).toBeGreaterThan(100);
   });
 
   it("ST-78 schema changes and whole-table operations have unbounded cost", () => {
@@ -36,16 +36,16 @@ describe("command cost estimation", () => {
       properties: ["p"],
     };
     for (const operation of [index, schema]) {
-      expect(stepsOf([...puts(1), operation], lonely)).toBe(Number.POSITIVE_INFINITY);
+      expect(estimateCost([...puts(1), operation], lonely)).toBe(Number.POSITIVE_INFINITY);
     }
     const row = { space: "a", key: "k", data: "[]" };
-    expect(stepsOfRows({ rows: [row, row] })).toBe(2);
+    expect(estimateRowsCost({ rows: [row, row] })).toBe(2);
     for (const command of [
       { rows: [row], drop: ["a"] },
       { rows: [{ space: "a", prefix: "", count: 0, version: 0 }] },
-      { rows: [{ ...row, space: LOOK_UP_SPACE }] },
+      { rows: [{ ...row, space: INDEX_KEYSPACE }] },
     ]) {
-      expect(stepsOfRows(command)).toBe(Number.POSITIVE_INFINITY);
+      expect(estimateRowsCost(command)).toBe(Number.POSITIVE_INFINITY);
     }
   });
 });

@@ -1,58 +1,58 @@
 import type { Operation } from "./graph/graph.js";
 import type { RowCommand } from "./tables/row-command.js";
-import { LOOK_UP_SPACE } from "./tables/row-store.js";
+import { INDEX_KEYSPACE } from "./tables/row-store.js";
 
 /**
  * Highest cost, in records touched, of a batch that is applied without yielding on a shared thread:
  * about 100 ms, more on a busy machine. It affects where a batch runs, never its result.
  */
-export const SHORT_STEPS_MAX = 2_000;
+export const SHORT_COST_MAX = 2_000;
 /**
  * Highest cost of a batch that is applied in slices. Parsing and recording effects cannot yield.
  */
-export const SLICED_STEPS_MAX = 10_000;
+export const SLICED_COST_MAX = 10_000;
 export const SLICED_BYTES_MAX = 4 * 1024 * 1024;
 /** Cost of a `check` without an index, which may scan 10,000 nodes. */
-const SCAN_STEPS = 250;
+const SCAN_COST = 250;
 /** Schema operations have unbounded cost: they may process a whole label or index. */
-const OVER_MANY = /index|schema/;
+const SCHEMA_OPERATION = /index|schema/;
 
 /** Store statistics that cost estimation needs. */
-interface Known {
+interface StoreStats {
   /** Counts the edges of a node up to `limit`. */
   edgesOf(id: string, limit: number): number;
   isIndexed(label: string, property: string): boolean;
 }
 
 /** Estimates how many records a command may touch. Counting stops above `SHORT_COST_MAX`. */
-export function stepsOf(operations: readonly Operation[], known: Known): number {
-  let steps = 0;
+export function estimateCost(operations: readonly Operation[], stats: StoreStats): number {
+  let cost = 0;
   for (const operation of operations) {
-    if (OVER_MANY.test(operation.op)) return Number.POSITIVE_INFINITY;
-    steps += 1;
-    if (operation.op === "delete_node") steps += known.edgesOf(operation.id, SHORT_STEPS_MAX);
-    if (operation.op === "check") steps += stepsOfCheck(operation, known);
-    if (steps > SHORT_STEPS_MAX) break;
+    if (SCHEMA_OPERATION.test(operation.op)) return Number.POSITIVE_INFINITY;
+    cost += 1;
+    if (operation.op === "delete_node") cost += stats.edgesOf(operation.id, SHORT_COST_MAX);
+    if (operation.op === "check") cost += checkCost(operation, stats);
+    if (cost > SHORT_COST_MAX) break;
   }
-  return steps;
+  return cost;
 }
 
 /** Slices end between operations, so every operation must touch at most one record. */
-export function isSliceable(operations: readonly Operation[], known: Known): boolean {
+export function isSliceable(operations: readonly Operation[], stats: StoreStats): boolean {
   return operations.every((operation) => {
-    if (operation.op === "check") return stepsOfCheck(operation, known) <= 1;
-    return operation.op !== "delete_node" && !OVER_MANY.test(operation.op);
+    if (operation.op === "check") return checkCost(operation, stats) <= 1;
+    return operation.op !== "delete_node" && !SCHEMA_OPERATION.test(operation.op);
   });
 }
 
-function stepsOfCheck(check: Extract<Operation, { op: "check" }>, known: Known): number {
-  const isFound = "node" in check || known.isIndexed(check.label, check.property);
-  return isFound ? check.count : SCAN_STEPS;
+function checkCost(check: Extract<Operation, { op: "check" }>, stats: StoreStats): number {
+  const usesIndex = "node" in check || stats.isIndexed(check.label, check.property);
+  return usesIndex ? check.count : SCAN_COST;
 }
 
 /** Cost of a row command. Keyspace drops, index changes and prefix counts are unbounded. */
-export function stepsOfRows({ rows, drop = [] }: RowCommand): number {
+export function estimateRowsCost({ rows, drop = [] }: RowCommand): number {
   const isBounded =
-    drop.length === 0 && rows.every((step) => !("prefix" in step) && step.space !== LOOK_UP_SPACE);
+    drop.length === 0 && rows.every((step) => !("prefix" in step) && step.space !== INDEX_KEYSPACE);
   return isBounded ? rows.length : Number.POSITIVE_INFINITY;
 }

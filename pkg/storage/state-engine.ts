@@ -20,9 +20,9 @@ import {
 import { quoted } from "./canonical.js";
 import { DigestSums } from "./digest-sums.js";
 import { decodeEnvelope, type Envelope, type Refusal } from "./envelope.js";
-import { isInForce, LEVEL_FIRST, LEVEL_NEWEST } from "./format-level.js";
-import { KEY_REUSED, RequestMemory, requestSum } from "./request-memory.js";
-import { SHORT_STEPS_MAX, SLICED_BYTES_MAX, SLICED_STEPS_MAX } from "./short-commands.js";
+import { isFeatureEnabled, LEVEL_FIRST, LEVEL_NEWEST } from "./format-level.js";
+import { IdempotencyCache, KEY_REUSED, requestChecksum } from "./request-memory.js";
+import { SHORT_COST_MAX, SLICED_BYTES_MAX, SLICED_COST_MAX } from "./short-commands.js";
 import type { Slices } from "./slices.js";
 
 /**
@@ -65,7 +65,7 @@ export type Outcome =
   | { readonly ok: true; readonly value: JsonValue }
   | ({ readonly ok: false } & Refusal);
 
-type KeptOutcome = Outcome & {
+type StoredOutcome = Outcome & {
   /** Checksum of the request, to detect a different request under the same id. */
   readonly request?: number;
 };
@@ -89,14 +89,14 @@ export interface PreparedSlices extends Omit<Prepared, "commit"> {
 
 /** A command that can yield while it is prepared and committed. */
 interface SlicedCommand {
-  readonly steps: number;
+  readonly cost: number;
   prepare(index: number): Slices<PreparedSlices>;
 }
 
 /** A decoded command that has not been evaluated yet. */
-export interface ReadCommand {
+export interface ParsedCommand {
   /** Estimated number of records touched; see `SHORT_COST_MAX`. */
-  steps(): number;
+  cost(): number;
   /** @param index - the command's log index, used as the version of the records it writes */
   prepare(index: number): Prepared;
   /** The yielding form of the command, if it has one. */
@@ -116,7 +116,7 @@ export interface StateRules {
   /**
    * Decodes a command so that its cost can be estimated. If omitted, no command counts as short.
    */
-  read?(envelope: Envelope): ReadCommand;
+  read?(envelope: Envelope): ParsedCommand;
   /** Applies deferred digest updates. Called before the digest is read. */
   settle?(digest: DigestSums): void;
 }
@@ -128,7 +128,7 @@ export interface AppliedRows {
   appliedRow(index: number): AppliedRow | undefined;
 }
 
-interface Opened<Command = Pick<ReadCommand, "prepare">> {
+interface ParsedEntry<Command = Pick<ParsedCommand, "prepare">> {
   readonly envelope: Envelope;
   readonly command: Command;
 }
@@ -152,7 +152,7 @@ const ROW_CHARS_MAX = 4 * 1024 * 1024;
 export class StateEngine<Rules extends StateRules = StateRules> {
   readonly #rules: Rules;
   readonly #rows: AppliedRows;
-  readonly #requests: RequestMemory;
+  readonly #requests: IdempotencyCache;
   readonly #digest = new DigestSums();
   #position: Position = NO_POSITION;
   #changesFrom = 0;
@@ -164,9 +164,9 @@ export class StateEngine<Rules extends StateRules = StateRules> {
   constructor(rules: Rules, rows: AppliedRows, rememberedRequestsMax: number, seed?: number) {
     this.#rules = rules;
     this.#rows = rows;
-    this.#requests = new RequestMemory({
+    this.#requests = new IdempotencyCache({
       window: rememberedRequestsMax,
-      idAt: (index) => this.#lookUp(index)?.requestId,
+      idAt: (index) => this.#findApplied(index)?.requestId,
       seed,
     });
   }
@@ -225,27 +225,27 @@ export class StateEngine<Rules extends StateRules = StateRules> {
    * generator that applies the batch in slices, or undefined if the batch cannot be sliced.
    */
   applyIfShort(entries: readonly Entry[]): ApplyResult[] | Slices<ApplyResult[]> | undefined {
-    const opened: Opened<ReadCommand>[] = [];
+    const parsed: ParsedEntry<ParsedCommand>[] = [];
     let steps = 0;
     for (const entry of entries) {
-      if (entry.kind === "level" && !isPlainEnd(entry, entries)) return undefined;
+      if (entry.kind === "level" && !isTrailingBareLevel(entry, entries)) return undefined;
       if (entry.kind !== "command") continue;
       const envelope = decodeEnvelope(entry.payload);
       const command = this.#rules.read?.(envelope);
       if (command === undefined) return undefined;
-      if (steps <= SHORT_STEPS_MAX) steps += command.steps();
-      opened.push({ envelope, command });
+      if (steps <= SHORT_COST_MAX) steps += command.cost();
+      parsed.push({ envelope, command });
     }
     let next = 0;
-    if (steps <= SHORT_STEPS_MAX) return this.apply(entries, () => opened[next++] as Opened);
-    const sliced = toSliced(opened);
+    if (steps <= SHORT_COST_MAX) return this.apply(entries, () => parsed[next++] as ParsedEntry);
+    const sliced = toSliced(parsed);
     return sliced && this.#applyInSlices(entries, sliced);
   }
 
   /** Between slices a command is partly applied, so the state must not be read or committed. */
   *#applyInSlices(
     entries: readonly Entry[],
-    sliced: Opened<SlicedCommand>[],
+    sliced: ParsedEntry<SlicedCommand>[],
   ): Slices<ApplyResult[]> {
     const results: ApplyResult[] = [];
     for (const entry of entries) {
@@ -253,7 +253,7 @@ export class StateEngine<Rules extends StateRules = StateRules> {
         this.apply([entry]);
         continue;
       }
-      const { envelope, command } = sliced.shift() as Opened<SlicedCommand>;
+      const { envelope, command } = sliced.shift() as ParsedEntry<SlicedCommand>;
       const prepared = yield* command.prepare(entry.index);
       yield;
       // Stays empty if the request is refused or is a duplicate.
@@ -270,12 +270,12 @@ export class StateEngine<Rules extends StateRules = StateRules> {
 
   apply(
     entries: readonly Entry[],
-    open = (entry: Entry): Opened => this.#open(entry),
+    open = (entry: Entry): ParsedEntry => this.#parse(entry),
   ): ApplyResult[] {
     const results: ApplyResult[] = [];
     for (const entry of entries) {
       invariant(entry.index === this.#position.index + 1, "entries are applied in order");
-      const command = entry.kind === "level" ? this.#raise(entry) : entry;
+      const command = entry.kind === "level" ? this.#applyLevel(entry) : entry;
       if (command?.kind === "command") results.push(this.#applyCommand(command, open(command)));
       else this.#requests.advance(entry.index, 0);
       if (beginsHistory(entry, this.#position)) this.#beginHistory(entry);
@@ -305,7 +305,7 @@ export class StateEngine<Rules extends StateRules = StateRules> {
   }
 
   /** Discards the idempotency cache and the change history up to the current position. */
-  forgetRows(): void {
+  discardHistory(): void {
     this.#changesFrom = this.#position.index;
     this.#requests.forget();
   }
@@ -318,7 +318,7 @@ export class StateEngine<Rules extends StateRules = StateRules> {
    * Applies a `level` entry. The level never decreases: a lower or equal one is ignored.
    * @returns the command embedded in the entry, if any
    */
-  #raise(entry: Entry): Entry | undefined {
+  #applyLevel(entry: Entry): Entry | undefined {
     const raised = decodeLevel(entry.payload);
     if (raised === undefined) return undefined;
     const { level } = this.#rules;
@@ -334,20 +334,20 @@ export class StateEngine<Rules extends StateRules = StateRules> {
     return raised.command && { ...entry, kind: "command", payload: raised.command };
   }
 
-  #open({ payload }: Entry): Opened {
+  #parse({ payload }: Entry): ParsedEntry {
     const envelope = decodeEnvelope(payload);
     return { envelope, command: { prepare: (index) => this.#rules.prepare(envelope, index) } };
   }
 
-  #applyCommand({ index }: Entry, { envelope, command }: Opened): ApplyResult {
+  #applyCommand({ index }: Entry, { envelope, command }: ParsedEntry): ApplyResult {
     const { requestId, timestampMs } = envelope;
     if (requestId !== "") {
       const known = this.#requests.find(requestId, index);
       if (known !== undefined) {
         this.#requests.advance(index, 0);
-        const { request, ...first } = this.#recall(known);
-        const again = requestSum(envelope);
-        if (request !== undefined && again !== undefined && again !== request) {
+        const { request, ...first } = this.#cachedOutcome(known);
+        const checksum = requestChecksum(envelope);
+        if (request !== undefined && checksum !== undefined && checksum !== request) {
           return { index, replayed: false, ok: false, ...KEY_REUSED };
         }
         return { index, replayed: true, ...first };
@@ -363,9 +363,9 @@ export class StateEngine<Rules extends StateRules = StateRules> {
     // Effects may be as long as the maximum string length, and then need a row of their own.
     if (this.#pending.chars + effects.length > ROW_CHARS_MAX) this.flushRow();
     const { level = 0 } = this.#rules;
-    const isSummed = outcome.ok && requestId !== "" && isInForce("requestSums", level);
-    const request = isSummed ? requestSum(envelope) : undefined;
-    this.#pending.add(envelope, index, keptText(prepared, request), effects);
+    const hasChecksum = outcome.ok && requestId !== "" && isFeatureEnabled("requestSums", level);
+    const request = hasChecksum ? requestChecksum(envelope) : undefined;
+    this.#pending.add(envelope, index, storedOutcomeJson(prepared, request), effects);
     if (outcome.ok) prepared.commit(this.#digest);
     if (this.#pending.chars > ROW_CHARS_MAX) this.flushRow();
     this.#requests.advance(index, timestampMs);
@@ -374,14 +374,16 @@ export class StateEngine<Rules extends StateRules = StateRules> {
     return { index, replayed: false, ok: false, code: outcome.code, message: outcome.message };
   }
 
-  #recall(index: number): KeptOutcome {
-    const found = this.#lookUp(index);
+  #cachedOutcome(index: number): StoredOutcome {
+    const found = this.#findApplied(index);
     invariant(found !== undefined, "a cached request has an applied row");
     return found.outcome();
   }
 
   /** Loads the stored record of a command; undefined if the entry is no command or has expired. */
-  #lookUp(index: number): { readonly requestId: string; outcome(): KeptOutcome } | undefined {
+  #findApplied(
+    index: number,
+  ): { readonly requestId: string; outcome(): StoredOutcome } | undefined {
     if (this.#pending.firstIndex <= index) this.flushRow();
     const row = this.#rows.appliedRow(index);
     if (row === undefined) return undefined;
@@ -391,7 +393,7 @@ export class StateEngine<Rules extends StateRules = StateRules> {
     if (at * 3 >= requests.length) return undefined;
     return {
       requestId: requests[at * 3 + 2] as string,
-      outcome: () => (JSON.parse(row.results) as KeptOutcome[])[at] as KeptOutcome,
+      outcome: () => (JSON.parse(row.results) as StoredOutcome[])[at] as StoredOutcome,
     };
   }
 
@@ -403,24 +405,26 @@ export class StateEngine<Rules extends StateRules = StateRules> {
 }
 
 /** @returns undefined if a command cannot yield, or the batch exceeds the slicing limits */
-function toSliced(opened: readonly Opened<ReadCommand>[]): Opened<SlicedCommand>[] | undefined {
-  const sliced: Opened<SlicedCommand>[] = [];
+function toSliced(
+  parsed: readonly ParsedEntry<ParsedCommand>[],
+): ParsedEntry<SlicedCommand>[] | undefined {
+  const sliced: ParsedEntry<SlicedCommand>[] = [];
   let [steps, bytes] = [0, 0];
-  for (const { envelope, command: whole } of opened) {
+  for (const { envelope, command: whole } of parsed) {
     const command = whole.sliced?.();
     if (command === undefined) return undefined;
-    steps += command.steps;
+    steps += command.cost;
     bytes += envelope.data.length;
     sliced.push({ envelope, command });
   }
-  return steps <= SLICED_STEPS_MAX && bytes <= SLICED_BYTES_MAX ? sliced : undefined;
+  return steps <= SLICED_COST_MAX && bytes <= SLICED_BYTES_MAX ? sliced : undefined;
 }
 
 /**
  * Whether a `level` entry is last and embeds no command. Otherwise commands would have to be
  * decoded at the new level before it is applied.
  */
-function isPlainEnd(level: Entry, entries: readonly Entry[]): boolean {
+function isTrailingBareLevel(level: Entry, entries: readonly Entry[]): boolean {
   return level === entries.at(-1) && decodeLevel(level.payload)?.command === undefined;
 }
 
@@ -431,7 +435,7 @@ const EXPIRED: Refusal = {
 };
 
 /** @returns a `StoredOutcome` as JSON */
-function keptText({ outcome, valueText }: Prepared, request: number | undefined): string {
+function storedOutcomeJson({ outcome, valueText }: Prepared, request: number | undefined): string {
   const end = request === undefined ? "}" : `,"request":${request}}`;
   if (valueText !== undefined) return `{"ok":true,"value":${valueText}${end}`;
   return `${JSON.stringify(outcome).slice(0, -1)}${end}`;

@@ -7,9 +7,9 @@ import type { Timers } from "../../pkg/runtime/index.js";
 import { systemClock, systemRandom, systemTimers } from "../../pkg/runtime/node/index.js";
 import { Queries, type RowFormat, type TransactionOptions } from "../../pkg/session/index.js";
 import { LocalHost } from "../../pkg/session/local-host.js";
-import { isInForce, LEVEL_NEWEST } from "../../pkg/storage/format-level.js";
+import { isFeatureEnabled, LEVEL_NEWEST } from "../../pkg/storage/format-level.js";
 import {
-  encodeOfQuery,
+  encodeQueryWrites,
   GraphSnapshots,
   type Operation,
   openSqliteStorage,
@@ -49,7 +49,7 @@ export async function openQueryRoom({
     const entry =
       requestId === undefined
         ? log.command(operations)
-        : log.plain(encodeOfQuery(operations), { RequestID: requestId });
+        : log.plain(encodeQueryWrites(operations), { RequestID: requestId });
     const [result] = await storage.applyBatch([entry]);
     if (result === undefined || !result.ok) {
       throw new ReplicationError(result?.code ?? "CONFLICT", result?.message ?? "no result");
@@ -74,7 +74,7 @@ export async function openQueryRoom({
     read: async () => storage.getWALPosition(),
     committed: (at) => storage.committed(at),
     write: (operations, { requestId }) => write(operations, requestId),
-    allowsNewer: async () => isInForce("note", level),
+    allowsNewer: async () => isFeatureEnabled("note", level),
     clock: systemClock,
     timers: systemTimers,
     random: systemRandom,

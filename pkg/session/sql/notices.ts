@@ -1,6 +1,6 @@
 import { hash } from "node:crypto";
 import { SqlError } from "../../sql/index.js";
-import { NOTICE_SPACE, type OwnRow } from "../../storage/index.js";
+import { NOTIFICATION_KEYSPACE, type UncommittedRow } from "../../storage/index.js";
 
 const CHANNEL_BYTES_MAX = 63;
 const PAYLOAD_BYTES_MAX = 7_999;
@@ -8,7 +8,7 @@ const PAYLOAD_BYTES_MAX = 7_999;
 /** What the statements of one thread send with NOTIFY: rows that are told with their transaction. */
 export class Notices {
   /** By channel and payload: equal ones are sent once. */
-  readonly #rows = new Map<string, OwnRow>();
+  readonly #rows = new Map<string, UncommittedRow>();
   #isWriting = false;
 
   /** A statement that writes begins. */
@@ -21,7 +21,7 @@ export class Notices {
     this.#isWriting = false;
   }
 
-  get rows(): readonly OwnRow[] {
+  get rows(): readonly UncommittedRow[] {
     return [...this.#rows.values()];
   }
 
@@ -38,6 +38,6 @@ export class Notices {
       throw new SqlError("22023", "payload string too long");
     const key = hash("sha256", `${channel}\0${payload}`);
     const data = JSON.stringify([channel, payload, processId]);
-    this.#rows.set(key, { space: NOTICE_SPACE, key, data, version: 0 });
+    this.#rows.set(key, { space: NOTIFICATION_KEYSPACE, key, data, version: 0 });
   }
 }

@@ -1,9 +1,15 @@
 import { type Changes, TABLES } from "../../sql/index.js";
-import type { OwnRow, OwnSteps, RowCommand, RowOverlay, RowStep } from "../../storage/index.js";
+import type {
+  RowCommand,
+  RowOverlay,
+  RowStep,
+  UncommittedRow,
+  UncommittedSteps,
+} from "../../storage/index.js";
 import type { Locked } from "./written-rows.js";
 
 /** What must hold beside the rows that a statement changes, and what goes as a whole. */
-export function stepsOf({ seen, there, whole, drop }: Changes): OwnSteps {
+export function stepsOf({ seen, there, whole, drop }: Changes): UncommittedSteps {
   const rows = seen.map(({ space, key, version }): RowStep => ({ space, key, if: { version } }));
   const needed = there.map((row): RowStep => ({ ...row, if: { exists: true } }));
   return { guards: [...rows, ...needed, ...whole], drop };
@@ -11,8 +17,8 @@ export function stepsOf({ seen, there, whole, drop }: Changes): OwnSteps {
 
 /** @returns undefined if nothing is left to be written */
 export function commandOf(
-  rows: readonly OwnRow[],
-  { guards, drop }: OwnSteps,
+  rows: readonly UncommittedRow[],
+  { guards, drop }: UncommittedSteps,
 ): RowCommand | undefined {
   const gone = new Set(drop);
   const changed = rows.filter(
@@ -28,7 +34,7 @@ export function commandOf(
 /** Rows that are read for the transaction alone must stay as they are until its end. */
 export function withChosen(
   changes: Changes,
-  chosen: readonly Pick<OwnRow, "space" | "key">[],
+  chosen: readonly Pick<UncommittedRow, "space" | "key">[],
   rows: Pick<RowOverlay, "row">,
 ): Changes {
   if (chosen.length === 0) return changes;
@@ -53,4 +59,4 @@ export function locksOf({ rows, seen, whole, parts }: Changes): Locked {
   };
 }
 
-const nameOfRow = ({ space, key }: Pick<OwnRow, "space" | "key">) => `${space}\0${key}`;
+const nameOfRow = ({ space, key }: Pick<UncommittedRow, "space" | "key">) => `${space}\0${key}`;

@@ -28,7 +28,7 @@ import {
   UnknownColumn,
   type WriteCommand,
 } from "../../sql/index.js";
-import type { OwnSteps, RowCommand, RowOverlay, SqlRows } from "../../storage/index.js";
+import type { RowCommand, RowOverlay, SqlRows, UncommittedSteps } from "../../storage/index.js";
 import { Catalogs } from "./catalogs.js";
 import { ChosenRows } from "./chosen-rows.js";
 import { SQL_LIMITS } from "./limits.js";
@@ -83,7 +83,7 @@ export interface WriteRequest extends OpenRequest {
 interface Transaction {
   view: View;
   /** What the last statement has written. It is kept with the next call, unless the statement runs again. */
-  written: { readonly rows: Changes["rows"]; readonly steps: OwnSteps } | undefined;
+  written: { readonly rows: Changes["rows"]; readonly steps: UncommittedSteps } | undefined;
 }
 
 interface Cursor {

@@ -1,6 +1,6 @@
 import { isSafeCount, type JsonValue, parseRegionId, type RegionId } from "../../base/index.js";
 import { invalid } from "../envelope.js";
-import { isInForce, LEVEL_NEWEST } from "../format-level.js";
+import { isFeatureEnabled, LEVEL_NEWEST } from "../format-level.js";
 import type { Change, PropertyWrite, ThingChange } from "./change.js";
 import type { ClosedConflict, ConflictVersion } from "./conflict.js";
 import type { Run } from "./register.js";
@@ -61,7 +61,7 @@ function runData({ origin, since, seq, ms, counter, total }: Run) {
  * @throws ReplicationError `INVALID` naming what is wrong
  */
 export function parseChange(data: unknown, level: number = LEVEL_NEWEST): Change {
-  const keys = isInForce("regionSchema", level) ? GRAPH_OR_SCHEMA_KEY : GRAPH_KEY;
+  const keys = isFeatureEnabled("regionSchema", level) ? GRAPH_OR_SCHEMA_KEY : GRAPH_KEY;
   const fields = toFields(data, "change");
   const [ms, counter] = toList(fields.clock, "clock");
   check(isSafeCount(ms), "clock[0]");

@@ -61,7 +61,7 @@ function opponentOf(
   const created = replicated && state.conflictResolver.winner(replicated.shape);
   if (created === undefined) return undefined;
   if (missing.length > 0) return side(created, created.value);
-  const [first = nodeId] = key === undefined ? [] : view.holders(constraint, key, 1);
+  const [first = nodeId] = key === undefined ? [] : view.nodesWithKey(constraint, key, 1);
   const other = first === nodeId ? undefined : view.node(first);
   return other && nodeSide(other, constraint, session);
 }

@@ -1,5 +1,5 @@
 import { canonicalText, labelsText } from "../canonical.js";
-import { Draft } from "../graph/draft.js";
+import { WriteSet } from "../graph/draft.js";
 import { type EdgeRecord, edgeRecord, type NodeRecord, nodeRecord } from "../graph/records.js";
 import { hasConflicts } from "./conflict.js";
 import type { ConflictResolver, Image } from "./conflict-resolver.js";
@@ -19,7 +19,7 @@ export interface Session {
 
 interface Shown {
   /** Of a command of this region's clients: what it did to the graph. */
-  readonly own: Draft | undefined;
+  readonly own: WriteSet | undefined;
   /** Of what looks different from before. */
   readonly version: number;
 }
@@ -32,8 +32,8 @@ export function materialize(
   { state, things, view }: Session,
   keys: readonly string[],
   { own, version }: Shown,
-): Draft {
-  const draft = new Draft(view);
+): WriteSet {
+  const draft = new WriteSet(view);
   const earlier = own?.before ?? view;
   const edges = new Set<string>();
   for (const key of keys) {

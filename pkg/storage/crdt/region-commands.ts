@@ -1,7 +1,7 @@
 import { isSafeCount, type JsonValue, type RegionId } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
 import { asText, type Envelope, type Fields, invalid, toObject } from "../envelope.js";
-import { isInForce } from "../format-level.js";
+import { isFeatureEnabled } from "../format-level.js";
 import { validateOperations } from "../graph/validate.js";
 import { STORAGE_LIMITS } from "../limits.js";
 import type { Change } from "./change.js";
@@ -88,7 +88,8 @@ function headOf(
 export function readRegionOperation(envelope: Envelope, level: number): RegionOperation {
   const [head = "", ...texts] = asText(envelope.data).split("\n");
   const fields = toObject(Buffer.from(head));
-  if (fields.op === "publish_schema" && isInForce("regionSchema", level)) return { op: fields.op };
+  if (fields.op === "publish_schema" && isFeatureEnabled("regionSchema", level))
+    return { op: fields.op };
   switch (fields.op) {
     case "settle":
     case "adopt":

@@ -1,12 +1,16 @@
 import type { JsonValue } from "../../base/index.js";
 import type { ContentRecord } from "../../replication/ports/index.js";
-import { damaged } from "../damage.js";
+import { corruptionError } from "../damage.js";
 import {
   type ContentShape,
   type ContentSource,
   ContentTotals,
 } from "../integrity/inspect-content.js";
-import { type Thing as GraphThing, keyOf as graphKeyOf, graphShape } from "../integrity/thing.js";
+import {
+  type StoredRecord as GraphThing,
+  keyOf as graphKeyOf,
+  graphShape,
+} from "../integrity/thing.js";
 import type { Connection, Statement } from "../sqlite/connection.js";
 import type { Repaired } from "../sqlite/model.js";
 import { repairStore } from "../sqlite/repair.js";
@@ -48,7 +52,7 @@ function hashOf(thing: RegionThing): number {
 export const regionShape: ContentShape<RegionThing> = {
   keyOf,
   hashOf,
-  keptHashOf: (thing) => (thing.kind === "graph" ? thing.thing.row.hash : thing.row.hash),
+  storedHashOf: (thing) => (thing.kind === "graph" ? thing.thing.row.hash : thing.row.hash),
   versionOf: (thing) =>
     thing.kind === "graph" ? graphShape.versionOf(thing.thing) : thing.row.version,
   toValue: (thing) => {
@@ -73,8 +77,8 @@ export class RegionContent implements ContentSource<RegionThing> {
     this.#graph = new SqliteContent(connection);
   }
 
-  *things(): Iterable<readonly RegionThing[]> {
-    for (const slice of this.#graph.things()) {
+  *records(): Iterable<readonly RegionThing[]> {
+    for (const slice of this.#graph.records()) {
       yield slice.map((thing) => ({ kind: "graph", thing }));
     }
     yield* this.texts("thing");
@@ -91,7 +95,7 @@ export class RegionContent implements ContentSource<RegionThing> {
       const rows = slice.all(after) as (TextRecord & { readonly rowid: number })[];
       const last = rows.at(-1);
       if (last === undefined) return;
-      if (last.rowid <= after) throw damaged(`the order of ${TABLES[kind]}`);
+      if (last.rowid <= after) throw corruptionError(`the order of ${TABLES[kind]}`);
       after = last.rowid;
       yield rows.map(({ rowid: _, ...row }) => ({ kind, row }));
     }
@@ -114,10 +118,10 @@ export class RegionContent implements ContentSource<RegionThing> {
     }
   }
 
-  thing(key: string): RegionThing | undefined {
+  record(key: string): RegionThing | undefined {
     const kind = textKindOf(key);
     if (kind === undefined) {
-      const thing = this.#graph.thing(key);
+      const thing = this.#graph.record(key);
       return thing === undefined ? undefined : { kind: "graph", thing };
     }
     const row = this.#connection
@@ -130,8 +134,8 @@ export class RegionContent implements ContentSource<RegionThing> {
     return thing.kind !== "graph" || this.#graph.isFindable(thing.thing);
   }
 
-  strayEntries(): Iterable<number> {
-    return this.#graph.strayEntries();
+  orphanedEntries(): Iterable<number> {
+    return this.#graph.orphanedEntries();
   }
 
   appliedRow(index: number): AppliedRow | undefined {

@@ -1,7 +1,7 @@
-import { checkThings } from "../integrity/check-things.js";
+import { checkRecords } from "../integrity/check-things.js";
 import { inspectContent } from "../integrity/inspect-content.js";
 import { graphModel } from "../sqlite/graph-model.js";
-import { workOf } from "../sqlite/index-entries.js";
+import { indexMaintenance } from "../sqlite/index-entries.js";
 import type { SqliteModel } from "../sqlite/model.js";
 import { type RegionalOptions, strategyOf } from "./open-session.js";
 import { RegionContent, repairRegion } from "./region-content.js";
@@ -19,13 +19,13 @@ export function regionModel(options: RegionalOptions): SqliteModel<RegionalRules
     hasLargeCommands: true,
     open: (connection) => {
       const store = new SqliteRegionStore(connection);
-      store.mends = true;
+      store.selfRepairs = true;
       const rules = new RegionalRules(store, options);
       if (rules.region !== undefined) strategyOf(rules.region.settings, options.resolver);
       return {
         rules,
         regions: new WriterRegionLog(connection, rules, options.resolver !== undefined),
-        takeMended: () => store.mended.splice(0),
+        takeRepaired: () => store.repaired.splice(0),
         reload: () => {
           store.reload();
           rules.reload();
@@ -34,7 +34,7 @@ export function regionModel(options: RegionalOptions): SqliteModel<RegionalRules
           store.entries.save();
           rules.flush();
         },
-        work: workOf(store.entries, rules),
+        work: indexMaintenance(store.entries, rules),
         repair: (records) => {
           const repaired = repairRegion(connection, store, records);
           rules.reload();
@@ -44,6 +44,6 @@ export function regionModel(options: RegionalOptions): SqliteModel<RegionalRules
     },
     inspect: (connection, query, pause) =>
       inspectContent(new RegionContent(connection), query, pause),
-    check: (connection, found, pause) => checkThings(new RegionContent(connection), found, pause),
+    check: (connection, found, pause) => checkRecords(new RegionContent(connection), found, pause),
   };
 }

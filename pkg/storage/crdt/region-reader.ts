@@ -86,7 +86,7 @@ export class RegionFileReader extends SqliteReader {
   override recomputeShards(read?: Int32Array): readonly number[] {
     return this.#atOnce(() => {
       const totals = new ContentTotals();
-      for (const slice of new RegionContent(this.#connection).things()) {
+      for (const slice of new RegionContent(this.#connection).records()) {
         for (const thing of slice) totals.add(regionShape.keyOf(thing), regionShape.hashOf(thing));
         if (read !== undefined) Atomics.add(read, 0, slice.length);
       }

@@ -1,6 +1,6 @@
 import type { JsonValue } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
-import type { Draft } from "../graph/draft.js";
+import type { WriteSet } from "../graph/draft.js";
 import { STORAGE_LIMITS } from "../limits.js";
 import type { Change } from "./change.js";
 import { changeText } from "./change-text.js";
@@ -24,7 +24,7 @@ export interface RegionWork extends Session {
   /** Looked at anew beside what was changed. */
   readonly keys?: readonly string[] | undefined;
   /** Of a command of clients, for what is not a thing. */
-  readonly draft?: Draft | undefined;
+  readonly draft?: WriteSet | undefined;
 }
 
 /** What is left of a command's bytes for the line before its changes. */

@@ -2,14 +2,14 @@ import type { JsonValue, RegionId } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
 import type { DigestSums } from "../digest-sums.js";
 import type { Envelope } from "../envelope.js";
-import { isInForce } from "../format-level.js";
+import { isFeatureEnabled } from "../format-level.js";
 import { applyOperations } from "../graph/apply-operations.js";
 import { type DecodedCommand, readCommand } from "../graph/commands.js";
-import { Draft } from "../graph/draft.js";
+import { WriteSet } from "../graph/draft.js";
 import { effectsText } from "../graph/effects.js";
 import { GraphRules } from "../graph/graph-rules.js";
 import { type IndexRecord, indexId } from "../graph/records.js";
-import { inOneGo } from "../slices.js";
+import { runToCompletion } from "../slices.js";
 import { type Counts, type Prepared, refusedCommand, type StateRules } from "../state-engine.js";
 import { type ClosedEntry, closedBetween, closedName } from "./closed-conflicts.js";
 import { type ConflictNews, ConflictNewsKeeper } from "./conflict-news.js";
@@ -155,14 +155,14 @@ export class RegionalRules implements StateRules {
     const region = this.#region;
     if (region === undefined) return this.#graph.prepareCommand(command, version);
     if (command.refusal !== undefined) return refusedCommand(command.refusal);
-    const draft = new Draft(this.#store);
-    const applied = inOneGo(applyOperations(draft, command, version, this.level));
+    const draft = new WriteSet(this.#store);
+    const applied = runToCompletion(applyOperations(draft, command, version, this.level));
     if ("code" in applied) return refusedCommand(applied);
     return this.#orRefused(() => {
       const session = this.#open(region);
       const published = this.#publishSchema(session, command.timestampMs);
       const writes = writesOfDraft(draft, session);
-      if (isInForce("regionSchema", this.level)) writes.push(...schemaWrites(draft));
+      if (isFeatureEnabled("regionSchema", this.level)) writes.push(...schemaWrites(draft));
       const told = [...published];
       if (writes.length > 0) told.push(tell(session.state.write(writes, command.timestampMs)));
       const value = applied as unknown as JsonValue;
@@ -171,7 +171,7 @@ export class RegionalRules implements StateRules {
   }
 
   #unpublishedSchema(): readonly ThingWrite[] {
-    const isReplicated = this.#region !== undefined && isInForce("regionSchema", this.level);
+    const isReplicated = this.#region !== undefined && isFeatureEnabled("regionSchema", this.level);
     if (!isReplicated || this.#isSchemaPublished) return [];
     const writes = unpublishedSchema(this.#store);
     this.#isSchemaPublished = writes.length === 0;
@@ -224,9 +224,9 @@ export class RegionalRules implements StateRules {
     };
   }
 
-  #markViolations(work: RegionWork, draft: Draft, digest: DigestSums, version: number): void {
+  #markViolations(work: RegionWork, draft: WriteSet, digest: DigestSums, version: number): void {
     const store = this.#store;
-    if (!isInForce("regionSchema", this.level)) return;
+    if (!isFeatureEnabled("regionSchema", this.level)) return;
     if (store.definitions().length === 0 && draft.indexes.size === 0) return;
     const isLocal = work.draft !== undefined;
     const published = new Set(work.published?.map(({ change }) => change.things[0]?.key));

@@ -1,6 +1,6 @@
 import type { JsonValue } from "../../base/index.js";
 import { definitionOf, definitionText, isDefinition } from "../graph/definitions.js";
-import type { Draft } from "../graph/draft.js";
+import type { WriteSet } from "../graph/draft.js";
 import { type IndexRecord, indexId, indexRecord } from "../graph/records.js";
 import { DEFINITION_TYPES, type SchemaDefinition } from "../graph/schema-definition.js";
 import type { RegionStore } from "./region-store.js";
@@ -36,7 +36,7 @@ export function isShapeOf(key: string, shape: Readonly<Record<string, unknown>>)
 }
 
 /** A drop and a create under one name in the same command are one write. */
-export function schemaWrites(draft: Draft): readonly ThingWrite[] {
+export function schemaWrites(draft: WriteSet): readonly ThingWrite[] {
   const writes = new Map<string, ThingWrite>();
   for (const { before, after } of draft.indexes.values()) {
     if (after !== undefined) writes.set(schemaKeyOf(after), creationOf(after));
@@ -65,7 +65,7 @@ export function unpublishedSchema(store: RegionStore): readonly ThingWrite[] {
  * @param shape - undefined: it is dropped
  */
 export function reconcileSchema(
-  draft: Draft,
+  draft: WriteSet,
   key: string,
   shape: JsonValue | undefined,
   { view, version }: { readonly view: RegionStore; readonly version: number },

@@ -1,5 +1,5 @@
 import { definitionOf, isConstraint, membershipOf } from "../graph/definitions.js";
-import type { Draft } from "../graph/draft.js";
+import type { WriteSet } from "../graph/draft.js";
 import type { IndexRecord, NodeRecord } from "../graph/records.js";
 import type { ConflictNotice } from "./conflict-news.js";
 import { violationName, violationsOf } from "./constraint-violations.js";
@@ -22,10 +22,10 @@ export interface ViolationMarksDeps {
  */
 export class ViolationMarks {
   readonly #deps: ViolationMarksDeps;
-  readonly #draft: Draft;
+  readonly #draft: WriteSet;
 
   /** @param draft - what the command did to the graph; its nodes have lost the mark */
-  constructor(deps: ViolationMarksDeps, draft: Draft) {
+  constructor(deps: ViolationMarksDeps, draft: WriteSet) {
     this.#deps = deps;
     this.#draft = draft;
   }
@@ -54,13 +54,13 @@ export class ViolationMarks {
 
   #scan(constraint: IndexRecord): void {
     const { store } = this.#deps;
-    if (store.isKnownToHold(constraint)) return;
+    if (store.isProvenByIndex(constraint)) return;
     for (let after: string | undefined = ""; after !== undefined; ) {
-      const nodes = store.labelled(definitionOf(constraint).label, after, PAGE);
+      const nodes = store.nodesWithLabel(definitionOf(constraint).label, after, PAGE);
       for (const node of nodes) {
         const { missing = [], key } = membershipOf(constraint, node) ?? {};
         if (missing.length > 0) this.#mark(node.id, constraint, "not_null_violation");
-        else if (key !== undefined && store.holders(constraint, key, 1)[0] !== node.id) {
+        else if (key !== undefined && store.nodesWithKey(constraint, key, 1)[0] !== node.id) {
           this.#mark(node.id, constraint, "unique_violation");
         }
       }
@@ -76,7 +76,7 @@ export class ViolationMarks {
     const { store } = this.#deps;
     const [was, is] = [membershipOf(constraint, before), membershipOf(constraint, after)];
     if (was?.key !== undefined && was.key !== is?.key) {
-      for (const id of store.holders(constraint, was.key, 1)) this.#review(id);
+      for (const id of store.nodesWithKey(constraint, was.key, 1)) this.#review(id);
     }
     if (after === undefined || is === undefined) return;
     if (is.missing.length > 0) {
@@ -85,7 +85,7 @@ export class ViolationMarks {
     }
     if (is.key === undefined) return;
     const hasJoined = was?.key !== is.key;
-    const [first, second] = store.holders(constraint, is.key, 2);
+    const [first, second] = store.nodesWithKey(constraint, is.key, 2);
     if (first !== after.id) {
       this.#mark(after.id, constraint, hasJoined ? "unique_violation" : undefined);
     } else if (hasJoined && second !== undefined) this.#markFormerFirst(constraint, is.key);
@@ -95,7 +95,7 @@ export class ViolationMarks {
   #markFormerFirst(constraint: IndexRecord, key: string): void {
     const { nodes } = this.#draft;
     const former = this.#deps.store
-      .holders(constraint, key, nodes.size + 1)
+      .nodesWithKey(constraint, key, nodes.size + 1)
       .find((id) => !nodes.has(id) || membershipOf(constraint, nodes.get(id)?.before)?.key === key);
     if (former !== undefined) this.#mark(former, constraint, "unique_violation");
   }

@@ -1,5 +1,5 @@
 import type { JsonObject } from "../../base/index.js";
-import type { Draft } from "../graph/draft.js";
+import type { WriteSet } from "../graph/draft.js";
 import type { EdgeRecord, NodeRecord } from "../graph/records.js";
 import type { Image } from "./conflict-resolver.js";
 import type { Session } from "./materialize.js";
@@ -9,7 +9,7 @@ import { type ThingWrite, writeBetween } from "./write-change.js";
  * What a command of this region's clients wants of each thing, by what it would do to the graph as
  * it can be seen. Edges that cannot be seen go with the node that is deleted.
  */
-export function writesOfDraft(draft: Draft, session: Session): ThingWrite[] {
+export function writesOfDraft(draft: WriteSet, session: Session): ThingWrite[] {
   const writes: ThingWrite[] = [];
   for (const [id, { before, after }] of draft.edges) {
     if (before === after) continue;
@@ -45,7 +45,7 @@ function withIncrements(
   write: ThingWrite,
   before: Image | undefined,
   after: Image | undefined,
-  { increments }: Draft,
+  { increments }: WriteSet,
 ): ThingWrite {
   const sums = increments.get(write.key);
   if (sums === undefined || before === undefined || after === undefined) return write;

@@ -1,12 +1,17 @@
 import { type JsonValue, unreachable } from "../../base/index.js";
 import { canonicalText, labelsText } from "../canonical.js";
 import type { Refusal } from "../envelope.js";
-import { isInForce } from "../format-level.js";
+import { isFeatureEnabled } from "../format-level.js";
 import { STORAGE_LIMITS } from "../limits.js";
 import { SLICE_STEPS, type Slices } from "../slices.js";
 import type { DecodedCommand } from "./commands.js";
-import { brokenConstraint, definitionOf, definitionText, isDefinition } from "./definitions.js";
-import type { Draft } from "./draft.js";
+import {
+  definitionOf,
+  definitionText,
+  findConstraintViolation,
+  isDefinition,
+} from "./definitions.js";
+import type { WriteSet } from "./draft.js";
 import type { Operation, OperationResult, Precondition, Properties } from "./graph.js";
 import { edgeKey, nodeKey } from "./keys-of-command.js";
 import { edgeRecord, type IndexRecord, indexRecord, nodeRecord } from "./records.js";
@@ -26,7 +31,7 @@ const HEAP_CHARS_MAX = 4 * 1024 ** 3;
 
 /** Maximum size of a write set at the given format level; see `WriteSet.chars`. */
 export function changedCharsMax(level: number): number {
-  return isInForce("changesBound", level) ? STORAGE_LIMITS.changedCharsMax : HEAP_CHARS_MAX;
+  return isFeatureEnabled("changesBound", level) ? STORAGE_LIMITS.changedCharsMax : HEAP_CHARS_MAX;
 }
 
 /**
@@ -36,7 +41,7 @@ export function changedCharsMax(level: number): number {
  * @param level - the current format level
  */
 export function* applyOperations(
-  draft: Draft,
+  writeSet: WriteSet,
   command: DecodedCommand,
   version: number,
   level: number,
@@ -47,17 +52,18 @@ export function* applyOperations(
   try {
     for (let at = 0; at < operations.length; at += 1) {
       const operation = operations[at] as Operation;
-      if (operation.op === "check") check(draft, operation);
-      else if ("if" in operation && operation.if !== undefined) checkPrecondition(draft, operation);
+      if (operation.op === "check") check(writeSet, operation);
+      else if ("if" in operation && operation.if !== undefined)
+        checkPrecondition(writeSet, operation);
       if ((at + 1) % SLICE_STEPS === 0) yield;
     }
     for (let at = 0; at < operations.length; at += 1) {
-      results[at] = applyOne(draft, operations[at] as Operation, command, { version, charsMax });
-      if (draft.chars > charsMax) throw tooMuchChanged();
+      results[at] = applyOne(writeSet, operations[at] as Operation, command, { version, charsMax });
+      if (writeSet.chars > charsMax) throw writeSetTooLarge();
       if ((at + 1) % SLICE_STEPS === 0) yield;
     }
-    if (draft.base.definitions().length === 0 && draft.indexes.size === 0) return results;
-    return (yield* brokenConstraint(draft, level)) ?? results;
+    if (writeSet.base.definitions().length === 0 && writeSet.indexes.size === 0) return results;
+    return (yield* findConstraintViolation(writeSet, level)) ?? results;
   } catch (error) {
     if (error instanceof Refused) return error.refusal;
     throw error;
@@ -65,56 +71,56 @@ export function* applyOperations(
 }
 
 function applyOne(
-  draft: Draft,
+  writeSet: WriteSet,
   operation: Operation,
   command: DecodedCommand,
   { version, charsMax }: { readonly version: number; readonly charsMax: number },
 ): OperationResult {
   switch (operation.op) {
     case "put_node":
-      return putNode(draft, operation, command.expect, version);
+      return putNode(writeSet, operation, command.expect, version);
     case "patch_node":
-      return patchNode(draft, operation, version);
+      return patchNode(writeSet, operation, version);
     case "delete_node":
-      return deleteNode(draft, operation, charsMax);
+      return deleteNode(writeSet, operation, charsMax);
     case "put_edge":
-      return putEdge(draft, operation, command.expect, version);
+      return putEdge(writeSet, operation, command.expect, version);
     case "patch_edge":
-      return patchEdge(draft, operation, version);
+      return patchEdge(writeSet, operation, version);
     case "delete_edge":
-      return deleteEdge(draft, operation);
+      return deleteEdge(writeSet, operation);
     case "increment_node":
-      return incrementNode(draft, operation, version);
+      return incrementNode(writeSet, operation, version);
     case "increment_edge":
-      return incrementEdge(draft, operation, version);
+      return incrementEdge(writeSet, operation, version);
     case "touch_node":
-      return touchNode(draft, operation, version);
+      return touchNode(writeSet, operation, version);
     case "touch_edge":
-      return touchEdge(draft, operation, version);
+      return touchEdge(writeSet, operation, version);
     case "check":
       return { op: operation.op, id: checkName(operation), outcome: "unchanged", version: 0 };
     case "note":
       return { op: "note", id: "", outcome: "unchanged", version: 0, text: operation.text };
     case "create_index":
-      return createIndex(draft, operation, version);
+      return createIndex(writeSet, operation, version);
     case "drop_index":
-      return dropIndex(draft, operation);
+      return dropIndex(writeSet, operation);
     case "create_schema":
-      return createSchema(draft, operation, version);
+      return createSchema(writeSet, operation, version);
     case "drop_schema":
-      return dropSchema(draft, operation);
+      return dropSchema(writeSet, operation);
     default:
       return unreachable(operation);
   }
 }
 
 function checkPrecondition(
-  draft: Draft,
+  writeSet: WriteSet,
   operation: { readonly op: Operation["op"]; readonly id: string; readonly if?: Precondition },
 ): void {
   const condition = operation.if as Precondition;
   const isNode = operation.op.endsWith("_node");
-  const found = isNode ? draft.node(operation.id) : draft.edge(operation.id);
+  const found = isNode ? writeSet.node(operation.id) : writeSet.edge(operation.id);
   if ("exists" in condition) {
     if (condition.exists === (found !== undefined)) return;
     const fact = found === undefined ? "does not exist" : "exists";
@@ -129,7 +135,7 @@ function checkPrecondition(
 }
 
 /** Evaluates a `check` operation against the state before the command. */
-function check({ base }: Draft, operation: Step<"check">): void {
+function check({ base }: WriteSet, operation: Step<"check">): void {
   const { checkedMax } = STORAGE_LIMITS;
   const name = checkName(operation);
   const versions =
@@ -147,7 +153,7 @@ function check({ base }: Draft, operation: Step<"check">): void {
     const found = versions.length > checkedMax ? `more than ${checkedMax}` : versions.length;
     throw refuse("VERSION_MISMATCH", `a check of ${name} found ${found}, not ${count}`);
   }
-  const newest = versions.reduce((most, one) => Math.max(most, one), 0);
+  const newest = versions.reduce((edgesMax, one) => Math.max(edgesMax, one), 0);
   if (newest <= version) return;
   throw refuse("VERSION_MISMATCH", `a check of ${name} found version ${newest}, after ${version}`);
 }
@@ -157,60 +163,64 @@ function checkName(operation: Step<"check">): string {
 }
 
 function putNode(
-  draft: Draft,
+  writeSet: WriteSet,
   op: Step<"put_node">,
   expect: DecodedCommand["expect"],
   version: number,
 ): OperationResult {
-  const before = draft.node(op.id);
+  const before = writeSet.node(op.id);
   checkExpected("node", op.id, before, expect);
   const labels = labelsText(op.labels ?? []);
   const properties = propertiesText(op.properties, op.id);
   if (before?.properties === properties && before.labels === labels) {
     return result(op, "unchanged", before.version);
   }
-  draft.setNode(op.id, before, nodeRecord(op.id, labels, properties, version));
+  writeSet.setNode(op.id, before, nodeRecord(op.id, labels, properties, version));
   return result(op, before === undefined ? "created" : "updated", version);
 }
 
-function patchNode(draft: Draft, op: Step<"patch_node">, version: number): OperationResult {
-  const before = draft.node(op.id) ?? notFound("node", op.id);
+function patchNode(writeSet: WriteSet, op: Step<"patch_node">, version: number): OperationResult {
+  const before = writeSet.node(op.id) ?? notFound("node", op.id);
   const labels = op.labels === undefined ? before.labels : labelsText(op.labels);
   const properties = patchedText(before.properties, op.properties, op.id);
   if (before.properties === properties && before.labels === labels) {
     return result(op, "unchanged", before.version);
   }
-  draft.setNode(op.id, before, nodeRecord(op.id, labels, properties, version));
+  writeSet.setNode(op.id, before, nodeRecord(op.id, labels, properties, version));
   return result(op, "updated", version);
 }
 
-function deleteNode(draft: Draft, op: Step<"delete_node">, charsMax: number): OperationResult {
-  const before = draft.node(op.id) ?? notFound("node", op.id);
-  const most = op.detach === true ? STORAGE_LIMITS.detachEdgesMax : 0;
-  const edges = draft.edgesOf(op.id, most + 1, charsMax - draft.chars);
-  if (edges.length > most) {
+function deleteNode(
+  writeSet: WriteSet,
+  op: Step<"delete_node">,
+  charsMax: number,
+): OperationResult {
+  const before = writeSet.node(op.id) ?? notFound("node", op.id);
+  const edgesMax = op.detach === true ? STORAGE_LIMITS.detachEdgesMax : 0;
+  const edges = writeSet.edgesOf(op.id, edgesMax + 1, charsMax - writeSet.chars);
+  if (edges.length > edgesMax) {
     throw op.detach === true
       ? refuse(
           "TOO_LARGE",
-          `node "${op.id}" has more than ${most} edges; delete some of them first`,
+          `node "${op.id}" has more than ${edgesMax} edges; delete some of them first`,
         )
       : refuse("CONFLICT", `node "${op.id}" has edges; delete them first, or detach`);
   }
-  for (const edge of edges) draft.setEdge(edge.id, edge, undefined);
-  draft.setNode(op.id, before, undefined);
+  for (const edge of edges) writeSet.setEdge(edge.id, edge, undefined);
+  writeSet.setNode(op.id, before, undefined);
   return result(op, "deleted", 0);
 }
 
 function putEdge(
-  draft: Draft,
+  writeSet: WriteSet,
   op: Step<"put_edge">,
   expect: DecodedCommand["expect"],
   version: number,
 ): OperationResult {
-  const before = draft.edge(op.id);
+  const before = writeSet.edge(op.id);
   checkExpected("edge", op.id, before, expect);
   for (const end of [op.from, op.to]) {
-    if (draft.node(end) === undefined) {
+    if (writeSet.node(end) === undefined) {
       throw refuse("CONFLICT", `edge "${op.id}" needs node "${end}", which does not exist`);
     }
   }
@@ -224,95 +234,116 @@ function putEdge(
     return result(op, "unchanged", before.version);
   }
   const { id, from, to, type } = op;
-  draft.setEdge(id, before, edgeRecord({ id, from, to, type, properties, version }));
+  writeSet.setEdge(id, before, edgeRecord({ id, from, to, type, properties, version }));
   return result(op, before === undefined ? "created" : "updated", version);
 }
 
-function patchEdge(draft: Draft, op: Step<"patch_edge">, version: number): OperationResult {
-  const before = draft.edge(op.id) ?? notFound("edge", op.id);
+function patchEdge(writeSet: WriteSet, op: Step<"patch_edge">, version: number): OperationResult {
+  const before = writeSet.edge(op.id) ?? notFound("edge", op.id);
   const properties = patchedText(before.properties, op.properties, op.id);
   if (before.properties === properties) return result(op, "unchanged", before.version);
-  draft.setEdge(op.id, before, edgeRecord({ ...before, properties, version }));
+  writeSet.setEdge(op.id, before, edgeRecord({ ...before, properties, version }));
   return result(op, "updated", version);
 }
 
-function deleteEdge(draft: Draft, op: Step<"delete_edge">): OperationResult {
-  const before = draft.edge(op.id) ?? notFound("edge", op.id);
-  draft.setEdge(op.id, before, undefined);
+function deleteEdge(writeSet: WriteSet, op: Step<"delete_edge">): OperationResult {
+  const before = writeSet.edge(op.id) ?? notFound("edge", op.id);
+  writeSet.setEdge(op.id, before, undefined);
   return result(op, "deleted", 0);
 }
 
-function incrementNode(draft: Draft, op: Step<"increment_node">, version: number): OperationResult {
-  const before = draft.node(op.id) ?? notFound("node", op.id);
+function incrementNode(
+  writeSet: WriteSet,
+  op: Step<"increment_node">,
+  version: number,
+): OperationResult {
+  const before = writeSet.node(op.id) ?? notFound("node", op.id);
   const { properties, value } = incremented(before.properties, op);
-  draft.addIncrement(nodeKey(op.id), op.property, op.by);
+  writeSet.addIncrement(nodeKey(op.id), op.property, op.by);
   if (before.properties === properties) {
     return { ...result(op, "unchanged", before.version), value };
   }
-  draft.setNode(op.id, before, nodeRecord(op.id, before.labels, properties, version));
+  writeSet.setNode(op.id, before, nodeRecord(op.id, before.labels, properties, version));
   return { ...result(op, "updated", version), value };
 }
 
-function incrementEdge(draft: Draft, op: Step<"increment_edge">, version: number): OperationResult {
-  const before = draft.edge(op.id) ?? notFound("edge", op.id);
+function incrementEdge(
+  writeSet: WriteSet,
+  op: Step<"increment_edge">,
+  version: number,
+): OperationResult {
+  const before = writeSet.edge(op.id) ?? notFound("edge", op.id);
   const { properties, value } = incremented(before.properties, op);
-  draft.addIncrement(edgeKey(op.id), op.property, op.by);
+  writeSet.addIncrement(edgeKey(op.id), op.property, op.by);
   if (before.properties === properties) {
     return { ...result(op, "unchanged", before.version), value };
   }
-  draft.setEdge(op.id, before, edgeRecord({ ...before, properties, version }));
+  writeSet.setEdge(op.id, before, edgeRecord({ ...before, properties, version }));
   return { ...result(op, "updated", version), value };
 }
 
-function touchNode(draft: Draft, op: Step<"touch_node">, version: number): OperationResult {
-  const before = draft.node(op.id) ?? notFound("node", op.id);
-  draft.setNode(op.id, before, nodeRecord(op.id, before.labels, before.properties, version));
+function touchNode(writeSet: WriteSet, op: Step<"touch_node">, version: number): OperationResult {
+  const before = writeSet.node(op.id) ?? notFound("node", op.id);
+  writeSet.setNode(op.id, before, nodeRecord(op.id, before.labels, before.properties, version));
   return result(op, "updated", version);
 }
 
-function touchEdge(draft: Draft, op: Step<"touch_edge">, version: number): OperationResult {
-  const before = draft.edge(op.id) ?? notFound("edge", op.id);
-  draft.setEdge(op.id, before, edgeRecord({ ...before, version }));
+function touchEdge(writeSet: WriteSet, op: Step<"touch_edge">, version: number): OperationResult {
+  const before = writeSet.edge(op.id) ?? notFound("edge", op.id);
+  writeSet.setEdge(op.id, before, edgeRecord({ ...before, version }));
   return result(op, "updated", version);
 }
 
-function createIndex(draft: Draft, op: Step<"create_index">, version: number): OperationResult {
+function createIndex(
+  writeSet: WriteSet,
+  op: Step<"create_index">,
+  version: number,
+): OperationResult {
   const { label, property } = op;
-  const before = draft.index(label, property);
+  const before = writeSet.index(label, property);
   if (before !== undefined) return indexResult(op, "unchanged", before.version);
-  draft.setIndex(undefined, indexRecord({ label, property, version }));
+  writeSet.setIndex(undefined, indexRecord({ label, property, version }));
   return indexResult(op, "created", version);
 }
 
-function dropIndex(draft: Draft, op: Step<"drop_index">): OperationResult {
-  const before = draft.index(op.label, op.property) ?? notFound("index", indexName(op));
-  draft.setIndex(before, undefined);
+function dropIndex(writeSet: WriteSet, op: Step<"drop_index">): OperationResult {
+  const before = writeSet.index(op.label, op.property) ?? notFound("index", indexName(op));
+  writeSet.setIndex(before, undefined);
   return indexResult(op, "deleted", 0);
 }
 
 /** Idempotent for an identical definition; a different definition with the same name is refused. */
-function createSchema(draft: Draft, op: Step<"create_schema">, version: number): OperationResult {
+function createSchema(
+  writeSet: WriteSet,
+  op: Step<"create_schema">,
+  version: number,
+): OperationResult {
   const { name, type, label, properties } = op;
   const property = definitionText({ name, type, label, properties });
-  const known = definitionNamed(draft, name);
+  const known = definitionNamed(writeSet, name);
   if (known !== undefined) {
     if (known.label !== label || known.property !== property) {
       throw refuse("CONFLICT", `there is another index or constraint called "${name}"`);
     }
     return { op: op.op, id: name, outcome: "unchanged", version: known.version };
   }
-  draft.setIndex(undefined, indexRecord({ label, property, version }));
+  writeSet.setIndex(undefined, indexRecord({ label, property, version }));
   return { op: op.op, id: name, outcome: "created", version };
 }
 
-function dropSchema(draft: Draft, { op, name }: Step<"drop_schema">): OperationResult {
-  draft.setIndex(definitionNamed(draft, name) ?? notFound("index or constraint", name), undefined);
+function dropSchema(writeSet: WriteSet, { op, name }: Step<"drop_schema">): OperationResult {
+  writeSet.setIndex(
+    definitionNamed(writeSet, name) ?? notFound("index or constraint", name),
+    undefined,
+  );
   return { op, id: name, outcome: "deleted", version: 0 };
 }
 
-function definitionNamed(draft: Draft, name: string): IndexRecord | undefined {
-  const known = draft.base.definitions().map(({ label, property }) => draft.index(label, property));
-  const own = [...draft.indexes.values()].map(({ after }) => after);
+function definitionNamed(writeSet: WriteSet, name: string): IndexRecord | undefined {
+  const known = writeSet.base
+    .definitions()
+    .map(({ label, property }) => writeSet.index(label, property));
+  const own = [...writeSet.indexes.values()].map(({ after }) => after);
   return [...known, ...own].find(
     (one) => one !== undefined && isDefinition(one) && definitionOf(one).name === name,
   );
@@ -384,7 +415,7 @@ function indexName(index: { readonly label: string; readonly property: string })
 }
 
 /** The refusal for an oversized write set. Also used to reject a command before it is proposed. */
-export function tooMuchChanged(): Refused {
+export function writeSetTooLarge(): Refused {
   return refuse(
     "TOO_LARGE",
     "what the command changes is too large for one command, with all that the things hold; split it into several commands",

@@ -13,7 +13,7 @@ import {
 } from "../envelope.js";
 import { LEVEL_FIRST } from "../format-level.js";
 import { STORAGE_LIMITS } from "../limits.js";
-import { MADE_ANEW } from "../request-memory.js";
+import { NON_REPEATABLE_SUFFIX } from "../request-memory.js";
 import type { Operation } from "./graph.js";
 import { validateOperations } from "./validate.js";
 
@@ -64,7 +64,7 @@ function checkNumbers(value: unknown, name: string): void {
  * identical bytes regardless of field order, so a retry can be distinguished from a reused id.
  * @throws ReplicationError `TOO_LARGE`
  */
-export function encodeRepeatable(operations: readonly Operation[]): EncodedOperations {
+export function encodeCanonicalOperations(operations: readonly Operation[]): EncodedOperations {
   return encoded(canonicalText({ ops: operations } as unknown as JsonValue));
 }
 
@@ -73,8 +73,8 @@ export function encodeRepeatable(operations: readonly Operation[]): EncodedOpera
  * writes, so the command is exempt from the check for reused request ids.
  * @throws ReplicationError `TOO_LARGE`
  */
-export function encodeOfQuery(operations: readonly Operation[]): EncodedOperations {
-  return encoded(`{"ops":${JSON.stringify(operations)}${MADE_ANEW}`);
+export function encodeQueryWrites(operations: readonly Operation[]): EncodedOperations {
+  return encoded(`{"ops":${JSON.stringify(operations)}${NON_REPEATABLE_SUFFIX}`);
 }
 
 function encoded(text: string): EncodedOperations {

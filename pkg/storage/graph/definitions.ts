@@ -1,9 +1,9 @@
 import type { JsonValue } from "../../base/index.js";
 import { canonicalText, valueKey } from "../canonical.js";
 import type { Refusal } from "../envelope.js";
-import { isInForce } from "../format-level.js";
+import { isFeatureEnabled } from "../format-level.js";
 import { SLICE_STEPS, type Slices } from "../slices.js";
-import type { Draft, GraphView } from "./draft.js";
+import type { GraphView, WriteSet } from "./draft.js";
 import { type IndexRecord, indexId, type NodeRecord } from "./records.js";
 import type { SchemaDefinition } from "./schema-definition.js";
 
@@ -11,15 +11,15 @@ import type { SchemaDefinition } from "./schema-definition.js";
  * Prefix that no property name can have. It lets schema definitions be stored as index records,
  * sharing their table, digest and snapshots.
  */
-const MARK = "\u0001";
+const DEFINITION_PREFIX = "\u0001";
 
 export function isDefinition(index: { readonly property: string }): boolean {
-  return index.property.startsWith(MARK);
+  return index.property.startsWith(DEFINITION_PREFIX);
 }
 
 /** Encodes a schema definition for the `property` field of an index record. */
 export function definitionText({ name, type, properties }: SchemaDefinition): string {
-  return MARK + canonicalText({ name, type, properties });
+  return DEFINITION_PREFIX + canonicalText({ name, type, properties });
 }
 
 /** Cache of parsed definitions, which are needed for every node that is written or backfilled. */
@@ -29,7 +29,10 @@ export function definitionOf(index: Omit<IndexRecord, "version" | "hash">): Sche
   let definition = parsed.get(index);
   if (definition === undefined) {
     const { label, property } = index;
-    definition = { label, ...JSON.parse(property.slice(MARK.length)) } as SchemaDefinition;
+    definition = {
+      label,
+      ...JSON.parse(property.slice(DEFINITION_PREFIX.length)),
+    } as SchemaDefinition;
     parsed.set(index, definition);
   }
   return definition;
@@ -104,24 +107,27 @@ function hasValue(properties: { readonly [name: string]: JsonValue }, name: stri
  * Checks the write set against all constraints, including those that it creates. From format level
  * 3 a node may keep an existing violation, which only a merge between regions can cause.
  */
-export function* brokenConstraint(draft: Draft, level: number): Slices<Refusal | undefined> {
-  const known = draft.base.definitions();
+export function* findConstraintViolation(
+  writeSet: WriteSet,
+  level: number,
+): Slices<Refusal | undefined> {
+  const known = writeSet.base.definitions();
   let steps = 0;
-  const dropped = [...draft.indexes.values()].filter(({ after }) => after === undefined);
-  const gone = new Set(dropped.map(({ before }) => before && indexId(before)));
+  const dropped = [...writeSet.indexes.values()].filter(({ after }) => after === undefined);
+  const droppedIds = new Set(dropped.map(({ before }) => before && indexId(before)));
   for (const index of known) {
-    if (gone.has(indexId(index))) continue;
-    const check = new ConstraintCheck(index, draft.base, draft, level);
-    for (const { before, after } of draft.nodes.values()) {
+    if (droppedIds.has(indexId(index))) continue;
+    const check = new ConstraintCheck(index, writeSet.base, writeSet, level);
+    for (const { before, after } of writeSet.nodes.values()) {
       const refusal =
         after === undefined || after === before ? undefined : check.node(after, before);
       if (refusal !== undefined) return refusal;
       if (++steps % SLICE_STEPS === 0) yield;
     }
   }
-  for (const { before, after } of draft.indexes.values()) {
+  for (const { before, after } of writeSet.indexes.values()) {
     if (before !== undefined || after === undefined || !isDefinition(after)) continue;
-    const refusal = checkAll(after, draft, level);
+    const refusal = checkAll(after, writeSet, level);
     if (refusal !== undefined) return refusal;
   }
   return undefined;
@@ -130,18 +136,18 @@ export function* brokenConstraint(draft: Draft, level: number): Slices<Refusal |
 const PAGE = 1_000;
 
 /** Validates a new constraint against all existing nodes. */
-function checkAll(index: IndexRecord, draft: Draft, level: number): Refusal | undefined {
-  const check = new ConstraintCheck(index, undefined, draft, level);
+function checkAll(index: IndexRecord, writeSet: WriteSet, level: number): Refusal | undefined {
+  const check = new ConstraintCheck(index, undefined, writeSet, level);
   if (check.definition.type === "index") return undefined;
-  if (draft.nodes.size === 0 && draft.base.isKnownToHold(index)) return undefined;
-  for (const { after } of draft.nodes.values()) {
+  if (writeSet.nodes.size === 0 && writeSet.base.isProvenByIndex(index)) return undefined;
+  for (const { after } of writeSet.nodes.values()) {
     const refusal = after && check.node(after);
     if (refusal !== undefined) return refusal;
   }
   for (let after = ""; ; ) {
-    const nodes = draft.base.labelled(index.label, after, PAGE);
+    const nodes = writeSet.base.nodesWithLabel(index.label, after, PAGE);
     for (const node of nodes) {
-      const refusal = draft.nodes.has(node.id) ? undefined : check.node(node);
+      const refusal = writeSet.nodes.has(node.id) ? undefined : check.node(node);
       if (refusal !== undefined) return refusal;
     }
     const last = nodes.at(-1);
@@ -154,20 +160,25 @@ class ConstraintCheck {
   readonly definition: SchemaDefinition;
   readonly #index: IndexRecord;
   /** The store, if it already has the constraint's index; undefined when validating a new one. */
-  readonly #filled: GraphView | undefined;
-  readonly #draft: Draft;
+  readonly #indexedStore: GraphView | undefined;
+  readonly #draft: WriteSet;
   readonly #keepsViolations: boolean;
   readonly #matchesWholeLabels: boolean;
   /** Per key: the last node checked, and whether this command gave the key to any node so far. */
   readonly #seen = new Map<string, { readonly id: string; readonly isNew: boolean }>();
 
-  constructor(index: IndexRecord, filled: GraphView | undefined, draft: Draft, level: number) {
-    this.#keepsViolations = isInForce("existingViolations", level);
-    this.#matchesWholeLabels = isInForce("wholeLabels", level);
+  constructor(
+    index: IndexRecord,
+    indexedStore: GraphView | undefined,
+    writeSet: WriteSet,
+    level: number,
+  ) {
+    this.#keepsViolations = isFeatureEnabled("existingViolations", level);
+    this.#matchesWholeLabels = isFeatureEnabled("wholeLabels", level);
     this.definition = definitionOf(index);
     this.#index = index;
-    this.#filled = filled;
-    this.#draft = draft;
+    this.#indexedStore = indexedStore;
+    this.#draft = writeSet;
   }
 
   /** @param before - the node before the command */
@@ -188,20 +199,20 @@ class ConstraintCheck {
     const seen = this.#seen.get(key);
     const isNew = was?.key !== key || seen?.isNew === true;
     this.#seen.set(key, { id: node.id, isNew });
-    const other = isNew ? (seen?.id ?? this.#stored(key, node.id)) : undefined;
+    const other = isNew ? (seen?.id ?? this.#findStoredDuplicate(key, node.id)) : undefined;
     if (other === undefined || other === node.id) return undefined;
     return this.#refuse(`nodes "${other}" and "${node.id}" have the same ${names.join(", ")}`);
   }
 
   /** Finds another node with this key among those that the command does not modify. */
-  #stored(key: string, but: string): string | undefined {
+  #findStoredDuplicate(key: string, exceptId: string): string | undefined {
     const changed = this.#draft.nodes;
-    const holders = this.#filled?.holders(this.#index, key, changed.size + 1) ?? [];
-    return holders.find((id) => id !== but && !changed.has(id));
+    const holders = this.#indexedStore?.nodesWithKey(this.#index, key, changed.size + 1) ?? [];
+    return holders.find((id) => id !== exceptId && !changed.has(id));
   }
 
-  #refuse(why: string): Refusal {
+  #refuse(reason: string): Refusal {
     const { name, label } = this.definition;
-    return { code: "CONSTRAINT_VIOLATED", message: `constraint "${name}" on ${label}: ${why}` };
+    return { code: "CONSTRAINT_VIOLATED", message: `constraint "${name}" on ${label}: ${reason}` };
   }
 }

@@ -15,11 +15,11 @@ export interface GraphView {
   /** The index records that encode a `SchemaDefinition`. */
   definitions(): readonly IndexRecord[];
   /** Up to `limit` ids of nodes with this key in the definition's index, in ascending order. */
-  holders(definition: IndexRecord, key: string, limit: number): readonly string[];
+  nodesWithKey(definition: IndexRecord, key: string, limit: number): readonly string[];
   /** True if an existing index proves that all nodes satisfy a new constraint, saving a scan. */
-  isKnownToHold(constraint: IndexRecord): boolean;
+  isProvenByIndex(constraint: IndexRecord): boolean;
   /** Nodes with the label and an id greater than `after`, ordered by id. */
-  labelled(label: string, after: string, limit: number): readonly NodeRecord[];
+  nodesWithLabel(label: string, after: string, limit: number): readonly NodeRecord[];
   /**
    * Versions of up to `limit` nodes that match a `check`.
    * @returns undefined if there is no index and more than `limit` nodes would have to be scanned
@@ -41,7 +41,7 @@ const NONE: ReadonlyMap<string, never> = new Map<string, never>();
  * The uncommitted changes of one command, overlaid on the store. A failed command discards its
  * write set and needs no rollback.
  */
-export class Draft implements Pick<GraphView, "node" | "edge" | "edgesOf" | "index"> {
+export class WriteSet implements Pick<GraphView, "node" | "edge" | "edgesOf" | "index"> {
   /** The state before the command. `before` reads the same state, with cached before images. */
   readonly base: GraphView;
   readonly nodes = new Map<string, Change<NodeRecord>>();
@@ -95,12 +95,12 @@ export class Draft implements Pick<GraphView, "node" | "edge" | "edgesOf" | "ind
   }
 
   edgesOf(nodeId: string, limit: number, charsMax?: number): readonly EdgeRecord[] {
-    const drafted = this.#edgesByNode?.get(nodeId);
-    const hidden = drafted?.size ?? 0;
+    const changedEdges = this.#edgesByNode?.get(nodeId);
+    const hidden = changedEdges?.size ?? 0;
     const found = this.base
       .edgesOf(nodeId, limit + hidden, charsMax)
       .filter((edge) => !this.edges.has(edge.id));
-    for (const id of drafted ?? []) {
+    for (const id of changedEdges ?? []) {
       const edge = this.edges.get(id)?.after;
       if (edge !== undefined && (edge.from === nodeId || edge.to === nodeId)) found.push(edge);
     }
@@ -156,7 +156,7 @@ function set<R>(
   const change = changes.get(id);
   if (change === undefined) {
     changes.set(id, { before: known, after });
-    return THING_CHARS + size(known) + size(after);
+    return RECORD_OVERHEAD_CHARS + size(known) + size(after);
   }
   const grown = size(after) - size(change.after);
   change.after = after;
@@ -164,7 +164,7 @@ function set<R>(
 }
 
 /** Upper bound of the characters that an effect adds to a record's content. */
-const THING_CHARS = 150;
+const RECORD_OVERHEAD_CHARS = 150;
 
 function nodeChars({ id, labels, properties }: NodeRecord): number {
   return id.length + labels.length + properties.length;

@@ -1,11 +1,11 @@
 import { quoted } from "../canonical.js";
 import { definitionOf, isDefinition } from "./definitions.js";
-import type { Draft } from "./draft.js";
+import type { WriteSet } from "./draft.js";
 import type { OperationResult } from "./graph.js";
 import type { EdgeRecord, NodeRecord } from "./records.js";
 
 /** Maximum length of a V8 string, and so of any string passed to SQLite. */
-const TEXT_BYTES_MAX = 536_870_888;
+const STRING_BYTES_MAX = 536_870_888;
 /** Bytes reserved for the brackets around a command's effects in an applied row. */
 const BRACKETS = 4;
 
@@ -14,25 +14,25 @@ const BRACKETS = 4;
  * before and written after their endpoints, so that the list can be replayed in order.
  * @returns undefined if the JSON would exceed the maximum string length
  */
-export function effectsText(draft: Draft): string | undefined {
-  if (charsAtLeast(draft) > TEXT_BYTES_MAX) return undefined;
-  const gone: string[] = [];
+export function effectsText(writeSet: WriteSet): string | undefined {
+  if (charsAtLeast(writeSet) > STRING_BYTES_MAX) return undefined;
+  const deleted: string[] = [];
   const put: string[] = [];
-  for (const [id, { before, after }] of draft.edges) {
+  for (const [id, { before, after }] of writeSet.edges) {
     if (after !== undefined) put.push(edgeEffect(after, before === undefined));
-    else if (before !== undefined) gone.push(`{"kind":"edge_deleted","id":${quoted(id)}}`);
+    else if (before !== undefined) deleted.push(`{"kind":"edge_deleted","id":${quoted(id)}}`);
   }
-  const parts: string[] = gone;
-  for (const { before, after } of draft.nodes.values()) {
+  const parts: string[] = deleted;
+  for (const { before, after } of writeSet.nodes.values()) {
     if (after !== undefined) parts.push(nodeEffect(after, before === undefined));
   }
   for (const effect of put) parts.push(effect);
-  for (const [id, { before, after }] of draft.nodes) {
+  for (const [id, { before, after }] of writeSet.nodes) {
     if (after === undefined && before !== undefined) {
       parts.push(`{"kind":"node_deleted","id":${quoted(id)}}`);
     }
   }
-  for (const { before, after } of draft.indexes.values()) {
+  for (const { before, after } of writeSet.indexes.values()) {
     const index = after ?? before;
     if (index === undefined || (before === undefined) === (after === undefined)) continue;
     if (isDefinition(index)) {
@@ -44,9 +44,9 @@ export function effectsText(draft: Draft): string | undefined {
     parts.push(JSON.stringify({ kind, label: index.label, property: index.property }));
   }
   const chars = parts.reduce((sum, { length }) => sum + length + 1, BRACKETS);
-  if (chars * 3 > TEXT_BYTES_MAX) {
+  if (chars * 3 > STRING_BYTES_MAX) {
     const bytes = parts.reduce((sum, part) => sum + Buffer.byteLength(part) + 1, BRACKETS);
-    if (bytes > TEXT_BYTES_MAX) return undefined;
+    if (bytes > STRING_BYTES_MAX) return undefined;
   }
   return listText(parts);
 }
@@ -67,7 +67,7 @@ function resultText({ op, id, outcome, version, value, text }: OperationResult):
 }
 
 /** Lower bound of the effects' size, to avoid building strings that would be discarded. */
-function charsAtLeast({ nodes, edges }: Draft): number {
+function charsAtLeast({ nodes, edges }: WriteSet): number {
   let chars = 0;
   for (const { after } of nodes.values()) chars += after?.properties.length ?? 0;
   for (const { after } of edges.values()) chars += after?.properties.length ?? 0;

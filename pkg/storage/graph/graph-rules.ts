@@ -2,23 +2,23 @@ import type { JsonValue } from "../../base/index.js";
 import { CommandType } from "../../replication/command.js";
 import type { DigestSums } from "../digest-sums.js";
 import type { Envelope, Refusal } from "../envelope.js";
-import { isInForce, LEVEL_FIRST } from "../format-level.js";
-import { isSliceable, stepsOf } from "../short-commands.js";
-import { inOneGo, inSlices, type Slices } from "../slices.js";
+import { isFeatureEnabled, LEVEL_FIRST } from "../format-level.js";
+import { estimateCost, isSliceable } from "../short-commands.js";
+import { inSlices, runToCompletion, type Slices } from "../slices.js";
 import {
   type Counts,
+  type ParsedCommand,
   type Prepared,
   type PreparedSlices,
-  type ReadCommand,
   refusedCommand,
   type StateRules,
 } from "../state-engine.js";
 import { readRows } from "../tables/row-rules.js";
 import type { RowStore } from "../tables/row-store.js";
-import { applyOperations, tooMuchChanged } from "./apply-operations.js";
+import { applyOperations, writeSetTooLarge } from "./apply-operations.js";
 import { type DecodedCommand, readCommand } from "./commands.js";
 import { hasSameEntries } from "./definitions.js";
-import { type Change, Draft, type GraphView } from "./draft.js";
+import { type Change, type GraphView, WriteSet } from "./draft.js";
 import { effectsText, resultsText } from "./effects.js";
 import type { OperationResult } from "./graph.js";
 import type { EdgeRecord, IndexRecord, NodeRecord } from "./records.js";
@@ -45,7 +45,7 @@ export class GraphRules implements StateRules {
   level: number = LEVEL_FIRST;
   readonly #store: GraphStore;
   readonly #rows: RowStore | undefined;
-  readonly #known = {
+  readonly #stats = {
     edgesOf: (id: string, limit: number) => this.#store.edgesOf(id, limit).length,
     isIndexed: (label: string, property: string) =>
       this.#store.index(label, property) !== undefined,
@@ -72,18 +72,19 @@ export class GraphRules implements StateRules {
     return this.read(envelope).prepare(index);
   }
 
-  read(envelope: Envelope): ReadCommand {
-    const isOfTables = envelope.type === CommandType.rows && isInForce("tables", this.level);
-    if (isOfTables && this.#rows !== undefined && envelope.refusal === undefined)
+  read(envelope: Envelope): ParsedCommand {
+    const isRowCommand =
+      envelope.type === CommandType.rows && isFeatureEnabled("tables", this.level);
+    if (isRowCommand && this.#rows !== undefined && envelope.refusal === undefined)
       return readRows(this.#rows, envelope.data);
     const command = readCommand(envelope, this.level);
     const { operations } = command;
     return {
-      steps: () => stepsOf(operations, this.#known),
+      cost: () => estimateCost(operations, this.#stats),
       prepare: (index) => this.prepareCommand(command, index),
       sliced: () =>
-        isSliceable(operations, this.#known)
-          ? { steps: operations.length, prepare: (index) => this.#prepareInSlices(command, index) }
+        isSliceable(operations, this.#stats)
+          ? { cost: operations.length, prepare: (index) => this.#prepareInSlices(command, index) }
           : undefined,
     };
   }
@@ -91,43 +92,46 @@ export class GraphRules implements StateRules {
   /** @param version - the version of the records that the command writes */
   prepareCommand(command: DecodedCommand, version: number): Prepared {
     if (command.refusal !== undefined) return refusedCommand(command.refusal);
-    const draft = new Draft(this.#store);
-    return this.#toPrepared(draft, inOneGo(applyOperations(draft, command, version, this.level)));
+    const writeSet = new WriteSet(this.#store);
+    return this.#toPrepared(
+      writeSet,
+      runToCompletion(applyOperations(writeSet, command, version, this.level)),
+    );
   }
 
   *#prepareInSlices(command: DecodedCommand, version: number): Slices<PreparedSlices> {
-    const draft = new Draft(this.#store);
+    const writeSet = new WriteSet(this.#store);
     const applied =
-      command.refusal ?? (yield* applyOperations(draft, command, version, this.level));
+      command.refusal ?? (yield* applyOperations(writeSet, command, version, this.level));
     return {
-      ...this.#toPrepared(draft, applied),
-      commit: (digest) => this.#commitInSlices(draft, digest),
+      ...this.#toPrepared(writeSet, applied),
+      commit: (digest) => this.#commitInSlices(writeSet, digest),
     };
   }
 
-  #toPrepared(draft: Draft, applied: readonly OperationResult[] | Refusal): Prepared {
+  #toPrepared(writeSet: WriteSet, applied: readonly OperationResult[] | Refusal): Prepared {
     if ("code" in applied) return refusedCommand(applied);
-    const effects = effectsText(draft);
-    if (effects === undefined) return refusedCommand(tooMuchChanged().refusal);
+    const effects = effectsText(writeSet);
+    if (effects === undefined) return refusedCommand(writeSetTooLarge().refusal);
     return {
       outcome: { ok: true, value: applied as unknown as JsonValue },
       valueText: resultsText(applied),
       effects,
-      commit: (digest) => this.commit(draft, digest),
+      commit: (digest) => this.commit(writeSet, digest),
     };
   }
 
   /** Applies a write set to the store, the counts and the digest. */
-  commit(draft: Draft, digest: DigestSums): void {
-    for (const [id, change] of draft.edges) this.#commitEdge(id, change, digest);
-    for (const [id, change] of draft.nodes) this.#commitNode(id, change, digest);
-    this.#commitIndexes(draft, digest);
+  commit(writeSet: WriteSet, digest: DigestSums): void {
+    for (const [id, change] of writeSet.edges) this.#commitEdge(id, change, digest);
+    for (const [id, change] of writeSet.nodes) this.#commitNode(id, change, digest);
+    this.#commitIndexes(writeSet, digest);
   }
 
-  *#commitInSlices(draft: Draft, digest: DigestSums): Slices {
-    yield* inSlices(draft.edges, ([id, change]) => this.#commitEdge(id, change, digest));
-    yield* inSlices(draft.nodes, ([id, change]) => this.#commitNode(id, change, digest));
-    this.#commitIndexes(draft, digest);
+  *#commitInSlices(writeSet: WriteSet, digest: DigestSums): Slices {
+    yield* inSlices(writeSet.edges, ([id, change]) => this.#commitEdge(id, change, digest));
+    yield* inSlices(writeSet.nodes, ([id, change]) => this.#commitNode(id, change, digest));
+    this.#commitIndexes(writeSet, digest);
   }
 
   #commitEdge(id: string, { before, after }: Change<EdgeRecord>, digest: DigestSums): void {
@@ -144,10 +148,10 @@ export class GraphRules implements StateRules {
     this.#store.changeNode(id, before, after);
   }
 
-  #commitIndexes(draft: Draft, digest: DigestSums): void {
-    if (draft.indexes.size === 0) return;
-    const isGradual = isInForce("gradualIndexes", this.level);
-    const changes = [...draft.indexes.values()].filter(({ before, after }) => before !== after);
+  #commitIndexes(writeSet: WriteSet, digest: DigestSums): void {
+    if (writeSet.indexes.size === 0) return;
+    const isGradual = isFeatureEnabled("gradualIndexes", this.level);
+    const changes = [...writeSet.indexes.values()].filter(({ before, after }) => before !== after);
     const dropped = new Set(changes.flatMap(({ before }) => before ?? []));
     for (const { before, after } of changes) {
       digest.changeIndex(before, after);

@@ -153,7 +153,7 @@ export type Effect =
   | { readonly kind: "node_deleted"; readonly id: string }
   | { readonly kind: "edge_put"; readonly edge: GraphEdge; readonly created: boolean }
   | { readonly kind: "edge_deleted"; readonly id: string }
-  | NoticeEffect
+  | NotificationEffect
   | ({ readonly kind: "schema_created" | "schema_dropped" } & SchemaDefinition)
   | {
       readonly kind: "index_created" | "index_dropped";
@@ -162,7 +162,7 @@ export type Effect =
     };
 
 /** A notification sent with SQL `NOTIFY`. */
-export interface NoticeEffect {
+export interface NotificationEffect {
   readonly kind: "notified";
   readonly channel: string;
   readonly payload: string;

@@ -34,7 +34,7 @@ export function checkApplied(applied: Position, atLeast: Position): void {
 }
 
 /** Maps a full disk during a commit for a reader to `LAGGING`: the entry is safe in the log. */
-export function notReadable(error: unknown, atLeast: Position): unknown {
+export function toLaggingError(error: unknown, atLeast: Position): unknown {
   if (!(error instanceof StateMachineError && error.code === "STORAGE_FULL")) return error;
   return new ReplicationError(
     "LAGGING",
@@ -45,14 +45,14 @@ export function notReadable(error: unknown, atLeast: Position): unknown {
 }
 
 /** Decodes a cursor to the last id of the previous page; empty for the first page. */
-export function afterOf(cursor: string | undefined): string {
+export function decodeCursor(cursor: string | undefined): string {
   if (cursor === undefined || cursor === "") return "";
   const id = Buffer.from(cursor, "base64url").toString("utf8");
-  if (cursorOf(id) === cursor) return id;
-  throw wrongCursor();
+  if (encodeCursor(id) === cursor) return id;
+  throw invalidCursor();
 }
 
-export function wrongCursor(): ReplicationError {
+export function invalidCursor(): ReplicationError {
   return new ReplicationError(
     "INVALID",
     "cursor is not one that a page of this question came with",
@@ -63,7 +63,7 @@ export function wrongCursor(): ReplicationError {
   );
 }
 
-function cursorOf(id: string): string {
+function encodeCursor(id: string): string {
   return Buffer.from(id).toString("base64url");
 }
 
@@ -76,7 +76,7 @@ export function toPage<R extends { readonly id: string }, T>(
   const items = found.slice(0, limit).map(toItem);
   const last = found[limit - 1];
   return found.length > limit && last !== undefined
-    ? { items, cursor: cursorOf(last.id) }
+    ? { items, cursor: encodeCursor(last.id) }
     : { items };
 }
 
@@ -95,7 +95,7 @@ export function takePage<R extends { readonly id: string; readonly properties: s
     const last = taken.at(-1);
     chars += record.properties.length;
     if (last !== undefined && (taken.length === limit || chars > STORAGE_LIMITS.pageCharsMax)) {
-      return { items: taken.map(toItem), cursor: cursorOf(last.id) };
+      return { items: taken.map(toItem), cursor: encodeCursor(last.id) };
     }
     taken.push(record);
   }
@@ -187,13 +187,13 @@ export function checkAfter(
 ): LogIndex {
   const at = typeof after === "number" ? { ...NO_POSITION, index: after } : after;
   const { position = NO_POSITION, changesFrom = 0, histories = [], forks = [] } = state ?? {};
-  if (at.index > 0 && !isOfHistory(at, histories)) throw ofAnotherHistory(at);
-  if (isLost(after, forks)) throw lostInFailover(at);
-  checkKept(at.index, changesFloor({ position, changesFrom }, window));
+  if (at.index > 0 && !isOfHistory(at, histories)) throw otherHistoryError(at);
+  if (isLost(after, forks)) throw lostInFailoverError(at);
+  checkRetained(at.index, changesFloor({ position, changesFrom }, window));
   return at.index;
 }
 
-function ofAnotherHistory({ index, term }: Position): ReplicationError {
+function otherHistoryError({ index, term }: Position): ReplicationError {
   const what = term === 0 ? `index ${index} may be` : `entry ${index} of term ${term} is`;
   return new ReplicationError(
     "COMPACTED",
@@ -205,7 +205,7 @@ function ofAnotherHistory({ index, term }: Position): ReplicationError {
   );
 }
 
-function lostInFailover({ index }: Position): ReplicationError {
+function lostInFailoverError({ index }: Position): ReplicationError {
   return new ReplicationError(
     "COMPACTED",
     `after: entry ${index} was lost in a failover, so changes that were already delivered are undone`,
@@ -213,7 +213,7 @@ function lostInFailover({ index }: Position): ReplicationError {
   );
 }
 
-function checkKept(after: LogIndex, floor: number): void {
+function checkRetained(after: LogIndex, floor: number): void {
   if (after >= floor) return;
   throw new ReplicationError(
     "COMPACTED",

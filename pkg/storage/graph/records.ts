@@ -1,7 +1,7 @@
 import type { LogIndex } from "../../base/index.js";
 import { nameOfKey } from "../../replication/ports/index.js";
 import { contentHash } from "../canonical.js";
-import { damaged } from "../damage.js";
+import { corruptionError } from "../damage.js";
 import type { GraphEdge, GraphNode } from "./graph.js";
 
 /**
@@ -49,20 +49,20 @@ export function indexHash(index: Unhashed<IndexRecord>): number {
 }
 
 /** @throws StateMachineError `STORAGE_DAMAGED` if the record does not match its hash */
-export function soundNode(node: NodeRecord): NodeRecord {
-  if (nodeHash(node) !== node.hash) throw damaged(nameOfKey(`n:${node.id}`));
+export function verifyNode(node: NodeRecord): NodeRecord {
+  if (nodeHash(node) !== node.hash) throw corruptionError(nameOfKey(`n:${node.id}`));
   return node;
 }
 
 /** @throws StateMachineError `STORAGE_DAMAGED` if the record does not match its hash */
-export function soundEdge(edge: EdgeRecord): EdgeRecord {
-  if (edgeHash(edge) !== edge.hash) throw damaged(nameOfKey(`e:${edge.id}`));
+export function verifyEdge(edge: EdgeRecord): EdgeRecord {
+  if (edgeHash(edge) !== edge.hash) throw corruptionError(nameOfKey(`e:${edge.id}`));
   return edge;
 }
 
 /** @throws StateMachineError `STORAGE_DAMAGED` if the record does not match its hash */
-export function soundIndex<I extends IndexRecord>(index: I): I {
-  if (indexHash(index) !== index.hash) throw damaged(nameOfKey(`i:${indexId(index)}`));
+export function verifyIndex<I extends IndexRecord>(index: I): I {
+  if (indexHash(index) !== index.hash) throw corruptionError(nameOfKey(`i:${indexId(index)}`));
   return index;
 }
 

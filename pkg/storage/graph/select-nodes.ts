@@ -15,11 +15,11 @@ import {
 } from "../../values/index.js";
 import { STORAGE_LIMITS } from "../limits.js";
 import type { GraphNode, NodeQuery, Page, PropertyRange } from "./graph.js";
-import { afterOf, matcherOf, takePage, wrongCursor } from "./queries.js";
+import { decodeCursor, invalidCursor, matcherOf, takePage } from "./queries.js";
 import { type NodeRecord, toGraphNode } from "./records.js";
 
 /** Whether the query sorts or counts, and so must scan all candidates before returning a page. */
-export function needsAll({ orderBy, count }: NodeQuery): boolean {
+export function needsFullScan({ orderBy, count }: NodeQuery): boolean {
   return orderBy !== undefined || count === true;
 }
 
@@ -30,54 +30,54 @@ export function needsAll({ orderBy, count }: NodeQuery): boolean {
  */
 export function selectNodes(candidates: Iterable<NodeRecord>, query: NodeQuery): Page<GraphNode> {
   const found = matching(candidates, query);
-  return needsAll(query) ? firstOfAll(found, query) : takePage(found, query.limit, toGraphNode);
+  return needsFullScan(query) ? topN(found, query) : takePage(found, query.limit, toGraphNode);
 }
 
 /**
  * The requested ids from the cursor on.
  * @throws ReplicationError `INVALID`
  */
-export function idsLeft({ ids = [], orderBy, count, cursor }: NodeQuery): readonly string[] {
+export function remainingIds({ ids = [], orderBy, count, cursor }: NodeQuery): readonly string[] {
   if (ids.length > STORAGE_LIMITS.pageMax) {
     const message = `ids: at most ${STORAGE_LIMITS.pageMax} are read at once`;
     throw new ReplicationError("INVALID", message, { field: "ids" });
   }
   const all = [...new Set(ids)];
-  const after = needsAll({ orderBy, count, limit: 1 }) ? "" : afterOf(cursor);
+  const after = needsFullScan({ orderBy, count, limit: 1 }) ? "" : decodeCursor(cursor);
   const at = all.indexOf(after);
-  if (after !== "" && at < 0) throw wrongCursor();
+  if (after !== "" && at < 0) throw invalidCursor();
   return all.slice(at + 1);
 }
 
 function* matching(nodes: Iterable<NodeRecord>, query: NodeQuery): Iterable<NodeRecord> {
   const isEqual = matcherOf(query);
   const { ranges = [], ids, label } = query;
-  const tests = ranges.map(testOf);
+  const predicates = ranges.map(rangePredicate);
   for (const node of nodes) {
     if (ids !== undefined && label !== undefined && !JSON.parse(node.labels).includes(label))
       continue;
     if (!isEqual(node)) continue;
-    const properties: JsonObject = tests.length === 0 ? {} : JSON.parse(node.properties);
-    if (tests.every((test) => test(properties))) yield node;
+    const properties: JsonObject = predicates.length === 0 ? {} : JSON.parse(node.properties);
+    if (predicates.every((predicate) => predicate(properties))) yield node;
   }
 }
 
-const HOLDS = {
+const COMPARISONS = {
   gt: (compared: number) => compared > 0,
   gte: (compared: number) => compared >= 0,
   lt: (compared: number) => compared < 0,
   lte: (compared: number) => compared <= 0,
 } as const;
 
-function testOf(range: PropertyRange): (properties: JsonObject) => boolean {
+function rangePredicate(range: PropertyRange): (properties: JsonObject) => boolean {
   const bounds = (["gt", "gte", "lt", "lte"] as const).flatMap((name) => {
     const bound = range[name];
-    return bound === undefined ? [] : [{ holds: HOLDS[name], bound: fromStored(bound) }];
+    return bound === undefined ? [] : [{ holds: COMPARISONS[name], bound: fromStored(bound) }];
   });
   return (properties) => {
     const value = storedValue(properties, range.property);
     return bounds.every(({ holds, bound }) => {
-      const compared = compare(value, likeValue(bound, value, range.isUntyped));
+      const compared = compare(value, coerceBound(bound, value, range.isUntyped));
       return compared !== null && holds(compared);
     });
   };
@@ -90,7 +90,7 @@ function storedValue(properties: JsonObject, property: string): Value {
 const TEMPORAL: readonly string[] = ["date", "time", "localtime", "datetime", "localdatetime"];
 
 /** Coerces a string bound to the type of the stored value, because JSON has no temporal types. */
-function likeValue(bound: Value, value: Value, isUntyped = false): Value {
+function coerceBound(bound: Value, value: Value, isUntyped = false): Value {
   if (typeof bound !== "string") return bound;
   const kind = kindOf(value);
   if (isUntyped && (kind === "integer" || kind === "float")) return numberOf(bound);
@@ -110,28 +110,29 @@ function numberOf(text: string): Value {
 }
 
 /** A node's position in the sort order. */
-interface Place {
+interface SortPosition {
   readonly key: Value;
   readonly id: string;
 }
 
 /** Top-N sort: scans all matches while holding only one page in memory. */
-function firstOfAll(found: Iterable<NodeRecord>, query: NodeQuery): Page<GraphNode> {
+function topN(found: Iterable<NodeRecord>, query: NodeQuery): Page<GraphNode> {
   const { orderBy, limit, count } = query;
   const sign = orderBy?.descending === true ? -1 : 1;
-  const compared = (a: Place, b: Place) => sign * order(a.key, b.key) || compareUtf8(a.id, b.id);
-  const after = placeAfter(query);
-  const first: (Place & { readonly record: NodeRecord })[] = [];
+  const compared = (a: SortPosition, b: SortPosition) =>
+    sign * order(a.key, b.key) || compareUtf8(a.id, b.id);
+  const after = cursorPosition(query);
+  const first: (SortPosition & { readonly record: NodeRecord })[] = [];
   let [total, chars] = [0, 0];
   for (const record of found) {
     total += 1;
     const key =
       orderBy === undefined ? null : storedValue(JSON.parse(record.properties), orderBy.property);
-    const place = { key, id: record.id, record };
-    if (after !== undefined && compared(place, after) <= 0) continue;
-    const at = placeOf(first, (other) => compared(other, place) < 0);
+    const position = { key, id: record.id, record };
+    if (after !== undefined && compared(position, after) <= 0) continue;
+    const at = partitionPoint(first, (other) => compared(other, position) < 0);
     if (at > limit) continue;
-    first.splice(at, 0, place);
+    first.splice(at, 0, position);
     chars += record.properties.length;
     // Keep one extra item, which indicates that another page follows.
     for (let last = first.at(-1); last !== undefined; last = first.at(-1)) {
@@ -144,16 +145,16 @@ function firstOfAll(found: Iterable<NodeRecord>, query: NodeQuery): Page<GraphNo
   const records = first.map(({ record }) => record);
   const page = takePage(records, limit, toGraphNode);
   const last = first[page.items.length - 1];
-  const isCut = orderBy !== undefined && page.cursor !== undefined && last !== undefined;
+  const hasNextPage = orderBy !== undefined && page.cursor !== undefined && last !== undefined;
   return {
     ...page,
-    ...(isCut ? { cursor: sortedCursor(last) } : {}),
+    ...(hasNextPage ? { cursor: sortedCursor(last) } : {}),
     ...(count === true ? { total } : {}),
   };
 }
 
 /** Binary search. @returns the length of the prefix for which `isBefore` is true */
-function placeOf<T>(sorted: readonly T[], isBefore: (one: T) => boolean): number {
+function partitionPoint<T>(sorted: readonly T[], isBefore: (one: T) => boolean): number {
   let [low, high] = [0, sorted.length];
   while (low < high) {
     const middle = (low + high) >> 1;
@@ -166,16 +167,16 @@ function placeOf<T>(sorted: readonly T[], isBefore: (one: T) => boolean): number
 /** Prefix of the cursor of a sorted query. It is not in the base64url alphabet of id cursors. */
 const SORTED = "~";
 
-const sortedCursor = ({ key, id }: Place) =>
+const sortedCursor = ({ key, id }: SortPosition) =>
   SORTED + Buffer.from(JSON.stringify([toStored(key), id])).toString("base64url");
 
-function placeAfter({ orderBy, cursor }: NodeQuery): Place | undefined {
+function cursorPosition({ orderBy, cursor }: NodeQuery): SortPosition | undefined {
   if (cursor === undefined || cursor === "") return undefined;
-  if (orderBy === undefined) return { key: null, id: afterOf(cursor) };
+  if (orderBy === undefined) return { key: null, id: decodeCursor(cursor) };
   try {
     const text = Buffer.from(cursor.slice(SORTED.length), "base64url").toString("utf8");
     const [key, id] = JSON.parse(text) as [JsonValue, unknown];
     if (cursor.startsWith(SORTED) && typeof id === "string") return { key: fromStored(key), id };
   } catch {}
-  throw wrongCursor();
+  throw invalidCursor();
 }

@@ -1,8 +1,8 @@
 import type { JsonValue } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
 import {
-  APPLIES_FROM,
-  isInForce,
+  FEATURE_LEVELS,
+  isFeatureEnabled,
   LEVEL_FIRST,
   LEVEL_NEWEST,
   type LevelFeature,
@@ -27,7 +27,7 @@ interface Budget {
 }
 
 /** Operations that require a feature of a later format level. */
-const LEVELLED: Readonly<Partial<Record<Operation["op"], LevelFeature>>> = {
+const OPERATION_FEATURES: Readonly<Partial<Record<Operation["op"], LevelFeature>>> = {
   touch_node: "touch",
   touch_edge: "touch",
   check: "check",
@@ -64,8 +64,8 @@ export function inspectOperations(input: unknown): {
 
 /** Records that a feature is used. @returns false if the level lacks it; the caller then refuses */
 function allows(budget: Budget, feature: LevelFeature): boolean {
-  if (!isInForce(feature, budget.level)) return false;
-  budget.needs = Math.max(budget.needs, APPLIES_FROM[feature]);
+  if (!isFeatureEnabled(feature, budget.level)) return false;
+  budget.needs = Math.max(budget.needs, FEATURE_LEVELS[feature]);
   return true;
 }
 
@@ -85,7 +85,7 @@ function validateOperation(input: unknown, position: number, budget: Budget): vo
   const kind = input.op;
   const isKnown = typeof kind === "string" && Object.hasOwn(OPERATION_FIELDS, kind);
   const op = kind as Operation["op"];
-  const feature = isKnown ? LEVELLED[op] : undefined;
+  const feature = isKnown ? OPERATION_FEATURES[op] : undefined;
   if (!isKnown || (feature !== undefined && !allows(budget, feature))) {
     throw invalid(at("op"), `must be one of ${operationsAt(budget.level).join(", ")}`);
   }
@@ -130,8 +130,8 @@ function validateOperation(input: unknown, position: number, budget: Budget): vo
 /** Keeps the order of `OPERATION_FIELDS`, because stored refusal messages contain this list. */
 function operationsAt(level: number): readonly string[] {
   return Object.keys(OPERATION_FIELDS).filter((op) => {
-    const feature = LEVELLED[op as Operation["op"]];
-    return feature === undefined || isInForce(feature, level);
+    const feature = OPERATION_FEATURES[op as Operation["op"]];
+    return feature === undefined || isFeatureEnabled(feature, level);
   });
 }
 
@@ -149,15 +149,21 @@ function checkNote(text: unknown, at: At, budget: Budget): void {
 }
 
 function checkId(value: unknown, at: At, field: string, budget: Budget): void {
-  checkText(value, at, field, STORAGE_LIMITS.idBytesMax, budget);
+  checkString(value, at, field, STORAGE_LIMITS.idBytesMax, budget);
 }
 
 function checkName(value: unknown, at: At, field: string, budget: Budget): void {
-  checkText(value, at, field, STORAGE_LIMITS.nameBytesMax, budget);
+  checkString(value, at, field, STORAGE_LIMITS.nameBytesMax, budget);
 }
 
-function checkText(value: unknown, at: At, field: string, bytesMax: number, budget: Budget): void {
-  checkPlainText(value, at, field, bytesMax);
+function checkString(
+  value: unknown,
+  at: At,
+  field: string,
+  bytesMax: number,
+  budget: Budget,
+): void {
+  checkIdentifier(value, at, field, bytesMax);
   budget.chars -= value.length;
   if (budget.chars < 0) throw overBudget(at(field));
 }
@@ -166,7 +172,7 @@ function checkText(value: unknown, at: At, field: string, bytesMax: number, budg
  * Validates a name or an id.
  * @throws ReplicationError `INVALID` | `TOO_LARGE` naming the field
  */
-export function checkPlainText(
+export function checkIdentifier(
   value: unknown,
   at: At,
   field: string,

@@ -1,8 +1,8 @@
-import { isDamage } from "../damage.js";
+import { isCorruption } from "../damage.js";
 import { type ContentSource, ContentTotals, type Pause } from "./inspect-content.js";
 
 /** Maximum number of corrupt record keys that a check reports. */
-export const DAMAGED_NAMED_MAX = 100;
+export const CORRUPT_KEYS_MAX = 100;
 
 /** The findings of an integrity check in progress; see `ContentCheck`. */
 export interface Findings {
@@ -21,40 +21,40 @@ export function noFindings(): Findings {
  * Verifies every record against its stored hash and its index entries.
  * @returns the recomputed digest shards
  */
-export async function checkThings<Thing>(
-  source: ContentSource<Thing>,
+export async function checkRecords<R>(
+  source: ContentSource<R>,
   found: Findings,
   pause: Pause,
 ): Promise<readonly number[]> {
   const totals = new ContentTotals();
-  const { keyOf, hashOf, keptHashOf } = source.shape;
+  const { keyOf, hashOf, storedHashOf: keptHashOf } = source.shape;
   try {
-    for (const slice of source.things()) {
-      for (const thing of slice) {
-        const [key, hash] = [keyOf(thing), hashOf(thing)];
+    for (const slice of source.records()) {
+      for (const record of slice) {
+        const [key, hash] = [keyOf(record), hashOf(record)];
         totals.add(key, hash);
         found.things += 1;
-        if (hash !== keptHashOf(thing)) {
+        if (hash !== keptHashOf(record)) {
           found.damagedCount += 1;
-          if (found.damaged.length < DAMAGED_NAMED_MAX) found.damaged.push(key);
-        } else if (source.isFindable?.(thing) === false) found.lookUps += 1;
+          if (found.damaged.length < CORRUPT_KEYS_MAX) found.damaged.push(key);
+        } else if (source.isFindable?.(record) === false) found.lookUps += 1;
       }
       await pause();
     }
-    const isWhole = found.damagedCount === 0 && found.lookUps === 0;
-    for (const stray of (isWhole && source.strayEntries?.()) || []) {
-      found.lookUps += stray;
+    const isValid = found.damagedCount === 0 && found.lookUps === 0;
+    for (const orphans of (isValid && source.orphanedEntries?.()) || []) {
+      found.lookUps += orphans;
       await pause();
     }
   } catch (error) {
-    noteDamage(error, found);
+    recordCorruption(error, found);
   }
   return totals.result().sums;
 }
 
 /** Records a corruption error as a finding. Rethrows any other error. */
-export function noteDamage(error: unknown, found: Findings): void {
-  if (!isDamage(error)) throw error;
+export function recordCorruption(error: unknown, found: Findings): void {
+  if (!isCorruption(error)) throw error;
   const message = error instanceof Error ? error.message : String(error);
   if (!found.other.includes(message)) found.other.push(message);
 }

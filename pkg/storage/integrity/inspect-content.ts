@@ -10,34 +10,34 @@ import type {
 import { contentHash } from "../canonical.js";
 import { STORAGE_LIMITS } from "../limits.js";
 import type { AppliedRow } from "../state-engine.js";
-import { bucketOfPlace, placeOf, shardOfPlace } from "./place.js";
+import { bucketOfSlot, shardOfSlot, slotOf } from "./place.js";
 
 /** Accessors for the records of one model. */
-export interface ContentShape<Thing> {
+export interface ContentShape<R> {
   /** The record key: kind, colon, id. */
-  keyOf(thing: Thing): string;
+  keyOf(record: R): string;
   /** Recomputes the hash from the record's fields, ignoring the stored hash. */
-  hashOf(thing: Thing): number;
+  hashOf(record: R): number;
   /** The hash that was stored when the record was written. */
-  keptHashOf(thing: Thing): number;
+  storedHashOf(record: R): number;
   /** Log index of the last write to the record. */
-  versionOf(thing: Thing): number;
+  versionOf(record: R): number;
   /** Serializes the record for another replica. */
-  toValue(thing: Thing): JsonValue;
+  toValue(record: R): JsonValue;
 }
 
 /** A store that can be scanned in slices. No cursor stays open between slices. */
-export interface ContentSource<Thing> {
-  readonly shape: ContentShape<Thing>;
+export interface ContentSource<R> {
+  readonly shape: ContentShape<R>;
   /** Every record exactly once, in any order. */
-  things(): Iterable<readonly Thing[]>;
+  records(): Iterable<readonly R[]>;
   /** Every record key exactly once, in any order. */
   keys(): Iterable<readonly string[]>;
-  thing(key: string): Thing | undefined;
+  record(key: string): R | undefined;
   /** Whether all secondary indexes lead to the record. Omitted by stores without such indexes. */
-  isFindable?(thing: Thing): boolean;
+  isFindable?(record: R): boolean;
   /** Counts orphaned index entries, slice by slice. Call after `isFindable` for every record. */
-  strayEntries?(): Iterable<number>;
+  orphanedEntries?(): Iterable<number>;
   appliedRow(index: number): AppliedRow | undefined;
 }
 
@@ -47,11 +47,11 @@ export type Pause = () => Promise<void>;
 const SHARDS = STORAGE_LIMITS.digestShards;
 const MODULUS = 2 ** 48;
 /** Point reads between two yields. Few, because each record may have the maximum size. */
-const LOOK_UPS_MAX = 16;
+const POINT_READS_MAX = 16;
 
 /** Answers a content query, which replicas use to compare their data. */
-export async function inspectContent<Thing>(
-  source: ContentSource<Thing>,
+export async function inspectContent<R>(
+  source: ContentSource<R>,
   query: ContentQuery,
   pause: Pause,
 ): Promise<ContentAnswers[keyof ContentAnswers]> {
@@ -66,8 +66,8 @@ export async function inspectContent<Thing>(
       return keys(source, query, pause);
     case "records":
       return query.keys.map((key) => {
-        const thing = source.thing(key);
-        return { key, value: thing === undefined ? null : source.shape.toValue(thing) };
+        const record = source.record(key);
+        return { key, value: record === undefined ? null : source.shape.toValue(record) };
       });
     case "commands":
       return query.indexes.map((index) => commandAt(source, index));
@@ -82,7 +82,7 @@ export class ContentTotals {
   readonly #counts = new Array<number>(SHARDS).fill(0);
 
   add(key: string, hash: number): void {
-    const shard = shardOfPlace(placeOf(key));
+    const shard = shardOfSlot(slotOf(key));
     this.#sums[shard] = ((this.#sums[shard] as number) + hash) % MODULUS;
     this.#counts[shard] = (this.#counts[shard] as number) + 1;
   }
@@ -92,49 +92,45 @@ export class ContentTotals {
   }
 }
 
-async function sums<Thing>(source: ContentSource<Thing>, pause: Pause): Promise<ContentSums> {
+async function sums<R>(source: ContentSource<R>, pause: Pause): Promise<ContentSums> {
   const totals = new ContentTotals();
   const { keyOf, hashOf } = source.shape;
-  for (const slice of source.things()) {
-    for (const thing of slice) totals.add(keyOf(thing), hashOf(thing));
+  for (const slice of source.records()) {
+    for (const record of slice) totals.add(keyOf(record), hashOf(record));
     await pause();
   }
   return totals.result();
 }
 
-async function buckets<Thing>(
-  source: ContentSource<Thing>,
-  shards: readonly number[],
-  pause: Pause,
-) {
+async function buckets<R>(source: ContentSource<R>, shards: readonly number[], pause: Pause) {
   const { keyOf, hashOf } = source.shape;
   const bySums = new Map(shards.map((shard) => [shard, new Array<number>(SHARDS).fill(0)]));
-  for (const slice of source.things()) {
-    for (const thing of slice) {
-      const place = placeOf(keyOf(thing));
-      const found = bySums.get(shardOfPlace(place));
+  for (const slice of source.records()) {
+    for (const record of slice) {
+      const place = slotOf(keyOf(record));
+      const found = bySums.get(shardOfSlot(place));
       if (found === undefined) continue;
-      const bucket = bucketOfPlace(place);
-      found[bucket] = ((found[bucket] as number) + hashOf(thing)) % MODULUS;
+      const bucket = bucketOfSlot(place);
+      found[bucket] = ((found[bucket] as number) + hashOf(record)) % MODULUS;
     }
     await pause();
   }
   return shards.map((shard) => bySums.get(shard) as number[]);
 }
 
-async function keys<Thing>(
-  source: ContentSource<Thing>,
+async function keys<R>(
+  source: ContentSource<R>,
   { places, keysMax }: ContentQuery & { readonly kind: "keys" },
   pause: Pause,
 ): Promise<readonly ContentKey[] | null> {
   const wanted = new Set(places);
   const { keyOf, hashOf, versionOf } = source.shape;
   const found: ContentKey[] = [];
-  for (const slice of source.things()) {
-    for (const thing of slice) {
-      const key = keyOf(thing);
-      if (!wanted.has(placeOf(key))) continue;
-      found.push({ key, hash: hashOf(thing), version: versionOf(thing) });
+  for (const slice of source.records()) {
+    for (const record of slice) {
+      const key = keyOf(record);
+      if (!wanted.has(slotOf(key))) continue;
+      found.push({ key, hash: hashOf(record), version: versionOf(record) });
     }
     if (found.length > keysMax) return null;
     await pause();
@@ -152,34 +148,34 @@ function spread(seed: number): number {
   return Math.imul(seed ^ (seed >>> 15), 0x9e3779b1) >>> 0;
 }
 
-async function sample<Thing>(
-  source: ContentSource<Thing>,
+async function sample<R>(
+  source: ContentSource<R>,
   { shards, keysMax, seed }: ContentQuery & { readonly kind: "sample" },
   pause: Pause,
 ): Promise<readonly ShardSample[]> {
   const chosen = new Map(shards.map((shard) => [shard, { count: 0, first: [] as Ranked[] }]));
-  const twist = spread(seed);
+  const mask = spread(seed);
   for (const slice of source.keys()) {
     for (const key of slice) {
       const crc = crc32(key);
       const shard = chosen.get(crc % SHARDS);
       if (shard === undefined) continue;
       shard.count += 1;
-      shard.first.push({ rank: (crc ^ twist) >>> 0, key });
+      shard.first.push({ rank: (crc ^ mask) >>> 0, key });
       if (shard.first.length >= 2 * keysMax) shard.first = firstOf(shard.first, keysMax);
     }
     await pause();
   }
   const samples: ShardSample[] = [];
-  let lookUps = 0;
+  let reads = 0;
   for (const [shard, { count, first }] of chosen) {
-    const things: (Thing | undefined)[] = [];
+    const records: (R | undefined)[] = [];
     for (const { key } of firstOf(first, keysMax)) {
-      things.push(source.thing(key));
-      lookUps += 1;
-      if (lookUps % LOOK_UPS_MAX === 0) await pause();
+      records.push(source.record(key));
+      reads += 1;
+      if (reads % POINT_READS_MAX === 0) await pause();
     }
-    samples.push(toSample(source.shape, shard, count, things));
+    samples.push(toSample(source.shape, shard, count, records));
   }
   return samples;
 }
@@ -190,13 +186,13 @@ function firstOf(ranked: readonly Ranked[], keysMax: number): Ranked[] {
 }
 
 /** A key whose record cannot be read is omitted, so the comparison reports it as missing. */
-function toSample<Thing>(
-  { keyOf, hashOf }: ContentShape<Thing>,
+function toSample<R>(
+  { keyOf, hashOf }: ContentShape<R>,
   shard: number,
   count: number,
-  things: readonly (Thing | undefined)[],
+  records: readonly (R | undefined)[],
 ) {
-  const found = things.filter((thing): thing is Thing & {} => thing !== undefined);
+  const found = records.filter((record): record is R & {} => record !== undefined);
   const keys = found.map(keyOf);
   return {
     shard,

@@ -15,61 +15,62 @@ import { type RowRecord, rowHash, rowId, rowRecord } from "../tables/row.js";
 import type { ContentShape } from "./inspect-content.js";
 
 /** A stored record that the digest covers: a node, an edge, an index or a table row. */
-export type Thing =
+export type StoredRecord =
   | { readonly kind: "n"; readonly row: NodeRecord }
   | { readonly kind: "e"; readonly row: EdgeRecord }
   | { readonly kind: "i"; readonly row: IndexRecord }
   | { readonly kind: "t"; readonly row: RowRecord };
-export type ThingKind = Thing["kind"];
+export type RecordKind = StoredRecord["kind"];
 
-export function keyOf(thing: Thing): string {
-  return `${thing.kind}:${idOf(thing)}`;
+export function keyOf(record: StoredRecord): string {
+  return `${record.kind}:${idOf(record)}`;
 }
 
-function idOf({ kind, row }: Thing): string {
+function idOf({ kind, row }: StoredRecord): string {
   if (kind === "i") return indexId(row);
   return kind === "t" ? rowId(row) : row.id;
 }
 
 /** Recomputes the hash from the record's fields, ignoring `row.hash`. */
-export function hashOf(thing: Thing): number {
-  if (thing.kind === "n") return nodeHash(thing.row);
-  if (thing.kind === "t") return rowHash(thing.row);
-  return thing.kind === "e" ? edgeHash(thing.row) : indexHash(thing.row);
+export function hashOf(record: StoredRecord): number {
+  if (record.kind === "n") return nodeHash(record.row);
+  if (record.kind === "t") return rowHash(record.row);
+  return record.kind === "e" ? edgeHash(record.row) : indexHash(record.row);
 }
 
 export interface ParsedKey {
-  readonly kind: ThingKind;
+  readonly kind: RecordKind;
   readonly id: string;
 }
 
-const KINDS: readonly ThingKind[] = ["n", "e", "i", "t"];
+const KINDS: readonly RecordKind[] = ["n", "e", "i", "t"];
 
 /** @throws Error if the string is not a record key */
 export function parseKey(key: string): ParsedKey {
   const [kind, colon] = [key[0], key[1]];
-  if (colon !== ":" || !KINDS.includes(kind as ThingKind)) throw new Error(`${key} is not a key`);
-  return { kind: kind as ThingKind, id: key.slice(2) };
+  if (colon !== ":" || !KINDS.includes(kind as RecordKind)) throw new Error(`${key} is not a key`);
+  return { kind: kind as RecordKind, id: key.slice(2) };
 }
 
 /** Serializes a record for another replica, without its hash. */
-export function toValue(thing: Thing): JsonValue {
-  const { hash: _, ...row } = thing.row;
-  return { kind: thing.kind, ...row } as JsonValue;
+export function toValue(record: StoredRecord): JsonValue {
+  const { hash: _, ...row } = record.row;
+  return { kind: record.kind, ...row } as JsonValue;
 }
 
 /**
  * Inverse of `toValue`.
  * @throws Error if the value is malformed or belongs to another key
  */
-export function fromValue(key: string, value: JsonValue): Thing | undefined {
+export function fromValue(key: string, value: JsonValue): StoredRecord | undefined {
   if (value === null) return undefined;
-  const thing = toThing(value as { readonly [name: string]: JsonValue });
-  if (thing === undefined || keyOf(thing) !== key) throw new Error(`the record of ${key} is wrong`);
-  return thing;
+  const record = toRecord(value as { readonly [name: string]: JsonValue });
+  if (record === undefined || keyOf(record) !== key)
+    throw new Error(`the record of ${key} is wrong`);
+  return record;
 }
 
-function toThing(v: { readonly [name: string]: JsonValue }): Thing | undefined {
+function toRecord(v: { readonly [name: string]: JsonValue }): StoredRecord | undefined {
   const { kind, version } = v;
   const text = (...names: readonly string[]) => names.every((name) => typeof v[name] === "string");
   if (typeof version !== "number") return undefined;
@@ -96,10 +97,10 @@ function toThing(v: { readonly [name: string]: JsonValue }): Thing | undefined {
 }
 
 /** Accessors for the records of the graph model. */
-export const graphShape: ContentShape<Thing> = {
+export const graphShape: ContentShape<StoredRecord> = {
   keyOf,
   hashOf,
-  keptHashOf: (thing) => thing.row.hash,
-  versionOf: (thing) => thing.row.version,
+  storedHashOf: (record) => record.row.hash,
+  versionOf: (record) => record.row.version,
   toValue,
 };

@@ -5,32 +5,39 @@ import {
 } from "../../replication/ports/index.js";
 import type { GraphCounts } from "../graph/graph.js";
 import { type ContentSource, ContentTotals } from "../integrity/inspect-content.js";
-import { fromValue, graphShape, hashOf, keyOf, parseKey, type Thing } from "../integrity/thing.js";
+import {
+  fromValue,
+  graphShape,
+  hashOf,
+  keyOf,
+  parseKey,
+  type StoredRecord,
+} from "../integrity/thing.js";
 import type { AppliedRow } from "../state-engine.js";
 import { replaceRow } from "../tables/replace-row.js";
 import type { MemoryStore } from "./memory-store.js";
 
 /** A snapshot of a memory store's records, taken at construction. */
-export class MemoryContent implements ContentSource<Thing> {
+export class MemoryContent implements ContentSource<StoredRecord> {
   readonly shape = graphShape;
-  readonly #things: ReadonlyMap<string, Thing>;
+  readonly #records: ReadonlyMap<string, StoredRecord>;
   readonly #rows: readonly AppliedRow[];
 
   constructor(store: MemoryStore) {
-    this.#things = new Map(thingsOf(store).map((thing) => [keyOf(thing), thing]));
+    this.#records = new Map(recordsOf(store).map((record) => [keyOf(record), record]));
     this.#rows = [...store.rows];
   }
 
-  *things(): Iterable<readonly Thing[]> {
-    yield [...this.#things.values()];
+  *records(): Iterable<readonly StoredRecord[]> {
+    yield [...this.#records.values()];
   }
 
   *keys(): Iterable<readonly string[]> {
-    yield [...this.#things.keys()];
+    yield [...this.#records.keys()];
   }
 
-  thing(key: string): Thing | undefined {
-    return this.#things.get(key);
+  record(key: string): StoredRecord | undefined {
+    return this.#records.get(key);
   }
 
   appliedRow(index: number): AppliedRow | undefined {
@@ -44,29 +51,29 @@ export function repairMemory(
   records: readonly ContentRecord[],
   proof?: readonly number[],
 ): { readonly content: ContentSums; readonly counts: GraphCounts } {
-  const before = new Map(thingsOf(store).map((thing) => [keyOf(thing), thing]));
+  const before = new Map(recordsOf(store).map((record) => [keyOf(record), record]));
   for (const { key, value } of records) replace(store, key, fromValue(key, value));
   const totals = new ContentTotals();
-  for (const thing of thingsOf(store)) {
-    const hash = hashOf(thing);
-    totals.add(keyOf(thing), hash);
+  for (const record of recordsOf(store)) {
+    const hash = hashOf(record);
+    totals.add(keyOf(record), hash);
   }
   const { sums } = totals.result();
   if (proof?.some((sum, shard) => sum !== sums[shard]) === true) {
     for (const { key } of records) replace(store, key, before.get(key));
     throw new StateMachineError("STORAGE_DAMAGED", "the content would not be what was applied");
   }
-  for (const thing of thingsOf(store)) {
-    const hash = hashOf(thing);
-    if (thing.row.hash !== hash) {
-      replace(store, keyOf(thing), { ...thing, row: { ...thing.row, hash } } as Thing);
+  for (const record of recordsOf(store)) {
+    const hash = hashOf(record);
+    if (record.row.hash !== hash) {
+      replace(store, keyOf(record), { ...record, row: { ...record.row, hash } } as StoredRecord);
     }
   }
   const counts = { nodes: store.nodes.size, edges: store.edges.size };
   return { content: totals.result(), counts };
 }
 
-function thingsOf(store: MemoryStore): readonly Thing[] {
+function recordsOf(store: MemoryStore): readonly StoredRecord[] {
   return [
     ...[...store.nodes.values()].map((row) => ({ kind: "n" as const, row })),
     ...[...store.edges.values()].map((row) => ({ kind: "e" as const, row })),
@@ -75,16 +82,16 @@ function thingsOf(store: MemoryStore): readonly Thing[] {
   ];
 }
 
-function replace(store: MemoryStore, key: string, thing: Thing | undefined): void {
+function replace(store: MemoryStore, key: string, record: StoredRecord | undefined): void {
   const { kind, id } = parseKey(key);
   if (kind === "n") {
-    store.changeNode(id, store.nodes.get(id), thing?.kind === "n" ? thing.row : undefined);
+    store.changeNode(id, store.nodes.get(id), record?.kind === "n" ? record.row : undefined);
   } else if (kind === "e") {
     store.changeEdge(id, store.edges.get(id), undefined);
-    if (thing?.kind === "e") store.changeEdge(id, undefined, thing.row);
+    if (record?.kind === "e") store.changeEdge(id, undefined, record.row);
   } else if (kind === "t") {
-    replaceRow(store.tableRows, id, thing);
+    replaceRow(store.tableRows, id, record);
   } else {
-    store.changeIndex(store.indexes.get(id), thing?.kind === "i" ? thing.row : undefined);
+    store.changeIndex(store.indexes.get(id), record?.kind === "i" ? record.row : undefined);
   }
 }

@@ -14,16 +14,16 @@ import { isDefinition } from "../graph/definitions.js";
 import type { EdgeQuery, NodeQuery } from "../graph/graph.js";
 import { GraphRules } from "../graph/graph-rules.js";
 import {
-  afterOf,
   checkAfter,
   checkApplied,
   checkLimit,
+  decodeCursor,
   matchesEdge,
   takePage,
   toChanges,
 } from "../graph/queries.js";
 import { toGraphEdge, toGraphNode } from "../graph/records.js";
-import { idsLeft, needsAll, selectNodes } from "../graph/select-nodes.js";
+import { needsFullScan, remainingIds, selectNodes } from "../graph/select-nodes.js";
 import { inspectContent } from "../integrity/inspect-content.js";
 import { STORAGE_LIMITS } from "../limits.js";
 import { OfflineWrites, ownedByLog, toOperationResult } from "../offline-writes.js";
@@ -52,20 +52,20 @@ export class MemoryStorage extends OfflineWrites implements Storage {
   #engine: StateEngine<GraphRules>;
   #owned = false;
   #closed = false;
-  #fixed: MemoryContent | undefined;
+  #snapshot: MemoryContent | undefined;
   readonly content: ComparableContent = {
     fix: () => {
-      this.#fixed = new MemoryContent(this.#store);
+      this.#snapshot = new MemoryContent(this.#store);
       return this.#engine.position;
     },
     inspect: async (query) => {
-      if (this.#fixed === undefined) {
+      if (this.#snapshot === undefined) {
         throw new StateMachineError("STORAGE_FAILED", "nothing is fixed");
       }
-      return (await inspectContent(this.#fixed, query, async () => {})) as never;
+      return (await inspectContent(this.#snapshot, query, async () => {})) as never;
     },
     release: () => {
-      this.#fixed = undefined;
+      this.#snapshot = undefined;
     },
     repair: (records, proof) => {
       const { content, counts } = repairMemory(this.#store, records, proof);
@@ -151,7 +151,7 @@ export class MemoryStorage extends OfflineWrites implements Storage {
     const rules = new GraphRules(store, store.tableRows);
     const engine = new StateEngine(rules, store, this.#window);
     engine.load(state, store.rows);
-    this.#fixed = undefined;
+    this.#snapshot = undefined;
     this.#store = store;
     this.#rules = rules;
     this.#engine = engine;
@@ -174,10 +174,10 @@ export class MemoryStorage extends OfflineWrites implements Storage {
     this.#assertReadable(atLeast);
     checkLimit(query.limit);
     if (query.ids !== undefined) {
-      const found = idsLeft(query).flatMap((id) => this.#store.node(id) ?? []);
+      const found = remainingIds(query).flatMap((id) => this.#store.node(id) ?? []);
       return selectNodes(found, query);
     }
-    const after = needsAll(query) ? "" : afterOf(query.cursor);
+    const after = needsFullScan(query) ? "" : decodeCursor(query.cursor);
     const found = [...this.#store.nodes.values()]
       .filter((node) => after === "" || compareUtf8(node.id, after) > 0)
       .filter((node) => query.label === undefined || JSON.parse(node.labels).includes(query.label))
@@ -188,7 +188,7 @@ export class MemoryStorage extends OfflineWrites implements Storage {
   async findEdges(query: EdgeQuery, atLeast: Position) {
     this.#assertReadable(atLeast);
     checkLimit(query.limit);
-    const after = afterOf(query.cursor);
+    const after = decodeCursor(query.cursor);
     const found = this.#store
       .edgesOf(query.nodeId, Number.POSITIVE_INFINITY)
       .filter((edge) => after === "" || compareUtf8(edge.id, after) > 0)

@@ -36,18 +36,18 @@ export class MemoryStore implements GraphStore, AppliedRows {
     return [...this.indexes.values()].filter(isDefinition);
   }
 
-  holders(definition: IndexRecord, key: string, limit: number): readonly string[] {
-    return this.labelled(definition.label, "", Number.POSITIVE_INFINITY)
+  nodesWithKey(definition: IndexRecord, key: string, limit: number): readonly string[] {
+    return this.nodesWithLabel(definition.label, "", Number.POSITIVE_INFINITY)
       .filter(({ properties }) => entryKey(definition, JSON.parse(properties)) === key)
       .slice(0, limit)
       .map(({ id }) => id);
   }
 
-  isKnownToHold(): boolean {
+  isProvenByIndex(): boolean {
     return false;
   }
 
-  labelled(label: string, after: string, limit: number): readonly NodeRecord[] {
+  nodesWithLabel(label: string, after: string, limit: number): readonly NodeRecord[] {
     return [...this.nodes.values()]
       .filter(({ id, labels }) => compareUtf8(id, after) > 0 && JSON.parse(labels).includes(label))
       .sort((a, b) => compareUtf8(a.id, b.id))

@@ -1,7 +1,7 @@
 import { unreachable } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
 import type { ObjectEffect, ObjectOperation, ObjectResult, Replica } from "./catalogue.js";
-import type { CatalogueDraft } from "./draft.js";
+import type { CatalogueWriteSet } from "./draft.js";
 import {
   liveReplicas,
   type MountedReplica,
@@ -14,7 +14,7 @@ import {
 type Step<Op extends ObjectOperation["op"]> = Extract<ObjectOperation, { readonly op: Op }>;
 
 /** The command's log index and timestamp, both assigned by the leader. */
-export interface Stamp {
+export interface EntryInfo {
   readonly index: number;
   readonly timestampMs: number;
 }
@@ -30,56 +30,64 @@ export interface AppliedOperation {
  * @throws ReplicationError for a refusal
  */
 export function applyObjectOperation(
-  draft: CatalogueDraft,
+  writeSet: CatalogueWriteSet,
   operation: ObjectOperation,
-  stamp: Stamp,
+  entry: EntryInfo,
 ): AppliedOperation {
   switch (operation.op) {
     case "put_start":
-      return putStart(draft, operation, stamp);
+      return putStart(writeSet, operation, entry);
     case "put_end":
-      return putEnd(draft, operation, stamp);
+      return putEnd(writeSet, operation, entry);
     case "put_revoke":
-      return putRevoke(draft, operation, stamp);
+      return putRevoke(writeSet, operation, entry);
     case "remove":
-      return remove(draft, operation, stamp);
+      return remove(writeSet, operation, entry);
     case "mount_segment":
-      return mount(draft, operation, stamp);
+      return mount(writeSet, operation, entry);
     case "unmount_segment":
-      return unmount(draft, operation);
+      return unmount(writeSet, operation);
     case "evict":
-      return evict(draft, operation, stamp);
+      return evict(writeSet, operation, entry);
     default:
       return unreachable(operation);
   }
 }
 
-function putStart(draft: CatalogueDraft, op: Step<"put_start">, stamp: Stamp): AppliedOperation {
-  const before = draft.objects.get(op.key);
-  if (before !== undefined && isLive(draft, before)) {
+function putStart(
+  writeSet: CatalogueWriteSet,
+  op: Step<"put_start">,
+  entry: EntryInfo,
+): AppliedOperation {
+  const before = writeSet.objects.get(op.key);
+  if (before !== undefined && isLive(writeSet, before)) {
     throw before.complete === 1
       ? refuse("CONFLICT", `object "${op.key}" exists; remove it first`)
       : refuse("CONFLICT", `object "${op.key}" is being put, as put ${before.put}`);
   }
-  const replicas = op.replicas.map((replica) => allocate(draft, op.key, replica, stamp.index));
+  const replicas = op.replicas.map((replica) => allocate(writeSet, op.key, replica, entry.index));
   const object = objectRecord({
     key: op.key,
     complete: 0,
-    put: stamp.index,
-    startedMs: stamp.timestampMs,
+    put: entry.index,
+    startedMs: entry.timestampMs,
     replicas: replicasText(replicas),
-    version: stamp.index,
+    version: entry.index,
   });
-  draft.objects.set(op.key, object);
+  writeSet.objects.set(op.key, object);
   return {
-    result: { op: op.op, id: op.key, outcome: "created", version: stamp.index },
+    result: { op: op.op, id: op.key, outcome: "created", version: entry.index },
     effects: [{ kind: "put_started", key: op.key, replicas: op.replicas }],
   };
 }
 
-function putEnd(draft: CatalogueDraft, op: Step<"put_end">, stamp: Stamp): AppliedOperation {
-  const before = putOf(draft, op);
-  const replicas = liveReplicas(before, (name) => draft.segments.get(name)?.mount);
+function putEnd(
+  writeSet: CatalogueWriteSet,
+  op: Step<"put_end">,
+  entry: EntryInfo,
+): AppliedOperation {
+  const before = putOf(writeSet, op);
+  const replicas = liveReplicas(before, (name) => writeSet.segments.get(name)?.mount);
   if (replicas.length === 0) {
     throw refuse("NOT_FOUND", `put ${op.put} of "${op.key}" has lost its segments; revoke it`);
   }
@@ -92,25 +100,33 @@ function putEnd(draft: CatalogueDraft, op: Step<"put_end">, stamp: Stamp): Appli
     } as const;
     return { result, effects: [] };
   }
-  draft.objects.set(op.key, objectRecord({ ...before, complete: 1, version: stamp.index }));
+  writeSet.objects.set(op.key, objectRecord({ ...before, complete: 1, version: entry.index }));
   return {
-    result: { op: op.op, id: op.key, outcome: "updated", version: stamp.index },
+    result: { op: op.op, id: op.key, outcome: "updated", version: entry.index },
     effects: [{ kind: "put_ended", key: op.key, replicas }],
   };
 }
 
-function putRevoke(draft: CatalogueDraft, op: Step<"put_revoke">, stamp: Stamp): AppliedOperation {
-  const before = putOf(draft, op);
+function putRevoke(
+  writeSet: CatalogueWriteSet,
+  op: Step<"put_revoke">,
+  entry: EntryInfo,
+): AppliedOperation {
+  const before = putOf(writeSet, op);
   if (before.complete === 1) {
     throw refuse("CONFLICT", `put ${op.put} of "${op.key}" has ended; remove the object`);
   }
-  drop(draft, before, stamp.index);
+  drop(writeSet, before, entry.index);
   return deleted(op.op, op.key, { kind: "put_revoked", key: op.key });
 }
 
-function remove(draft: CatalogueDraft, op: Step<"remove">, stamp: Stamp): AppliedOperation {
-  const before = draft.objects.get(op.key);
-  if (before === undefined || !isLive(draft, before)) {
+function remove(
+  writeSet: CatalogueWriteSet,
+  op: Step<"remove">,
+  entry: EntryInfo,
+): AppliedOperation {
+  const before = writeSet.objects.get(op.key);
+  if (before === undefined || !isLive(writeSet, before)) {
     throw refuse("NOT_FOUND", `object "${op.key}" does not exist`);
   }
   if (before.complete === 0) {
@@ -120,17 +136,21 @@ function remove(draft: CatalogueDraft, op: Step<"remove">, stamp: Stamp): Applie
     const text = `object "${op.key}" has version ${before.version}, not ${op.version}`;
     throw refuse("VERSION_MISMATCH", text);
   }
-  drop(draft, before, stamp.index);
+  drop(writeSet, before, entry.index);
   return deleted(op.op, op.key, { kind: "object_removed", key: op.key });
 }
 
-function mount(draft: CatalogueDraft, op: Step<"mount_segment">, stamp: Stamp): AppliedOperation {
+function mount(
+  writeSet: CatalogueWriteSet,
+  op: Step<"mount_segment">,
+  entry: EntryInfo,
+): AppliedOperation {
   const { segment, bytes, address } = op;
-  const before = draft.segments.get(segment);
+  const before = writeSet.segments.get(segment);
   if (before === undefined) {
-    const { index } = stamp;
+    const { index } = entry;
     const row = { segment, bytes, address, used: 0, mount: index, version: index };
-    draft.segments.set(segment, segmentRecord(row));
+    writeSet.segments.set(segment, segmentRecord(row));
     return {
       result: { op: op.op, id: segment, outcome: "created", version: index },
       effects: [{ kind: "segment_mounted", segment, bytes, address }],
@@ -143,22 +163,23 @@ function mount(draft: CatalogueDraft, op: Step<"mount_segment">, stamp: Stamp): 
   return { result, effects: [] };
 }
 
-function unmount(draft: CatalogueDraft, op: Step<"unmount_segment">): AppliedOperation {
-  if (draft.segments.get(op.segment) === undefined) {
+function unmount(writeSet: CatalogueWriteSet, op: Step<"unmount_segment">): AppliedOperation {
+  if (writeSet.segments.get(op.segment) === undefined) {
     throw refuse("NOT_FOUND", `segment "${op.segment}" is not mounted`);
   }
-  draft.segments.set(op.segment, undefined);
+  writeSet.segments.set(op.segment, undefined);
   return deleted(op.op, op.segment, { kind: "segment_unmounted", segment: op.segment });
 }
 
-function evict(draft: CatalogueDraft, op: Step<"evict">, stamp: Stamp): AppliedOperation {
+function evict(writeSet: CatalogueWriteSet, op: Step<"evict">, entry: EntryInfo): AppliedOperation {
   const evicted: string[] = [];
   const kept: string[] = [];
   for (const { key, version } of op.objects) {
-    const before = draft.objects.get(key);
-    const isFree = before?.version === version && (before.complete === 1 || !isLive(draft, before));
-    (isFree ? evicted : kept).push(key);
-    if (isFree) drop(draft, before, stamp.index);
+    const before = writeSet.objects.get(key);
+    const isEvictable =
+      before?.version === version && (before.complete === 1 || !isLive(writeSet, before));
+    (isEvictable ? evicted : kept).push(key);
+    if (isEvictable) drop(writeSet, before, entry.index);
   }
   return {
     result: { op: op.op, evicted, kept },
@@ -168,13 +189,13 @@ function evict(draft: CatalogueDraft, op: Step<"evict">, stamp: Stamp): AppliedO
 
 /** Reserves space for a replica on its segment. */
 function allocate(
-  draft: CatalogueDraft,
+  writeSet: CatalogueWriteSet,
   key: string,
   replica: Replica,
   index: number,
 ): MountedReplica {
   const { segment, offset, bytes } = replica;
-  const before = draft.segments.get(segment);
+  const before = writeSet.segments.get(segment);
   if (before === undefined) {
     throw refuse("CONFLICT", `object "${key}" needs segment "${segment}", which is not mounted`);
   }
@@ -186,32 +207,32 @@ function allocate(
     );
   }
   const used = before.used + bytes;
-  draft.segments.set(segment, segmentRecord({ ...before, used, version: index }));
+  writeSet.segments.set(segment, segmentRecord({ ...before, used, version: index }));
   return { segment, offset, bytes, mount: before.mount };
 }
 
 /** Deletes an object and frees its space on segments that have not been remounted since. */
-function drop(draft: CatalogueDraft, object: ObjectRecord, index: number): void {
+function drop(writeSet: CatalogueWriteSet, object: ObjectRecord, index: number): void {
   for (const { segment, bytes } of liveReplicas(
     object,
-    (name) => draft.segments.get(name)?.mount,
+    (name) => writeSet.segments.get(name)?.mount,
   )) {
-    const before = draft.segments.get(segment);
+    const before = writeSet.segments.get(segment);
     if (before === undefined) continue;
     const used = before.used - bytes;
-    draft.segments.set(segment, segmentRecord({ ...before, used, version: index }));
+    writeSet.segments.set(segment, segmentRecord({ ...before, used, version: index }));
   }
-  draft.objects.set(object.key, undefined);
+  writeSet.objects.set(object.key, undefined);
 }
 
-function putOf(draft: CatalogueDraft, op: { readonly key: string; readonly put: number }) {
-  const object = draft.objects.get(op.key);
+function putOf(writeSet: CatalogueWriteSet, op: { readonly key: string; readonly put: number }) {
+  const object = writeSet.objects.get(op.key);
   if (object?.put === op.put) return object;
   throw refuse("NOT_FOUND", `object "${op.key}" has no put ${op.put}`);
 }
 
-function isLive(draft: CatalogueDraft, object: ObjectRecord): boolean {
-  return liveReplicas(object, (name) => draft.segments.get(name)?.mount).length > 0;
+function isLive(writeSet: CatalogueWriteSet, object: ObjectRecord): boolean {
+  return liveReplicas(object, (name) => writeSet.segments.get(name)?.mount).length > 0;
 }
 
 function deleted(

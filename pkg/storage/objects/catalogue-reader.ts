@@ -1,7 +1,7 @@
 import { type LogIndex, toLogIndex } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
 import type { Page } from "../graph/graph.js";
-import { afterOf, checkLimit, toPage } from "../graph/queries.js";
+import { checkLimit, decodeCursor, toPage } from "../graph/queries.js";
 import { ContentTotals } from "../integrity/inspect-content.js";
 import { type Connection, limitedBy, type Statement } from "../sqlite/connection.js";
 import { readState } from "../sqlite/schema.js";
@@ -27,7 +27,7 @@ export class CatalogueReader {
   }
 
   getObject(key: string): StoredObject | undefined {
-    return this.#atOnce((mountOf) => {
+    return this.#inSnapshot((mountOf) => {
       const row = this.#prepared(`SELECT ${OBJECT_COLUMNS} FROM objects WHERE key = ?`).get(key);
       return row === undefined ? undefined : visible(row as ObjectRecord, mountOf);
     });
@@ -36,9 +36,9 @@ export class CatalogueReader {
   findObjects(query: PageQuery & { readonly prefix?: string | undefined }): Page<StoredObject> {
     checkLimit(query.limit);
     const prefix = query.prefix ?? "";
-    const after = afterOf(query.cursor);
+    const after = decodeCursor(query.cursor);
     const sql = `SELECT ${OBJECT_COLUMNS} FROM objects WHERE key > ? AND key >= ? ORDER BY key`;
-    return this.#atOnce((mountOf) => {
+    return this.#inSnapshot((mountOf) => {
       const found: Identified<StoredObject>[] = [];
       for (const row of this.#rows<ObjectRecord>(sql, after, prefix)) {
         if (!row.key.startsWith(prefix)) break;
@@ -54,7 +54,7 @@ export class CatalogueReader {
   pendingPuts(query: PageQuery): Page<PendingPut> {
     checkLimit(query.limit);
     const sql = `SELECT ${OBJECT_COLUMNS} FROM objects WHERE complete = 0 AND key > ? ORDER BY key ${limitedBy("?")}`;
-    const rows = this.#rows<ObjectRecord>(sql, afterOf(query.cursor), query.limit + 1);
+    const rows = this.#rows<ObjectRecord>(sql, decodeCursor(query.cursor), query.limit + 1);
     const found = [...rows].map(({ key, put, startedMs }) => ({
       id: key,
       item: { key, put: toLogIndex(put), startedMs },
@@ -75,14 +75,14 @@ export class CatalogueReader {
 
   evictable(query: PageQuery): Page<Evictable> {
     checkLimit(query.limit);
-    const after = Number(afterOf(query.cursor));
+    const after = Number(decodeCursor(query.cursor));
     if (!Number.isSafeInteger(after)) {
       throw new ReplicationError("INVALID", "cursor is not one that a page came with", {
         field: "cursor",
       });
     }
     const sql = `SELECT id, ${OBJECT_COLUMNS} FROM objects WHERE id > ? ORDER BY id`;
-    return this.#atOnce((mountOf) => {
+    return this.#inSnapshot((mountOf) => {
       const found: Identified<Evictable>[] = [];
       for (const row of this.#rows<ObjectRecord & { id: number }>(sql, after)) {
         const live = liveReplicas(row, mountOf);
@@ -104,15 +104,15 @@ export class CatalogueReader {
   recomputeShards(): readonly number[] {
     return this.#connection.transaction(() => {
       const totals = new ContentTotals();
-      for (const slice of new CatalogueContent(this.#connection).things()) {
-        for (const thing of slice) totals.add(keyOf(thing), hashOf(thing));
+      for (const slice of new CatalogueContent(this.#connection).records()) {
+        for (const record of slice) totals.add(keyOf(record), hashOf(record));
       }
       return totals.result().sums;
     })();
   }
 
   /** Runs `body` in one read transaction. */
-  #atOnce<T>(body: (mountOf: MountOf) => T): T {
+  #inSnapshot<T>(body: (mountOf: MountOf) => T): T {
     const mount = this.#prepared("SELECT mount FROM segments WHERE segment = ?").pluck();
     const known = new Map<string, number | undefined>();
     const mountOf = (segment: string) => {

@@ -1,6 +1,6 @@
 import { ReplicationError } from "../../replication/errors.js";
 import { type Envelope, type Fields, invalid, toObject } from "../envelope.js";
-import { checkPlainText } from "../graph/validate.js";
+import { checkIdentifier } from "../graph/validate.js";
 import type { ObjectOperation } from "./catalogue.js";
 import { OBJECT_LIMITS } from "./limits.js";
 
@@ -75,17 +75,17 @@ export function readOperation(envelope: Envelope): ObjectOperation {
 function checkFields(op: Op, fields: Fields): void {
   const checks = FIELDS[op];
   for (const name of Object.keys(fields)) {
-    if (!Object.hasOwn(checks, name)) throw wrong(name, `is not a field of ${op}`);
+    if (!Object.hasOwn(checks, name)) throw invalidField(name, `is not a field of ${op}`);
   }
   for (const [name, check] of Object.entries(checks)) check(fields[name], name);
 }
 
 function checkKey(value: unknown, field: string): void {
-  checkPlainText(value, asIs, field, OBJECT_LIMITS.keyBytesMax);
+  checkIdentifier(value, asIs, field, OBJECT_LIMITS.keyBytesMax);
 }
 
 function checkAddress(value: unknown, field: string): void {
-  checkPlainText(value, asIs, field, OBJECT_LIMITS.addressBytesMax);
+  checkIdentifier(value, asIs, field, OBJECT_LIMITS.addressBytesMax);
 }
 
 function asIs(field: string): string {
@@ -94,12 +94,12 @@ function asIs(field: string): string {
 
 function checkCount(value: unknown, field: string): void {
   if (Number.isSafeInteger(value) && (value as number) >= 0) return;
-  throw wrong(field, "must be a whole number from 0 to 2^53 - 1");
+  throw invalidField(field, "must be a whole number from 0 to 2^53 - 1");
 }
 
 function checkBytes(value: unknown, field: string): void {
   checkCount(value, field);
-  if (value === 0) throw wrong(field, "must be at least 1");
+  if (value === 0) throw invalidField(field, "must be at least 1");
 }
 
 function checkReplicas(value: unknown, field: string): void {
@@ -114,7 +114,7 @@ function checkReplicas(value: unknown, field: string): void {
     checkKey(segment, `${name}.segment`);
     checkCount(offset, `${name}.offset`);
     checkBytes(bytes, `${name}.bytes`);
-    if (segments.has(segment)) throw wrong(`${name}.segment`, "has a copy already");
+    if (segments.has(segment)) throw invalidField(`${name}.segment`, "has a copy already");
     segments.add(segment);
   }
 }
@@ -130,24 +130,27 @@ function checkVictims(value: unknown, field: string): void {
 function checkList(
   value: unknown,
   field: string,
-  most: number,
+  max: number,
   names: readonly string[],
 ): readonly Fields[] {
   if (!Array.isArray(value) || value.length === 0) {
-    throw wrong(field, "must be a list with at least one item");
+    throw invalidField(field, "must be a list with at least one item");
   }
-  if (value.length > most) {
-    throw new ReplicationError("TOO_LARGE", `${field} has more than ${most} items`, { field });
+  if (value.length > max) {
+    throw new ReplicationError("TOO_LARGE", `${field} has more than ${max} items`, { field });
   }
   for (const [at, item] of value.entries()) {
     const isMap = typeof item === "object" && item !== null && !Array.isArray(item);
     const unknown = isMap ? Object.keys(item).find((name) => !names.includes(name)) : undefined;
     if (isMap && unknown === undefined) continue;
-    throw wrong(`${field}[${at}]`, `must be an object with ${names.join(", ")} and nothing else`);
+    throw invalidField(
+      `${field}[${at}]`,
+      `must be an object with ${names.join(", ")} and nothing else`,
+    );
   }
   return value;
 }
 
-function wrong(field: string, problem: string): ReplicationError {
+function invalidField(field: string, problem: string): ReplicationError {
   return new ReplicationError("INVALID", `${field} ${problem}`, { field });
 }

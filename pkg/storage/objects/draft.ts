@@ -29,7 +29,7 @@ class Changes<R> {
 }
 
 /** The uncommitted changes of one command. Discarding it needs no rollback. */
-export class CatalogueDraft {
+export class CatalogueWriteSet {
   readonly objects: Changes<ObjectRecord>;
   readonly segments: Changes<SegmentRecord>;
 

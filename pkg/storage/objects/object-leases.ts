@@ -84,9 +84,9 @@ export class ObjectLeases {
     const known = this.#holds.get(key);
     if (known !== undefined) return known;
     if (this.#holds.size >= LEASES_MAX) this.#sweep();
-    const made = { leasedUntilMs: 0, pinnedUntilMs: 0 };
-    this.#holds.set(key, made);
-    return made;
+    const created = { leasedUntilMs: 0, pinnedUntilMs: 0 };
+    this.#holds.set(key, created);
+    return created;
   }
 
   #sweep(): void {

@@ -4,10 +4,10 @@ import { OBJECT_LIMITS } from "./limits.js";
 import type { ObjectLeases } from "./object-leases.js";
 
 /** Maximum number of objects that one plan scans. */
-const LOOKED_AT_MAX = 100_000;
+const SCANNED_MAX = 100_000;
 const PAGE = 1_000;
 
-export interface EvictionWish {
+export interface EvictionRequest {
   /** Bytes to free. With 0, only objects without a mounted replica are evicted. */
   readonly bytes: number;
   /** A position from `Replicator.read`. */
@@ -29,13 +29,13 @@ export interface EvictionPlan {
 export async function planEviction(
   catalogue: ObjectCatalogue,
   leases: ObjectLeases,
-  wish: EvictionWish,
+  request: EvictionRequest,
 ): Promise<EvictionPlan | undefined> {
-  const { hidden, free, pinned } = await candidates(catalogue, leases, wish);
+  const { hidden, free, pinned } = await candidates(catalogue, leases, request);
   const chosen = hidden.slice(0, OBJECT_LIMITS.evictedMax);
   let bytes = 0;
   for (const object of [...free, ...pinned]) {
-    if (bytes >= wish.bytes || chosen.length === OBJECT_LIMITS.evictedMax) break;
+    if (bytes >= request.bytes || chosen.length === OBJECT_LIMITS.evictedMax) break;
     chosen.push(object);
     bytes += object.bytes;
   }
@@ -47,12 +47,12 @@ export async function planEviction(
 async function candidates(
   catalogue: ObjectCatalogue,
   leases: ObjectLeases,
-  { bytes, atLeast }: EvictionWish,
+  { bytes, atLeast }: EvictionRequest,
 ) {
   const [hidden, free, pinned]: [Evictable[], Evictable[], Evictable[]] = [[], [], []];
   let freeBytes = 0;
   let cursor: string | undefined;
-  for (let seen = 0; seen < LOOKED_AT_MAX; seen += PAGE) {
+  for (let seen = 0; seen < SCANNED_MAX; seen += PAGE) {
     const page = await catalogue.evictable({ limit: PAGE, cursor }, atLeast);
     for (const object of page.items) {
       if (object.bytes === 0) hidden.push(object);

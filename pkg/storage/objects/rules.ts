@@ -6,7 +6,7 @@ import { type Counts, type Prepared, refusedCommand, type StateRules } from "../
 import { applyObjectOperation } from "./apply-operation.js";
 import type { CatalogueCounts } from "./catalogue.js";
 import { readOperation } from "./commands.js";
-import { CatalogueDraft, type CatalogueView } from "./draft.js";
+import { type CatalogueView, CatalogueWriteSet } from "./draft.js";
 import type { ObjectRecord, SegmentRecord } from "./records.js";
 
 /** Storage of the catalogue. A `change…` method is called once for each record that was changed. */
@@ -37,15 +37,15 @@ export class CatalogueRules implements StateRules {
   }
 
   prepare(envelope: Envelope, index: number): Prepared {
-    const draft = new CatalogueDraft(this.#store);
+    const writeSet = new CatalogueWriteSet(this.#store);
     try {
       const operation = readOperation(envelope);
-      const stamp = { index, timestampMs: envelope.timestampMs };
-      const { result, effects } = applyObjectOperation(draft, operation, stamp);
+      const entry = { index, timestampMs: envelope.timestampMs };
+      const { result, effects } = applyObjectOperation(writeSet, operation, entry);
       return {
         outcome: { ok: true, value: result as unknown as JsonValue },
         effects: JSON.stringify(effects),
-        commit: (digest) => this.#commit(draft, digest),
+        commit: (digest) => this.#commit(writeSet, digest),
       };
     } catch (error) {
       if (!(error instanceof ReplicationError)) throw error;
@@ -53,15 +53,15 @@ export class CatalogueRules implements StateRules {
     }
   }
 
-  #commit(draft: CatalogueDraft, digest: DigestSums): void {
-    for (const [key, { before, after }] of draft.objects.changes) {
+  #commit(writeSet: CatalogueWriteSet, digest: DigestSums): void {
+    for (const [key, { before, after }] of writeSet.objects.changes) {
       if (before === after) continue;
       this.#count(before, -1);
       this.#count(after, 1);
       digest.change(`o:${key}`, before?.hash ?? 0, after?.hash ?? 0);
       this.#store.changeObject(before, after);
     }
-    for (const [name, { before, after }] of draft.segments.changes) {
+    for (const [name, { before, after }] of writeSet.segments.changes) {
       if (before === after) continue;
       this.#segments += (after === undefined ? 0 : 1) - (before === undefined ? 0 : 1);
       digest.change(`s:${name}`, before?.hash ?? 0, after?.hash ?? 0);

@@ -1,5 +1,5 @@
 import type { ContentRecord } from "../../replication/ports/index.js";
-import { checkThings } from "../integrity/check-things.js";
+import { checkRecords } from "../integrity/check-things.js";
 import {
   type ContentShape,
   type ContentSource,
@@ -12,7 +12,7 @@ import { SqliteRows } from "../sqlite/sqlite-rows.js";
 import type { AppliedRow } from "../state-engine.js";
 import type { ObjectRecord, SegmentRecord } from "./records.js";
 import { CatalogueRules, type CatalogueStore } from "./rules.js";
-import { catalogueShape, fromValue, hashOf, keyOf, type Thing } from "./thing.js";
+import { type CatalogueRecord, catalogueShape, fromValue, hashOf, keyOf } from "./thing.js";
 
 const TABLES = `
 CREATE TABLE objects (
@@ -49,7 +49,7 @@ export const catalogueModel: SqliteModel<CatalogueRules> = {
   },
   inspect: (connection, query, pause) =>
     inspectContent(new CatalogueContent(connection), query, pause),
-  check: (connection, found, pause) => checkThings(new CatalogueContent(connection), found, pause),
+  check: (connection, found, pause) => checkRecords(new CatalogueContent(connection), found, pause),
 };
 
 class SqliteCatalogueStore implements CatalogueStore {
@@ -102,14 +102,14 @@ class SqliteCatalogueStore implements CatalogueStore {
   }
 
   /** Overwrites or deletes a record unconditionally, for repair. */
-  replace(key: string, thing: Thing | undefined): void {
+  replace(key: string, record: CatalogueRecord | undefined): void {
     const id = key.slice(2);
     if (key.startsWith("o:")) {
       this.#dropObject.run(id);
-      if (thing?.kind === "o") this.#putObject.run(thing.row);
+      if (record?.kind === "o") this.#putObject.run(record.row);
     } else {
       this.#dropSegment.run(id);
-      if (thing?.kind === "s") this.#putSegment.run(thing.row);
+      if (record?.kind === "s") this.#putSegment.run(record.row);
     }
   }
 }
@@ -123,33 +123,33 @@ function repair(
   for (const { key, value } of records) store.replace(key, fromValue(key, value));
   const totals = new ContentTotals();
   const counts = { objects: 0, pending: 0, segments: 0 };
-  for (const slice of new CatalogueContent(connection).things()) {
-    for (const thing of slice) {
-      const hash = hashOf(thing);
-      totals.add(keyOf(thing), hash);
-      if (thing.kind === "s") counts.segments += 1;
-      else if (thing.row.complete === 1) counts.objects += 1;
+  for (const slice of new CatalogueContent(connection).records()) {
+    for (const record of slice) {
+      const hash = hashOf(record);
+      totals.add(keyOf(record), hash);
+      if (record.kind === "s") counts.segments += 1;
+      else if (record.row.complete === 1) counts.objects += 1;
       else counts.pending += 1;
-      if (thing.row.hash === hash) continue;
-      const [table, column] = thing.kind === "o" ? ["objects", "key"] : ["segments", "segment"];
+      if (record.row.hash === hash) continue;
+      const [table, column] = record.kind === "o" ? ["objects", "key"] : ["segments", "segment"];
       connection
         .prepare(`UPDATE ${table} SET hash = ? WHERE ${column} = ?`)
-        .run(hash, keyOf(thing).slice(2));
+        .run(hash, keyOf(record).slice(2));
     }
   }
   return { content: totals.result(), counts };
 }
 
 /** Scans the records visible to a connection. No statement stays open between slices. */
-export class CatalogueContent implements ContentSource<Thing> {
-  readonly shape: ContentShape<Thing> = catalogueShape;
+export class CatalogueContent implements ContentSource<CatalogueRecord> {
+  readonly shape: ContentShape<CatalogueRecord> = catalogueShape;
   readonly #connection: Connection;
 
   constructor(connection: Connection) {
     this.#connection = connection;
   }
 
-  *things(): Iterable<readonly Thing[]> {
+  *records(): Iterable<readonly CatalogueRecord[]> {
     const slice = this.#connection.prepare(
       `SELECT id, ${OBJECT_COLUMNS} FROM objects WHERE id > ? ORDER BY id LIMIT ${SLICE_ROWS_MAX}`,
     );
@@ -176,7 +176,7 @@ export class CatalogueContent implements ContentSource<Thing> {
     yield this.#segments().map(keyOf);
   }
 
-  thing(key: string): Thing | undefined {
+  record(key: string): CatalogueRecord | undefined {
     const store = new SqliteCatalogueStore(this.#connection);
     const id = key.slice(2);
     const object = key.startsWith("o:") ? store.object(id) : undefined;
@@ -189,7 +189,7 @@ export class CatalogueContent implements ContentSource<Thing> {
     return new SqliteRows(this.#connection).appliedRow(index);
   }
 
-  #segments(): readonly Thing[] {
+  #segments(): readonly CatalogueRecord[] {
     const rows = this.#connection.prepare(`SELECT ${SEGMENT_COLUMNS} FROM segments`).all();
     return rows.map((row) => ({ kind: "s", row: row as SegmentRecord }));
   }

@@ -10,24 +10,24 @@ import {
 } from "./records.js";
 
 /** A stored record that the digest covers. Leases and pins are not covered. */
-export type Thing =
+export type CatalogueRecord =
   | { readonly kind: "o"; readonly row: ObjectRecord }
   | { readonly kind: "s"; readonly row: SegmentRecord };
 
-export function keyOf(thing: Thing): string {
-  return thing.kind === "o" ? `o:${thing.row.key}` : `s:${thing.row.segment}`;
+export function keyOf(record: CatalogueRecord): string {
+  return record.kind === "o" ? `o:${record.row.key}` : `s:${record.row.segment}`;
 }
 
 /** Recomputes the hash from the record's fields, ignoring `row.hash`. */
-export function hashOf(thing: Thing): number {
-  return thing.kind === "o" ? objectHash(thing.row) : segmentHash(thing.row);
+export function hashOf(record: CatalogueRecord): number {
+  return record.kind === "o" ? objectHash(record.row) : segmentHash(record.row);
 }
 
-export const catalogueShape: ContentShape<Thing> = {
+export const catalogueShape: ContentShape<CatalogueRecord> = {
   keyOf,
   hashOf,
-  keptHashOf: (thing) => thing.row.hash,
-  versionOf: (thing) => thing.row.version,
+  storedHashOf: (record) => record.row.hash,
+  versionOf: (record) => record.row.version,
   toValue: ({ kind, row: { hash: _, ...row } }) => ({ kind, ...row }) as JsonValue,
 };
 
@@ -35,14 +35,15 @@ export const catalogueShape: ContentShape<Thing> = {
  * Inverse of `toValue`.
  * @throws Error if the value is malformed or belongs to another key
  */
-export function fromValue(key: string, value: JsonValue): Thing | undefined {
+export function fromValue(key: string, value: JsonValue): CatalogueRecord | undefined {
   if (value === null) return undefined;
-  const thing = toThing(value as { readonly [name: string]: JsonValue });
-  if (thing === undefined || keyOf(thing) !== key) throw new Error(`the record of ${key} is wrong`);
-  return thing;
+  const record = toRecord(value as { readonly [name: string]: JsonValue });
+  if (record === undefined || keyOf(record) !== key)
+    throw new Error(`the record of ${key} is wrong`);
+  return record;
 }
 
-function toThing(v: { readonly [name: string]: JsonValue }): Thing | undefined {
+function toRecord(v: { readonly [name: string]: JsonValue }): CatalogueRecord | undefined {
   const are = (type: string, ...names: readonly string[]) =>
     names.every((name) => typeof v[name] === type);
   if (

@@ -8,7 +8,7 @@ import { type Entry, encodeLevel } from "../../replication/ports/index.js";
 import { silentLogger } from "../../runtime/index.js";
 import type { Operation } from "../graph/graph.js";
 import type { GraphRules } from "../graph/graph-rules.js";
-import { inOneGo, SLICE_STEPS } from "../slices.js";
+import { runToCompletion, SLICE_STEPS } from "../slices.js";
 import { graphModel } from "./graph-model.js";
 import { openWriter, type SqliteWriter, type WriterOptions } from "./sqlite-writer.js";
 
@@ -109,7 +109,7 @@ it("ST-79 slicing does not change the results of applied, refused and duplicate 
     log.command([{ op: "increment_node", id: "n1", property: "q", by: 1 }]),
     { ...first, index: log.other("noop").index },
   ];
-  const results = inOneGo(slicesOf(writer, batch));
+  const results = runToCompletion(slicesOf(writer, batch));
   expect(results).toMatchObject([{ ok: true }, { ok: false }, { ok: true }, { replayed: true }]);
   expect(results).toEqual(whole.applyBatch(batch));
   expect(writer.digest()).toEqual(whole.digest());

@@ -1,12 +1,12 @@
 import { NO_POSITION } from "../../base/index.js";
 import type { ContentCheck } from "../../replication/ports/index.js";
 import { changesFloor } from "../graph/queries.js";
-import { type Findings, noFindings, noteDamage } from "../integrity/check-things.js";
+import { type Findings, noFindings, recordCorruption } from "../integrity/check-things.js";
 import type { Pause } from "../integrity/inspect-content.js";
 import type { EngineState, StateRules } from "../state-engine.js";
 import type { Connection } from "./connection.js";
 import type { SqliteModel } from "./model.js";
-import { readState, rememberedRequests } from "./schema.js";
+import { idempotencyWindow, readState } from "./schema.js";
 import { checkedRows } from "./sqlite-rows.js";
 
 /** Everything that `connection` sees, which must be one state; see `ComparableContent.check`. */
@@ -19,10 +19,10 @@ export async function checkStore(
   const state = stateOf(connection, found);
   const sums = await model.check(connection, found, pause);
   await checkRows(connection, state, found, pause);
-  const kept = state === undefined ? sums : shardsOf(state);
+  const stored = state === undefined ? sums : shardsOf(state);
   // A damaged thing explains its own shard; what is left are things that are missing, or old.
   const explained = found.damagedCount > 0 || found.other.length > 0;
-  const shards = explained ? [] : sums.flatMap((sum, at) => (sum === kept[at] ? [] : [at]));
+  const shards = explained ? [] : sums.flatMap((sum, at) => (sum === stored[at] ? [] : [at]));
   return { position: state?.position ?? NO_POSITION, shards, ...found };
 }
 
@@ -34,7 +34,7 @@ function stateOf(connection: Connection, found: Findings): EngineState | undefin
   try {
     return readState(connection);
   } catch (error) {
-    noteDamage(error, found);
+    recordCorruption(error, found);
     return undefined;
   }
 }
@@ -45,11 +45,11 @@ async function checkRows(
   found: Findings,
   pause: Pause,
 ): Promise<void> {
-  const floor = state && changesFloor(state, rememberedRequests(connection));
-  const kept = { floor: floor ?? Number.POSITIVE_INFINITY, lastRow: state?.lastRow };
+  const floor = state && changesFloor(state, idempotencyWindow(connection));
+  const stored = { floor: floor ?? Number.POSITIVE_INFINITY, lastRow: state?.lastRow };
   try {
-    for (const _ of checkedRows(connection, kept)) await pause();
+    for (const _ of checkedRows(connection, stored)) await pause();
   } catch (error) {
-    noteDamage(error, found);
+    recordCorruption(error, found);
   }
 }

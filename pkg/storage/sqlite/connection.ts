@@ -19,7 +19,7 @@ const WRITE_CACHE_KIB = 4 * 1024;
  * time spilling and rereading pages; 64 MiB gained nothing. SQLite treats a multiple of 256 as
  * "never spill".
  */
-const CHANGED_PAGES_MAX = 4095;
+const DIRTY_PAGES_MAX = 4095;
 /** mmap gave no speedup, and each connection's mapping would add to the resident set size. */
 const MMAP_BYTES = 0;
 const BUSY_MS = 5_000;
@@ -41,7 +41,7 @@ const PRAGMAS: Readonly<Record<string, string | number>> = {
   foreign_keys: 0,
   mmap_size: MMAP_BYTES,
   temp_store: 2,
-  cache_spill: CHANGED_PAGES_MAX,
+  cache_spill: DIRTY_PAGES_MAX,
 };
 
 /**
@@ -78,7 +78,7 @@ export function openConnection(path: string, mode: "write" | "read"): Connection
  * use up a nearly full disk. SQLite skips it while a read-only connection is open, and read-only
  * connections never checkpoint.
  */
-export function closeWithoutMoving(connection: Connection, path: string): void {
+export function closeWithoutCheckpoint(connection: Connection, path: string): void {
   const reader = new Database(path, { readonly: true });
   try {
     reader.prepare("SELECT count(*) FROM sqlite_schema").get();
@@ -119,7 +119,7 @@ export function isOpenElsewhere(path: string): boolean {
     connection.exec("PRAGMA locking_mode = exclusive; BEGIN IMMEDIATE; ROLLBACK");
     connection.pragma("locking_mode = normal");
     read();
-    if (hasWal) closeWithoutMoving(connection, path);
+    if (hasWal) closeWithoutCheckpoint(connection, path);
     return false;
   } catch (error) {
     // Any other problem is reported more precisely by the real open.

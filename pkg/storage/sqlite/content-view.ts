@@ -12,7 +12,7 @@ import type { SqliteModel } from "./model.js";
 import { readState } from "./schema.js";
 
 /** Pause between the slices of a scrub. A slice takes about 1 ms. */
-export const CHECK_REST_MS = 4;
+export const SCRUB_PAUSE_MS = 4;
 /** Small, because a scan reads most pages once and the thread never returns cache memory. */
 const CACHE_KIB = 512;
 
@@ -78,16 +78,16 @@ export class ContentView {
     return async () => {
       if (this.#soon === undefined) return;
       await new Promise<void>((resolve) => this.#soon?.(resolve));
-      if (this.#opened() !== connection) throw gone();
+      if (this.#opened() !== connection) throw releasedError();
     };
   }
 
   #opened(): Connection {
-    if (this.#connection === undefined) throw gone();
+    if (this.#connection === undefined) throw releasedError();
     return this.#connection;
   }
 }
 
-function gone(): StateMachineError {
+function releasedError(): StateMachineError {
   return new StateMachineError("STORAGE_FAILED", "what was fixed has been let go");
 }

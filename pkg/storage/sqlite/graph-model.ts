@@ -1,7 +1,7 @@
 import { GraphRules } from "../graph/graph-rules.js";
-import { checkThings } from "../integrity/check-things.js";
+import { checkRecords } from "../integrity/check-things.js";
 import { inspectContent } from "../integrity/inspect-content.js";
-import { workOf } from "./index-entries.js";
+import { indexMaintenance } from "./index-entries.js";
 import type { SqliteModel } from "./model.js";
 import { repairStore } from "./repair.js";
 import { SqliteContent } from "./sqlite-content.js";
@@ -47,18 +47,18 @@ export const graphModel: SqliteModel<GraphRules> = {
   indexes: INDEXES,
   open: (connection) => {
     const store = new SqliteStore(connection);
-    store.mends = true;
+    store.selfRepairs = true;
     const rules = new GraphRules(store, store.tableRows);
     return {
       rules,
       reload: () => store.reload(),
-      takeMended: () => store.mended.splice(0),
+      takeRepaired: () => store.repaired.splice(0),
       flush: () => store.entries.save(),
-      work: workOf(store.entries, rules),
+      work: indexMaintenance(store.entries, rules),
       repair: (records) => repairStore(connection, store, records),
     };
   },
   inspect: (connection, query, pause) =>
     inspectContent(new SqliteContent(connection), query, pause),
-  check: (connection, found, pause) => checkThings(new SqliteContent(connection), found, pause),
+  check: (connection, found, pause) => checkRecords(new SqliteContent(connection), found, pause),
 };

@@ -12,7 +12,7 @@ export interface GraphSnapshot {
   close(): void;
 }
 
-interface Opened {
+interface PooledConnection {
   readonly connection: Connection;
   readonly source: SqliteSource;
   readonly begin: Statement;
@@ -28,8 +28,8 @@ const IDLE_MAX = 4;
  */
 export class GraphSnapshots {
   readonly #path: string;
-  readonly #idle: Opened[] = [];
-  readonly #used = new Set<Opened>();
+  readonly #idle: PooledConnection[] = [];
+  readonly #used = new Set<PooledConnection>();
 
   constructor(path: string) {
     this.#path = path;
@@ -37,19 +37,19 @@ export class GraphSnapshots {
 
   /** Opens a snapshot of the latest committed state. */
   open(): GraphSnapshot {
-    const opened = this.#idle.pop() ?? this.#connect();
-    this.#used.add(opened);
-    const { source } = opened;
-    opened.begin.run();
+    const pooled = this.#idle.pop() ?? this.#connect();
+    this.#used.add(pooled);
+    const { source } = pooled;
+    pooled.begin.run();
     source.begin();
     const position = source.state?.position;
     if (position === undefined) {
-      this.#giveBack(opened);
+      this.#returnToPool(pooled);
       throw new ReplicationError("LAGGING", "the storage is not ready yet", { retryAfterMs: 100 });
     }
     let isOpen = true;
     const close = () => {
-      if (isOpen) this.#giveBack(opened);
+      if (isOpen) this.#returnToPool(pooled);
       isOpen = false;
     };
     return { source, position, close };
@@ -62,17 +62,17 @@ export class GraphSnapshots {
     this.#used.clear();
   }
 
-  #connect(): Opened {
+  #connect(): PooledConnection {
     const connection = openConnection(this.#path, "read");
     const [begin, commit] = [connection.prepare("BEGIN"), connection.prepare("COMMIT")];
     return { connection, source: new SqliteSource(connection), begin, commit };
   }
 
   /** Returns a connection to the pool, unless `release` has closed it. */
-  #giveBack(opened: Opened): void {
-    if (!this.#used.delete(opened)) return;
-    opened.commit.run();
-    if (this.#idle.length < IDLE_MAX) this.#idle.push(opened);
-    else opened.connection.close();
+  #returnToPool(pooled: PooledConnection): void {
+    if (!this.#used.delete(pooled)) return;
+    pooled.commit.run();
+    if (this.#idle.length < IDLE_MAX) this.#idle.push(pooled);
+    else pooled.connection.close();
   }
 }

@@ -9,7 +9,7 @@ import { canonicalText, labelsText } from "../canonical.js";
 import { definitionText } from "../graph/definitions.js";
 import { indexRecord, nodeRecord } from "../graph/records.js";
 import { createMemoryStorage, type Operation, openSqliteStorage } from "../index.js";
-import { checkThings, noFindings } from "../integrity/check-things.js";
+import { checkRecords, noFindings } from "../integrity/check-things.js";
 import { type Connection, openConnection } from "./connection.js";
 import { graphModel } from "./graph-model.js";
 import { prepareSchema } from "./schema.js";
@@ -72,16 +72,16 @@ test("ST-72 a backfill under random writes, failures and restarts equals a synch
         if (known !== undefined) store.changeIndex(known, undefined, true);
         else store.changeIndex(undefined, [INDEX, NAMED][at], true);
       }
-      if (below(3) > 0) store.entries.addOrders();
+      if (below(3) > 0) store.entries.addOrderedSets();
     });
-    while (store.entries.isLeft) {
+    while (store.entries.isPending) {
       inTransaction(() => {
         for (let steps = below(9); steps > 0; steps -= 1) store.entries.step();
         for (let writes = below(5); writes > 0; writes -= 1) write();
       });
       if (below(10) > 0) continue;
       const found = noFindings();
-      await checkThings(new SqliteContent(connection), found, async () => {});
+      await checkRecords(new SqliteContent(connection), found, async () => {});
       expect(found).toMatchObject({ lookUps: 0, damagedCount: 0, other: [] });
     }
     expect(new SqliteSource(connection).filling()).toEqual([]);

@@ -1,13 +1,13 @@
 import { crc32 } from "node:zlib";
 import { compareUtf8 } from "../../base/index.js";
-import { isInForce } from "../format-level.js";
+import { isFeatureEnabled } from "../format-level.js";
 import { entryKey } from "../graph/definitions.js";
 import { rangeKey } from "../graph/range-key.js";
 import type { IndexRecord, NodeRecord } from "../graph/records.js";
 import { type Connection, limitedBy, type Statement } from "./connection.js";
-import type { Work } from "./model.js";
+import type { BackgroundWork } from "./model.js";
 
-export interface FillSizes {
+export interface BackfillSizes {
   /** Nodes or entries processed per backfill step. A write waits for at most one step. */
   readonly step: number;
   /**
@@ -20,7 +20,7 @@ export interface FillSizes {
 /** Maximum characters of properties that one step reads. */
 const STEP_CHARS = 1024 * 1024;
 
-const SIZES: FillSizes = { step: 500, batch: 50_000 };
+const SIZES: BackfillSizes = { step: 500, batch: 50_000 };
 
 export interface StoredIndex extends IndexRecord {
   readonly id: number;
@@ -38,7 +38,7 @@ interface EntrySet extends Pick<IndexRecord, "label" | "property"> {
  * Backfill progress by entry set id: the last indexed node id, or null when complete. An unlisted
  * equality set is complete; an unlisted ordered set does not exist.
  */
-type Fills = ReadonlyMap<number, string | null>;
+type BackfillCursors = ReadonlyMap<number, string | null>;
 
 function keyOf(set: EntrySet, properties: Properties): string | Buffer | undefined {
   return set.id > 0 ? entryKey(set, properties) : rangeKey(set, properties);
@@ -61,15 +61,15 @@ interface Batch {
  * incrementally between writes, in node id order. Entries of a dropped index are deleted
  * incrementally too.
  */
-export class IndexEntries implements Work {
+export class IndexEntries implements BackgroundWork {
   readonly #connection: Connection;
-  readonly #sizes: FillSizes;
+  readonly #sizes: BackfillSizes;
   readonly #statements = new Map<string, Statement>();
   #sets: readonly EntrySet[] = [];
-  readonly #fills = new Map<number, string | null>();
+  readonly #cursors = new Map<number, string | null>();
   #isSaved = true;
   /** Ids of dropped entry sets whose entries have yet to be deleted. */
-  #leftOver: number[] = [];
+  #droppedIds: number[] = [];
   #batch: Batch | undefined;
 
   constructor(connection: Connection, sizes = SIZES) {
@@ -77,70 +77,73 @@ export class IndexEntries implements Work {
     this.#sizes = sizes;
   }
 
-  get isLeft(): boolean {
-    return this.#leftOver.length > 0 || this.#sets.some((set) => !this.isFilled(set));
+  get isPending(): boolean {
+    return this.#droppedIds.length > 0 || this.#sets.some((set) => !this.isFilled(set));
   }
 
   /** Reloads the in-memory state from the database. */
   reload(indexes: readonly StoredIndex[]): void {
     this.#batch = undefined;
-    this.#fills.clear();
+    this.#cursors.clear();
     const fills = new IndexList(this.#connection).fills();
     for (const { id } of indexes) {
       for (const set of [id, -id]) {
         const after = fills === undefined ? "" : fills.get(set);
-        if (after !== undefined) this.#fills.set(set, after);
+        if (after !== undefined) this.#cursors.set(set, after);
       }
     }
     this.#sets = indexes.flatMap((index) =>
-      this.#fills.has(-index.id) ? [index, inOrder(index)] : [index],
+      this.#cursors.has(-index.id) ? [index, orderedSet(index)] : [index],
     );
     const known = new Set(this.#sets.map(({ id }) => id));
-    this.#leftOver = this.#ids().filter((id) => !known.has(id));
+    this.#droppedIds = this.#ids().filter((id) => !known.has(id));
     this.#isSaved = fills !== undefined;
   }
 
   /** Persists the backfill progress. Call before each commit. */
   save(): void {
     if (this.#isSaved) return;
-    this.#prepared("INSERT OR REPLACE INTO meta VALUES (?, ?)").run(KEY, textOf(this.#fills));
+    this.#prepared("INSERT OR REPLACE INTO meta VALUES (?, ?)").run(
+      KEY,
+      encodeCursors(this.#cursors),
+    );
     this.#isSaved = true;
   }
 
   /** An id above all current and dropped ones, so that leftover entries cannot join a new index. */
   newId(): number {
-    const ids = [...this.#sets.map(({ id }) => id), ...this.#leftOver];
+    const ids = [...this.#sets.map(({ id }) => id), ...this.#droppedIds];
     return Math.max(0, ...ids.map(Math.abs)) + 1;
   }
 
   isFilled({ id }: EntrySet): boolean {
-    return (this.#fills.get(id) ?? null) === null;
+    return (this.#cursors.get(id) ?? null) === null;
   }
 
   /** Whether any index lacks its ordered entry set. */
-  get lacksOrders(): boolean {
-    return this.#sets.some(({ id }) => id > 0 && !this.#fills.has(-id));
+  get lacksOrderedSets(): boolean {
+    return this.#sets.some(({ id }) => id > 0 && !this.#cursors.has(-id));
   }
 
-  addOrders(): void {
+  addOrderedSets(): void {
     for (const index of this.#sets) {
-      if (index.id < 0 || this.#fills.has(-index.id)) continue;
-      const set = inOrder(index);
+      if (index.id < 0 || this.#cursors.has(-index.id)) continue;
+      const set = orderedSet(index);
       this.#sets = [...this.#sets, set];
-      this.#setFill(set.id, "");
+      this.#setCursor(set.id, "");
       if (this.#isSmall(set)) this.complete(set);
     }
   }
 
   /** Whether two nodes have the same key. */
-  hasEqual({ id }: StoredIndex): boolean {
+  hasDuplicates({ id }: StoredIndex): boolean {
     const sql = `SELECT 1 FROM index_entries WHERE index_id = ?
                  GROUP BY value_key HAVING count(*) > 1 LIMIT 1`;
     return this.#prepared(sql).get(id) !== undefined;
   }
 
   /** Whether every node of the label has a key. */
-  hasAll({ id, label }: StoredIndex): boolean {
+  coversLabel({ id, label }: StoredIndex): boolean {
     const sql = `SELECT (SELECT count(*) FROM index_entries WHERE index_id = ?)
                       = (SELECT count(*) FROM node_labels WHERE label = ?)`;
     return this.#prepared(sql).pluck().get(id, label) === 1;
@@ -149,17 +152,17 @@ export class IndexEntries implements Work {
   /** @param isGradual - backfill in the background through `step`, unless the label is small */
   add(index: StoredIndex, isGradual: boolean): void {
     this.#sets = [...this.#sets, index];
-    this.#setFill(index.id, "");
+    this.#setCursor(index.id, "");
     if (!isGradual || this.#isSmall(index)) this.complete(index);
     // Immediately, or the index would be reported online before range scans can use it.
-    if (isGradual) this.addOrders();
+    if (isGradual) this.addOrderedSets();
   }
 
   /** Transfers the entries of one index to the index that replaces it. */
   rename(before: StoredIndex, after: StoredIndex): void {
     this.#sets = this.#sets.map((set) => {
       if (Math.abs(set.id) !== before.id) return set;
-      return set.id > 0 ? after : inOrder(after);
+      return set.id > 0 ? after : orderedSet(after);
     });
     this.#batch = undefined;
   }
@@ -170,8 +173,8 @@ export class IndexEntries implements Work {
     this.#sets = this.#sets.filter((set) => !dropped.includes(set));
     this.#batch = undefined;
     for (const { id } of dropped) {
-      this.#fills.delete(id);
-      if (isGradual) this.#leftOver.push(id);
+      this.#cursors.delete(id);
+      if (isGradual) this.#droppedIds.push(id);
       else this.#prepared("DELETE FROM index_entries WHERE index_id = ?").run(id);
     }
     this.#isSaved = false;
@@ -180,16 +183,16 @@ export class IndexEntries implements Work {
   /** Finishes the backfill synchronously. */
   complete(set: EntrySet): void {
     if (this.#batch?.set.id !== set.id) this.#batch = undefined;
-    while (!this.isFilled(set)) this.#fill(set);
+    while (!this.isFilled(set)) this.#backfillStep(set);
   }
 
   /** Rebuilds all entries from the nodes. */
   rebuild(): void {
     this.#connection.exec("DELETE FROM index_entries");
-    this.#leftOver = [];
+    this.#droppedIds = [];
     this.#batch = undefined;
     for (const set of this.#sets) {
-      this.#setFill(set.id, "");
+      this.#setCursor(set.id, "");
       this.complete(set);
     }
     this.save();
@@ -197,8 +200,8 @@ export class IndexEntries implements Work {
 
   step(): void {
     const set = this.#batch?.set ?? this.#sets.find((one) => !this.isFilled(one));
-    if (set !== undefined) this.#fill(set);
-    else this.#removeSome();
+    if (set !== undefined) this.#backfillStep(set);
+    else this.#deleteDroppedEntries();
   }
 
   change(id: string, before: NodeRecord | undefined, after: NodeRecord | undefined): void {
@@ -207,12 +210,12 @@ export class IndexEntries implements Work {
     for (const set of this.#sets) {
       const key = old?.labels.includes(set.label) ? keyOf(set, old.properties) : undefined;
       const next = now?.labels.includes(set.label) ? keyOf(set, now.properties) : undefined;
-      const filledTo = this.#fills.get(set.id) ?? null;
-      const isDue = filledTo === null || compareUtf8(id, filledTo) <= 0;
-      if (isDue && isSameKey(key, next)) continue;
+      const filledTo = this.#cursors.get(set.id) ?? null;
+      const isCovered = filledTo === null || compareUtf8(id, filledTo) <= 0;
+      if (isCovered && isSameKey(key, next)) continue;
       // Also beyond the backfill cursor: a step before the last restart may have inserted an entry.
       this.#remove(set, id, key);
-      if (isDue) this.#insert(set, id, next);
+      if (isCovered) this.#insert(set, id, next);
       else if (this.#batch?.set.id === set.id) {
         const { end, changed } = this.#batch;
         if (end === undefined || compareUtf8(id, end) <= 0) changed.add(id);
@@ -220,21 +223,21 @@ export class IndexEntries implements Work {
     }
   }
 
-  #fill(set: EntrySet): void {
-    const end = this.#fills.get(set.id) as string;
+  #backfillStep(set: EntrySet): void {
+    const end = this.#cursors.get(set.id) as string;
     this.#batch ??= { set, end, found: [], written: 0, changed: new Set() };
     const batch = this.#batch;
     if (batch.end !== undefined && batch.written === 0 && batch.found.length < this.#sizes.batch) {
-      this.#gather(batch, batch.end);
-    } else if (batch.written < batch.found.length) this.#writeSome(batch);
+      this.#scanNodes(batch, batch.end);
+    } else if (batch.written < batch.found.length) this.#insertEntries(batch);
     else if (batch.changed.size > 0) this.#catchUp(batch);
     else {
-      this.#setFill(set.id, batch.end ?? null);
+      this.#setCursor(set.id, batch.end ?? null);
       this.#batch = undefined;
     }
   }
 
-  #gather(batch: Batch, after: string): void {
+  #scanNodes(batch: Batch, after: string): void {
     const nodes = this.#prepared(
       `SELECT n.id, n.properties FROM node_labels l JOIN nodes n ON n.id = l.node_id
        WHERE l.label = ? AND l.node_id > ? ORDER BY l.node_id`,
@@ -254,7 +257,7 @@ export class IndexEntries implements Work {
     if (batch.end === undefined || batch.found.length >= this.#sizes.batch) batch.found.sort();
   }
 
-  #writeSome(batch: Batch): void {
+  #insertEntries(batch: Batch): void {
     const { found, written, changed, set } = batch;
     const insert = this.#prepared("INSERT OR IGNORE INTO index_entries VALUES (?, ?, ?)");
     batch.written = Math.min(found.length, written + this.#sizes.step);
@@ -275,14 +278,14 @@ export class IndexEntries implements Work {
     }
   }
 
-  #removeSome(): void {
-    const [id] = this.#leftOver;
+  #deleteDroppedEntries(): void {
+    const [id] = this.#droppedIds;
     const { changes } = this.#prepared(
       `DELETE FROM index_entries WHERE (index_id, value_key, node_id) IN (
          SELECT index_id, value_key, node_id FROM index_entries WHERE index_id = ? ${limitedBy("?")}
        )`,
     ).run(id, this.#sizes.step);
-    if (changes < this.#sizes.step) this.#leftOver.shift();
+    if (changes < this.#sizes.step) this.#droppedIds.shift();
   }
 
   #insert(set: EntrySet, id: string, key: string | Buffer | undefined): void {
@@ -303,9 +306,9 @@ export class IndexEntries implements Work {
     return (this.#prepared(sql).pluck().get(label, most) as number) < most;
   }
 
-  #setFill(id: number, after: string | null): void {
-    if (after === null && id > 0) this.#fills.delete(id);
-    else this.#fills.set(id, after);
+  #setCursor(id: number, after: string | null): void {
+    if (after === null && id > 0) this.#cursors.delete(id);
+    else this.#cursors.set(id, after);
     this.#isSaved = false;
   }
 
@@ -333,19 +336,23 @@ export class IndexEntries implements Work {
 /**
  * Background index maintenance. From format level 2 it also adds ordered entries to old indexes.
  */
-export function workOf(entries: IndexEntries, rules: { readonly level: number }): Work {
-  const lacksOrders = () => isInForce("gradualIndexes", rules.level) && entries.lacksOrders;
+export function indexMaintenance(
+  entries: IndexEntries,
+  rules: { readonly level: number },
+): BackgroundWork {
+  const lacksOrders = () =>
+    isFeatureEnabled("gradualIndexes", rules.level) && entries.lacksOrderedSets;
   return {
-    get isLeft() {
-      return entries.isLeft || lacksOrders();
+    get isPending() {
+      return entries.isPending || lacksOrders();
     },
-    step: () => (lacksOrders() ? entries.addOrders() : entries.step()),
+    step: () => (lacksOrders() ? entries.addOrderedSets() : entries.step()),
   };
 }
 
 type Properties = Readonly<Record<string, never>>;
 
-function inOrder({ id, label, property }: EntrySet): EntrySet {
+function orderedSet({ id, label, property }: EntrySet): EntrySet {
   return { id: -id, label, property };
 }
 
@@ -364,13 +371,13 @@ function parsed(node: NodeRecord | undefined) {
  */
 const KEY = "index_fills";
 
-function textOf(fills: Fills): string {
+function encodeCursors(fills: BackfillCursors): string {
   const text = JSON.stringify([...fills]);
   return `${crc32(text)} ${text}`;
 }
 
 /** @returns undefined if the record is corrupt; the progress of every index is then unknown */
-function fillsOf(stored: unknown): Fills | undefined {
+function decodeCursors(stored: unknown): BackfillCursors | undefined {
   if (stored === undefined) return new Map();
   const [sum, text = ""] = String(stored).split(/ (.*)/s);
   return sum === String(crc32(text)) ? new Map(JSON.parse(text)) : undefined;
@@ -383,7 +390,7 @@ export interface ReadableEntries extends EntrySet {
 }
 
 /** The key under which a node must be indexed, given the backfill progress; undefined if none. */
-export function dueKey(
+export function expectedKey(
   entries: ReadableEntries,
   node: {
     readonly id: string;
@@ -391,27 +398,27 @@ export function dueKey(
     readonly properties: Properties;
   },
 ): string | Buffer | undefined {
-  const isDue = node.labels.includes(entries.label) && isWithin(entries, node.id);
-  return isDue ? keyOf(entries, node.properties) : undefined;
+  const isCovered = node.labels.includes(entries.label) && isBackfilled(entries, node.id);
+  return isCovered ? keyOf(entries, node.properties) : undefined;
 }
 
-export function isWithin({ filledTo }: ReadableEntries, nodeId: string): boolean {
+export function isBackfilled({ filledTo }: ReadableEntries, nodeId: string): boolean {
   return filledTo === undefined || compareUtf8(nodeId, filledTo) <= 0;
 }
 
 /** Lists the indexes visible to a connection. */
 export class IndexList {
   readonly #indexes: Statement;
-  readonly #fills: Statement;
+  readonly #cursors: Statement;
 
   constructor(connection: Connection) {
     const sql = "SELECT id, label, property FROM indexes ORDER BY label, property";
     this.#indexes = connection.prepare(sql);
-    this.#fills = connection.prepare("SELECT value FROM meta WHERE key = ?").pluck();
+    this.#cursors = connection.prepare("SELECT value FROM meta WHERE key = ?").pluck();
   }
 
-  fills(): Fills | undefined {
-    return fillsOf(this.#fills.get(KEY));
+  fills(): BackfillCursors | undefined {
+    return decodeCursors(this.#cursors.get(KEY));
   }
 
   /** Equality sets first, then ordered sets, each sorted by label and property. */
@@ -423,7 +430,7 @@ export class IndexList {
       const filledTo = fills === undefined ? "" : (fills.get(set.id) ?? null);
       return filledTo === null ? set : { ...set, filledTo };
     };
-    const ordered = indexes.filter(({ id }) => fills?.has(-id)).map(inOrder);
+    const ordered = indexes.filter(({ id }) => fills?.has(-id)).map(orderedSet);
     return [...indexes, ...ordered].map(readable);
   }
 }

@@ -1,10 +1,10 @@
 import { compareUtf8 } from "../../base/index.js";
-import { damaged, isDamage } from "../damage.js";
+import { corruptionError, isCorruption } from "../damage.js";
 import type { Connection } from "./connection.js";
-import { isWithin, type ReadableEntries } from "./index-entries.js";
+import { isBackfilled, type ReadableEntries } from "./index-entries.js";
 
 /** The expected number of entries in each kind of secondary index. */
-export interface LookUpCounts {
+export interface IndexEntryCounts {
   nodes: number;
   edges: number;
   labels: number;
@@ -12,7 +12,7 @@ export interface LookUpCounts {
 }
 
 /** Each secondary index with its key columns, so that checking it is an index-only scan. */
-const LOOK_UPS = [
+const SECONDARY_INDEXES = [
   ["nodes", "nodes", "id"],
   ["edges", "edges", "id"],
   ["labels", "node_labels", "label, node_id"],
@@ -32,19 +32,19 @@ type Entry = readonly (string | number | Buffer)[];
  * correct count and order prove that no entry is extra or unreachable.
  * @returns per slice, the number of extra or missing entries; 1 for an index that cannot be scanned
  */
-export function* strayEntries(
+export function* countOrphanedEntries(
   connection: Connection,
-  expected: LookUpCounts,
+  expected: IndexEntryCounts,
   declared: readonly ReadableEntries[],
 ): Iterable<number> {
   const byId = new Map(declared.map((entries) => [entries.id, entries]));
   // Dropped indexes and backfills in progress may legitimately have extra entries.
   const isCounted = ([id, , node]: Entry) => {
     const entries = byId.get(id as number);
-    return entries !== undefined && isWithin(entries, node as string);
+    return entries !== undefined && isBackfilled(entries, node as string);
   };
   const found = connection.prepare("SELECT type FROM sqlite_schema WHERE name = ?").pluck();
-  for (const [counted, name, columns] of LOOK_UPS) {
+  for (const [counted, name, columns] of SECONDARY_INDEXES) {
     try {
       const type = found.get(name);
       // Snapshots from older versions lack some indexes, which are created on open.
@@ -54,7 +54,8 @@ export function* strayEntries(
       let last: Entry | undefined;
       for (const slice of slicesOf(connection, from, columns)) {
         for (const entry of slice) {
-          if (last !== undefined && !follows(last, entry)) throw damaged(`the order of ${name}`);
+          if (last !== undefined && !follows(last, entry))
+            throw corruptionError(`the order of ${name}`);
           last = entry;
         }
         entries += counted === "values" ? slice.filter(isCounted).length : slice.length;
@@ -62,7 +63,7 @@ export function* strayEntries(
       }
       yield Math.abs(entries - expected[counted]);
     } catch (error) {
-      if (!isDamage(error)) throw error;
+      if (!isCorruption(error)) throw error;
       yield 1;
     }
   }
@@ -70,9 +71,9 @@ export function* strayEntries(
 
 function* slicesOf(connection: Connection, from: string, columns: string): Iterable<Entry[]> {
   const end = `ORDER BY ${columns} LIMIT ${SLICE_ENTRIES_MAX}`;
-  const places = columns.replaceAll(/\w+/g, "?");
+  const placeholders = columns.replaceAll(/\w+/g, "?");
   const next = connection.prepare(
-    `SELECT ${columns} FROM ${from} WHERE (${columns}) > (${places}) ${end}`,
+    `SELECT ${columns} FROM ${from} WHERE (${columns}) > (${placeholders}) ${end}`,
   );
   let slice = connection.prepare(`SELECT ${columns} FROM ${from} ${end}`).raw().all() as Entry[];
   while (slice.length > 0) {

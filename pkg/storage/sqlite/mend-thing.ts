@@ -3,16 +3,16 @@ import type { JsonValue } from "../../base/index.js";
 import { canonicalText } from "../canonical.js";
 import type { GraphEdge, GraphNode } from "../graph/graph.js";
 import { edgeRecord, nodeRecord } from "../graph/records.js";
-import { findOneBit, isOneBitOff } from "../integrity/one-bit.js";
+import { correctBitFlip, differsInOneBit } from "../integrity/one-bit.js";
 import type { Connection } from "./connection.js";
-import { isSoundRow, nextRow } from "./sqlite-rows.js";
-import { spacesOf, tableOfSpace } from "./table-rows.js";
+import { isValidRow, nextRow } from "./sqlite-rows.js";
+import { keyspaceTable, listKeyspaces } from "./table-rows.js";
 
 /**
  * The table of one record kind, and the input of its hash: `head`, then the columns and the
  * version, separated by NUL. Must match the hashes of graph and region records.
  */
-interface Place {
+interface RecordLayout {
   readonly table: string;
   readonly head: string;
   /** SQL expression for the id part of the record key. */
@@ -24,7 +24,7 @@ interface Place {
   readonly named?: number;
 }
 
-const PLACES: Readonly<Record<string, Place>> = {
+const LAYOUTS: Readonly<Record<string, RecordLayout>> = {
   n: { table: "nodes", head: "n\0", id: "id", columns: ["id", "labels", "properties"], indexed: 1 },
   e: {
     table: "edges",
@@ -48,13 +48,13 @@ const PLACES: Readonly<Record<string, Place>> = {
 const VERSION_BITS = 53;
 
 /** The layout of an SQL table row. Each keyspace has its own SQLite table. */
-function placeOfRow(connection: Connection, key: string): Place | undefined {
+function rowLayout(connection: Connection, key: string): RecordLayout | undefined {
   const end = key.indexOf("\0");
   const space = key.slice(2, end);
-  if (!spacesOf(connection).includes(space)) return undefined;
+  if (!listKeyspaces(connection).includes(space)) return undefined;
   const columns = ["key", "data"];
   const head = `t\0${space}\0`;
-  return { table: tableOfSpace(space), head, id: "key", columns, indexed: 2, named: end + 1 };
+  return { table: keyspaceTable(space), head, id: "key", columns, indexed: 2, named: end + 1 };
 }
 
 interface RawRow {
@@ -69,50 +69,57 @@ interface RawRow {
  * Repairs one record from local data. A repair is written only if the record's hash confirms it.
  * @returns false if the record is left unchanged
  */
-export function mendThing(connection: Connection, key: string): boolean {
-  const place = key.startsWith("t:") ? placeOfRow(connection, key) : PLACES[key[0] as string];
-  if (place === undefined) return false;
-  const { table, id, columns, indexed } = place;
+export function selfRepairRecord(connection: Connection, key: string): boolean {
+  const layout = key.startsWith("t:") ? rowLayout(connection, key) : LAYOUTS[key[0] as string];
+  if (layout === undefined) return false;
+  const { table, id, columns, indexed } = layout;
   const raw = columns.map((column) => `CAST(${column} AS BLOB)`).join(", ");
   // Bypass the index, which may still hold the record's id from before the corruption.
   const rows = connection
     .prepare(`SELECT rowid, version, hash, ${raw} FROM ${table} NOT INDEXED WHERE +${id} = ?`)
     .raw()
-    .all(key.slice(place.named ?? 2)) as [number, number, number, ...Buffer[]][];
-  return rows.some(([rowid, version, kept, ...parts]) => {
+    .all(key.slice(layout.named ?? 2)) as [number, number, number, ...Buffer[]][];
+  return rows.some(([rowid, version, storedHash, ...parts]) => {
     // A misplaced page may put a row of another table here.
-    if (!Number.isSafeInteger(version) || !Number.isSafeInteger(kept)) return false;
+    if (!Number.isSafeInteger(version) || !Number.isSafeInteger(storedHash)) return false;
     if (!parts.every(Buffer.isBuffer)) return false;
     const before = parts.slice(0, indexed).map((part) => part.toString("hex"));
-    const right = rightRow(connection, place, { rowid, version, hash: kept, parts });
-    if (right === undefined) return false;
-    const isMoved = before.some((part, at) => part !== right.parts[at]?.toString("hex"));
+    const corrected = correctedRow(connection, layout, { rowid, version, hash: storedHash, parts });
+    if (corrected === undefined) return false;
+    const isKeyChanged = before.some((part, at) => part !== corrected.parts[at]?.toString("hex"));
     // The index still has the correct key, so the update would create a duplicate entry.
-    if (isMoved) connection.exec(`REINDEX ${table}`);
+    if (isKeyChanged) connection.exec(`REINDEX ${table}`);
     const set = columns.map((column) => `${column} = ?`).join(", ");
-    const texts = right.parts.map((part) => part.toString("utf8"));
+    const texts = corrected.parts.map((part) => part.toString("utf8"));
     connection
       .prepare(`UPDATE ${table} SET ${set}, version = ?, hash = ? WHERE rowid = ?`)
-      .run(...texts, right.version, right.hash, rowid);
+      .run(...texts, corrected.version, corrected.hash, rowid);
     return true;
   });
 }
 
-function rightRow(connection: Connection, place: Place, row: RawRow): RawRow | undefined {
-  const now = hashOf(place, row);
+function correctedRow(
+  connection: Connection,
+  layout: RecordLayout,
+  row: RawRow,
+): RawRow | undefined {
+  const now = hashOf(layout, row);
   if (now === row.hash) return undefined;
-  if (isOneBitOff(now, row.hash)) return { ...row, hash: now };
+  if (differsInOneBit(now, row.hash)) return { ...row, hash: now };
   for (let bit = 0; bit < VERSION_BITS; bit += 1) {
     const version = Number(BigInt(row.version) ^ (1n << BigInt(bit)));
-    if (hashOf(place, { ...row, version }) === row.hash) return { ...row, version };
+    if (hashOf(layout, { ...row, version }) === row.hash) return { ...row, version };
   }
   for (const part of row.parts) {
-    if (findOneBit(part, () => hashOf(place, row) === row.hash)) return row;
+    if (correctBitFlip(part, () => hashOf(layout, row) === row.hash)) return row;
   }
-  return remembered(connection, place, row);
+  return recoverFromEffects(connection, layout, row);
 }
 
-function hashOf({ head }: Place, { parts, version }: Pick<RawRow, "parts" | "version">): number {
+function hashOf(
+  { head }: RecordLayout,
+  { parts, version }: Pick<RawRow, "parts" | "version">,
+): number {
   const joined = parts.flatMap((part) => [part, ZERO]);
   const bytes = Buffer.concat([Buffer.from(head), ...joined, Buffer.from(String(version))]);
   return Number.parseInt(hash("sha1", bytes, "hex").slice(0, 12), 16);
@@ -123,16 +130,20 @@ const ZERO = Buffer.alloc(1);
 /**
  * Recovers a node or edge from the effects of its last write, if the change stream retains them.
  */
-function remembered(connection: Connection, place: Place, row: RawRow): RawRow | undefined {
-  if (place.table !== "nodes" && place.table !== "edges") return undefined;
+function recoverFromEffects(
+  connection: Connection,
+  layout: RecordLayout,
+  row: RawRow,
+): RawRow | undefined {
+  if (layout.table !== "nodes" && layout.table !== "edges") return undefined;
   const applied = nextRow(connection, row.version - 1);
-  if (applied === undefined || !isSoundRow(applied)) return undefined;
+  if (applied === undefined || !isValidRow(applied)) return undefined;
   const commands: readonly (readonly EffectLike[])[] = JSON.parse(applied.effects);
   for (const { node, edge } of commands.flat()) {
     const parts = node === undefined ? edgeParts(edge) : nodeParts(node);
-    if (parts === undefined || parts.length !== place.columns.length) continue;
-    const then = { ...row, parts: parts.map((part) => Buffer.from(part)) };
-    if (hashOf(place, then) === row.hash) return then;
+    if (parts === undefined || parts.length !== layout.columns.length) continue;
+    const candidate = { ...row, parts: parts.map((part) => Buffer.from(part)) };
+    if (hashOf(layout, candidate) === row.hash) return candidate;
   }
   return undefined;
 }

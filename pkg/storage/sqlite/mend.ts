@@ -1,67 +1,74 @@
 import { NO_POSITION } from "../../base/index.js";
 import { type ContentCheck, nameOfKey } from "../../replication/ports/index.js";
-import { isDamage } from "../damage.js";
-import { findOneBit } from "../integrity/one-bit.js";
+import { isCorruption } from "../damage.js";
+import { correctBitFlip } from "../integrity/one-bit.js";
 import { type Connection, openConnection } from "./connection.js";
-import { mendThing } from "./mend-thing.js";
-import { mendState } from "./schema.js";
-import { isProvenRow, isSoundRow, nextRow } from "./sqlite-rows.js";
+import { selfRepairRecord } from "./mend-thing.js";
+import { repairStateRecord } from "./schema.js";
+import { isValidRow, matchesChecksums, nextRow } from "./sqlite-rows.js";
 import { SqliteStore } from "./sqlite-store.js";
-import { spacesOf, tableOfSpace } from "./table-rows.js";
+import { keyspaceTable, listKeyspaces } from "./table-rows.js";
 
 /**
  * Repairs the findings of a check from local data; see `ComparableContent.mend`. A record is
  * repaired only if its hash confirms the result. Must be called outside a transaction.
  * @returns descriptions of the repaired items
  */
-export function mendStore(connection: Connection, found: ContentCheck): readonly string[] {
+export function selfRepairStore(connection: Connection, found: ContentCheck): readonly string[] {
   try {
-    return connection.transaction(() => mendFound(connection, found))();
+    return connection.transaction(() => repairFindings(connection, found))();
   } catch (error) {
     // The file structure itself is corrupt, and the transaction has been rolled back.
-    if (isDamage(error)) return [];
+    if (isCorruption(error)) return [];
     throw error;
   }
 }
 
-function mendFound(connection: Connection, found: ContentCheck): readonly string[] {
-  const mended: string[] = [];
+function repairFindings(connection: Connection, found: ContentCheck): readonly string[] {
+  const repaired: string[] = [];
   if (found.other.length > 0) {
-    if (mendState(connection)) mended.push("the record of what is applied");
-    mended.push(...mendRows(connection));
+    if (repairStateRecord(connection)) repaired.push("the record of what is applied");
+    repaired.push(...repairAppliedRows(connection));
   }
   for (const key of found.damaged) {
-    if (mendThing(connection, key)) mended.push(nameOfKey(key));
+    if (selfRepairRecord(connection, key)) repaired.push(nameOfKey(key));
   }
   const isGraph = connection.prepare("SELECT 1 FROM sqlite_schema WHERE name = 'node_labels'");
   if (isGraph.get() !== undefined && found.lookUps > 0) {
-    rebuildLookUps(connection);
-    mended.push(`look-ups of ${found.lookUps} things`);
+    rebuildIndexes(connection);
+    repaired.push(`look-ups of ${found.lookUps} things`);
   }
-  return mended;
+  return repaired;
 }
 
 /**
  * Rebuilds all secondary indexes. Must be called outside a transaction.
  * @returns descriptions of the repaired items; empty if the tables themselves are corrupt
  */
-export function mendLookUps(connection: Connection): readonly string[] {
-  const nothing = { position: NO_POSITION, things: 0, shards: [], damaged: [], damagedCount: 0 };
-  return mendStore(connection, { ...nothing, lookUps: 1, other: [] }).map(() => "all look-ups");
+export function repairIndexes(connection: Connection): readonly string[] {
+  const noFindings = { position: NO_POSITION, things: 0, shards: [], damaged: [], damagedCount: 0 };
+  return selfRepairStore(connection, { ...noFindings, lookUps: 1, other: [] }).map(
+    () => "all look-ups",
+  );
 }
 
 /**
  * Repairs corruption that prevents a store from opening.
  * @returns descriptions of the repaired items; empty if no repair was possible
  */
-export function mendFile(path: string): readonly string[] {
+export function selfRepairFile(path: string): readonly string[] {
   const connection = openConnection(path, "write");
   try {
     const keys = connection.prepare(`SELECT label || char(0) || property FROM indexes`).pluck();
     const damaged = (keys.all() as string[]).map((id) => `i:${id}`);
     const other = ["it cannot be opened"];
-    const nothing = { position: NO_POSITION, things: 0, shards: [], lookUps: 0 };
-    return mendStore(connection, { ...nothing, damaged, damagedCount: damaged.length, other });
+    const noFindings = { position: NO_POSITION, things: 0, shards: [], lookUps: 0 };
+    return selfRepairStore(connection, {
+      ...noFindings,
+      damaged,
+      damagedCount: damaged.length,
+      other,
+    });
   } finally {
     connection.close();
   }
@@ -73,35 +80,35 @@ export function mendFile(path: string): readonly string[] {
 const TRIED_MAX = 4;
 
 /** Repairs single-bit errors in applied rows, using their checksums. */
-function mendRows(connection: Connection): readonly string[] {
-  const mended: string[] = [];
+function repairAppliedRows(connection: Connection): readonly string[] {
+  const repaired: string[] = [];
   let tried = 0;
   let row = nextRow(connection, -1);
   while (row !== undefined) {
     const { firstIndex, lastIndex } = row;
-    if (!isSoundRow(row)) {
+    if (!isValidRow(row)) {
       tried += 1;
-      if (tried > TRIED_MAX) return mended;
-      if (mendRow(connection, lastIndex)) {
-        mended.push(`the record of entries ${firstIndex} to ${lastIndex}`);
+      if (tried > TRIED_MAX) return repaired;
+      if (repairAppliedRow(connection, lastIndex)) {
+        repaired.push(`the record of entries ${firstIndex} to ${lastIndex}`);
       }
     }
     row = nextRow(connection, lastIndex);
   }
-  return mended;
+  return repaired;
 }
 
 const TEXTS = ["requests", "results", "effects"] as const;
 
-function mendRow(connection: Connection, lastIndex: number): boolean {
+function repairAppliedRow(connection: Connection, lastIndex: number): boolean {
   const sql = `SELECT ${TEXTS.map((name) => `CAST(${name} AS BLOB)`)} FROM applied WHERE last_index = ?`;
   const parts = connection.prepare(sql).raw().get(lastIndex) as [Buffer, Buffer, Buffer];
   const isRight = () => {
     const [requests, results, effects] = parts.map((part) => part.toString("utf8"));
     const row = { requests, results, effects } as Record<(typeof TEXTS)[number], string>;
-    return isProvenRow({ ...row, firstIndex: lastIndex, lastIndex });
+    return matchesChecksums({ ...row, firstIndex: lastIndex, lastIndex });
   };
-  if (!parts.some((part) => findOneBit(part, isRight))) return false;
+  if (!parts.some((part) => correctBitFlip(part, isRight))) return false;
   const set = TEXTS.map((name) => `${name} = ?`).join(", ");
   connection
     .prepare(`UPDATE applied SET ${set} WHERE last_index = ?`)
@@ -110,13 +117,13 @@ function mendRow(connection: Connection, lastIndex: number): boolean {
 }
 
 /** Rebuilds every structure that is derived from the nodes, edges and table rows. */
-function rebuildLookUps(connection: Connection): void {
+function rebuildIndexes(connection: Connection): void {
   connection.exec(`
     REINDEX nodes;
     REINDEX edges;
     DELETE FROM node_labels;
     INSERT OR IGNORE INTO node_labels SELECT l.value, n.id FROM nodes n, json_each(n.labels) l;
   `);
-  for (const space of spacesOf(connection)) connection.exec(`REINDEX ${tableOfSpace(space)}`);
+  for (const space of listKeyspaces(connection)) connection.exec(`REINDEX ${keyspaceTable(space)}`);
   new SqliteStore(connection).entries.rebuild();
 }

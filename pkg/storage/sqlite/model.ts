@@ -49,10 +49,10 @@ export interface ModelStore<Rules extends StateRules> {
   /** Reloads cached state from the database after a rollback. */
   reload(): void;
   /** Returns and clears the list of records that were repaired while commands were applied. */
-  takeMended?(): readonly string[];
+  takeRepaired?(): readonly string[];
   /** Writes cached state to the database before a commit. */
   flush?(): void;
-  readonly work?: Work;
+  readonly work?: BackgroundWork;
   /**
    * Overwrites the given records and recomputes every stored hash. Runs in the transaction that
    * also stores the new digest.
@@ -62,8 +62,8 @@ export interface ModelStore<Rules extends StateRules> {
 }
 
 /** Deferrable maintenance, done in small transactional steps between applied entries. */
-export interface Work {
-  readonly isLeft: boolean;
+export interface BackgroundWork {
+  readonly isPending: boolean;
   step(): void;
 }
 

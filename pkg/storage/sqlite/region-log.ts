@@ -12,6 +12,6 @@ export function latestRegionLog(latest: () => RegionLog | undefined): RegionLog 
       return latest()?.resolves;
     },
     facts: () => current().facts(),
-    changes: (...question) => current().changes(...question),
+    changes: (...args) => current().changes(...args),
   };
 }

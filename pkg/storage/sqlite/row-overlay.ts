@@ -1,24 +1,24 @@
-import { damaged } from "../damage.js";
+import { corruptionError } from "../damage.js";
 import { type RowRecord, rowHash } from "../tables/row.js";
 import type { RowStep } from "../tables/row-command.js";
-import { LOOK_UP_SPACE, parseLookUp } from "../tables/row-store.js";
+import { INDEX_KEYSPACE, parseIndexDeclaration } from "../tables/row-store.js";
 import type { Connection, Statement } from "./connection.js";
-import { itemOfRow, spacesOf, tableOfSpace } from "./table-rows.js";
+import { columnExpression, keyspaceTable, listKeyspaces } from "./table-rows.js";
 
 /** A row as a transaction sees it. Null `data` means that it does not exist. */
-export interface SeenRow {
+export interface VisibleRow {
   readonly data: string | null;
   /** The row's version in the transaction's read snapshot; 0 if it did not exist. */
   readonly version: number;
 }
 
-export interface OwnRow extends SeenRow {
+export interface UncommittedRow extends VisibleRow {
   readonly space: string;
   readonly key: string;
 }
 
 /** The preconditions and keyspace drops in a transaction's write set. */
-export interface OwnSteps {
+export interface UncommittedSteps {
   readonly guards: readonly RowStep[];
   readonly drop: readonly string[];
 }
@@ -26,11 +26,11 @@ export interface OwnSteps {
 /**
  * Name of the temporary table with a transaction's uncommitted rows. Generated SQL refers to it.
  */
-const ownTable = (space: string) => `own_${space}`;
+const overlayTable = (space: string) => `own_${space}`;
 
-interface RowBefore extends Pick<OwnRow, "space" | "key"> {
+interface RowBefore extends Pick<UncommittedRow, "space" | "key"> {
   /** The previous uncommitted row; undefined if the transaction had not written it. */
-  readonly own: SeenRow | undefined;
+  readonly own: VisibleRow | undefined;
 }
 
 /** The undo log of a savepoint. */
@@ -43,7 +43,7 @@ interface Savepoint {
 }
 
 /** Temporary tables that a connection keeps for reuse by later transactions. */
-const OWN_TABLES_MAX = 100;
+const OVERLAY_TABLES_MAX = 100;
 /** Size limit of the prepared statement cache. */
 const STATEMENTS_MAX = 500;
 
@@ -56,14 +56,14 @@ export class RowOverlay {
   readonly #statements = new Map<string, Statement>();
   #state: ReadonlySet<string> | undefined;
   /** Cached results of `stampOf` for the current snapshot. */
-  readonly #stamps = new Map<string, string>();
-  readonly #own = new Set<string>();
+  readonly #fingerprints = new Map<string, string>();
+  readonly #written = new Set<string>();
   /** Keyspaces that have a temporary table, possibly empty. */
-  readonly #made = new Set<string>();
+  readonly #created = new Set<string>();
   /** Keyspaces that the snapshot lacks. An empty temporary table stands in for each. */
   readonly #missing = new Set<string>();
   /** Fingerprint of the index declarations with which the temporary tables were created. */
-  #lookUps = "";
+  #indexFingerprint = "";
   #savepoints: Savepoint[] = [];
   /** Whether the temporary `steps` table holds preconditions or keyspace drops. */
   #hasSteps = false;
@@ -74,81 +74,81 @@ export class RowOverlay {
 
   /** Keyspaces in which the transaction has uncommitted rows. */
   get spaces(): ReadonlySet<string> {
-    return this.#own;
+    return this.#written;
   }
 
   /** A fingerprint of a keyspace that changes whenever one of its rows does. */
   stampOf(space: string): string {
-    if (this.#own.has(space)) return [...this.rows(space)].join();
-    if (!this.#isThere(space)) return "";
-    const known = this.#stamps.get(space);
+    if (this.#written.has(space)) return [...this.rows(space)].join();
+    if (!this.#exists(space)) return "";
+    const known = this.#fingerprints.get(space);
     if (known !== undefined) return known;
-    const sql = `SELECT count(*) || ' ' || coalesce(max(version), 0) FROM ${tableOfSpace(space)}`;
-    const stamp = this.#prepared(sql).pluck().get() as string;
-    this.#stamps.set(space, stamp);
-    return stamp;
+    const sql = `SELECT count(*) || ' ' || coalesce(max(version), 0) FROM ${keyspaceTable(space)}`;
+    const fingerprint = this.#prepared(sql).pluck().get() as string;
+    this.#fingerprints.set(space, fingerprint);
+    return fingerprint;
   }
 
   /** Call after switching to another snapshot. Uncommitted rows are kept. */
   begin(): void {
     this.#state = undefined;
-    this.#stamps.clear();
+    this.#fingerprints.clear();
     for (const space of this.#missing)
-      if (this.#isThere(space)) this.#write(() => this.#forgetMissing(space));
+      if (this.#exists(space)) this.#write(() => this.#dropPlaceholder(space));
   }
 
   /** Ends the transaction and discards its uncommitted rows. */
   end(): void {
     this.#savepoints = [];
-    if (this.#own.size > 0 || this.#hasSteps) this.#write(() => this.#clear());
+    if (this.#written.size > 0 || this.#hasSteps) this.#write(() => this.#clear());
   }
 
   /** @throws StateMachineError `STORAGE_DAMAGED` */
-  row(space: string, key: string): SeenRow {
-    if (this.#own.has(space)) {
-      const own = this.#prepared(`SELECT data, version FROM ${ownTable(space)} WHERE key = ?`);
-      const found = own.get(key) as SeenRow | undefined;
+  row(space: string, key: string): VisibleRow {
+    if (this.#written.has(space)) {
+      const own = this.#prepared(`SELECT data, version FROM ${overlayTable(space)} WHERE key = ?`);
+      const found = own.get(key) as VisibleRow | undefined;
       if (found !== undefined) return found;
     }
-    if (!this.#isThere(space)) return { data: null, version: 0 };
-    const sql = `SELECT key, data, version, hash FROM ${tableOfSpace(space)} WHERE key = ?`;
+    if (!this.#exists(space)) return { data: null, version: 0 };
+    const sql = `SELECT key, data, version, hash FROM ${keyspaceTable(space)} WHERE key = ?`;
     const found = this.#prepared(sql).get(key) as RowRecord | undefined;
-    return found === undefined ? { data: null, version: 0 } : sound(space, found);
+    return found === undefined ? { data: null, version: 0 } : verifyRow(space, found);
   }
 
   /** All rows of a keyspace, uncommitted ones first. */
   *rows(space: string): Iterable<readonly [key: string, data: string, version: number]> {
-    const hasOwn = this.#own.has(space);
-    if (hasOwn) {
-      const own = `SELECT key, data, version FROM ${ownTable(space)} WHERE data IS NOT NULL`;
+    const hasWrites = this.#written.has(space);
+    if (hasWrites) {
+      const own = `SELECT key, data, version FROM ${overlayTable(space)} WHERE data IS NOT NULL`;
       yield* this.#connection.prepare(own).raw().all() as [string, string, number][];
     }
-    if (!this.#isThere(space)) return;
-    const rest = hasOwn ? ` WHERE key NOT IN (SELECT key FROM ${ownTable(space)})` : "";
-    const sql = `SELECT key, data, version, hash FROM ${tableOfSpace(space)}${rest}`;
+    if (!this.#exists(space)) return;
+    const rest = hasWrites ? ` WHERE key NOT IN (SELECT key FROM ${overlayTable(space)})` : "";
+    const sql = `SELECT key, data, version, hash FROM ${keyspaceTable(space)}${rest}`;
     for (const row of this.#connection.prepare(sql).iterate() as IterableIterator<RowRecord>) {
-      const { data, version } = sound(space, row);
+      const { data, version } = verifyRow(space, row);
       yield [row.key, data, version];
     }
   }
 
   /** The rows whose keys begin with `prefix`. */
   *under(space: string, prefix: string): Iterable<readonly [key: string, data: string]> {
-    const hasOwn = this.#own.has(space);
+    const hasWrites = this.#written.has(space);
     const begins = "key >= @prefix AND key < @prefix || char(1114111)";
-    const own = `SELECT key, data FROM ${ownTable(space)} WHERE ${begins} AND data IS NOT NULL`;
-    const rest = hasOwn ? ` AND key NOT IN (SELECT key FROM ${ownTable(space)})` : "";
-    const state = `SELECT key, data FROM ${tableOfSpace(space)} WHERE ${begins}${rest}`;
+    const own = `SELECT key, data FROM ${overlayTable(space)} WHERE ${begins} AND data IS NOT NULL`;
+    const rest = hasWrites ? ` AND key NOT IN (SELECT key FROM ${overlayTable(space)})` : "";
+    const state = `SELECT key, data FROM ${keyspaceTable(space)} WHERE ${begins}${rest}`;
     const all = (sql: string) =>
       this.#prepared(sql).raw().all({ prefix }) as (readonly [string, string])[];
-    if (hasOwn) yield* all(own);
-    if (this.#isThere(space)) yield* all(state);
+    if (hasWrites) yield* all(own);
+    if (this.#exists(space)) yield* all(state);
   }
 
   /** Count and highest version of the committed rows with a key prefix; see `RowStep`. */
   many(space: string, prefix: string): { readonly count: number; readonly version: number } {
-    if (!this.#isThere(space)) return { count: 0, version: 0 };
-    const sql = `SELECT count(*) AS count, coalesce(max(version), 0) AS version FROM ${tableOfSpace(space)}
+    if (!this.#exists(space)) return { count: 0, version: 0 };
+    const sql = `SELECT count(*) AS count, coalesce(max(version), 0) AS version FROM ${keyspaceTable(space)}
       WHERE key >= @prefix AND key < @prefix || char(1114111)`;
     return this.#prepared(sql).get({ prefix }) as {
       readonly count: number;
@@ -156,15 +156,15 @@ export class RowOverlay {
     };
   }
 
-  keep(rows: readonly OwnRow[], { guards, drop }: OwnSteps): void {
+  keep(rows: readonly UncommittedRow[], { guards, drop }: UncommittedSteps): void {
     if (rows.length + guards.length + drop.length === 0) return;
     this.#write(() => {
       for (const row of rows) {
-        if (!this.#own.has(row.space)) this.#make(row.space);
-        this.#remember(row);
+        if (!this.#written.has(row.space)) this.#createOverlay(row.space);
+        this.#recordUndo(row);
         this.#put(row);
       }
-      for (const row of rows) if (row.space === LOOK_UP_SPACE) this.#makeNew(row);
+      for (const row of rows) if (row.space === INDEX_KEYSPACE) this.#createDeclared(row);
       if (guards.length + drop.length === 0) return;
       this.#connection.exec("CREATE TEMP TABLE IF NOT EXISTS steps (text TEXT UNIQUE)");
       this.#hasSteps = true;
@@ -174,10 +174,10 @@ export class RowOverlay {
   }
 
   /** The transaction's whole write set. */
-  all(): OwnSteps & { readonly rows: readonly OwnRow[] } {
-    const rows = [...this.#own].flatMap((space) => {
-      const found = this.#prepared(`SELECT key, data, version FROM ${ownTable(space)}`).all();
-      return (found as Omit<OwnRow, "space">[]).map((row) => ({ ...row, space }));
+  all(): UncommittedSteps & { readonly rows: readonly UncommittedRow[] } {
+    const rows = [...this.#written].flatMap((space) => {
+      const found = this.#prepared(`SELECT key, data, version FROM ${overlayTable(space)}`).all();
+      return (found as Omit<UncommittedRow, "space">[]).map((row) => ({ ...row, space }));
     });
     const texts = this.#hasSteps
       ? (this.#prepared("SELECT text FROM temp.steps ORDER BY rowid").pluck().all() as string[])
@@ -219,7 +219,7 @@ export class RowOverlay {
     this.#write(() => {
       for (const { before } of [...undone].reverse())
         for (const { space, key, own } of before.values()) {
-          const remove = `DELETE FROM ${ownTable(space)} WHERE key = ?`;
+          const remove = `DELETE FROM ${overlayTable(space)} WHERE key = ?`;
           if (own === undefined) this.#prepared(remove).run(key);
           else this.#put({ space, key, ...own });
         }
@@ -229,19 +229,19 @@ export class RowOverlay {
     this.savepoint(number);
   }
 
-  #put({ space, key, data, version }: OwnRow): void {
+  #put({ space, key, data, version }: UncommittedRow): void {
     this.#prepared(
-      `INSERT INTO ${ownTable(space)} VALUES (?, ?, ?)
+      `INSERT INTO ${overlayTable(space)} VALUES (?, ?, ?)
        ON CONFLICT (key) DO UPDATE SET data = excluded.data`,
     ).run(key, data, version);
   }
 
-  #remember({ space, key }: OwnRow): void {
+  #recordUndo({ space, key }: UncommittedRow): void {
     const before = this.#savepoints.at(-1)?.before;
     const id = `${space}\0${key}`;
     if (before === undefined || before.has(id)) return;
-    const own = this.#prepared(`SELECT data, version FROM ${ownTable(space)} WHERE key = ?`);
-    before.set(id, { space, key, own: own.get(key) as SeenRow | undefined });
+    const own = this.#prepared(`SELECT data, version FROM ${overlayTable(space)} WHERE key = ?`);
+    before.set(id, { space, key, own: own.get(key) as VisibleRow | undefined });
   }
 
   /** Permits writes to temporary tables. The database file itself stays read-only. */
@@ -261,57 +261,59 @@ export class RowOverlay {
   #clear(): void {
     if (this.#hasSteps) this.#connection.exec("DELETE FROM temp.steps");
     this.#hasSteps = false;
-    for (const space of this.#missing) this.#forgetMissing(space);
-    for (const space of this.#own) this.#prepared(`DELETE FROM ${ownTable(space)}`).run();
-    this.#own.clear();
-    if (this.#made.size > OWN_TABLES_MAX) this.#dropTables();
+    for (const space of this.#missing) this.#dropPlaceholder(space);
+    for (const space of this.#written) this.#prepared(`DELETE FROM ${overlayTable(space)}`).run();
+    this.#written.clear();
+    if (this.#created.size > OVERLAY_TABLES_MAX) this.#dropTables();
   }
 
-  #forgetMissing(space: string): void {
-    this.#connection.exec(`DROP TABLE temp.${tableOfSpace(space)}`);
+  #dropPlaceholder(space: string): void {
+    this.#connection.exec(`DROP TABLE temp.${keyspaceTable(space)}`);
     this.#missing.delete(space);
   }
 
   #dropTables(): void {
-    for (const space of this.#made) this.#connection.exec(`DROP TABLE temp.${ownTable(space)}`);
-    this.#made.clear();
+    for (const space of this.#created)
+      this.#connection.exec(`DROP TABLE temp.${overlayTable(space)}`);
+    this.#created.clear();
     this.#statements.clear();
   }
 
   /** Makes a table created by this transaction readable before it has rows. */
-  #makeNew({ data }: OwnRow): void {
-    const space = data === null ? undefined : parseLookUp(data)?.space;
-    if (space !== undefined && !this.#own.has(space) && !this.#isThere(space)) this.#make(space);
+  #createDeclared({ data }: UncommittedRow): void {
+    const space = data === null ? undefined : parseIndexDeclaration(data)?.space;
+    if (space !== undefined && !this.#written.has(space) && !this.#exists(space))
+      this.#createOverlay(space);
   }
 
-  #make(space: string): void {
-    if (this.#own.size === 0) {
-      const lookUps = this.stampOf(LOOK_UP_SPACE);
-      if (lookUps !== this.#lookUps) this.#dropTables();
-      this.#lookUps = lookUps;
+  #createOverlay(space: string): void {
+    if (this.#written.size === 0) {
+      const indexFingerprint = this.stampOf(INDEX_KEYSPACE);
+      if (indexFingerprint !== this.#indexFingerprint) this.#dropTables();
+      this.#indexFingerprint = indexFingerprint;
     }
     // Generated SQL also reads the committed table, so it must exist.
-    if (!this.#isThere(space) && !this.#missing.has(space)) {
-      this.#connection.exec(`CREATE TEMP TABLE ${tableOfSpace(space)} (key, data, version, hash)`);
+    if (!this.#exists(space) && !this.#missing.has(space)) {
+      this.#connection.exec(`CREATE TEMP TABLE ${keyspaceTable(space)} (key, data, version, hash)`);
       this.#missing.add(space);
     }
-    this.#own.add(space);
-    if (this.#made.has(space)) return;
-    this.#made.add(space);
-    const table = ownTable(space);
+    this.#written.add(space);
+    if (this.#created.has(space)) return;
+    this.#created.add(space);
+    const table = overlayTable(space);
     const columns = "(key TEXT PRIMARY KEY, data TEXT, version INTEGER NOT NULL)";
     this.#connection.exec(`CREATE TEMP TABLE ${table} ${columns}`);
-    if (space === LOOK_UP_SPACE) return;
-    for (const [name, data] of this.rows(LOOK_UP_SPACE)) {
-      const lookUp = parseLookUp(data);
-      if (lookUp?.space !== space || lookUp.items.length === 0) continue;
-      const items = lookUp.items.map((place) => itemOfRow("data", place)).join(", ");
+    if (space === INDEX_KEYSPACE) return;
+    for (const [name, data] of this.rows(INDEX_KEYSPACE)) {
+      const declaration = parseIndexDeclaration(data);
+      if (declaration?.space !== space || declaration.items.length === 0) continue;
+      const items = declaration.items.map((column) => columnExpression("data", column)).join(", ");
       this.#connection.exec(`CREATE INDEX temp.own_look_up_${name} ON ${table} (${items})`);
     }
   }
 
-  #isThere(space: string): boolean {
-    this.#state ??= new Set(spacesOf(this.#connection));
+  #exists(space: string): boolean {
+    this.#state ??= new Set(listKeyspaces(this.#connection));
     return this.#state.has(space);
   }
 
@@ -326,8 +328,9 @@ export class RowOverlay {
   }
 }
 
-function sound(space: string, row: RowRecord): { data: string; version: number } {
+function verifyRow(space: string, row: RowRecord): { data: string; version: number } {
   const { key, data, version, hash } = row;
-  if (rowHash({ space, key, data, version }) !== hash) throw damaged(`table row "${space}.${key}"`);
+  if (rowHash({ space, key, data, version }) !== hash)
+    throw corruptionError(`table row "${space}.${key}"`);
   return { data, version };
 }

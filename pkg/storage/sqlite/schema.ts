@@ -1,12 +1,12 @@
 import { crc32 } from "node:zlib";
 import { StateMachineError } from "../../replication/ports/index.js";
-import { damaged } from "../damage.js";
+import { corruptionError } from "../damage.js";
 import { LEVEL_FIRST, LEVEL_NEWEST } from "../format-level.js";
-import { findOneBit } from "../integrity/one-bit.js";
+import { correctBitFlip } from "../integrity/one-bit.js";
 import { type EngineState, type StateRules, toPosition } from "../state-engine.js";
 import type { Connection, Statement } from "./connection.js";
 import type { SqliteModel } from "./model.js";
-import { spacesOf, tableOfSpace } from "./table-rows.js";
+import { keyspaceTable, listKeyspaces } from "./table-rows.js";
 
 /** `meta` key of the format level. A version that cannot apply that level refuses the file. */
 const FORMAT_KEY = "format";
@@ -60,11 +60,11 @@ function prepareTables(connection: Connection, identity: StoreIdentity, model: T
     return;
   }
   const { growsFrom } = model;
-  const grows = growsFrom !== undefined && storedModel(connection) === growsFrom.name;
+  const converts = growsFrom !== undefined && storedModel(connection) === growsFrom.name;
   const problem = openProblem(connection, identity, growsFrom?.name);
   if (problem !== undefined) throw new StateMachineError("STORAGE_FAILED", problem);
   connection.transaction(() => {
-    if (grows) {
+    if (converts) {
       connection.exec(growsFrom.tables);
       writeModel(connection, identity.model);
     }
@@ -84,15 +84,15 @@ export function openProblem(
   if (storedModel(connection) !== growsFrom) return identityProblem(connection, identity);
   return (
     identityProblem(connection, { ...identity, model: growsFrom as string }) ??
-    growthProblem(connection)
+    conversionProblem(connection)
   );
 }
 
 /** @returns the reason why a graph store cannot be converted to another model, if any */
-function growthProblem(connection: Connection): string | undefined {
+function conversionProblem(connection: Connection): string | undefined {
   const hasRows = (space: string) =>
-    connection.prepare(`SELECT 1 FROM ${tableOfSpace(space)} LIMIT 1`).get() !== undefined;
-  if (!spacesOf(connection).some(hasRows)) return undefined;
+    connection.prepare(`SELECT 1 FROM ${keyspaceTable(space)} LIMIT 1`).get() !== undefined;
+  if (!listKeyspaces(connection).some(hasRows)) return undefined;
   return "the state has SQL tables, which several regions cannot keep; drop them in the mode that it was in";
 }
 
@@ -105,7 +105,7 @@ export function storedModel(connection: Connection): unknown {
 function identityProblem(connection: Connection, identity: StoreIdentity): string | undefined {
   const format = readMeta(connection, FORMAT_KEY);
   // Every version writes the format, so a missing one is corruption.
-  if (!Number.isInteger(format)) throw damaged("the record of what the file was made for");
+  if (!Number.isInteger(format)) throw corruptionError("the record of what the file was made for");
   if (Number(format) < LEVEL_FIRST || Number(format) > LEVEL_NEWEST) {
     return `the state has format ${String(format)}, this program reads ${LEVEL_FIRST} to ${LEVEL_NEWEST}`;
   }
@@ -115,7 +115,7 @@ function identityProblem(connection: Connection, identity: StoreIdentity): strin
   }
   const window = readMeta(connection, "remembered_requests_max");
   // No version writes a non-integer here.
-  if (!Number.isInteger(window)) throw damaged("the record of what the file was made for");
+  if (!Number.isInteger(window)) throw corruptionError("the record of what the file was made for");
   if (window !== identity.rememberedRequestsMax) {
     return `the state remembers ${String(window)} requests, the settings say ${identity.rememberedRequestsMax}; it cannot change`;
   }
@@ -136,7 +136,7 @@ export function isRegionFileError(error: unknown): boolean {
 }
 
 /** The file's idempotency window, in log entries. */
-export function rememberedRequests(connection: Connection): number {
+export function idempotencyWindow(connection: Connection): number {
   return readMeta(connection, "remembered_requests_max") as number;
 }
 
@@ -207,7 +207,7 @@ export function readState(connection: Connection): EngineState | undefined {
   if (typeof text !== "string" || !Buffer.isBuffer(digest)) return undefined;
   const sum = SUM.exec(text);
   const summed = sum === null ? text : `${text.slice(0, sum.index)}}`;
-  if (sum !== null && Number(sum[1]) !== crc32(digest, crc32(summed))) throw damagedState();
+  if (sum !== null && Number(sum[1]) !== crc32(digest, crc32(summed))) throw corruptStateError();
   const state = parse(summed);
   return { ...state, position: toPosition(state.position.index, state.position.term), digest };
 }
@@ -221,14 +221,14 @@ export function assertNothingStored(connection: Connection): void {
   const tables = connection.prepare(sql).pluck().all() as string[];
   const isEmpty = (table: string) =>
     connection.prepare(`SELECT 1 FROM "${table}" LIMIT 1`).get() === undefined;
-  if (!tables.every(isEmpty)) throw damagedState();
+  if (!tables.every(isEmpty)) throw corruptStateError();
 }
 
 /**
  * Repairs a single-bit error in the state record or the digest, which `readState` would refuse.
  * @returns whether a bit was corrected
  */
-export function mendState(connection: Connection): boolean {
+export function repairStateRecord(connection: Connection): boolean {
   const raw = "SELECT CAST(value AS BLOB) FROM meta WHERE key = ?";
   const read = (key: string) => connection.prepare(raw).pluck().get(key) as Buffer | undefined;
   const [text, digest] = [read(STATE_KEY), read(DIGEST_KEY)];
@@ -240,7 +240,7 @@ export function mendState(connection: Connection): boolean {
     return Number(sum[1]) === crc32(digest, crc32(`${now.slice(0, sum.index)}}`));
   };
   if (isRight() || !SUM.test(text.toString("utf8"))) return false;
-  if (!findOneBit(text, isRight) && !findOneBit(digest, isRight)) return false;
+  if (!correctBitFlip(text, isRight) && !correctBitFlip(digest, isRight)) return false;
   writeMeta(connection, STATE_KEY, text.toString("utf8"));
   writeMeta(connection, DIGEST_KEY, digest);
   return true;
@@ -250,10 +250,10 @@ function parse(text: string) {
   try {
     return JSON.parse(text);
   } catch (cause) {
-    throw damagedState(cause);
+    throw corruptStateError(cause);
   }
 }
 
-function damagedState(cause?: unknown) {
-  return damaged("the record of what is applied", cause);
+function corruptStateError(cause?: unknown) {
+  return corruptionError("the record of what is applied", cause);
 }

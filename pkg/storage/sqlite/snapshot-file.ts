@@ -9,7 +9,7 @@ import {
   StateMachineError,
 } from "../../replication/ports/index.js";
 import { syncDirectoryNow, syncFileNow } from "../../runtime/node/index.js";
-import { assertSound } from "../damage.js";
+import { assertNoCorruption } from "../damage.js";
 import type { Pause } from "../integrity/inspect-content.js";
 import type { StateRules } from "../state-engine.js";
 import { checkStore } from "./check-store.js";
@@ -56,7 +56,7 @@ export async function copyDatabase(
   try {
     const state = readState(copy);
     if (state === undefined) throw new StateMachineError("STORAGE_FAILED", "nothing to copy yet");
-    assertSound(await checkStore(copy, model, pause));
+    assertNoCorruption(await checkStore(copy, model, pause));
     copy.pragma("journal_mode = delete");
     return state.position;
   } finally {
@@ -127,11 +127,11 @@ async function snapshotProblem(
     try {
       const check = copy.pragma("quick_check(1)", { simple: true });
       if (check !== "ok") return `the snapshot is damaged: ${String(check)}`;
-      const grows = growsFrom !== undefined && storedModel(copy) === growsFrom.name;
+      const converts = growsFrom !== undefined && storedModel(copy) === growsFrom.name;
       const problem = openProblem(copy, identity, growsFrom?.name);
       if (problem !== undefined) return problem;
       if (readState(copy) === undefined) return "the snapshot holds no state";
-      const found = await checkStore(copy, grows ? growsFrom : { check: checkModel }, pause);
+      const found = await checkStore(copy, converts ? growsFrom : { check: checkModel }, pause);
       if (!isSound(found)) return `the snapshot was made of damaged data: ${damageText(found)}`;
       copy.pragma("journal_mode = delete");
       return undefined;

@@ -1,7 +1,7 @@
 import type { Position } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
-import { damaged, readable } from "../damage.js";
-import { type NodeRecord, nodeHash, soundEdge, soundNode } from "../graph/records.js";
+import { corruptionError, guardRead } from "../damage.js";
+import { type NodeRecord, nodeHash, verifyEdge, verifyNode } from "../graph/records.js";
 import type { GraphSource } from "../graph-source.js";
 import { rowHash } from "../tables/row.js";
 import { type Connection, limitedBy, openConnection, type Statement } from "./connection.js";
@@ -15,7 +15,7 @@ export interface SqlExtensions {
   readonly functions: readonly {
     readonly name: string;
     readonly isDeterministic: boolean;
-    readonly call: (...given: readonly SqlValue[]) => SqlValue;
+    readonly call: (...args: readonly SqlValue[]) => SqlValue;
   }[];
   readonly aggregates: Readonly<
     Record<
@@ -33,7 +33,7 @@ export interface SqlExtensions {
       {
         readonly columns: readonly string[];
         readonly parameters: readonly string[];
-        rows(...given: readonly SqlValue[]): Iterable<readonly SqlValue[]>;
+        rows(...args: readonly SqlValue[]): Iterable<readonly SqlValue[]>;
       }
     >
   >;
@@ -112,11 +112,11 @@ export class SqlReader {
 
   /** @param parameters - values of the named parameters */
   query(sql: string, parameters: Readonly<Record<string, SqlValue>>): SqlRows {
-    return readable(() => {
+    return guardRead(() => {
       const statement = this.#statement(sql);
       const iterator = statement.iterate(parameters) as IterableIterator<readonly SqlValue[]>;
       const rows: SqlRows = {
-        next: () => readable(() => iterator.next().value as readonly SqlValue[] | undefined),
+        next: () => guardRead(() => iterator.next().value as readonly SqlValue[] | undefined),
         close: () => {
           this.#open.delete(rows);
           iterator.return?.();
@@ -137,7 +137,7 @@ export class SqlReader {
     max: number,
   ): readonly Pick<NodeRecord, "id" | "properties">[] {
     const name = JSON.stringify(key).slice(1, -1).toLowerCase();
-    const rows = readable(() =>
+    const rows = guardRead(() =>
       this.#connection
         .prepare(
           `SELECT n.id, n.labels, n.properties, n.version, n.hash FROM nodes n
@@ -166,9 +166,9 @@ export class SqlReader {
 
   #extend({ functions, aggregates, tables, watch }: SqlExtensions): void {
     const connection = this.#connection;
-    const whole = { safeIntegers: true, varargs: true };
+    const options = { safeIntegers: true, varargs: true };
     for (const { name, isDeterministic, call } of functions)
-      connection.function(name, { ...whole, deterministic: isDeterministic }, call as never);
+      connection.function(name, { ...options, deterministic: isDeterministic }, call as never);
     for (const [name, { start, step, result }] of Object.entries(aggregates))
       connection.aggregate(`_${name}`, {
         safeIntegers: true,
@@ -187,22 +187,22 @@ export class SqlReader {
       watch();
       return 1;
     });
-    this.#defineSoundness(watch);
+    this.#defineVerifiers(watch);
   }
 
-  #defineSoundness(watch: () => void): void {
-    const texts = (given: readonly unknown[]) => given as readonly string[];
+  #defineVerifiers(watch: () => void): void {
+    const texts = (args: readonly unknown[]) => args as readonly string[];
     this.#connection.function("_sound_row", { varargs: true }, (...row: readonly unknown[]) => {
       watch();
       const [space, key, data] = texts(row) as [string, string, string];
       const [version, hash] = row.slice(3) as [number, number];
       if (rowHash({ space, key, data, version }) === hash) return 1;
-      throw damaged(`table row "${space}.${key}"`);
+      throw corruptionError(`table row "${space}.${key}"`);
     });
     this.#connection.function("_sound_node", { varargs: true }, (...row: readonly unknown[]) => {
       watch();
       const [id, labels, properties] = texts(row) as [string, string, string];
-      soundNode({ id, labels, properties, version: row[3] as number, hash: row[4] as number });
+      verifyNode({ id, labels, properties, version: row[3] as number, hash: row[4] as number });
       return 1;
     });
     this.#connection.function("_sound_edge", { varargs: true }, (...row: readonly unknown[]) => {
@@ -215,7 +215,7 @@ export class SqlReader {
         string,
       ];
       const [version, hash] = row.slice(5) as [number, number];
-      soundEdge({ id, from, to, type, properties, version, hash });
+      verifyEdge({ id, from, to, type, properties, version, hash });
       return 1;
     });
   }

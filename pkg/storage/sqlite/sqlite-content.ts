@@ -1,15 +1,15 @@
 import { compareUtf8 } from "../../base/index.js";
-import { damaged, isDamagedFile } from "../damage.js";
+import { corruptionError, isSqliteCorruption } from "../damage.js";
 import type { EdgeRecord, IndexRecord, NodeRecord } from "../graph/records.js";
 import type { ContentSource } from "../integrity/inspect-content.js";
-import { graphShape, parseKey, type Thing, type ThingKind } from "../integrity/thing.js";
+import { graphShape, parseKey, type RecordKind, type StoredRecord } from "../integrity/thing.js";
 import type { AppliedRow } from "../state-engine.js";
 import { type RowRecord, rowId } from "../tables/row.js";
 import type { Connection, Statement } from "./connection.js";
-import { dueKey, IndexList, type ReadableEntries } from "./index-entries.js";
-import { type LookUpCounts, strayEntries } from "./look-ups.js";
+import { expectedKey, IndexList, type ReadableEntries } from "./index-entries.js";
+import { countOrphanedEntries, type IndexEntryCounts } from "./look-ups.js";
 import { SqliteRows } from "./sqlite-rows.js";
-import { spacesOf, tableOfSpace } from "./table-rows.js";
+import { keyspaceTable, listKeyspaces } from "./table-rows.js";
 
 const COLUMNS = {
   n: 'rowid AS "rowid", id, labels, properties, version, hash',
@@ -26,12 +26,12 @@ type Row = (NodeRecord | EdgeRecord) & { readonly rowid: number };
 type TableRow = RowRecord & { readonly rowid: number };
 
 /** Scans the records visible to a connection. No statement stays open between slices. */
-export class SqliteContent implements ContentSource<Thing> {
+export class SqliteContent implements ContentSource<StoredRecord> {
   readonly shape = graphShape;
   readonly #connection: Connection;
   readonly #statements = new Map<string, Statement>();
   /** Index entries expected so far, counted by `isFindable`. */
-  readonly #entries: LookUpCounts = { nodes: 0, edges: 0, labels: 0, values: 0 };
+  readonly #entries: IndexEntryCounts = { nodes: 0, edges: 0, labels: 0, values: 0 };
   /** Cached, because the snapshot does not change. */
   #declared: readonly ReadableEntries[] | undefined;
 
@@ -39,59 +39,59 @@ export class SqliteContent implements ContentSource<Thing> {
     this.#connection = connection;
   }
 
-  *things(): Iterable<readonly Thing[]> {
+  *records(): Iterable<readonly StoredRecord[]> {
     yield* this.#rows("n");
     yield* this.#rows("e");
     yield this.#indexes();
-    for (const space of spacesOf(this.#connection)) yield* this.#tableRows(space);
+    for (const space of listKeyspaces(this.#connection)) yield* this.#tableRows(space);
   }
 
   *keys(): Iterable<readonly string[]> {
     yield* this.#ids("n");
     yield* this.#ids("e");
     yield this.#indexes().map(({ row }) => `i:${row.label}\0${row.property}`);
-    for (const space of spacesOf(this.#connection))
+    for (const space of listKeyspaces(this.#connection))
       for (const rows of this.#tableRows(space)) yield rows.map(({ row }) => `t:${rowId(row)}`);
   }
 
-  thing(key: string): Thing | undefined {
+  record(key: string): StoredRecord | undefined {
     const { kind, id } = parseKey(key);
     if (kind === "i") {
       return this.#indexes().find(({ row }) => `${row.label}\0${row.property}` === id);
     }
     if (kind === "t") return this.#tableRow(id);
     const row = this.#prepared(`SELECT ${COLUMNS[kind]} FROM ${TABLE[kind]} WHERE id = ?`).get(id);
-    return row === undefined ? undefined : toThing(kind, row as Row);
+    return row === undefined ? undefined : toRecord(kind, row as Row);
   }
 
-  strayEntries(): Iterable<number> {
-    return strayEntries(this.#connection, this.#entries, this.#allDeclared());
+  orphanedEntries(): Iterable<number> {
+    return countOrphanedEntries(this.#connection, this.#entries, this.#allDeclared());
   }
 
   /** Checks the id index, a node's label and property indexes, and an edge's endpoint indexes. */
-  isFindable(thing: Thing): boolean {
+  isFindable(record: StoredRecord): boolean {
     try {
-      return this.#isFound(thing);
+      return this.#isFound(record);
     } catch (error) {
-      if (isDamagedFile(error)) return false;
+      if (isSqliteCorruption(error)) return false;
       throw error;
     }
   }
 
-  #isFound({ kind, row }: Thing): boolean {
+  #isFound({ kind, row }: StoredRecord): boolean {
     if (kind === "i") return true;
     if (kind === "t") return this.#tableRow(rowId(row))?.row.hash === row.hash;
     this.#entries[TABLE[kind]] += 1;
     // Follow the entry to its row: a corrupt entry may point to another row.
-    const leadsHere = (sql: string, ...values: readonly unknown[]) =>
+    const pointsToRow = (sql: string, ...values: readonly unknown[]) =>
       this.#prepared(sql)
         .pluck()
         .get(...values) === row.hash;
-    if (!leadsHere(`SELECT hash FROM ${TABLE[kind]} WHERE id = ?`, row.id)) return false;
+    if (!pointsToRow(`SELECT hash FROM ${TABLE[kind]} WHERE id = ?`, row.id)) return false;
     if (kind === "e") {
       const by = (end: string) =>
         `SELECT hash FROM edges INDEXED BY edges_by_${end} WHERE ${end}_id = ? AND id = ?`;
-      return leadsHere(by("from"), row.from, row.id) && leadsHere(by("to"), row.to, row.id);
+      return pointsToRow(by("from"), row.from, row.id) && pointsToRow(by("to"), row.to, row.id);
     }
     const labels: readonly string[] = JSON.parse(row.labels);
     this.#entries.labels += labels.length;
@@ -109,7 +109,7 @@ export class SqliteContent implements ContentSource<Thing> {
     const entry = this.#prepared(
       "SELECT 1 FROM index_entries WHERE index_id = ? AND value_key = ? AND node_id = ?",
     );
-    const keys = wanted.map((entries) => [entries.id, dueKey(entries, node)] as const);
+    const keys = wanted.map((entries) => [entries.id, expectedKey(entries, node)] as const);
     const kept = keys.filter(([, key]) => key !== undefined);
     this.#entries.values += kept.length;
     return kept.every(([index, key]) => entry.get(index, key, id) !== undefined);
@@ -124,16 +124,16 @@ export class SqliteContent implements ContentSource<Thing> {
     return new SqliteRows(this.#connection).appliedRow(index);
   }
 
-  #tableRow(id: string): (Thing & { readonly kind: "t" }) | undefined {
+  #tableRow(id: string): (StoredRecord & { readonly kind: "t" }) | undefined {
     const [space = "", key = ""] = id.split("\0");
-    if (!spacesOf(this.#connection).includes(space)) return undefined;
-    const sql = `SELECT key, data, version, hash FROM ${tableOfSpace(space)} WHERE key = ?`;
+    if (!listKeyspaces(this.#connection).includes(space)) return undefined;
+    const sql = `SELECT key, data, version, hash FROM ${keyspaceTable(space)} WHERE key = ?`;
     const row = this.#prepared(sql).get(key) as RowRecord | undefined;
     return row && { kind: "t", row: { ...row, space } };
   }
 
-  *#tableRows(space: string): Iterable<readonly (Thing & { readonly kind: "t" })[]> {
-    const table = tableOfSpace(space);
+  *#tableRows(space: string): Iterable<readonly (StoredRecord & { readonly kind: "t" })[]> {
+    const table = keyspaceTable(space);
     const slice = this.#prepared(
       `SELECT rowid AS "rowid", key, data, version, hash FROM ${table} WHERE rowid > ?
        ORDER BY rowid LIMIT ${SLICE_ROWS_MAX}`,
@@ -143,32 +143,32 @@ export class SqliteContent implements ContentSource<Thing> {
       const rows = slice.all(after) as TableRow[];
       const last = rows.at(-1);
       if (last === undefined) return;
-      if (last.rowid <= after) throw damaged(`the order of ${table}`);
+      if (last.rowid <= after) throw corruptionError(`the order of ${table}`);
       after = last.rowid;
       yield rows.map(({ rowid: _, ...row }) => ({ kind: "t", row: { ...row, space } }));
     }
   }
 
-  *#rows(kind: "n" | "e"): Iterable<readonly Thing[]> {
+  *#rows(kind: "n" | "e"): Iterable<readonly StoredRecord[]> {
     const slice = this.#prepared(
       `SELECT ${COLUMNS[kind]} FROM ${TABLE[kind]} WHERE rowid > ? ORDER BY rowid LIMIT ${SLICE_ROWS_MAX}`,
     );
     let after = Number.MIN_SAFE_INTEGER;
     for (;;) {
-      const things: Thing[] = [];
+      const records: StoredRecord[] = [];
       const before = after;
       let chars = 0;
       for (const row of slice.iterate(after) as IterableIterator<Row>) {
         after = row.rowid;
-        things.push(toThing(kind, row));
+        records.push(toRecord(kind, row));
         // The column may be missing if a page of another table is misplaced here.
         chars += row.properties?.length ?? 0;
         if (chars > SLICE_CHARS_MAX) break;
       }
-      if (things.length === 0) return;
+      if (records.length === 0) return;
       // Swapped pages could make the scan loop forever.
-      if (after <= before) throw damaged(`the order of ${TABLE[kind]}`);
-      yield things;
+      if (after <= before) throw corruptionError(`the order of ${TABLE[kind]}`);
+      yield records;
     }
   }
 
@@ -185,7 +185,7 @@ export class SqliteContent implements ContentSource<Thing> {
       const last = ids.at(-1) as string;
       ids = next.all(last) as string[];
       if (ids.length > 0 && compareUtf8(ids.at(-1) as string, last) <= 0) {
-        throw damaged(`the order of ${TABLE[kind]}`);
+        throw corruptionError(`the order of ${TABLE[kind]}`);
       }
     }
   }
@@ -205,6 +205,6 @@ export class SqliteContent implements ContentSource<Thing> {
   }
 }
 
-function toThing(kind: Exclude<ThingKind, "i" | "t">, { rowid: _, ...row }: Row): Thing {
-  return { kind, row } as Thing;
+function toRecord(kind: Exclude<RecordKind, "i" | "t">, { rowid: _, ...row }: Row): StoredRecord {
+  return { kind, row } as StoredRecord;
 }

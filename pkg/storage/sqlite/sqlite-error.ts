@@ -1,7 +1,7 @@
 import { closeSync, openSync, unlinkSync, writeFileSync } from "node:fs";
 import { isNoSpace } from "../../base/index.js";
 import { StateMachineError } from "../../replication/ports/index.js";
-import { isDamagedFile } from "../damage.js";
+import { isSqliteCorruption } from "../damage.js";
 
 /** Large enough that no file system stores it inline in its metadata. */
 const PROBE_BYTES = 64 * 1024;
@@ -15,17 +15,17 @@ export function toStateMachineError(
   const code = (error as { readonly code?: unknown } | null)?.code;
   if (typeof code !== "string" || !code.startsWith("SQLITE_")) return error;
   const isFull =
-    code === "SQLITE_FULL" || (code.startsWith("SQLITE_IOERR") && refusesBytes(path, write));
+    code === "SQLITE_FULL" || (code.startsWith("SQLITE_IOERR") && isDiskFull(path, write));
   const message = `${path}: ${error instanceof Error ? error.message : code} (${code})`;
-  const broken = isDamagedFile(error) ? "STORAGE_DAMAGED" : "STORAGE_FAILED";
-  return new StateMachineError(isFull ? "STORAGE_FULL" : broken, message, { cause: error });
+  const otherCode = isSqliteCorruption(error) ? "STORAGE_DAMAGED" : "STORAGE_FAILED";
+  return new StateMachineError(isFull ? "STORAGE_FULL" : otherCode, message, { cause: error });
 }
 
 /**
  * Probes for a full disk with a test write. SQLite recognizes only some ENOSPC cases, and reports
  * the rest and exceeded quotas as I/O errors. Free space figures do not reflect quotas.
  */
-function refusesBytes(path: string, write: (path: string) => void): boolean {
+function isDiskFull(path: string, write: (path: string) => void): boolean {
   try {
     write(`${path}.probe`);
     return false;

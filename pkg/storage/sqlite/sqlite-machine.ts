@@ -13,12 +13,12 @@ import type {
   StateMachine,
 } from "../../replication/ports/index.js";
 import type { FileLock } from "../../runtime/index.js";
-import { unlessDamaged } from "../damage.js";
+import { ignoreCorruption } from "../damage.js";
 import type { Change } from "../graph/graph.js";
-import { checkApplied, notReadable } from "../graph/queries.js";
+import { checkApplied, toLaggingError } from "../graph/queries.js";
 import type { Outcome, Prepared, StateRules } from "../state-engine.js";
 import { type Connection, openConnection } from "./connection.js";
-import { CHECK_REST_MS, ContentView } from "./content-view.js";
+import { ContentView, SCRUB_PAUSE_MS } from "./content-view.js";
 import { latestRegionLog } from "./region-log.js";
 import {
   checkSnapshot,
@@ -50,8 +50,8 @@ export class SqliteMachine<Rules extends StateRules, Reader> implements StateMac
   #readConnection: Connection;
   #reader: Reader;
   readonly #view: ContentView;
-  readonly #outsiders = new Set<() => Awaitable<void>>();
-  readonly #checkView: ContentView;
+  readonly #releaseCallbacks = new Set<() => Awaitable<void>>();
+  readonly #scrubView: ContentView;
   #snapshots = 0;
   #closing: Promise<void> | undefined;
 
@@ -64,12 +64,12 @@ export class SqliteMachine<Rules extends StateRules, Reader> implements StateMac
     const { model, path, timers } = options;
     const view = new ContentView(model, path, timers?.soon.bind(timers));
     this.#view = view;
-    const checkView = new ContentView(
+    const scrubView = new ContentView(
       model,
       path,
-      timers && ((run) => void timers.after(CHECK_REST_MS, run)),
+      timers && ((run) => void timers.after(SCRUB_PAUSE_MS, run)),
     );
-    this.#checkView = checkView;
+    this.#scrubView = scrubView;
     this.content = {
       fix: () => {
         this.#assertOpen();
@@ -82,7 +82,7 @@ export class SqliteMachine<Rules extends StateRules, Reader> implements StateMac
       check: () => {
         this.#assertOpen();
         this.#writer.commit();
-        return checkView.check();
+        return scrubView.check();
       },
       mend: (found) => this.#writer.mend(found),
     };
@@ -163,11 +163,11 @@ export class SqliteMachine<Rules extends StateRules, Reader> implements StateMac
       await receiveSnapshot(chunks, file);
       const { identity, model } = this.#options;
       await checkSnapshot(file, identity, model, this.#pause);
-      for (const release of this.#outsiders) await release();
+      for (const release of this.#releaseCallbacks) await release();
       this.#view.close();
-      this.#checkView.close();
+      this.#scrubView.close();
       this.#readConnection.close();
-      await this.#writer.close({ discard: true }).catch(unlessDamaged);
+      await this.#writer.close({ discard: true }).catch(ignoreCorruption);
       installSnapshot(file, this.path);
     } finally {
       rmSync(file, { force: true });
@@ -213,8 +213,8 @@ export class SqliteMachine<Rules extends StateRules, Reader> implements StateMac
 
   /** See `SqliteStorage.onRelease`. */
   onRelease(release: () => Awaitable<void>): () => void {
-    this.#outsiders.add(release);
-    return () => void this.#outsiders.delete(release);
+    this.#releaseCallbacks.add(release);
+    return () => void this.#releaseCallbacks.delete(release);
   }
 
   /**
@@ -227,7 +227,7 @@ export class SqliteMachine<Rules extends StateRules, Reader> implements StateMac
       try {
         this.#writer.commit();
       } catch (error) {
-        throw notReadable(error, atLeast);
+        throw toLaggingError(error, atLeast);
       }
     }
     return this.#writer.committed;
@@ -236,7 +236,7 @@ export class SqliteMachine<Rules extends StateRules, Reader> implements StateMac
   async #close(): Promise<void> {
     try {
       this.#view.close();
-      this.#checkView.close();
+      this.#scrubView.close();
       this.#readConnection.close();
       await this.#writer.close();
     } finally {

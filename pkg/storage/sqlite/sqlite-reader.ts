@@ -1,6 +1,6 @@
 import type { ForkedTerm, LogIndex, NewHistory, Position } from "../../base/index.js";
 import { valueKey } from "../canonical.js";
-import { readable } from "../damage.js";
+import { guardRead } from "../damage.js";
 import { sumContent } from "../digest-sums.js";
 import { isDefinition } from "../graph/definitions.js";
 import type {
@@ -12,17 +12,17 @@ import type {
   NodeQuery,
   Page,
 } from "../graph/graph.js";
-import { afterOf, checkLimit, takePage } from "../graph/queries.js";
+import { checkLimit, decodeCursor, takePage } from "../graph/queries.js";
 import {
   type EdgeRecord,
   type IndexRecord,
   type NodeRecord,
-  soundEdge,
-  soundNode,
   toGraphEdge,
   toGraphNode,
+  verifyEdge,
+  verifyNode,
 } from "../graph/records.js";
-import { idsLeft, needsAll, selectNodes } from "../graph/select-nodes.js";
+import { needsFullScan, remainingIds, selectNodes } from "../graph/select-nodes.js";
 import { type Connection, limitedBy, type Statement } from "./connection.js";
 import { IndexList } from "./index-entries.js";
 import { readState } from "./schema.js";
@@ -48,22 +48,24 @@ export class SqliteReader {
   }
 
   getNode(id: string): GraphNode | undefined {
-    return readable(() => {
+    return guardRead(() => {
       const found = this.#prepared(`SELECT ${NODE} FROM nodes WHERE id = ?`).get(id);
-      return found === undefined ? undefined : toGraphNode(soundNode(found as NodeRecord));
+      return found === undefined ? undefined : toGraphNode(verifyNode(found as NodeRecord));
     });
   }
 
   getEdge(id: string): GraphEdge | undefined {
-    return readable(() => {
+    return guardRead(() => {
       const found = this.#prepared(`SELECT ${EDGE} FROM edges WHERE id = ?`).get(id);
-      return found === undefined ? undefined : toGraphEdge(soundEdge(found as EdgeRecord));
+      return found === undefined ? undefined : toGraphEdge(verifyEdge(found as EdgeRecord));
     });
   }
 
   findNodes(query: NodeQuery): Page<GraphNode> {
     checkLimit(query.limit);
-    return this.#atOnce(() => selectNodes(sound(this.#candidates(query), soundNode), query));
+    return this.#inSnapshot(() =>
+      selectNodes(verified(this.#candidates(query), verifyNode), query),
+    );
   }
 
   /** Whether `findNodes` may have to scan all nodes, or all nodes of a label. */
@@ -71,7 +73,7 @@ export class SqliteReader {
     const { ids, where = [], ranges = [] } = query;
     if (ids !== undefined) return false;
     const isFiltered = where.length + ranges.length > 0;
-    return needsAll(query) || (isFiltered && this.#usableIndex(query) === undefined);
+    return needsFullScan(query) || (isFiltered && this.#usableIndex(query) === undefined);
   }
 
   findEdges(query: EdgeQuery): Page<GraphEdge> {
@@ -83,11 +85,15 @@ export class SqliteReader {
     const sides = { out: ["from_id"], in: ["to_id"], both: ["from_id", "to_id"] }[query.direction];
     const ids = `${sides.map(side).join(" UNION ")} ORDER BY id ${limitedBy("@limit")}`;
     const sql = `SELECT ${EDGE} FROM edges WHERE id IN (${ids}) ORDER BY id`;
-    const after = afterOf(query.cursor);
-    return readable(() => {
+    const after = decodeCursor(query.cursor);
+    return guardRead(() => {
       const { nodeId: node, type = null, limit } = query;
       const found = this.#prepared(sql).iterate({ node, after, type, limit: limit + 1 });
-      return takePage(sound(found as IterableIterator<EdgeRecord>, soundEdge), limit, toGraphEdge);
+      return takePage(
+        verified(found as IterableIterator<EdgeRecord>, verifyEdge),
+        limit,
+        toGraphEdge,
+      );
     });
   }
 
@@ -103,22 +109,22 @@ export class SqliteReader {
   }
 
   counts(): GraphCounts {
-    const { nodes = 0, edges = 0 } = readable(() => readState(this.#connection))?.counts ?? {};
+    const { nodes = 0, edges = 0 } = guardRead(() => readState(this.#connection))?.counts ?? {};
     return { nodes, edges };
   }
 
   forks(): readonly ForkedTerm[] {
-    return readable(() => readState(this.#connection))?.forks ?? [];
+    return guardRead(() => readState(this.#connection))?.forks ?? [];
   }
 
   histories(): readonly NewHistory[] {
-    return readable(() => readState(this.#connection))?.histories ?? [];
+    return guardRead(() => readState(this.#connection))?.histories ?? [];
   }
 
   indexes(): readonly { readonly label: string; readonly property: string }[] {
     const sql = "SELECT label, property FROM indexes ORDER BY label, property";
     const all = () => this.#prepared(sql).all() as { label: string; property: string }[];
-    return readable(all).filter((index) => !isDefinition(index));
+    return guardRead(all).filter((index) => !isDefinition(index));
   }
 
   /** @throws ReplicationError `COMPACTED` */
@@ -131,7 +137,7 @@ export class SqliteReader {
    * @param read - progress counter: element 0 is incremented for each row
    */
   recomputeShards(read?: Int32Array): readonly number[] {
-    return this.#atOnce(() =>
+    return this.#inSnapshot(() =>
       sumContent({
         nodes: counted(this.#rows<NodeRecord>(`SELECT ${NODE} FROM nodes`), read),
         edges: counted(this.#rows<EdgeRecord>(`SELECT ${EDGE} FROM edges`), read),
@@ -148,10 +154,10 @@ export class SqliteReader {
   /** A generator, so that no statement is opened until the first node is requested. */
   *#candidates(query: NodeQuery): Iterable<NodeRecord> {
     if (query.ids !== undefined) {
-      yield* this.#nodesOf(idsLeft(query));
+      yield* this.#nodesOf(remainingIds(query));
       return;
     }
-    const after = needsAll(query) ? "" : afterOf(query.cursor);
+    const after = needsFullScan(query) ? "" : decodeCursor(query.cursor);
     const index = this.#usableIndex(query);
     const node = "n.id, n.labels, n.properties, n.version, n.hash";
     if (index !== undefined) {
@@ -196,8 +202,8 @@ export class SqliteReader {
   }
 
   /** Runs `body` in one read transaction. */
-  #atOnce<T>(body: () => T): T {
-    return readable(this.#connection.transaction(body));
+  #inSnapshot<T>(body: () => T): T {
+    return guardRead(this.#connection.transaction(body));
   }
 
   #prepared(sql: string): Statement {
@@ -211,7 +217,7 @@ export class SqliteReader {
 }
 
 /** Verifies each row against its hash before yielding it. */
-function* sound<R>(rows: Iterable<R>, check: (row: R) => R): Iterable<R> {
+function* verified<R>(rows: Iterable<R>, check: (row: R) => R): Iterable<R> {
   for (const row of rows) yield check(row);
 }
 

@@ -1,6 +1,6 @@
 import { crc32 } from "node:zlib";
 import type { LogIndex, Position } from "../../base/index.js";
-import { damaged, readable } from "../damage.js";
+import { corruptionError, guardRead } from "../damage.js";
 import type { Change, Effect } from "../graph/graph.js";
 import { checkAfter, checkLimit, toChanges } from "../graph/queries.js";
 import type { AppliedRow, AppliedRows } from "../state-engine.js";
@@ -49,7 +49,7 @@ export class SqliteRows implements AppliedRows {
 
   appliedRow(index: number): AppliedRow | undefined {
     const row = this.#covering.get(index) as AppliedRow | undefined;
-    return row && soundRow(row);
+    return row && verifyAppliedRow(row);
   }
 
   /** Rows that end after the index, oldest first, with request ids only. */
@@ -60,7 +60,7 @@ export class SqliteRows implements AppliedRows {
          '' AS effects FROM applied WHERE last_index > ? ORDER BY last_index`,
       )
       .iterate(above) as IterableIterator<AppliedRow>;
-    for (const row of rows) yield soundRequests(row);
+    for (const row of rows) yield verifyRequests(row);
   }
 
   dropApplied(upTo: number): void {
@@ -76,7 +76,7 @@ const SLICE_ROWS_MAX = 17;
  */
 export function* checkedRows(
   connection: Connection,
-  { floor, lastRow }: RowsKept,
+  { floor, lastRow }: RetainedRange,
 ): Iterable<readonly AppliedRow[]> {
   const slice = connection.prepare(
     `SELECT ${COLUMNS} FROM applied WHERE last_index >= ? ORDER BY last_index LIMIT ${SLICE_ROWS_MAX}`,
@@ -86,11 +86,11 @@ export function* checkedRows(
   for (;;) {
     const rows = slice.all(from) as AppliedRow[];
     const isEnd = rows.length < SLICE_ROWS_MAX;
-    const kept = { floor: Math.max(floor, from), lastRow: isEnd ? lastRow : undefined };
-    const sound = [...soundRows(rows, kept)];
-    yield sound;
+    const retained = { floor: Math.max(floor, from), lastRow: isEnd ? lastRow : undefined };
+    const verified = [...verifyRows(rows, retained)];
+    yield verified;
     if (isEnd) return;
-    from = sound.at(-1)?.lastIndex ?? from;
+    from = verified.at(-1)?.lastIndex ?? from;
   }
 }
 
@@ -118,11 +118,11 @@ export function readChanges<E = Effect>(
     const rows = connection
       .prepare(`SELECT ${COLUMNS} FROM applied WHERE last_index > ? ORDER BY last_index`)
       .iterate(index);
-    const kept = { floor: index, lastRow: state?.lastRow };
-    const sound = soundRows(rows as IterableIterator<AppliedRow>, kept);
-    return toChanges<E>(sound, index, limit, state);
+    const retained = { floor: index, lastRow: state?.lastRow };
+    const verified = verifyRows(rows as IterableIterator<AppliedRow>, retained);
+    return toChanges<E>(verified, index, limit, state);
   });
-  return readable(read);
+  return guardRead(read);
 }
 
 /**
@@ -144,31 +144,31 @@ function hex(sum: number): string {
 }
 
 /** Verifies `requests`. A row from a version without checksums is only checked for valid JSON. */
-function soundRequests<R extends AppliedRow>(row: R): R {
+function verifyRequests<R extends AppliedRow>(row: R): R {
   const found = SEAL.exec(row.requests);
   if (found === null) {
     const items: readonly unknown[] = parsed(row, row.requests);
-    if (items.length % 3 !== 0) throw damagedRow(row);
+    if (items.length % 3 !== 0) throw corruptRowError(row);
     return row;
   }
   const requests = `${row.requests.slice(0, found.index)}]`;
-  if (found[1] !== hex(crc32(requests, Number(found[3])))) throw damagedRow(row);
+  if (found[1] !== hex(crc32(requests, Number(found[3])))) throw corruptRowError(row);
   return row;
 }
 
 /** @throws StateMachineError `STORAGE_DAMAGED` if the row does not match its checksums */
-export function soundRow(row: AppliedRow): AppliedRow {
-  const found = SEAL.exec(soundRequests(row).requests);
+export function verifyAppliedRow(row: AppliedRow): AppliedRow {
+  const found = SEAL.exec(verifyRequests(row).requests);
   if (found === null) {
     parsed(row, row.results);
     parsed(row, row.effects);
-  } else if (found[2] !== hex(crc32(row.effects, crc32(row.results)))) throw damagedRow(row);
+  } else if (found[2] !== hex(crc32(row.effects, crc32(row.results)))) throw corruptRowError(row);
   return row;
 }
 
-export function isSoundRow(row: AppliedRow): boolean {
+export function isValidRow(row: AppliedRow): boolean {
   try {
-    soundRow(row);
+    verifyAppliedRow(row);
     return true;
   } catch {
     return false;
@@ -176,21 +176,21 @@ export function isSoundRow(row: AppliedRow): boolean {
 }
 
 /** Whether the row has checksums and matches them. */
-export function isProvenRow(row: AppliedRow): boolean {
-  return SEAL.test(row.requests) && isSoundRow(row);
+export function matchesChecksums(row: AppliedRow): boolean {
+  return SEAL.test(row.requests) && isValidRow(row);
 }
 
 function parsed(row: AppliedRow, text: string) {
   try {
     return JSON.parse(text);
   } catch {
-    throw damagedRow(row);
+    throw corruptRowError(row);
   }
 }
 
-export function areRowsSound(connection: Connection, kept: RowsKept): boolean {
+export function areRowsValid(connection: Connection, retained: RetainedRange): boolean {
   try {
-    for (const _ of checkedRows(connection, kept));
+    for (const _ of checkedRows(connection, retained));
     return true;
   } catch {
     return false;
@@ -198,7 +198,7 @@ export function areRowsSound(connection: Connection, kept: RowsKept): boolean {
 }
 
 /** The range of applied rows that must exist. */
-interface RowsKept {
+interface RetainedRange {
   /** Rows that end at or before this index may have been pruned. */
   readonly floor: number;
   /** Last index of the newest row; undefined if unknown. */
@@ -208,25 +208,25 @@ interface RowsKept {
 /**
  * @throws StateMachineError `STORAGE_DAMAGED` for a corrupt row, or a missing one at any position
  */
-function* soundRows(rows: Iterable<AppliedRow>, { floor, lastRow = 0 }: RowsKept) {
+function* verifyRows(rows: Iterable<AppliedRow>, { floor, lastRow = 0 }: RetainedRange) {
   let last: number | undefined;
   for (const row of rows) {
-    const seal = SEAL.exec(soundRow(row).requests)?.[3];
+    const seal = SEAL.exec(verifyAppliedRow(row).requests)?.[3];
     const before = seal === undefined ? undefined : Number(seal);
-    if (last !== undefined && row.firstIndex <= last) throw damagedRow(row);
+    if (last !== undefined && row.firstIndex <= last) throw corruptRowError(row);
     if (before !== undefined && (last === undefined ? before > floor : before !== last)) {
-      throw missingRows(last ?? floor, before);
+      throw missingRowsError(last ?? floor, before);
     }
     last = row.lastIndex;
     yield row;
   }
-  if ((last ?? floor) < lastRow) throw missingRows(last ?? floor, lastRow);
+  if ((last ?? floor) < lastRow) throw missingRowsError(last ?? floor, lastRow);
 }
 
-function missingRows(after: number, upTo: number) {
-  return damaged(`the record of entries ${after + 1} to ${upTo}`);
+function missingRowsError(after: number, upTo: number) {
+  return corruptionError(`the record of entries ${after + 1} to ${upTo}`);
 }
 
-function damagedRow({ firstIndex, lastIndex }: AppliedRow) {
-  return damaged(`the record of entries ${firstIndex} to ${lastIndex}`);
+function corruptRowError({ firstIndex, lastIndex }: AppliedRow) {
+  return corruptionError(`the record of entries ${firstIndex} to ${lastIndex}`);
 }

@@ -1,19 +1,19 @@
 import { isUnescaped, plainName, storedName } from "../../values/index.js";
 import { valueKeyOfText } from "../canonical.js";
-import { readable } from "../damage.js";
+import { guardRead } from "../damage.js";
 import { definitionOf, isDefinition } from "../graph/definitions.js";
 import { orderedBy } from "../graph/range-key.js";
-import { type EdgeRecord, type NodeRecord, soundEdge, soundNode } from "../graph/records.js";
+import { type EdgeRecord, type NodeRecord, verifyEdge, verifyNode } from "../graph/records.js";
 import type { SchemaDefinition } from "../graph/schema-definition.js";
 import type {
+  BackfillProgress,
   EdgeFilter,
-  EdgePlace,
-  Filling,
+  EdgePageRequest,
   GraphSource,
-  Indexed,
+  IndexStats,
   OrderedIndex,
-  Place,
-  RangePlace,
+  PageRequest,
+  RangePageRequest,
   RangeSeek,
   SourceEdge,
   SourceIndex,
@@ -27,12 +27,12 @@ import { readState } from "./schema.js";
 
 const NODE = "id, labels, properties, version, hash";
 const EDGE = 'id, from_id AS "from", to_id AS "to", type, properties, version, hash';
-const FIRST: EdgePlace = { limit: 1 };
+const FIRST: EdgePageRequest = { limit: 1 };
 /** Size limit of the cache of parsed label lists. A graph has few distinct ones. */
-const LABELS_KEPT_MAX = 1_000;
+const LABEL_CACHE_MAX = 1_000;
 
 /** Maximum number of duplicate node pairs that `indexed` reports. */
-const EQUAL_MAX = 3;
+const DUPLICATES_MAX = 3;
 
 /** The property of a single-property index; undefined for a composite or existence constraint. */
 function onlyProperty(index: SourceIndex): string | undefined {
@@ -87,7 +87,7 @@ export class SqliteSource implements GraphSource {
     return row === undefined ? undefined : toEdge(row as EdgeRecord);
   }
 
-  nodes({ after = "", limit }: Place): readonly SourceNode[] {
+  nodes({ after = "", limit }: PageRequest): readonly SourceNode[] {
     return this.#nodes(
       `SELECT ${NODE} FROM nodes WHERE id > ? ORDER BY id ${limitedBy("?")}`,
       after,
@@ -95,7 +95,7 @@ export class SqliteSource implements GraphSource {
     );
   }
 
-  nodesByLabel(label: string, { after = "", limit }: Place): readonly SourceNode[] {
+  nodesByLabel(label: string, { after = "", limit }: PageRequest): readonly SourceNode[] {
     return this.#nodes(
       `SELECT n.id, n.labels, n.properties, n.version, n.hash
        FROM node_labels l JOIN nodes n ON n.id = l.node_id
@@ -108,7 +108,7 @@ export class SqliteSource implements GraphSource {
 
   nodesByValue(
     { label, property, value }: ValueSeek,
-    { after = "", limit }: Place,
+    { after = "", limit }: PageRequest,
   ): readonly SourceNode[] | undefined {
     const index = this.#declared().find(
       (one) => one.label === label && onlyProperty(one) === storedName(property),
@@ -125,7 +125,7 @@ export class SqliteSource implements GraphSource {
     );
   }
 
-  edgesOf(nodeId: string, filter: EdgeFilter, place: EdgePlace): readonly SourceEdge[] {
+  edgesOf(nodeId: string, filter: EdgeFilter, place: EdgePageRequest): readonly SourceEdge[] {
     const { direction } = filter;
     if (direction !== "both") return this.#side(nodeId, filter, direction, place);
     const { after, limit } = place;
@@ -136,7 +136,7 @@ export class SqliteSource implements GraphSource {
     return [...out, ...this.#side(nodeId, filter, "in", rest, "AND from_id <> to_id")];
   }
 
-  edges(type: string | undefined, { after = "", limit }: Place): readonly SourceEdge[] {
+  edges(type: string | undefined, { after = "", limit }: PageRequest): readonly SourceEdge[] {
     const isOfType = type === undefined ? "" : "AND type = @type";
     const rows = this.#prepared(
       `SELECT ${EDGE} FROM edges WHERE id > @after ${isOfType} ORDER BY id ${limitedBy("@limit")}`,
@@ -156,7 +156,7 @@ export class SqliteSource implements GraphSource {
 
   /** Uses a skip scan, so the cost does not depend on the number of nodes. */
   labels(): readonly string[] {
-    return this.#texts(
+    return this.#strings(
       `WITH RECURSIVE found(label) AS (
          SELECT min(label) FROM node_labels
          UNION ALL
@@ -167,12 +167,12 @@ export class SqliteSource implements GraphSource {
   }
 
   edgeTypes(): readonly string[] {
-    return this.#texts("SELECT DISTINCT type FROM edges ORDER BY type");
+    return this.#strings("SELECT DISTINCT type FROM edges ORDER BY type");
   }
 
   propertyKeys(): readonly string[] {
     const keys = (table: string) => `SELECT k.key FROM ${table} t, json_each(t.properties) k`;
-    return this.#texts(`${keys("nodes")} UNION ${keys("edges")} ORDER BY 1`).map(plainName);
+    return this.#strings(`${keys("nodes")} UNION ${keys("edges")} ORDER BY 1`).map(plainName);
   }
 
   usesProperty(key: string): boolean {
@@ -206,13 +206,14 @@ export class SqliteSource implements GraphSource {
       .map((index) => ({ ...index, properties: index.properties.map(plainName) }));
   }
 
-  nodesByRange({ index, from, to, isDescending }: RangeSeek, { after, limit }: RangePlace) {
+  nodesByRange({ index, from, to, isDescending }: RangeSeek, { after, limit }: RangePageRequest) {
     const [sign, direction] = isDescending ? ["<", "DESC"] : [">", "ASC"];
-    const behind = after === undefined ? "" : `AND (e.value_key, e.node_id) ${sign} (@key, @id)`;
+    const afterCursor =
+      after === undefined ? "" : `AND (e.value_key, e.node_id) ${sign} (@key, @id)`;
     const rows = this.#prepared(
       `SELECT n.id, n.labels, n.properties, n.version, n.hash, e.value_key AS key
        FROM index_entries e JOIN nodes n ON n.id = e.node_id
-       WHERE e.index_id = @index AND e.value_key >= @from AND e.value_key < @to ${behind}
+       WHERE e.index_id = @index AND e.value_key >= @from AND e.value_key < @to ${afterCursor}
        ORDER BY e.value_key ${direction}, e.node_id ${direction} ${limitedBy("@limit")}`,
     ).all({ index, from, to, limit, ...after }) as (NodeRecord & { readonly key: Uint8Array })[];
     const last = rows.length < limit ? undefined : rows.at(-1);
@@ -232,7 +233,7 @@ export class SqliteSource implements GraphSource {
     return this.#declared().filter(isDefinition).map(definitionOf);
   }
 
-  filling(): readonly Filling[] {
+  filling(): readonly BackfillProgress[] {
     return this.#declared().flatMap((index) => {
       const { id, label, property } = index;
       const inOrder = this.#entries().find((entries) => entries.id === -id);
@@ -244,14 +245,14 @@ export class SqliteSource implements GraphSource {
     });
   }
 
-  indexed(name: string): Indexed | undefined {
+  indexed(name: string): IndexStats | undefined {
     const index = this.#declared().find(
       (one) => isDefinition(one) && definitionOf(one).name === name,
     );
     if (index === undefined || index.filledTo !== undefined) return undefined;
     const nodes = "SELECT count(*) FROM index_entries WHERE index_id = ?";
     const equal = `SELECT min(node_id), max(node_id) FROM index_entries WHERE index_id = ?
-                   GROUP BY value_key HAVING count(*) > 1 LIMIT ${EQUAL_MAX}`;
+                   GROUP BY value_key HAVING count(*) > 1 LIMIT ${DUPLICATES_MAX}`;
     return {
       nodes: this.#prepared(nodes).pluck().get(index.id) as number,
       equal: this.#prepared(equal).raw().all(index.id) as [string, string][],
@@ -280,11 +281,11 @@ export class SqliteSource implements GraphSource {
     { type, other }: EdgeFilter,
     direction: "out" | "in",
     { after, limit } = FIRST,
-    but = "",
+    extraCondition = "",
   ): readonly SourceEdge[] {
     const isTyped = type !== undefined;
     const isOrderedByEnd = isTyped && other === undefined;
-    const shape = { direction, isTyped, hasOther: other !== undefined, but };
+    const shape = { direction, isTyped, hasOther: other !== undefined, but: extraCondition };
     const rows = this.#sideOf(shape).all({
       node: nodeId,
       id: after?.id ?? "",
@@ -298,10 +299,13 @@ export class SqliteSource implements GraphSource {
 
   /** Caches statements by shape. Building and hashing the SQL took a third of a lookup's time. */
   #sideOf(shape: Side): Statement {
-    const { direction, isTyped, hasOther, but } = shape;
+    const { direction, isTyped, hasOther, extraCondition } = shape;
     const at =
-      (direction === "out" ? 8 : 0) + (isTyped ? 4 : 0) + (hasOther ? 2 : 0) + (but === "" ? 1 : 0);
-    this.#sides[at] ??= this.#connection.prepare(sideText(shape));
+      (direction === "out" ? 8 : 0) +
+      (isTyped ? 4 : 0) +
+      (hasOther ? 2 : 0) +
+      (extraCondition === "" ? 1 : 0);
+    this.#sides[at] ??= this.#connection.prepare(sideSql(shape));
     return this.#sides[at];
   }
 
@@ -311,7 +315,7 @@ export class SqliteSource implements GraphSource {
   }
 
   #toNode(row: NodeRecord): SourceNode {
-    const { id, labels, properties, version } = readable(() => soundNode(row));
+    const { id, labels, properties, version } = guardRead(() => verifyNode(row));
     return { id, labels: this.#labelsOf(labels), properties, version };
   }
 
@@ -319,7 +323,7 @@ export class SqliteSource implements GraphSource {
     const known = this.#labels.get(text);
     if (known !== undefined) return known;
     const labels: readonly string[] = JSON.parse(text);
-    if (this.#labels.size < LABELS_KEPT_MAX) this.#labels.set(text, labels);
+    if (this.#labels.size < LABEL_CACHE_MAX) this.#labels.set(text, labels);
     return labels;
   }
 
@@ -327,7 +331,7 @@ export class SqliteSource implements GraphSource {
     return this.#prepared(sql).pluck().get(value) as number;
   }
 
-  #texts(sql: string): readonly string[] {
+  #strings(sql: string): readonly string[] {
     return this.#prepared(sql).pluck().all() as string[];
   }
 
@@ -346,20 +350,20 @@ interface Side {
   readonly isTyped: boolean;
   readonly hasOther: boolean;
   /** An extra SQL condition. There is only one, so the cache tests only for its presence. */
-  readonly but: string;
+  readonly extraCondition: string;
 }
 
 /** SQL for a node's edges in one direction, ordered as `GraphSource.edgesOf` specifies. */
-function sideText({ direction, isTyped, hasOther, but }: Side): string {
+function sideSql({ direction, isTyped, hasOther, extraCondition }: Side): string {
   const [own, end] = direction === "out" ? ["from_id", "to_id"] : ["to_id", "from_id"];
   const isOrderedByEnd = isTyped && !hasOther;
   const place = isOrderedByEnd ? `(${end}, id) > (@end, @id)` : "id > @id";
   return `SELECT ${EDGE} FROM edges WHERE ${own} = @node ${isTyped ? "AND type = @type" : ""}
-    ${hasOther ? `AND ${end} = @other` : ""} AND ${place} ${but}
+    ${hasOther ? `AND ${end} = @other` : ""} AND ${place} ${extraCondition}
     ORDER BY ${isOrderedByEnd ? `${end}, id` : "id"} ${limitedBy("@limit")}`;
 }
 
 function toEdge(row: EdgeRecord): SourceEdge {
-  const { hash: _, ...edge } = readable(() => soundEdge(row));
+  const { hash: _, ...edge } = guardRead(() => verifyEdge(row));
   return edge;
 }

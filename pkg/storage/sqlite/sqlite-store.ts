@@ -16,16 +16,16 @@ import {
   type IndexRecord,
   indexId,
   type NodeRecord,
-  soundEdge,
-  soundIndex,
-  soundNode,
+  verifyEdge,
+  verifyIndex,
+  verifyNode,
 } from "../graph/records.js";
-import type { ParsedKey, Thing } from "../integrity/thing.js";
+import type { ParsedKey, StoredRecord } from "../integrity/thing.js";
 import { replaceRow } from "../tables/replace-row.js";
 import { BatchedInsert } from "./batched-insert.js";
 import { type Connection, limitedBy, type Statement } from "./connection.js";
-import { type FillSizes, IndexEntries, type StoredIndex } from "./index-entries.js";
-import { mendThing } from "./mend-thing.js";
+import { type BackfillSizes, IndexEntries, type StoredIndex } from "./index-entries.js";
+import { selfRepairRecord } from "./mend-thing.js";
 import { TableRows } from "./table-rows.js";
 
 const EDGE = 'id, from_id AS "from", to_id AS "to", type, properties, version, hash';
@@ -42,9 +42,9 @@ interface StoredNode extends NodeRecord {
  */
 export class SqliteStore implements GraphStore {
   /** Whether a corrupt record is repaired when read. Set only for the writer's store. */
-  mends = false;
+  selfRepairs = false;
   /** Records that were repaired while commands were applied. */
-  readonly mended: string[] = [];
+  readonly repaired: string[] = [];
   readonly entries: IndexEntries;
   readonly tableRows: TableRows;
   readonly #connection: Connection;
@@ -57,7 +57,7 @@ export class SqliteStore implements GraphStore {
   readonly #setNode: Statement;
   readonly #addLabel: Statement;
 
-  constructor(connection: Connection, sizes?: FillSizes) {
+  constructor(connection: Connection, sizes?: BackfillSizes) {
     this.#connection = connection;
     this.entries = new IndexEntries(connection, sizes);
     this.tableRows = new TableRows(connection);
@@ -77,7 +77,7 @@ export class SqliteStore implements GraphStore {
     const rows = this.#connection
       .prepare("SELECT id, label, property, version, hash FROM indexes")
       .all() as StoredIndex[];
-    this.#indexes = new Map(rows.map((row) => [indexId(row), soundIndex(row)]));
+    this.#indexes = new Map(rows.map((row) => [indexId(row), verifyIndex(row)]));
     this.entries.reload(rows);
     for (const row of rows) if (isConstraint(row)) this.entries.complete(row);
     this.#listDefinitions();
@@ -85,7 +85,7 @@ export class SqliteStore implements GraphStore {
   }
 
   node(id: string): NodeRecord | undefined {
-    return this.#sound(`n:${id}`, () => this.#readNode(id), soundNode);
+    return this.#readVerified(`n:${id}`, () => this.#readNode(id), verifyNode);
   }
 
   #readNode(id: string): StoredNode | undefined {
@@ -97,7 +97,7 @@ export class SqliteStore implements GraphStore {
 
   edge(id: string): EdgeRecord | undefined {
     const get = this.#prepared(`SELECT ${EDGE} FROM edges WHERE id = ?`);
-    return this.#sound(`e:${id}`, () => get.get(id) as EdgeRecord, soundEdge);
+    return this.#readVerified(`e:${id}`, () => get.get(id) as EdgeRecord, verifyEdge);
   }
 
   edgesOf(nodeId: string, limit: number, charsMax = Infinity): readonly EdgeRecord[] {
@@ -108,7 +108,7 @@ export class SqliteStore implements GraphStore {
        ) ORDER BY id`,
     ).iterate({ node: nodeId, limit }) as Iterable<EdgeRecord>;
     return upToChars(found, charsMax).map(
-      (row) => this.#sound(`e:${row.id}`, () => row, soundEdge) as EdgeRecord,
+      (row) => this.#readVerified(`e:${row.id}`, () => row, verifyEdge) as EdgeRecord,
     );
   }
 
@@ -116,7 +116,7 @@ export class SqliteStore implements GraphStore {
    * Reads and verifies a record. A corrupt one is repaired in place if its hash confirms the
    * repair.
    */
-  #sound<R extends { readonly id: string }>(
+  #readVerified<R extends { readonly id: string }>(
     key: string,
     read: () => R | undefined,
     check: (row: R) => R,
@@ -126,8 +126,8 @@ export class SqliteStore implements GraphStore {
     try {
       return check(found);
     } catch (error) {
-      if (!this.mends || !mendThing(this.#connection, key)) throw error;
-      this.mended.push(nameOfKey(key));
+      if (!this.selfRepairs || !selfRepairRecord(this.#connection, key)) throw error;
+      this.repaired.push(nameOfKey(key));
       return key.startsWith("n:") ? (this.node(found.id) as never) : (this.edge(found.id) as never);
     }
   }
@@ -140,7 +140,7 @@ export class SqliteStore implements GraphStore {
     return this.#indexes.values();
   }
 
-  holders(definition: IndexRecord, key: string, limit: number): readonly string[] {
+  nodesWithKey(definition: IndexRecord, key: string, limit: number): readonly string[] {
     const index = this.#indexes.get(indexId(definition));
     return this.#prepared(
       `SELECT node_id FROM index_entries WHERE index_id = ? AND value_key = ?
@@ -150,17 +150,17 @@ export class SqliteStore implements GraphStore {
       .all(index?.id, key, limit) as string[];
   }
 
-  isKnownToHold(constraint: IndexRecord): boolean {
+  isProvenByIndex(constraint: IndexRecord): boolean {
     const { type, label, properties } = definitionOf(constraint);
     const index = [...this.#indexes.values()].find((one) => isIndexOf(one, label, properties));
     if (index === undefined) return false;
     this.entries.complete(index);
-    const isUnique = () => !this.entries.hasEqual(index);
-    const isEverywhere = () => this.entries.hasAll(index);
-    return (type === "exists" || isUnique()) && (type === "unique" || isEverywhere());
+    const isUnique = () => !this.entries.hasDuplicates(index);
+    const coversLabel = () => this.entries.coversLabel(index);
+    return (type === "exists" || isUnique()) && (type === "unique" || coversLabel());
   }
 
-  labelled(label: string, after: string, limit: number): readonly NodeRecord[] {
+  nodesWithLabel(label: string, after: string, limit: number): readonly NodeRecord[] {
     return this.#prepared(
       `SELECT n.id, n.labels, n.properties, n.version, n.hash
        FROM node_labels l JOIN nodes n ON n.id = l.node_id
@@ -193,10 +193,10 @@ export class SqliteStore implements GraphStore {
       )
       .iterate(label, limit + 1) as Iterable<Pick<NodeRecord, "version" | "properties">>;
     const versions: number[] = [];
-    let looked = 0;
+    let scanned = 0;
     for (const { version, properties } of nodes) {
-      looked += 1;
-      if (looked > limit) return undefined;
+      scanned += 1;
+      if (scanned > limit) return undefined;
       const found = JSON.parse(properties);
       if (Object.hasOwn(found, property) && valueKey(found[property]) === key) {
         versions.push(version);
@@ -308,19 +308,19 @@ export class SqliteStore implements GraphStore {
   }
 
   /** Overwrites or deletes a record for repair, without reading the possibly corrupt old one. */
-  replace({ kind, id }: ParsedKey, thing: Thing | undefined): void {
-    if (kind === "t") replaceRow(this.tableRows, id, thing);
+  replace({ kind, id }: ParsedKey, record: StoredRecord | undefined): void {
+    if (kind === "t") replaceRow(this.tableRows, id, record);
     else if (kind === "i") {
       this.changeIndex(this.#indexes.get(id), undefined);
-      if (thing?.kind === "i") this.changeIndex(undefined, thing.row);
+      if (record?.kind === "i") this.changeIndex(undefined, record.row);
     } else if (kind === "e") {
       this.changeEdge(id, undefined, undefined);
-      if (thing?.kind === "e") this.changeEdge(id, undefined, thing.row);
+      if (record?.kind === "e") this.changeEdge(id, undefined, record.row);
     } else {
       this.#prepared("DELETE FROM node_labels WHERE node_id = ?").run(id);
       this.#prepared("DELETE FROM index_entries WHERE node_id = ?").run(id);
       this.#prepared("DELETE FROM nodes WHERE id = ?").run(id);
-      if (thing?.kind === "n") this.changeNode(id, undefined, thing.row);
+      if (record?.kind === "n") this.changeNode(id, undefined, record.row);
     }
   }
 

@@ -14,7 +14,7 @@ import {
 } from "../../replication/ports/index.js";
 import type { Cancel, Logger, Timers } from "../../runtime/index.js";
 import { freeBytes, syncDirectoryNow, syncFileNow } from "../../runtime/node/index.js";
-import { isDamagedFile } from "../damage.js";
+import { isSqliteCorruption } from "../damage.js";
 import { changesFloor } from "../graph/queries.js";
 import { ownedByLog } from "../offline-writes.js";
 import type { Slices } from "../slices.js";
@@ -25,10 +25,10 @@ import {
   StateEngine,
   type StateRules,
 } from "../state-engine.js";
-import { type Connection, closeWithoutMoving, openConnection } from "./connection.js";
-import { mendFile, mendLookUps, mendStore } from "./mend.js";
+import { type Connection, closeWithoutCheckpoint, openConnection } from "./connection.js";
+import { repairIndexes, selfRepairFile, selfRepairStore } from "./mend.js";
 import type { ModelStore, SqliteModel } from "./model.js";
-import { checkProof } from "./repair.js";
+import { checkExpectedDigest } from "./repair.js";
 import {
   assertNothingStored,
   prepareSchema,
@@ -37,7 +37,7 @@ import {
   writeState,
 } from "./schema.js";
 import { toStateMachineError } from "./sqlite-error.js";
-import { areRowsSound, SqliteRows } from "./sqlite-rows.js";
+import { areRowsValid, SqliteRows } from "./sqlite-rows.js";
 
 export interface WriterOptions<Rules extends StateRules> {
   readonly model: SqliteModel<Rules>;
@@ -53,20 +53,20 @@ export interface WriterOptions<Rules extends StateRules> {
 }
 
 /** Group commit interval: the longest time that applied entries stay in an open transaction. */
-const COMMIT_EVERY_MS = 100;
+const COMMIT_INTERVAL_MS = 100;
 /**
  * Commit interval while a region applies a backlog, where every commit rewrites the same index
  * pages. Reads are not delayed, because they force a commit.
  */
-const BACKLOG_COMMIT_EVERY_MS = 500;
+const BACKLOG_COMMIT_INTERVAL_MS = 500;
 /** With `hasLargeCommands`, an entry of this size indicates a backlog. */
 const BACKLOG_ENTRY_BYTES = 32 * 1024;
 /** Maximum number of entries in one transaction. */
 const COMMIT_ENTRIES_MAX = 16_384;
 /** Retry interval for index backfill while disk space is low. */
-const WORK_WITHOUT_ROOM_MS = 5_000;
+const LOW_SPACE_RETRY_MS = 5_000;
 /** Maximum delay between a commit and its `fdatasync`. */
-const SYNC_EVERY_MS = 1_000;
+const SYNC_INTERVAL_MS = 1_000;
 /** Size of the -wal file, in pages, that triggers a checkpoint. */
 const WAL_PAGES_TARGET = 16_384;
 /** The writer checkpoints up to this many remaining pages itself, so that the -wal file resets. */
@@ -77,13 +77,13 @@ const WAL_PAGES_MAX = 262_144;
  * Below this much free space every batch is committed immediately and checkpoints are frequent.
  * That keeps the pending writes of applied entries well within the disk reserve.
  */
-const SHORT_OF_ROOM_BYTES = 256 * 1024 * 1024;
+const LOW_SPACE_BYTES = 256 * 1024 * 1024;
 /** How long `close` waits for other processes that are reading the file. */
-const READER_MS_MAX = 1_000;
+const CLOSE_BUSY_TIMEOUT_MS = 1_000;
 /** Free space that a checkpoint must leave, so that the node can still start. */
-const LEFT_FREE_BYTES_MIN = 1024 * 1024;
+const CHECKPOINT_RESERVE_BYTES = 1024 * 1024;
 /** Expired applied rows are pruned once they exceed this fraction of the idempotency window. */
-const FORGOTTEN_SHARE = 0.05;
+const PRUNE_FRACTION = 0.05;
 
 /**
  * Opens the writer. On corruption, tries a local repair and retries once.
@@ -95,23 +95,23 @@ export function openWriter<Rules extends StateRules>(
   try {
     return new SqliteWriter(options);
   } catch (error) {
-    if (!isKnownDamage(error)) throw error;
-    const mended = tryToMend(options.path);
-    if (mended.length === 0) throw error;
-    logMended(options.logger, mended);
+    if (!isCorruptionError(error)) throw error;
+    const repaired = trySelfRepair(options.path);
+    if (repaired.length === 0) throw error;
+    logRepaired(options.logger, repaired);
     return new SqliteWriter(options);
   }
 }
 
-function logMended(logger: Logger, mended: readonly string[]): void {
-  if (mended.length === 0) return;
+function logRepaired(logger: Logger, repaired: readonly string[]): void {
+  if (repaired.length === 0) return;
   const text = "[storage] Damage was found and put right; look for disk and memory errors";
-  logger.log("warn", "storage_mended", text, { what: mended.join(", ") });
+  logger.log("warn", "storage_mended", text, { what: repaired.join(", ") });
 }
 
-function tryToMend(path: string): readonly string[] {
+function trySelfRepair(path: string): readonly string[] {
   try {
-    return mendFile(path);
+    return selfRepairFile(path);
   } catch {
     return [];
   }
@@ -131,7 +131,7 @@ export class SqliteWriter<Rules extends StateRules> {
   readonly #commit;
   #committed: Position = NO_POSITION;
   #durable: Position = NO_POSITION;
-  #droppedTo = 0;
+  #prunedTo = 0;
   #uncommitted = 0;
   #owned = false;
   #cancelCommit: Cancel | undefined;
@@ -141,7 +141,7 @@ export class SqliteWriter<Rules extends StateRules> {
   /** An error from a background commit or sync, thrown to the next caller. */
   #failure: unknown;
   #closed = false;
-  #shortOfRoom = false;
+  #isLowOnSpace = false;
 
   constructor(options: WriterOptions<Rules>) {
     this.#options = options;
@@ -164,7 +164,7 @@ export class SqliteWriter<Rules extends StateRules> {
       }
       syncFilesNow(options.path);
       this.#durable = this.#committed;
-      this.#workSoon();
+      this.#scheduleWork();
     } catch (error) {
       this.#connection.close();
       throw toStateMachineError(error, options.path);
@@ -214,7 +214,7 @@ export class SqliteWriter<Rules extends StateRules> {
     this.#begin(entries);
     return this.#end(
       entries,
-      this.#applyMending(entries, () => this.#engine.apply(entries)),
+      this.#applyWithRepair(entries, () => this.#engine.apply(entries)),
     );
   }
 
@@ -222,8 +222,8 @@ export class SqliteWriter<Rules extends StateRules> {
   applyIfShort(entries: readonly Entry[]): ApplyResult[] | Slices<ApplyResult[]> | undefined {
     this.#begin(entries);
     // A command might have to finish a pending index backfill synchronously.
-    if (this.#store.work?.isLeft) return undefined;
-    const results = this.#applyMending(entries, () => this.#engine.applyIfShort(entries));
+    if (this.#store.work?.isPending) return undefined;
+    const results = this.#applyWithRepair(entries, () => this.#engine.applyIfShort(entries));
     if (Array.isArray(results)) return this.#end(entries, results);
     return results && this.#inSlices(entries, results);
   }
@@ -233,7 +233,7 @@ export class SqliteWriter<Rules extends StateRules> {
     this.commit();
     this.#cancelWork?.();
     this.#cancelWork = undefined;
-    this.#throwFallback(entries[0]);
+    this.#throwIfRolledBack(entries[0]);
     let next: IteratorResult<void, ApplyResult[]>;
     try {
       do {
@@ -241,7 +241,7 @@ export class SqliteWriter<Rules extends StateRules> {
         next = this.#inTransaction(() => slices.next());
       } while (!next.done);
     } catch (error) {
-      this.#mendLookUps(entries, error);
+      this.#repairIndexes(entries, error);
       return this.applyBatch(entries);
     }
     return this.#end(entries, next.value);
@@ -250,7 +250,7 @@ export class SqliteWriter<Rules extends StateRules> {
   #begin(entries: readonly Entry[]): void {
     this.#owned = true;
     this.#throwFailure();
-    this.#throwFallback(entries[0]);
+    this.#throwIfRolledBack(entries[0]);
   }
 
   #end(entries: readonly Entry[], results: ApplyResult[]): ApplyResult[] {
@@ -262,7 +262,7 @@ export class SqliteWriter<Rules extends StateRules> {
     }
     this.#uncommitted += entries.length;
     const { timers } = this.#options;
-    const isDue = this.#shortOfRoom || this.#uncommitted >= COMMIT_ENTRIES_MAX;
+    const isDue = this.#isLowOnSpace || this.#uncommitted >= COMMIT_ENTRIES_MAX;
     if (timers === undefined || isDue) this.commit();
     else {
       this.#cancelCommit ??= timers.after(this.#commitDelayMs(entries), () => this.#onCommitDue());
@@ -274,14 +274,14 @@ export class SqliteWriter<Rules extends StateRules> {
     const isBacklog =
       this.#options.model.hasLargeCommands &&
       entries.some(({ payload }) => payload.length >= BACKLOG_ENTRY_BYTES);
-    return isBacklog ? BACKLOG_COMMIT_EVERY_MS : COMMIT_EVERY_MS;
+    return isBacklog ? BACKLOG_COMMIT_INTERVAL_MS : COMMIT_INTERVAL_MS;
   }
 
-  #applyMending<Results>(entries: readonly Entry[], apply: () => Results): Results {
+  #applyWithRepair<Results>(entries: readonly Entry[], apply: () => Results): Results {
     try {
       return this.#inTransaction(apply);
     } catch (error) {
-      this.#mendLookUps(entries, error);
+      this.#repairIndexes(entries, error);
       return this.#inTransaction(apply);
     }
   }
@@ -292,13 +292,13 @@ export class SqliteWriter<Rules extends StateRules> {
    * earlier batches were rolled back too.
    * @throws the original error if it has another cause
    */
-  #mendLookUps(entries: readonly Entry[], error: unknown): void {
-    if (!isKnownDamage(error) || !isDamagedFile(error.cause)) throw error;
-    const mended = mendLookUps(this.#connection);
-    if (mended.length === 0) throw error;
-    logMended(this.#options.logger, mended);
+  #repairIndexes(entries: readonly Entry[], error: unknown): void {
+    if (!isCorruptionError(error) || !isSqliteCorruption(error.cause)) throw error;
+    const repaired = repairIndexes(this.#connection);
+    if (repaired.length === 0) throw error;
+    logRepaired(this.#options.logger, repaired);
     this.#load();
-    this.#throwFallback(entries[0]);
+    this.#throwIfRolledBack(entries[0]);
   }
 
   #inTransaction<T>(body: () => T): T {
@@ -315,9 +315,9 @@ export class SqliteWriter<Rules extends StateRules> {
     this.#throwFailure();
     if (!this.#connection.inTransaction) return this.#committed;
     this.#guard(() => {
-      this.#forget();
+      this.#pruneAppliedRows();
       if (this.#options.timers === undefined)
-        while (this.#store.work?.isLeft) this.#store.work.step();
+        while (this.#store.work?.isPending) this.#store.work.step();
       const state = this.#state();
       this.#store.flush?.();
       writeState(this.#connection, state);
@@ -325,10 +325,10 @@ export class SqliteWriter<Rules extends StateRules> {
     });
     this.#committed = this.applied;
     this.#uncommitted = 0;
-    logMended(this.#options.logger, this.#store.takeMended?.() ?? []);
+    logRepaired(this.#options.logger, this.#store.takeRepaired?.() ?? []);
     this.#checkpoint();
-    this.#cancelSync ??= this.#options.timers?.after(SYNC_EVERY_MS, () => this.#onSyncDue());
-    this.#workSoon();
+    this.#cancelSync ??= this.#options.timers?.after(SYNC_INTERVAL_MS, () => this.#onSyncDue());
+    this.#scheduleWork();
     return this.#committed;
   }
 
@@ -354,8 +354,8 @@ export class SqliteWriter<Rules extends StateRules> {
     this.commit();
     this.#inTransaction(() => {
       const { content, counts } = this.#store.repair(records);
-      if (proof !== undefined) checkProof(content.sums, proof);
-      else this.#giveUpDamagedRows();
+      if (proof !== undefined) checkExpectedDigest(content.sums, proof);
+      else this.#discardCorruptRows();
       this.#engine.recount(content.sums, counts);
     });
     this.commit();
@@ -367,27 +367,27 @@ export class SqliteWriter<Rules extends StateRules> {
    * Discards all applied rows if any is corrupt. Retries and change stream reads from before this
    * point are then refused.
    */
-  #giveUpDamagedRows(): void {
+  #discardCorruptRows(): void {
     const { changesFrom, position } = this.#engine.state();
     const window = this.#options.identity.rememberedRequestsMax;
-    const kept = {
+    const retained = {
       floor: changesFloor({ position, changesFrom }, window),
       lastRow: this.#rows.lastRow,
     };
-    if (areRowsSound(this.#connection, kept)) return;
+    if (areRowsValid(this.#connection, retained)) return;
     this.#rows.dropApplied(this.#rows.lastRow);
-    this.#engine.forgetRows();
+    this.#engine.discardHistory();
   }
 
   /** See `ComparableContent.mend`. */
   async mend(found: ContentCheck): Promise<readonly string[]> {
     this.commit();
-    const mended = mendStore(this.#connection, found);
-    if (mended.length === 0) return mended;
-    logMended(this.#options.logger, mended);
+    const repaired = selfRepairStore(this.#connection, found);
+    if (repaired.length === 0) return repaired;
+    logRepaired(this.#options.logger, repaired);
     this.#load();
     await this.#sync();
-    return mended;
+    return repaired;
   }
 
   setPosition(position: Position): void {
@@ -404,7 +404,7 @@ export class SqliteWriter<Rules extends StateRules> {
     this.#cancelCommit?.();
     this.#cancelSync?.();
     this.#cancelWork?.();
-    closeWithoutMoving(this.#connection, this.#options.path);
+    closeWithoutCheckpoint(this.#connection, this.#options.path);
   }
 
   /**
@@ -416,18 +416,18 @@ export class SqliteWriter<Rules extends StateRules> {
   async close(options: { readonly discard?: boolean } = {}): Promise<void> {
     if (this.#closed) return;
     this.#closed = true;
-    let moved = false;
+    let isCheckpointed = false;
     try {
       if (options.discard !== true) await this.#flushAtEnd();
       if (this.#connection.inTransaction) this.#connection.exec("ROLLBACK");
-      moved = this.#moveAll(options.discard === true);
+      isCheckpointed = this.#finalCheckpoint(options.discard === true);
     } finally {
       this.#cancelCommit?.();
       this.#cancelSync?.();
       this.#cancelWork?.();
       await this.#syncing?.catch(() => {});
-      if (moved) this.#connection.close();
-      else closeWithoutMoving(this.#connection, this.#options.path);
+      if (isCheckpointed) this.#connection.close();
+      else closeWithoutCheckpoint(this.#connection, this.#options.path);
     }
   }
 
@@ -441,10 +441,10 @@ export class SqliteWriter<Rules extends StateRules> {
     }
   }
 
-  #moveAll(mustBeEmpty: boolean): boolean {
+  #finalCheckpoint(mustBeEmpty: boolean): boolean {
     const { path } = this.#options;
-    if (this.#fits()) {
-      this.#connection.pragma(`busy_timeout = ${READER_MS_MAX}`);
+    if (this.#hasSpaceForCheckpoint()) {
+      this.#connection.pragma(`busy_timeout = ${CLOSE_BUSY_TIMEOUT_MS}`);
       const [result] = this.#connection.pragma("wal_checkpoint(TRUNCATE)") as [{ busy: number }];
       if (result.busy === 0) return true;
       if (!mustBeEmpty) return false;
@@ -469,30 +469,30 @@ export class SqliteWriter<Rules extends StateRules> {
   }
 
   /** Schedules one step of background work between batches. Backs off while disk space is low. */
-  #workSoon(): void {
+  #scheduleWork(): void {
     const { timers } = this.#options;
-    if (timers === undefined || this.#closed || !this.#store.work?.isLeft) return;
+    if (timers === undefined || this.#closed || !this.#store.work?.isPending) return;
     const run = () => this.#onWorkDue();
-    this.#cancelWork ??= this.#shortOfRoom
-      ? timers.after(WORK_WITHOUT_ROOM_MS, run)
+    this.#cancelWork ??= this.#isLowOnSpace
+      ? timers.after(LOW_SPACE_RETRY_MS, run)
       : timers.soon(run);
   }
 
   #onWorkDue(): void {
     this.#cancelWork = undefined;
     try {
-      if (this.#shortOfRoom) this.#checkpoint();
+      if (this.#isLowOnSpace) this.#checkpoint();
       else {
         this.#inTransaction(() => this.#store.work?.step());
-        this.#cancelCommit ??= this.#options.timers?.after(COMMIT_EVERY_MS, () =>
+        this.#cancelCommit ??= this.#options.timers?.after(COMMIT_INTERVAL_MS, () =>
           this.#onCommitDue(),
         );
       }
-      this.#workSoon();
+      this.#scheduleWork();
     } catch (error) {
       this.#failure = error;
       const again = () => this.#onWorkDue();
-      this.#cancelWork = this.#options.timers?.after(WORK_WITHOUT_ROOM_MS, again);
+      this.#cancelWork = this.#options.timers?.after(LOW_SPACE_RETRY_MS, again);
     }
   }
 
@@ -530,7 +530,7 @@ export class SqliteWriter<Rules extends StateRules> {
    * Detects a batch that was sent before a rollback, caused by an earlier batch or by a commit for
    * a reader or timer. `STORAGE_FULL` makes the replicator rewind to the applied position.
    */
-  #throwFallback(first: Entry | undefined): void {
+  #throwIfRolledBack(first: Entry | undefined): void {
     if (first === undefined || first.index <= this.applied.index + 1) return;
     throw new StateMachineError(
       "STORAGE_FULL",
@@ -556,7 +556,7 @@ export class SqliteWriter<Rules extends StateRules> {
         committed: this.#committed.index,
         reason: failure instanceof Error ? failure.message : String(failure),
       });
-      this.#undo();
+      this.#rollBack();
       throw failure;
     }
   }
@@ -565,7 +565,7 @@ export class SqliteWriter<Rules extends StateRules> {
     return { ...this.#engine.state(), lastRow: this.#rows.lastRow };
   }
 
-  #undo(): void {
+  #rollBack(): void {
     try {
       if (this.#connection.inTransaction) this.#connection.exec("ROLLBACK");
       this.#load();
@@ -587,19 +587,19 @@ export class SqliteWriter<Rules extends StateRules> {
     this.#uncommitted = 0;
   }
 
-  #forget(): void {
+  #pruneAppliedRows(): void {
     const window = this.#options.identity.rememberedRequestsMax;
     const upTo = this.applied.index - window;
-    if (upTo <= this.#droppedTo + window * FORGOTTEN_SHARE) return;
+    if (upTo <= this.#prunedTo + window * PRUNE_FRACTION) return;
     this.#rows.dropApplied(upTo);
-    this.#droppedTo = upTo;
+    this.#prunedTo = upTo;
   }
 
   /** A full disk is not an error here: committed data stays in the -wal file. */
   #checkpoint(): void {
     try {
-      this.#shortOfRoom = freeBytes(dirname(this.#options.path)) < SHORT_OF_ROOM_BYTES;
-      this.#moveWal();
+      this.#isLowOnSpace = freeBytes(dirname(this.#options.path)) < LOW_SPACE_BYTES;
+      this.#checkpointIfDue();
     } catch (error) {
       const failure = toStateMachineError(error, this.#options.path);
       if (!isFull(failure)) throw failure;
@@ -607,12 +607,12 @@ export class SqliteWriter<Rules extends StateRules> {
     }
   }
 
-  #moveWal(): void {
+  #checkpointIfDue(): void {
     const [now] = this.#connection.pragma("wal_checkpoint(NOOP)") as [
       { readonly log: number; readonly checkpointed: number },
     ];
-    if (this.#shortOfRoom) {
-      if (now.log >= WAL_PAGES_SMALL && this.#fits()) this.#giveRoomBack();
+    if (this.#isLowOnSpace) {
+      if (now.log >= WAL_PAGES_SMALL && this.#hasSpaceForCheckpoint()) this.#truncateWal();
       return;
     }
     if (now.log < WAL_PAGES_TARGET) return;
@@ -625,22 +625,22 @@ export class SqliteWriter<Rules extends StateRules> {
   /**
    * Checkpoints and truncates the -wal file without waiting for readers. The next commit retries.
    */
-  #giveRoomBack(): void {
-    const patience = this.#connection.pragma("busy_timeout", { simple: true });
+  #truncateWal(): void {
+    const busyTimeoutMs = this.#connection.pragma("busy_timeout", { simple: true });
     this.#connection.pragma("busy_timeout = 0");
     try {
       this.#connection.pragma("wal_checkpoint(TRUNCATE)");
     } finally {
-      this.#connection.pragma(`busy_timeout = ${patience}`);
+      this.#connection.pragma(`busy_timeout = ${busyTimeoutMs}`);
     }
   }
 
   /** Whether the disk has enough free space for the database to grow by a checkpoint. */
-  #fits(): boolean {
+  #hasSpaceForCheckpoint(): boolean {
     const { path } = this.#options;
     const sizeBytes = this.#pragma("page_count") * this.#pragma("page_size");
     const growth = Math.max(0, sizeBytes - statSync(path).size);
-    return growth === 0 || growth + LEFT_FREE_BYTES_MIN <= freeBytes(dirname(path));
+    return growth === 0 || growth + CHECKPOINT_RESERVE_BYTES <= freeBytes(dirname(path));
   }
 
   #pragma(name: "page_count" | "page_size" | "freelist_count"): number {
@@ -653,14 +653,14 @@ export class SqliteWriter<Rules extends StateRules> {
   }
 
   #limitSize(): void {
-    const most = this.#options.sizeBytesMax;
-    if (most === undefined) return;
+    const sizeBytesMax = this.#options.sizeBytesMax;
+    if (sizeBytesMax === undefined) return;
     const pageSize = this.#connection.pragma("page_size", { simple: true }) as number;
-    this.#connection.pragma(`max_page_count = ${Math.floor(most / pageSize)}`);
+    this.#connection.pragma(`max_page_count = ${Math.floor(sizeBytesMax / pageSize)}`);
   }
 }
 
-function isKnownDamage(error: unknown): error is StateMachineError {
+function isCorruptionError(error: unknown): error is StateMachineError {
   return error instanceof StateMachineError && error.code === "STORAGE_DAMAGED";
 }
 

@@ -1,15 +1,15 @@
 import type { RowHead, RowRecord } from "../tables/row.js";
-import { LOOK_UP_SPACE, parseLookUp, type RowStore } from "../tables/row-store.js";
+import { INDEX_KEYSPACE, parseIndexDeclaration, type RowStore } from "../tables/row-store.js";
 import type { Connection, Statement } from "./connection.js";
 
 /** Name prefix of the SQLite tables that hold keyspaces. */
 const PREFIX = "rows_";
 
 /** The SQLite table of a keyspace. The name needs no quoting. */
-export const tableOfSpace = (space: string): string => PREFIX + space;
+export const keyspaceTable = (space: string): string => PREFIX + space;
 
 /** The keyspaces visible to the connection, sorted by name. */
-export function spacesOf(connection: Connection): readonly string[] {
+export function listKeyspaces(connection: Connection): readonly string[] {
   const names = connection
     .prepare(`SELECT name FROM sqlite_schema WHERE type = 'table' AND name GLOB '${PREFIX}*'`)
     .pluck()
@@ -18,8 +18,8 @@ export function spacesOf(connection: Connection): readonly string[] {
 }
 
 export function* allTableRows(connection: Connection): Iterable<RowRecord> {
-  for (const space of spacesOf(connection)) {
-    const all = connection.prepare(`SELECT key, data, version, hash FROM ${tableOfSpace(space)}`);
+  for (const space of listKeyspaces(connection)) {
+    const all = connection.prepare(`SELECT key, data, version, hash FROM ${keyspaceTable(space)}`);
     for (const row of all.iterate() as IterableIterator<RowRecord>) yield { ...row, space };
   }
 }
@@ -28,10 +28,10 @@ export function* allTableRows(connection: Connection): Iterable<RowRecord> {
  * SQL expression for one column of a row's `data`. SQLite uses an expression index only if a query
  * repeats the expression exactly. The `json_valid` guard lets a corrupt row be overwritten.
  */
-export const itemOfRow = (data: string, place: number): string =>
-  `iif(json_valid(${data}), json_extract(${data}, '$[${place}]'), NULL)`;
+export const columnExpression = (data: string, column: number): string =>
+  `iif(json_valid(${data}), json_extract(${data}, '$[${column}]'), NULL)`;
 
-interface SpaceStatements {
+interface KeyspaceStatements {
   readonly head: Statement;
   readonly add: Statement;
   readonly set: Statement;
@@ -44,7 +44,7 @@ interface SpaceStatements {
 export class TableRows implements RowStore {
   readonly #connection: Connection;
   /** Existing keyspaces, with lazily prepared statements. */
-  #spaces = new Map<string, SpaceStatements | undefined>();
+  #keyspaces = new Map<string, KeyspaceStatements | undefined>();
 
   constructor(connection: Connection) {
     this.#connection = connection;
@@ -52,16 +52,16 @@ export class TableRows implements RowStore {
 
   /** Reloads the list of keyspaces. Call before first use and after a rollback. */
   reload(): void {
-    this.#spaces = new Map(spacesOf(this.#connection).map((space) => [space, undefined]));
+    this.#keyspaces = new Map(listKeyspaces(this.#connection).map((space) => [space, undefined]));
   }
 
   head(space: string, key: string): RowHead | undefined {
     return this.#statements(space)?.head.get(key) as RowHead | undefined;
   }
 
-  many(space: string, prefix: string): { readonly count: number; readonly newest: number } {
-    if (!this.#spaces.has(space)) return { count: 0, newest: 0 };
-    const all = `SELECT count(*) AS count, coalesce(max(version), 0) AS newest FROM ${tableOfSpace(space)}`;
+  prefixStats(space: string, prefix: string): { readonly count: number; readonly newest: number } {
+    if (!this.#keyspaces.has(space)) return { count: 0, newest: 0 };
+    const all = `SELECT count(*) AS count, coalesce(max(version), 0) AS newest FROM ${keyspaceTable(space)}`;
     const some = `${all} WHERE key >= @prefix AND key < @prefix || char(1114111)`;
     const found =
       prefix === ""
@@ -71,66 +71,66 @@ export class TableRows implements RowStore {
   }
 
   *heads(space: string): Iterable<RowHead & Pick<RowRecord, "key">> {
-    if (!this.#spaces.has(space)) return;
-    const all = this.#connection.prepare(`SELECT key, version, hash FROM ${tableOfSpace(space)}`);
+    if (!this.#keyspaces.has(space)) return;
+    const all = this.#connection.prepare(`SELECT key, version, hash FROM ${keyspaceTable(space)}`);
     yield* all.iterate() as IterableIterator<RowHead & Pick<RowRecord, "key">>;
   }
 
-  putRow({ space, key, data, version, hash }: RowRecord, isThere: boolean): void {
-    this.#make(space);
-    const { add, set } = this.#statements(space) as SpaceStatements;
-    if (isThere) set.run(data, version, hash, key);
+  putRow({ space, key, data, version, hash }: RowRecord, exists: boolean): void {
+    this.#createKeyspace(space);
+    const { add, set } = this.#statements(space) as KeyspaceStatements;
+    if (exists) set.run(data, version, hash, key);
     else add.run(data, version, hash, key);
-    if (space === LOOK_UP_SPACE) this.#makeLookUp(key, data);
+    if (space === INDEX_KEYSPACE) this.#createIndex(key, data);
   }
 
   deleteRow(space: string, key: string): void {
     this.#statements(space)?.delete.run(key);
-    if (space === LOOK_UP_SPACE) this.#connection.exec(`DROP INDEX IF EXISTS look_up_${key}`);
+    if (space === INDEX_KEYSPACE) this.#connection.exec(`DROP INDEX IF EXISTS look_up_${key}`);
   }
 
-  dropSpace(space: string): void {
-    if (this.#spaces.delete(space)) this.#connection.exec(`DROP TABLE ${tableOfSpace(space)}`);
+  dropKeyspace(space: string): void {
+    if (this.#keyspaces.delete(space)) this.#connection.exec(`DROP TABLE ${keyspaceTable(space)}`);
   }
 
   /**
    * Creates a rowid table with a separate key index, so rows keep insertion order as in PostgreSQL.
    */
-  #make(space: string): void {
-    if (this.#spaces.has(space)) return;
+  #createKeyspace(space: string): void {
+    if (this.#keyspaces.has(space)) return;
     this.#connection.exec(
-      `CREATE TABLE ${tableOfSpace(space)} (
+      `CREATE TABLE ${keyspaceTable(space)} (
          key TEXT UNIQUE NOT NULL, data TEXT NOT NULL, version INTEGER NOT NULL, hash INTEGER NOT NULL
        )`,
     );
-    this.#spaces.set(space, undefined);
+    this.#keyspaces.set(space, undefined);
   }
 
-  #makeLookUp(name: string, data: string): void {
-    const lookUp = parseLookUp(data);
-    if (lookUp === undefined) return;
-    this.#make(lookUp.space);
-    if (lookUp.items.length === 0) return;
-    const items = lookUp.items.map((place) => itemOfRow("data", place)).join(", ");
+  #createIndex(name: string, data: string): void {
+    const declaration = parseIndexDeclaration(data);
+    if (declaration === undefined) return;
+    this.#createKeyspace(declaration.space);
+    if (declaration.items.length === 0) return;
+    const items = declaration.items.map((column) => columnExpression("data", column)).join(", ");
     this.#connection.exec(
       `DROP INDEX IF EXISTS look_up_${name};
-       CREATE INDEX look_up_${name} ON ${tableOfSpace(lookUp.space)} (${items})`,
+       CREATE INDEX look_up_${name} ON ${keyspaceTable(declaration.space)} (${items})`,
     );
   }
 
   /** @returns undefined if the keyspace does not exist */
-  #statements(space: string): SpaceStatements | undefined {
-    const known = this.#spaces.get(space);
-    if (known !== undefined || !this.#spaces.has(space)) return known;
-    const table = tableOfSpace(space);
+  #statements(space: string): KeyspaceStatements | undefined {
+    const known = this.#keyspaces.get(space);
+    if (known !== undefined || !this.#keyspaces.has(space)) return known;
+    const table = keyspaceTable(space);
     const prepare = (sql: string) => this.#connection.prepare(sql) as Statement;
-    const made = {
+    const statements = {
       head: prepare(`SELECT version, hash FROM ${table} WHERE key = ?`),
       add: prepare(`INSERT INTO ${table} (data, version, hash, key) VALUES (?, ?, ?, ?)`),
       set: prepare(`UPDATE ${table} SET data = ?, version = ?, hash = ? WHERE key = ?`),
       delete: prepare(`DELETE FROM ${table} WHERE key = ?`),
     };
-    this.#spaces.set(space, made);
-    return made;
+    this.#keyspaces.set(space, statements);
+    return statements;
   }
 }

@@ -3,8 +3,13 @@ import { ReplicationError } from "../../replication/errors.js";
 import { invalid, toObject } from "../envelope.js";
 import type { Precondition } from "../graph/graph.js";
 import { STORAGE_LIMITS } from "../limits.js";
-import { isSpace } from "./row.js";
-import { LOOK_UP_SPACE, NOTICE_SPACE, parseLookUp, parseNotice } from "./row-store.js";
+import { isKeyspaceName } from "./row.js";
+import {
+  INDEX_KEYSPACE,
+  NOTIFICATION_KEYSPACE,
+  parseIndexDeclaration,
+  parseNotification,
+} from "./row-store.js";
 
 /** One step of a row command. Preconditions are evaluated against the state before the command. */
 export type RowStep =
@@ -54,7 +59,8 @@ export function encodeRows(command: RowCommand): {
 export function decodeRows(data: Buffer): RowCommand {
   const { rows, drop = [] } = toObject(data);
   if (!Array.isArray(rows)) throw invalid("rows must be a list");
-  if (!Array.isArray(drop) || !drop.every(isSpace)) throw invalid("drop must be a list of spaces");
+  if (!Array.isArray(drop) || !drop.every(isKeyspaceName))
+    throw invalid("drop must be a list of spaces");
   if (rows.length + drop.length > STORAGE_LIMITS.rowStepsMax)
     throw new ReplicationError(
       "TOO_LARGE",
@@ -65,9 +71,10 @@ export function decodeRows(data: Buffer): RowCommand {
   return { rows, drop };
 }
 
-function checkStep(given: unknown, at: number, changed: Set<string>): void {
-  const step = (given ?? {}) as Readonly<Record<string, unknown>>;
-  if (!isSpace(step.space)) throw invalid(`rows[${at}].space must be a name of small letters`);
+function checkStep(input: unknown, at: number, changed: Set<string>): void {
+  const step = (input ?? {}) as Readonly<Record<string, unknown>>;
+  if (!isKeyspaceName(step.space))
+    throw invalid(`rows[${at}].space must be a name of small letters`);
   if (step.prefix !== undefined) {
     const areNumbers = [step.count, step.version].every(isCount);
     if (typeof step.prefix === "string" && areNumbers) return;
@@ -84,9 +91,9 @@ function checkStep(given: unknown, at: number, changed: Set<string>): void {
   const id = `${step.space}\0${key}`;
   if (changed.has(id)) throw invalid(`rows[${at}] changes a row a second time`);
   changed.add(id);
-  if (step.space === LOOK_UP_SPACE && !isLookUp(key, data))
+  if (step.space === INDEX_KEYSPACE && !isIndexDeclaration(key, data))
     throw invalid(`rows[${at}] is no look-up`);
-  if (step.space === NOTICE_SPACE && parseNotice(data) === undefined)
+  if (step.space === NOTIFICATION_KEYSPACE && parseNotification(data) === undefined)
     throw invalid(`rows[${at}].data must be the text of a list: channel, payload, process id`);
 }
 
@@ -103,8 +110,8 @@ function isList(data: unknown): data is string {
 
 const SCALARS = new Set(["string", "number"]);
 
-const isLookUp = (key: string, data: string | null) =>
-  isSpace(key) && (data === null || isSpace(parseLookUp(data)?.space));
+const isIndexDeclaration = (key: string, data: string | null) =>
+  isKeyspaceName(key) && (data === null || isKeyspaceName(parseIndexDeclaration(data)?.space));
 
 function isPrecondition(value: unknown): value is Precondition {
   const { version, exists } = Object(value) as { readonly [name: string]: unknown };

@@ -1,64 +1,70 @@
 import { ReplicationError } from "../../replication/errors.js";
 import type { DigestSums } from "../digest-sums.js";
 import type { Refusal } from "../envelope.js";
-import { stepsOfRows } from "../short-commands.js";
-import { type Prepared, type ReadCommand, refusedCommand } from "../state-engine.js";
+import { estimateRowsCost } from "../short-commands.js";
+import { type ParsedCommand, type Prepared, refusedCommand } from "../state-engine.js";
 import { rowId, rowRecord } from "./row.js";
 import { decodeRows, type RowCommand, type RowStep } from "./row-command.js";
-import { NOTICE_SPACE, parseNotice, type RowStore } from "./row-store.js";
+import { NOTIFICATION_KEYSPACE, parseNotification, type RowStore } from "./row-store.js";
 
 type Keyed = Extract<RowStep, { readonly key: string }>;
 
-export function readRows(store: RowStore, data: Buffer): ReadCommand {
+export function readRows(store: RowStore, data: Buffer): ParsedCommand {
   let command: RowCommand;
   try {
     command = decodeRows(data);
   } catch (error) {
     if (!(error instanceof ReplicationError)) throw error;
     const refused = refusedCommand({ code: error.code, message: error.message });
-    return { steps: () => 0, prepare: () => refused };
+    return { cost: () => 0, prepare: () => refused };
   }
   return {
-    steps: () => stepsOfRows(command),
+    cost: () => estimateRowsCost(command),
     prepare: (version) => prepare(store, command, version),
   };
 }
 
 /** @param version - the log index of the command */
 function prepare(store: RowStore, command: RowCommand, version: number): Prepared {
-  const refusal = firstMiss(store, command.rows);
+  const refusal = firstFailedPrecondition(store, command.rows);
   if (refusal !== undefined) return refusedCommand(refusal);
   return {
     outcome: { ok: true, value: [] },
     // Row changes are not in the change stream, which carries only graph changes and notifications.
-    effects: JSON.stringify(noticesOf(command)),
+    effects: JSON.stringify(notificationsOf(command)),
     commit: (digest) => commit(store, command, version, digest),
   };
 }
 
-const noticesOf = ({ rows }: RowCommand) =>
+const notificationsOf = ({ rows }: RowCommand) =>
   rows.flatMap((step) =>
-    step.space === NOTICE_SPACE && "key" in step ? (parseNotice(step.data) ?? []) : [],
+    step.space === NOTIFICATION_KEYSPACE && "key" in step
+      ? (parseNotification(step.data) ?? [])
+      : [],
   );
 
-function firstMiss(store: RowStore, steps: readonly RowStep[]): Refusal | undefined {
+function firstFailedPrecondition(store: RowStore, steps: readonly RowStep[]): Refusal | undefined {
   for (const step of steps) {
-    const message = "prefix" in step ? missOfMany(store, step) : missOfRow(store, step);
+    const message =
+      "prefix" in step ? checkPrefixPrecondition(store, step) : checkRowPrecondition(store, step);
     if (message !== undefined) return { code: "VERSION_MISMATCH", message };
   }
   return undefined;
 }
 
-function missOfMany(
+function checkPrefixPrecondition(
   store: RowStore,
   { space, prefix, count, version }: Exclude<RowStep, Keyed>,
 ): string | undefined {
-  const found = store.many(space, prefix);
+  const found = store.prefixStats(space, prefix);
   if (found.count === count && found.newest <= version) return undefined;
   return `${space} has ${found.count} rows ${prefix}… up to version ${found.newest}, not ${count} up to ${version}`;
 }
 
-function missOfRow(store: RowStore, { space, key, if: condition }: Keyed): string | undefined {
+function checkRowPrecondition(
+  store: RowStore,
+  { space, key, if: condition }: Keyed,
+): string | undefined {
   if (condition === undefined) return undefined;
   const found = store.head(space, key);
   const name = `row ${key} of ${space}`;
@@ -81,10 +87,11 @@ function commit(
   for (const space of new Set(drop)) {
     for (const { key, hash } of store.heads(space))
       digest.change(`t:${rowId({ space, key })}`, hash, 0);
-    store.dropSpace(space);
+    store.dropKeyspace(space);
   }
   for (const step of rows) {
-    if ("prefix" in step || step.data === undefined || step.space === NOTICE_SPACE) continue;
+    if ("prefix" in step || step.data === undefined || step.space === NOTIFICATION_KEYSPACE)
+      continue;
     const { space, key, data } = step;
     const before = store.head(space, key);
     const after = data === null ? undefined : rowRecord({ space, key, data, version });

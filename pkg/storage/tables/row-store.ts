@@ -1,18 +1,18 @@
-import type { NoticeEffect } from "../graph/graph.js";
+import type { NotificationEffect } from "../graph/graph.js";
 import type { RowHead, RowRecord } from "./row.js";
 
 /** Storage of table rows by keyspace. A keyspace is created by its first row or its declaration. */
 export interface RowStore {
   head(space: string, key: string): RowHead | undefined;
   /** Count and highest version of the rows whose keys begin with `prefix`. */
-  many(space: string, prefix: string): { readonly count: number; readonly newest: number };
+  prefixStats(space: string, prefix: string): { readonly count: number; readonly newest: number };
   /** Key, version and hash of every row in a keyspace, in any order. */
   heads(space: string): Iterable<RowHead & Pick<RowRecord, "key">>;
   /** @param exists - whether a row with that key is already stored */
-  putRow(row: RowRecord, isThere: boolean): void;
+  putRow(row: RowRecord, exists: boolean): void;
   deleteRow(space: string, key: string): void;
   /** Drops a keyspace with all its rows. */
-  dropSpace(space: string): void;
+  dropKeyspace(space: string): void;
 }
 
 /**
@@ -20,43 +20,43 @@ export interface RowStore {
  * the indexed keyspace and its column positions, such as `["t1", 0, 2]`. A row without positions
  * only declares the keyspace. Indexes affect speed, never results.
  */
-export const LOOK_UP_SPACE = "look_ups";
+export const INDEX_KEYSPACE = "look_ups";
 
 /**
  * Rows written to this keyspace are published in the change stream instead of being stored. `data`
  * lists the channel, the payload and the sender's process id. Keys only need to be distinct.
  */
-export const NOTICE_SPACE = "notices";
+export const NOTIFICATION_KEYSPACE = "notices";
 
 /** @returns undefined if `data` is not a well-formed notification */
-export function parseNotice(data: string | null | undefined): NoticeEffect | undefined {
+export function parseNotification(data: string | null | undefined): NotificationEffect | undefined {
   const list: unknown = JSON.parse(data ?? "null");
   if (!Array.isArray(list) || list.length !== 3) return undefined;
   const [channel, payload, processId] = list as readonly unknown[];
-  const isNotice =
+  const isNotification =
     typeof channel === "string" && typeof payload === "string" && Number.isSafeInteger(processId);
-  return isNotice
+  return isNotification
     ? { kind: "notified", channel, payload, processId: processId as number }
     : undefined;
 }
 
-const LOOK_UP_ITEMS_MAX = 32;
+const INDEX_COLUMNS_MAX = 32;
 
-export interface LookUp {
+export interface IndexDeclaration {
   readonly space: string;
   /** Zero-based positions of the indexed columns in a row's `data`. */
   readonly items: readonly number[];
 }
 
 /** @returns undefined if `data` is not a well-formed index declaration */
-export function parseLookUp(data: string): LookUp | undefined {
+export function parseIndexDeclaration(data: string): IndexDeclaration | undefined {
   let list: unknown;
   try {
     list = JSON.parse(data);
   } catch {
     return undefined;
   }
-  if (!Array.isArray(list) || list.length < 1 || list.length > LOOK_UP_ITEMS_MAX + 1)
+  if (!Array.isArray(list) || list.length < 1 || list.length > INDEX_COLUMNS_MAX + 1)
     return undefined;
   const [space, ...items] = list as readonly unknown[];
   const areItems = items.every((item) => Number.isSafeInteger(item) && (item as number) >= 0);

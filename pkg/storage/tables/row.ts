@@ -18,11 +18,11 @@ export interface RowRecord {
 /** The fields of an existing row that preconditions and the digest need. */
 export type RowHead = Pick<RowRecord, "version" | "hash">;
 
-const SPACE = /^[a-z][a-z0-9_]{0,62}$/;
+const KEYSPACE_NAME = /^[a-z][a-z0-9_]{0,62}$/;
 
 /** Keyspace names are restricted because they become part of SQLite table names. */
-export function isSpace(name: unknown): name is string {
-  return typeof name === "string" && SPACE.test(name);
+export function isKeyspaceName(name: unknown): name is string {
+  return typeof name === "string" && KEYSPACE_NAME.test(name);
 }
 
 export function rowId({ space, key }: Pick<RowRecord, "space" | "key">): string {

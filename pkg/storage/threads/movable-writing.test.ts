@@ -4,7 +4,7 @@ import { VirtualTime } from "../../../test/support/index.js";
 import { deferred } from "../../base/index.js";
 import { type Entry, type StateMachine, StateMachineError } from "../../replication/ports/index.js";
 import { createMemoryStorage, type MemoryStorage } from "../memory/memory-storage.js";
-import { MovableWriting } from "./movable-writing.js";
+import { MigratingWriter } from "./movable-writing.js";
 
 const LIMIT = { ticksMax: 10_000 };
 
@@ -13,7 +13,7 @@ let storage: MemoryStorage;
 let log: Entries;
 /** The writer's events, in order. */
 let history: string[];
-let writing: MovableWriting;
+let writing: MigratingWriter;
 /** Indexes of the entries that count as long. */
 let long: Set<number>;
 let sliced: Set<number>;
@@ -28,12 +28,12 @@ beforeEach(async () => {
   long = new Set();
   sliced = new Set();
   obstacle = undefined;
-  writing = new MovableWriting({
+  writing = new MigratingWriter({
     timers: time,
     later: (run) => void time.soon(run),
-    here: () => placeOf("here"),
-    apart: () => placeOf("apart"),
-    reading: () => ({ content: {} as never, snapshot: () => storage.snapshot() }),
+    local: () => placeOf("here"),
+    worker: () => placeOf("apart"),
+    reader: () => ({ content: {} as never, snapshot: () => storage.snapshot() }),
   });
   await writing.open();
   writing.share();

@@ -10,35 +10,35 @@ import type { DecodedCommand } from "../graph/commands.js";
 import type { OperationResult } from "../graph/graph.js";
 import type { Slices } from "../slices.js";
 import { APPLY_AHEAD_MAX } from "./state-machine-port.js";
-import type { Reading, Writing } from "./writing.js";
+import type { BackgroundReader, StorageWriter } from "./writing.js";
 
 /** Time after which the writer migrates back to the shared thread. */
-const REST_MS = 10_000;
+const RETURN_DELAY_MS = 10_000;
 /** The delay doubles with each migration, up to this limit. */
-const REST_MS_MAX = 640_000;
+const RETURN_DELAY_MS_MAX = 640_000;
 
 type Results = readonly ApplyResult[];
 
-interface Place extends Writing {
+interface DetachableWriter extends StorageWriter {
   leave(): Promise<void>;
 }
 
-interface OwnPlace extends Place {
+interface InlineWriter extends DetachableWriter {
   applyIfShort(entries: readonly Entry[]): Results | Slices<Results> | undefined;
 }
 
 /** Creates writers for either thread. Each call returns a new, unopened writer. */
-export interface Places {
-  here(): OwnPlace;
-  apart(): Place;
+export interface WriterFactory {
+  local(): InlineWriter;
+  worker(): DetachableWriter;
   /** @param commit - commits the active writer, in whichever thread it runs */
-  reading(commit: () => Awaitable<Position>): Pick<Reading, "content" | "snapshot">;
+  reader(commit: () => Awaitable<Position>): Pick<BackgroundReader, "content" | "snapshot">;
   readonly timers: Timers;
   /** Runs a callback after the thread's other queued work. */
   later(run: () => void): void;
 }
 
-type Ask<T> = (writing: Writing) => Awaitable<T>;
+type WriterCall<T> = (writer: StorageWriter) => Awaitable<T>;
 
 /**
  * A writer that shares its thread with latency-sensitive work. Short batches run inline and large
@@ -46,30 +46,30 @@ type Ask<T> = (writing: Writing) => Awaitable<T>;
  * Calls wait in order for slices and migrations. A failed migration fails the call that required
  * it.
  */
-export class MovableWriting implements Writing {
+export class MigratingWriter implements StorageWriter {
   readonly machine: StateMachine;
-  readonly #places: Places;
-  #here: OwnPlace | undefined;
-  #apart: Place | undefined;
+  readonly #factory: WriterFactory;
+  #local: InlineWriter | undefined;
+  #worker: DetachableWriter | undefined;
   #isShared = false;
   /** The migration or sliced batch in progress. Never rejects. */
   #busy: Promise<void> | undefined;
   /** Calls in flight. The writer does not migrate until they finish. */
-  #running = 0;
+  #callsInFlight = 0;
   #idle: Deferred<void> | undefined;
   /** Long calls in flight. They postpone the return, so that other calls need not wait for them. */
-  #long = 0;
-  #restMs = REST_MS;
+  #longCallsInFlight = 0;
+  #returnDelayMs = RETURN_DELAY_MS;
   #cancelReturn: Cancel | undefined;
 
-  constructor(places: Places) {
-    this.#places = places;
-    this.#here = places.here();
+  constructor(factory: WriterFactory) {
+    this.#factory = factory;
+    this.#local = factory.local();
     this.machine = this.#toMachine();
   }
 
   open(): Awaitable<void> {
-    return this.#here?.open();
+    return this.#local?.open();
   }
 
   /** Marks the thread as shared, which enables slicing and migration. */
@@ -78,37 +78,37 @@ export class MovableWriting implements Writing {
   }
 
   commit(): Awaitable<Position> {
-    return this.#run((writing) => writing.commit());
+    return this.#run((writer) => writer.commit());
   }
 
   write(command: DecodedCommand): Awaitable<OperationResult> {
-    return this.#run((writing) => writing.write(command));
+    return this.#run((writer) => writer.write(command));
   }
 
   conflictNews(after: number): Awaitable<unknown> {
-    return this.#run((writing) => writing.conflictNews(after));
+    return this.#run((writer) => writer.conflictNews(after));
   }
 
   setPosition(position: Position): Awaitable<void> {
-    return this.#run((writing) => writing.setPosition(position));
+    return this.#run((writer) => writer.setPosition(position));
   }
 
   async close(): Promise<void> {
     this.#isShared = false;
-    await this.#run((writing) => writing.close());
+    await this.#run((writer) => writer.close());
     this.#cancelReturn?.();
   }
 
   #toMachine(): StateMachine {
-    const reading = this.#places.reading(() => this.commit());
-    const run = <T>(ask: (machine: StateMachine) => Awaitable<T>) =>
-      this.#run((writing) => ask(writing.machine));
-    const runLong = <T>(ask: (machine: StateMachine) => Awaitable<T>) =>
-      this.#runLong((writing) => ask(writing.machine));
+    const reader = this.#factory.reader(() => this.commit());
+    const run = <T>(call: (machine: StateMachine) => Awaitable<T>) =>
+      this.#run((writer) => call(writer.machine));
+    const runLong = <T>(call: (machine: StateMachine) => Awaitable<T>) =>
+      this.#runLong((writer) => call(writer.machine));
     return {
       applyAheadMax: APPLY_AHEAD_MAX,
       content: {
-        ...reading.content,
+        ...reader.content,
         repair: (records, proof) =>
           runLong(({ content }) => content?.repair(records, proof) as Awaitable<Position>),
         mend: (found) => runLong(async ({ content }) => (await content?.mend?.(found)) ?? []),
@@ -120,7 +120,7 @@ export class MovableWriting implements Writing {
       flush: () => run((machine) => machine.flush()),
       reusableBytes: () => run((machine) => machine.reusableBytes?.() ?? 0),
       digest: () => run((machine) => machine.digest()),
-      snapshot: () => reading.snapshot(),
+      snapshot: () => reader.snapshot(),
       restore: (chunks) => runLong((machine) => machine.restore(chunks)),
       close: () => run((machine) => machine.close()),
     };
@@ -130,63 +130,64 @@ export class MovableWriting implements Writing {
    * Lets the thread's pending sends and log writes run first, because peers are waiting for them.
    */
   async #applySoon(entries: readonly Entry[]): Promise<Results> {
-    if (this.#isShared) await new Promise<void>((resolve) => this.#places.later(resolve));
+    if (this.#isShared) await new Promise<void>((resolve) => this.#factory.later(resolve));
     // Wait in this function only, so that batches finish in order however long each waited.
     while (this.#busy !== undefined) await this.#busy;
-    const ask: Ask<Results> = ({ machine }) => machine.applyBatch(entries);
-    if (!this.#isShared || this.#here === undefined) return this.#ask(ask);
-    const applied = this.#here.applyIfShort(entries);
-    if (applied === undefined) return this.#runLong(ask);
+    const call: WriterCall<Results> = ({ machine }) => machine.applyBatch(entries);
+    if (!this.#isShared || this.#local === undefined) return this.#invoke(call);
+    const applied = this.#local.applyIfShort(entries);
+    if (applied === undefined) return this.#runLong(call);
     return "next" in applied ? await this.#exclusively(() => this.#slice(applied)) : applied;
   }
 
   async #slice(slices: Slices<Results>): Promise<Results> {
     for (;;) {
-      await new Promise<void>((resolve) => void this.#places.timers.soon(resolve));
+      await new Promise<void>((resolve) => void this.#factory.timers.soon(resolve));
       const next = slices.next();
       if (next.done) return next.value;
     }
   }
 
-  #run<T>(ask: Ask<T>): Awaitable<T> {
-    return this.#busy === undefined ? this.#ask(ask) : this.#busy.then(() => this.#run(ask));
+  #run<T>(call: WriterCall<T>): Awaitable<T> {
+    return this.#busy === undefined ? this.#invoke(call) : this.#busy.then(() => this.#run(call));
   }
 
-  async #runLong<T>(ask: Ask<T>): Promise<T> {
+  async #runLong<T>(call: WriterCall<T>): Promise<T> {
     while (this.#busy !== undefined) await this.#busy;
-    if (this.#isShared && this.#here !== undefined) await this.#exclusively(() => this.#leave());
-    this.#long += 1;
+    if (this.#isShared && this.#local !== undefined)
+      await this.#exclusively(() => this.#migrateToWorker());
+    this.#longCallsInFlight += 1;
     try {
-      return await this.#ask(ask);
+      return await this.#invoke(call);
     } finally {
-      this.#long -= 1;
+      this.#longCallsInFlight -= 1;
     }
   }
 
-  #ask<T>(ask: Ask<T>): Awaitable<T> {
-    const writing = this.#here ?? this.#apart;
-    if (writing === undefined) {
+  #invoke<T>(call: WriterCall<T>): Awaitable<T> {
+    const writer = this.#local ?? this.#worker;
+    if (writer === undefined) {
       throw new StateMachineError("STORAGE_FAILED", "the writer could not change threads");
     }
-    const answer = ask(writing);
-    return answer instanceof Promise ? this.#whileRunning(answer) : answer;
+    const result = call(writer);
+    return result instanceof Promise ? this.#whileRunning(result) : result;
   }
 
-  async #whileRunning<T>(answer: Promise<T>): Promise<T> {
-    this.#running += 1;
+  async #whileRunning<T>(result: Promise<T>): Promise<T> {
+    this.#callsInFlight += 1;
     try {
-      return await answer;
+      return await result;
     } finally {
-      this.#running -= 1;
-      if (this.#running === 0) this.#idle?.resolve();
+      this.#callsInFlight -= 1;
+      if (this.#callsInFlight === 0) this.#idle?.resolve();
     }
   }
 
   /**
    * Runs `task` with all other calls blocked. The result settles before the blocked calls resume.
    */
-  #exclusively<T>(go: () => Promise<T>): Promise<T> {
-    const done = this.#whenIdle().then(go);
+  #exclusively<T>(task: () => Promise<T>): Promise<T> {
+    const done = this.#whenIdle().then(task);
     const end = () => {
       this.#busy = undefined;
     };
@@ -195,35 +196,35 @@ export class MovableWriting implements Writing {
   }
 
   async #whenIdle(): Promise<void> {
-    if (this.#running === 0) return;
+    if (this.#callsInFlight === 0) return;
     this.#idle = deferred();
     await this.#idle.promise;
     this.#idle = undefined;
   }
 
-  async #leave(): Promise<void> {
-    await this.#here?.leave();
-    this.#here = undefined;
-    const apart = this.#places.apart();
-    await apart.open();
-    this.#apart = apart;
+  async #migrateToWorker(): Promise<void> {
+    await this.#local?.leave();
+    this.#local = undefined;
+    const worker = this.#factory.worker();
+    await worker.open();
+    this.#worker = worker;
     this.#returnLater();
-    this.#restMs = Math.min(2 * this.#restMs, REST_MS_MAX);
+    this.#returnDelayMs = Math.min(2 * this.#returnDelayMs, RETURN_DELAY_MS_MAX);
   }
 
   #returnLater(): void {
-    this.#cancelReturn = this.#places.timers.after(this.#restMs, () => {
-      const mayGo = this.#long === 0 && this.#busy === undefined;
-      if (mayGo) this.#exclusively(() => this.#comeBack()).catch(() => this.#returnLater());
+    this.#cancelReturn = this.#factory.timers.after(this.#returnDelayMs, () => {
+      const canMigrate = this.#longCallsInFlight === 0 && this.#busy === undefined;
+      if (canMigrate) this.#exclusively(() => this.#migrateBack()).catch(() => this.#returnLater());
       else this.#returnLater();
     });
   }
 
-  async #comeBack(): Promise<void> {
-    await this.#apart?.leave();
-    this.#apart = undefined;
-    const here = this.#places.here();
-    await here.open();
-    this.#here = here;
+  async #migrateBack(): Promise<void> {
+    await this.#worker?.leave();
+    this.#worker = undefined;
+    const local = this.#factory.local();
+    await local.open();
+    this.#local = local;
   }
 }

@@ -4,7 +4,7 @@ import type { ContentQuery } from "../../replication/ports/index.js";
 import { systemTimers } from "../../runtime/node/index.js";
 import type { EdgeQuery, NodeQuery } from "../graph/graph.js";
 import { type Connection, openConnection } from "../sqlite/connection.js";
-import { CHECK_REST_MS, ContentView } from "../sqlite/content-view.js";
+import { ContentView, SCRUB_PAUSE_MS } from "../sqlite/content-view.js";
 import { readState } from "../sqlite/schema.js";
 import { copyDatabase } from "../sqlite/snapshot-file.js";
 import { toStateMachineError } from "../sqlite/sqlite-error.js";
@@ -22,8 +22,8 @@ let connection: Connection | undefined;
 const view = new ContentView(threadModel(settings), settings.path, (run) => systemTimers.soon(run));
 
 /** A separate snapshot for scrubs, so that they do not disturb a replica comparison. */
-const checkView = new ContentView(threadModel(settings), settings.path, (run) =>
-  systemTimers.after(CHECK_REST_MS, run),
+const scrubView = new ContentView(threadModel(settings), settings.path, (run) =>
+  systemTimers.after(SCRUB_PAUSE_MS, run),
 );
 
 function opened(): Connection {
@@ -64,11 +64,11 @@ const handlers = {
   fix: (): Position => view.fix(),
   inspect: (query: ContentQuery) => view.inspect(query),
   unfix: () => view.close(),
-  check: () => checkView.check(),
+  check: () => scrubView.check(),
   /** Closes all connections. The next call reopens them. */
   release: () => {
     view.close();
-    checkView.close();
+    scrubView.close();
     connection?.close();
     connection = undefined;
   },

@@ -1,11 +1,11 @@
 import type { MessagePort } from "node:worker_threads";
 import type { StateMachine } from "../../replication/ports/index.js";
 import { systemTimers, whenDone } from "../../runtime/node/index.js";
-import { MovableWriting } from "./movable-writing.js";
-import { serveWriting, toWritingParts } from "./serve-writing.js";
+import { MigratingWriter } from "./movable-writing.js";
+import { serveWriter, toWriterDeps } from "./serve-writing.js";
 import type { WriterWorkerData } from "./worker-messages.js";
-import { Reading, WritingHere } from "./writing.js";
-import { WritingApart } from "./writing-apart.js";
+import { BackgroundReader, LocalWriter } from "./writing.js";
+import { WorkerWriter } from "./writing-apart.js";
 
 /**
  * Entry point of a writer thread that also hosts other work; see `WriterPortSource.lodge`.
@@ -15,18 +15,18 @@ export function serveSharedWriter<Setup>(
   data: WriterWorkerData,
   lodge: (stateMachine: StateMachine, setup: Setup, port: MessagePort) => void,
 ): void {
-  const parts = toWritingParts(data);
-  const writing = new MovableWriting({
-    here: () => new WritingHere(parts),
-    apart: () => new WritingApart(parts),
-    reading: (commit) => new Reading(parts, commit),
+  const deps = toWriterDeps(data);
+  const writer = new MigratingWriter({
+    local: () => new LocalWriter(deps),
+    worker: () => new WorkerWriter(deps),
+    reader: (commit) => new BackgroundReader(deps, commit),
     timers: systemTimers,
     later: whenDone,
   });
-  serveWriting(data.control, writing, {
+  serveWriter(data.control, writer, {
     lodge: (setup: Setup, port: MessagePort) => {
-      writing.share();
-      lodge(writing.machine, setup, port);
+      writer.share();
+      lodge(writer.machine, setup, port);
     },
   });
 }

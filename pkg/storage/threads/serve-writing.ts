@@ -5,7 +5,7 @@ import type { DecodedCommand } from "../graph/commands.js";
 import { serveStateMachine } from "./state-machine-port.js";
 import { CallClient, type Handlers, serveCalls } from "./thread-calls.js";
 import type { WorkerLogLine, WriterWorkerData } from "./worker-messages.js";
-import type { Writing, WritingParts } from "./writing.js";
+import type { StorageWriter, WriterDeps } from "./writing.js";
 
 /** Forwards log lines to the parent thread. */
 const logger: Logger = {
@@ -14,7 +14,7 @@ const logger: Logger = {
   child: () => logger,
 };
 
-export function toWritingParts({ settings, owner, keeper }: WriterWorkerData): WritingParts {
+export function toWriterDeps({ settings, owner, keeper }: WriterWorkerData): WriterDeps {
   return { settings, owner: new CallClient(owner), keeper: new CallClient(keeper), logger };
 }
 
@@ -23,15 +23,19 @@ export function toWritingParts({ settings, owner, keeper }: WriterWorkerData): W
  * their calls bypass the owner's thread.
  * @param extraHandlers - additional methods to serve
  */
-export function serveWriting(control: MessagePort, writing: Writing, further: Handlers): void {
+export function serveWriter(
+  control: MessagePort,
+  writer: StorageWriter,
+  extraHandlers: Handlers,
+): void {
   serveCalls(control, {
-    open: () => writing.open(),
-    connect: (port: MessagePort) => serveStateMachine(port, writing.machine),
-    commit: () => writing.commit(),
-    write: (command: DecodedCommand) => writing.write(command),
-    conflictNews: (after: number) => writing.conflictNews(after),
-    setPosition: (position: Position) => writing.setPosition(position),
-    close: () => writing.close(),
-    ...further,
+    open: () => writer.open(),
+    connect: (port: MessagePort) => serveStateMachine(port, writer.machine),
+    commit: () => writer.commit(),
+    write: (command: DecodedCommand) => writer.write(command),
+    conflictNews: (after: number) => writer.conflictNews(after),
+    setPosition: (position: Position) => writer.setPosition(position),
+    close: () => writer.close(),
+    ...extraHandlers,
   });
 }

@@ -179,7 +179,7 @@ class RemoteStateMachine implements StateMachine {
     };
     const regions: RegionLog = {
       facts: () => client.call("regionFacts", []),
-      changes: (...question) => client.call("regionChanges", question),
+      changes: (...args) => client.call("regionChanges", args),
     };
     this.content = members.content ? content : undefined;
     this.regions = members.regions ? regions : undefined;
@@ -191,12 +191,12 @@ class RemoteStateMachine implements StateMachine {
   ): Promise<readonly ApplyResult[]> {
     this.#client.onProgress = reportProgress;
     const packed = packEntries(entries);
-    const answer = await this.#client.call<string>(
+    const response = await this.#client.call<string>(
       "applyBatch",
       [packed],
       [packed.bytes.buffer as ArrayBuffer],
     );
-    return JSON.parse(answer) as readonly ApplyResult[];
+    return JSON.parse(response) as readonly ApplyResult[];
   }
 
   getWALPosition(): Promise<Position> {
@@ -225,9 +225,9 @@ class RemoteStateMachine implements StateMachine {
 
   async snapshot(): Promise<SnapshotReader> {
     const client = this.#client;
-    const { id, ...facts } = await client.call<RemoteSnapshot>("snapshot", []);
+    const { id, ...info } = await client.call<RemoteSnapshot>("snapshot", []);
     return {
-      ...facts,
+      ...info,
       chunks: async function* () {
         for (;;) {
           const chunk = await client.call<Uint8Array | undefined>("snapshotChunk", [id]);

@@ -18,10 +18,10 @@ interface Call {
 type Reply =
   | { readonly id?: undefined; readonly progress: true }
   | { readonly id: number; readonly value: unknown }
-  | { readonly id: number; readonly error: Thrown };
+  | { readonly id: number; readonly error: SerializedError };
 
 /** A serialized error. `StateMachineError` and `ReplicationError` keep their class and code. */
-interface Thrown {
+interface SerializedError {
   readonly kind: "state" | "replication" | "other";
   readonly data: ErrorData | { readonly code: StateMachineError["code"]; readonly message: string };
 }
@@ -30,17 +30,17 @@ export type Handlers = Readonly<Record<string, (...args: never[]) => unknown>>;
 
 /** Serves RPC calls that arrive on `port`. Synchronous handlers run in order of arrival. */
 export function serveCalls(port: MessagePort, handlers: Handlers): void {
-  port.on("message", (call: Call) => void answer(port, handlers, call));
+  port.on("message", (call: Call) => void dispatch(port, handlers, call));
 }
 
-async function answer(port: MessagePort, handlers: Handlers, call: Call): Promise<void> {
+async function dispatch(port: MessagePort, handlers: Handlers, call: Call): Promise<void> {
   try {
     const handler = handlers[call.method] as (...args: readonly unknown[]) => unknown;
     const value = await handler(...call.args);
     if (call.id !== undefined) port.postMessage({ id: call.id, value });
   } catch (error) {
     if (call.id === undefined) throw error;
-    port.postMessage({ id: call.id, error: toThrown(error) });
+    port.postMessage({ id: call.id, error: serializeError(error) });
   }
 }
 
@@ -53,8 +53,8 @@ export function sendProgress(port: MessagePort): void {
 export function relayCalls(port: MessagePort, to: CallClient): void {
   port.on("message", (call: Call) => {
     const { method } = call;
-    const handOn = (...args: readonly unknown[]) => to.call(method, args);
-    void answer(port, { [method]: handOn }, call);
+    const forward = (...args: readonly unknown[]) => to.call(method, args);
+    void dispatch(port, { [method]: forward }, call);
   });
 }
 
@@ -107,12 +107,12 @@ export class CallClient {
     }
     const waiting = this.#pending.get(reply.id);
     this.#pending.delete(reply.id);
-    if ("error" in reply) waiting?.reject(fromThrown(reply.error));
+    if ("error" in reply) waiting?.reject(deserializeError(reply.error));
     else waiting?.resolve(reply.value);
   }
 }
 
-function toThrown(error: unknown): Thrown {
+function serializeError(error: unknown): SerializedError {
   if (error instanceof StateMachineError) {
     return { kind: "state", data: { code: error.code, message: error.message } };
   }
@@ -121,7 +121,7 @@ function toThrown(error: unknown): Thrown {
   return { kind: "other", data: { code: "STORAGE_FAILED", message } };
 }
 
-function fromThrown({ kind, data }: Thrown): Error {
+function deserializeError({ kind, data }: SerializedError): Error {
   if (kind === "replication") return fromErrorData(data as ErrorData);
   return new StateMachineError(data.code as StateMachineError["code"], data.message);
 }

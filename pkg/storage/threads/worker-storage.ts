@@ -33,7 +33,7 @@ import type {
   OperationResult,
   Page,
 } from "../graph/graph.js";
-import { checkApplied, notReadable } from "../graph/queries.js";
+import { checkApplied, toLaggingError } from "../graph/queries.js";
 import { OfflineWrites } from "../offline-writes.js";
 import { type Connection, openConnection } from "../sqlite/connection.js";
 import { SqliteReader } from "../sqlite/sqlite-reader.js";
@@ -87,14 +87,14 @@ export class WorkerStorage extends OfflineWrites implements SqliteStorage, Write
   readonly #options: WorkerStorageOptions;
   readonly #workers: Worker[];
   readonly #control: CallClient;
-  readonly #keeper: CallClient;
+  readonly #maintenance: CallClient;
   readonly #ownerPort: MessagePort;
   readonly #machine: StateMachine;
   #scans: CallClient | undefined;
   #readConnection: Connection | undefined;
   #reader: SqliteReader | undefined;
   #committed: Position = NO_POSITION;
-  readonly #outsiders = new Set<() => Awaitable<void>>();
+  readonly #releaseCallbacks = new Set<() => Awaitable<void>>();
   /** Offline writes do not advance the position, so this flag makes the next read commit them. */
   #dirty = false;
   /** A requested commit that has not started yet. Concurrent reads share it. */
@@ -111,7 +111,7 @@ export class WorkerStorage extends OfflineWrites implements SqliteStorage, Write
     super();
     this.#options = options;
     this.path = options.settings.path;
-    const [control, owner, keeper, copies] = Array.from(
+    const [control, owner, keeper, snapshots] = Array.from(
       { length: 4 },
       () => new MessageChannel(),
     ) as [MessageChannel, MessageChannel, MessageChannel, MessageChannel];
@@ -121,15 +121,15 @@ export class WorkerStorage extends OfflineWrites implements SqliteStorage, Write
         settings,
         control: control.port2,
         owner: owner.port2,
-        keeper: copies.port1,
+        keeper: snapshots.port1,
       } satisfies WriterWorkerData),
       this.#start("reader", {
         settings,
-        ports: [keeper.port2, copies.port2],
+        ports: [keeper.port2, snapshots.port2],
       } satisfies ReaderWorkerData),
     ];
     this.#control = new CallClient(control.port1);
-    this.#keeper = new CallClient(keeper.port1);
+    this.#maintenance = new CallClient(keeper.port1);
     this.#ownerPort = owner.port1;
     serveCalls(owner.port1, {
       suspend: () => this.#suspend(),
@@ -147,10 +147,10 @@ export class WorkerStorage extends OfflineWrites implements SqliteStorage, Write
   }
 
   protected async opened(): Promise<this> {
-    const giveUp = this.#limitStart();
+    const cancelTimeout = this.#startTimeout();
     try {
       // The writer touches the file only once the other thread is known to run.
-      await this.#keeper.call("release", []);
+      await this.#maintenance.call("release", []);
       await this.#control.call("open", []);
       this.#committed = await this.#machine.getWALPosition();
       return this;
@@ -162,7 +162,7 @@ export class WorkerStorage extends OfflineWrites implements SqliteStorage, Write
       const message = `a storage thread did not start: ${cause.message}`;
       throw new StateMachineError("STORAGE_FAILED", message, { cause });
     } finally {
-      giveUp?.();
+      cancelTimeout?.();
     }
   }
 
@@ -279,15 +279,15 @@ export class WorkerStorage extends OfflineWrites implements SqliteStorage, Write
   }
 
   /** Calls the writer thread, which responds between batches. */
-  protected async askWriter<T>(method: string, ...question: readonly unknown[]): Promise<T> {
+  protected async callWriter<T>(method: string, ...args: readonly unknown[]): Promise<T> {
     this.live();
-    return this.#control.call(method, question);
+    return this.#control.call(method, args);
   }
 
   /** Commits all applied entries, then calls the scan thread. */
-  protected async scan<T>(method: string, ...question: readonly unknown[]): Promise<T> {
+  protected async scan<T>(method: string, ...args: readonly unknown[]): Promise<T> {
     await this.#commit();
-    return this.#scanner().call(method, question);
+    return this.#scanner().call(method, args);
   }
 
   #scanner(): CallClient {
@@ -306,7 +306,7 @@ export class WorkerStorage extends OfflineWrites implements SqliteStorage, Write
     this.live();
     if (this.#dirty || atLeast.index > this.#committed.index) {
       const committed = await this.#commit().catch((error: unknown) => {
-        throw notReadable(error, atLeast);
+        throw toLaggingError(error, atLeast);
       });
       checkApplied(committed, atLeast);
     }
@@ -315,8 +315,8 @@ export class WorkerStorage extends OfflineWrites implements SqliteStorage, Write
   }
 
   onRelease(release: () => Awaitable<void>): () => void {
-    this.#outsiders.add(release);
-    return () => void this.#outsiders.delete(release);
+    this.#releaseCallbacks.add(release);
+    return () => void this.#releaseCallbacks.delete(release);
   }
 
   async #readerAt(atLeast: Position): Promise<SqliteReader> {
@@ -362,8 +362,8 @@ export class WorkerStorage extends OfflineWrites implements SqliteStorage, Write
     this.#reader = undefined;
     await Promise.all([
       this.#scans?.call("release", []),
-      this.#keeper.call("release", []),
-      ...[...this.#outsiders].map((release) => release()),
+      this.#maintenance.call("release", []),
+      ...[...this.#releaseCallbacks].map((release) => release()),
     ]);
   }
 
@@ -372,7 +372,10 @@ export class WorkerStorage extends OfflineWrites implements SqliteStorage, Write
       () => void this.#readConnection?.close(),
       async () => {
         if (this.#failure !== undefined) return;
-        await Promise.all([this.#scans?.call("release", []), this.#keeper.call("release", [])]);
+        await Promise.all([
+          this.#scans?.call("release", []),
+          this.#maintenance.call("release", []),
+        ]);
         await this.#control.call("close", []);
       },
       () => this.#terminate(),
@@ -383,7 +386,7 @@ export class WorkerStorage extends OfflineWrites implements SqliteStorage, Write
   async #terminate(): Promise<void> {
     this.#failure ??= new StateMachineError("STORAGE_FAILED", "the storage is closed");
     await Promise.all(this.#workers.map((worker) => worker.terminate()));
-    for (const client of [this.#control, this.#scans, this.#keeper]) client?.close();
+    for (const client of [this.#control, this.#scans, this.#maintenance]) client?.close();
     this.#ownerPort.close();
   }
 
@@ -420,12 +423,12 @@ export class WorkerStorage extends OfflineWrites implements SqliteStorage, Write
     const error = new StateMachineError("STORAGE_FAILED", reason);
     this.#failure = error;
     this.#suspension?.resolve();
-    for (const client of [this.#control, this.#scans, this.#keeper]) client?.fail(error);
+    for (const client of [this.#control, this.#scans, this.#maintenance]) client?.fail(error);
     this.#options.logger.log("error", "storage_thread_lost", `[storage] ${reason}`);
     this.#options.onFailure?.(error);
   }
 
-  #limitStart(): Cancel | undefined {
+  #startTimeout(): Cancel | undefined {
     return this.#options.timers?.after(START_MS_MAX, () =>
       this.#onDeath(`the threads did not start within ${START_MS_MAX / 1_000} s`),
     );

@@ -7,16 +7,16 @@ import type { OperationResult } from "../graph/graph.js";
 import { APPLY_AHEAD_MAX, connectStateMachine } from "./state-machine-port.js";
 import { CallClient, relayCalls } from "./thread-calls.js";
 import type { WorkerLogLine, WriterWorkerData } from "./worker-messages.js";
-import type { Writing, WritingParts } from "./writing.js";
+import type { StorageWriter, WriterDeps } from "./writing.js";
 
 /** A writer in a child worker thread. Its calls to the owner and maintenance thread are relayed. */
-export class WritingApart implements Writing {
+export class WorkerWriter implements StorageWriter {
   readonly machine: StateMachine;
   readonly #worker: Worker;
   readonly #control: CallClient;
-  #isOver = false;
+  #isStopped = false;
 
-  constructor({ settings, owner, keeper, logger }: WritingParts) {
+  constructor({ settings, owner, keeper, logger }: WriterDeps) {
     const [control, toOwner, toKeeper, machine] = Array.from(
       { length: 4 },
       () => new MessageChannel(),
@@ -74,14 +74,14 @@ export class WritingApart implements Writing {
     return this.#end("leave");
   }
 
-  async #end(how: "close" | "leave"): Promise<void> {
-    await this.#control.call(how, []);
-    this.#isOver = true;
+  async #end(method: "close" | "leave"): Promise<void> {
+    await this.#control.call(method, []);
+    this.#isStopped = true;
     await this.#worker.terminate();
   }
 
   #onDeath(reason: string): void {
-    if (this.#isOver) return;
+    if (this.#isStopped) return;
     this.#control.fail(new StateMachineError("STORAGE_FAILED", `the writer thread: ${reason}`));
   }
 }

@@ -11,7 +11,7 @@ import type {
 import type { Logger } from "../../runtime/index.js";
 import { systemTimers } from "../../runtime/node/index.js";
 import { RegionalRules } from "../crdt/regional-rules.js";
-import { unlessDamaged } from "../damage.js";
+import { ignoreCorruption } from "../damage.js";
 import type { DecodedCommand } from "../graph/commands.js";
 import type { OperationResult } from "../graph/graph.js";
 import { toOperationResult } from "../offline-writes.js";
@@ -31,7 +31,7 @@ import { threadModel } from "./thread-models.js";
 import type { StoreSettings } from "./worker-messages.js";
 
 /** The storage's writer: the state machine plus the control calls of the storage owner. */
-export interface Writing {
+export interface StorageWriter {
   readonly machine: StateMachine;
   /**
    * Must be called first.
@@ -45,7 +45,7 @@ export interface Writing {
   close(): Awaitable<void>;
 }
 
-export interface WritingParts {
+export interface WriterDeps {
   readonly settings: StoreSettings;
   /** The storage owner, which closes all other connections while a snapshot is installed. */
   readonly owner: CallClient;
@@ -59,18 +59,18 @@ function soon(): Promise<void> {
 }
 
 /** Long reads that commit first and then run in the maintenance thread, without blocking writes. */
-export class Reading {
-  readonly #parts: WritingParts;
+export class BackgroundReader {
+  readonly #deps: WriterDeps;
   readonly #commit: () => Awaitable<unknown>;
   #snapshots = 0;
 
-  constructor(parts: WritingParts, commit: () => Awaitable<unknown>) {
-    this.#parts = parts;
+  constructor(deps: WriterDeps, commit: () => Awaitable<unknown>) {
+    this.#deps = deps;
     this.#commit = commit;
   }
 
   get content(): Pick<Required<ComparableContent>, "fix" | "inspect" | "release" | "check"> {
-    const { keeper } = this.#parts;
+    const { keeper } = this.#deps;
     return {
       fix: async () => {
         await this.#commit();
@@ -88,25 +88,25 @@ export class Reading {
   async snapshot(): Promise<SnapshotReader> {
     await this.#commit();
     this.#snapshots += 1;
-    const file = snapshotPath(this.#parts.settings.path, this.#snapshots);
-    return openSnapshot(file, await this.#parts.keeper.call<Position>("copy", [file]));
+    const file = snapshotPath(this.#deps.settings.path, this.#snapshots);
+    return openSnapshot(file, await this.#deps.keeper.call<Position>("copy", [file]));
   }
 }
 
 /** A writer that runs in the current thread. */
-export class WritingHere implements Writing {
+export class LocalWriter implements StorageWriter {
   readonly machine: StateMachine;
-  readonly #parts: WritingParts;
+  readonly #deps: WriterDeps;
   #writer: SqliteWriter<GraphCommandRules> | undefined;
   #checkpointing: Promise<void> | undefined;
 
-  constructor(parts: WritingParts) {
-    this.#parts = parts;
+  constructor(deps: WriterDeps) {
+    this.#deps = deps;
     const opened = () => this.#opened();
-    const reading = new Reading(parts, () => this.commit());
+    const reader = new BackgroundReader(deps, () => this.commit());
     this.machine = {
       content: {
-        ...reading.content,
+        ...reader.content,
         repair: (records: readonly ContentRecord[], proof) => opened().repair(records, proof),
         mend: (found) => opened().mend(found),
       },
@@ -118,7 +118,7 @@ export class WritingHere implements Writing {
       flush: () => opened().flush(),
       reusableBytes: () => opened().reusableBytes,
       digest: (): Digest => opened().digest(),
-      snapshot: () => reading.snapshot(),
+      snapshot: () => reader.snapshot(),
       restore: (chunks) => this.#restore(chunks),
       // Only the owner closes the storage. A replicator's `close` just flushes it.
       close: async () => {
@@ -128,7 +128,7 @@ export class WritingHere implements Writing {
   }
 
   open(): void {
-    const { settings, logger } = this.#parts;
+    const { settings, logger } = this.#deps;
     const requestCheckpoint = () => this.#requestCheckpoint();
     const ports = { timers: systemTimers, logger, requestCheckpoint };
     this.#writer = openWriter({ model: threadModel(settings), ...settings, ...ports });
@@ -180,7 +180,7 @@ export class WritingHere implements Writing {
   }
 
   #requestCheckpoint(): void {
-    const { keeper, logger } = this.#parts;
+    const { keeper, logger } = this.#deps;
     this.#checkpointing ??= keeper
       .call<void>("checkpoint", [])
       .catch((error: unknown) => {
@@ -194,7 +194,7 @@ export class WritingHere implements Writing {
   }
 
   async #restore(chunks: AsyncIterable<Uint8Array>): Promise<Position> {
-    const { settings } = this.#parts;
+    const { settings } = this.#deps;
     const file = restorePath(settings.path);
     try {
       await receiveSnapshot(chunks, file);
@@ -210,10 +210,10 @@ export class WritingHere implements Writing {
    * All other connections must close first, or the -wal file cannot be checkpointed and removed.
    */
   async #install(file: string): Promise<void> {
-    const { owner, settings } = this.#parts;
+    const { owner, settings } = this.#deps;
     await owner.call("suspend", []);
     try {
-      await this.#writer?.close({ discard: true }).catch(unlessDamaged);
+      await this.#writer?.close({ discard: true }).catch(ignoreCorruption);
       installSnapshot(file, settings.path);
     } finally {
       try {

@@ -1,11 +1,11 @@
 import { expect, it } from "vitest";
 import {
   createMemoryStorage,
+  encodeCanonicalOperations,
   encodeObjectOperation,
-  encodeOfQuery,
   encodeOperations,
+  encodeQueryWrites,
   encodeRegionOperation,
-  encodeRepeatable,
   encodeRows,
   type ObjectOperation,
   type Operation,
@@ -86,8 +86,8 @@ it("graph and table commands, their results and their effects keep their bytes",
   for (const [at, operation] of GRAPH_OPERATIONS.entries())
     await record(`${operation.op} ${at}`, encodeOperations([operation]));
   await record("rows", ROWS);
-  await record("canonical", encodeRepeatable([{ op: "put_node", id: "c", labels: [] }]));
-  await record("of a query", encodeOfQuery([{ op: "put_node", id: "d" }]));
+  await record("canonical", encodeCanonicalOperations([{ op: "put_node", id: "c", labels: [] }]));
+  await record("of a query", encodeQueryWrites([{ op: "put_node", id: "d" }]));
   cases["repair records"] = await repairRecords(machine, ["n:a", "e:e", "i:L\0n", "t:t1\0k"]);
   for (const operation of GRAPH_REMOVALS) await record(operation.op, encodeOperations([operation]));
   await apply(encodeOperations([{ op: "delete_node", id: "none" }]), "rejected");

@@ -11,7 +11,7 @@ import {
   openSqliteStorage,
 } from "../../../pkg/api/storage.js";
 import type { ApplyResult } from "../../../pkg/replication/ports/index.js";
-import { tooMuchChanged } from "../../../pkg/storage/graph/apply-operations.js";
+import { writeSetTooLarge } from "../../../pkg/storage/graph/apply-operations.js";
 import { type Cases, expectFixture } from "./fixture.js";
 import { openStateLog } from "./state-log.js";
 
@@ -186,7 +186,7 @@ it("commands that conflict with the state are rejected with the released texts",
     await state.apply(encodeOperations([{ op: "put_node", id: "second" }]), "reused"),
   );
   // Reaching this limit takes 128 Mi characters of changed properties.
-  cases["write set too large"] = tooMuchChanged().message;
+  cases["write set too large"] = writeSetTooLarge().message;
   expectFixture("refusals-graph", cases);
 });
 

@@ -2,9 +2,9 @@ import { compareUtf8 } from "../../../pkg/base/index.js";
 import type { Draft } from "../../../pkg/cypher/index.js";
 import type {
   EdgeFilter,
-  EdgePlace,
+  EdgePageRequest,
   GraphSource,
-  Place,
+  PageRequest,
   SourceEdge,
   SourceNode,
   ValueSeek,
@@ -33,7 +33,7 @@ class Shelf<T extends { readonly id: string }> {
     if (this.things.delete(id)) this.#sorted = undefined;
   }
 
-  page({ after, limit }: Place): readonly T[] {
+  page({ after, limit }: PageRequest): readonly T[] {
     this.#sorted ??= [...this.things.values()].sort((a, b) => (a.id < b.id ? -1 : 1));
     const sorted = this.#sorted;
     let low = 0;
@@ -156,17 +156,17 @@ export class MemoryGraph implements GraphSource {
     return this.#edges.things.get(id);
   }
 
-  nodes(place: Place): readonly SourceNode[] {
+  nodes(place: PageRequest): readonly SourceNode[] {
     return this.#nodes.page(place);
   }
 
-  nodesByLabel(label: string, place: Place): readonly SourceNode[] {
+  nodesByLabel(label: string, place: PageRequest): readonly SourceNode[] {
     return this.#byLabel.get(label)?.page(place) ?? [];
   }
 
   nodesByValue(
     { label, property, value }: ValueSeek,
-    place: Place,
+    place: PageRequest,
   ): readonly SourceNode[] | undefined {
     const index = this.#indexes.find((one) => one.label === label && one.property === property);
     return index === undefined
@@ -174,7 +174,7 @@ export class MemoryGraph implements GraphSource {
       : (index.values.get(indexKey(fromStored(JSON.parse(value))))?.page(place) ?? []);
   }
 
-  edgesOf(nodeId: string, filter: EdgeFilter, place: EdgePlace): readonly SourceEdge[] {
+  edgesOf(nodeId: string, filter: EdgeFilter, place: EdgePageRequest): readonly SourceEdge[] {
     const { direction, type, other } = filter;
     const whole = { limit: Number.POSITIVE_INFINITY };
     const leaving = direction === "in" ? [] : (this.#leaving.get(nodeId)?.page(whole) ?? []);
@@ -193,7 +193,7 @@ export class MemoryGraph implements GraphSource {
     return all.slice(from, from + place.limit);
   }
 
-  edges(type: string | undefined, place: Place): readonly SourceEdge[] {
+  edges(type: string | undefined, place: PageRequest): readonly SourceEdge[] {
     return type === undefined
       ? this.#edges.page(place)
       : (this.#byType.get(type)?.page(place) ?? []);
