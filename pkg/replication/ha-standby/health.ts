@@ -83,9 +83,9 @@ function peerHealth(
       ...common,
       role: seen.inSync ? "sync_standby" : "standby",
       healthy: seen.inContact && seen.aligned,
-      lag: seen.isHeard ? seen.lagEntries : null,
-      lagMs: seen.isHeard ? seen.lagTicks * tickMs : null,
-      lagBytes: seen.isHeard ? lagBytes(log, seen.durable) : null,
+      lag: seen.hasResponded ? seen.lagEntries : null,
+      lagMs: seen.hasResponded ? seen.lagTicks * tickMs : null,
+      lagBytes: seen.hasResponded ? lagBytes(log, seen.durable) : null,
       state: stateOf(seen, connected),
       lastContactMs: seen.silentTicks * tickMs,
     };

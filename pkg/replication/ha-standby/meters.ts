@@ -99,7 +99,7 @@ export class HaMeters {
     const { standbys } = core.view(state);
     this.#inSync.set(state.lead?.inSync.length ?? 0);
     if (standbys.length === 0) this.#forget();
-    for (const { id, isHeard, durable, lagEntries, lagTicks } of standbys) {
+    for (const { id, hasResponded: isHeard, durable, lagEntries, lagTicks } of standbys) {
       if (!isHeard) continue;
       const peer = nameOf(id);
       this.#told.add(peer);

@@ -15,7 +15,11 @@ const always = () => true;
 
 /** Each is a mistake that a real system has made; the checkers must find every one. */
 export const MUTATIONS: readonly Mutation[] = [
-  { name: "a primary of an older epoch is accepted (FC-088)", seed: 3, rules: { obeys: always } },
+  {
+    name: "a primary of an older epoch is accepted (FC-088)",
+    seed: 3,
+    rules: { acceptsEpoch: always },
+  },
   {
     name: "a fence is answered before it is durable (FC-084)",
     seed: 1,
@@ -24,39 +28,41 @@ export const MUTATIONS: readonly Mutation[] = [
   {
     name: "a lease never expires (FC-086)",
     seed: 10,
-    rules: { covers: ({ askedAt }) => askedAt > 0 },
+    rules: { isUnexpired: ({ requestedAt: askedAt }) => askedAt > 0 },
   },
   {
     name: "a lease is trusted for twice its TTL",
     seed: 181,
     steps: 7000,
-    rules: { covers: (asked) => RULES.covers({ ...asked, ttlTicks: 2 * asked.ttlTicks }) },
+    rules: {
+      isUnexpired: (asked) => RULES.isUnexpired({ ...asked, ttlTicks: 2 * asked.ttlTicks }),
+    },
   },
   {
     name: "a lease survives a stall (FC-079)",
     seed: 24,
-    rules: { covers: (asked) => RULES.covers({ ...asked, floor: 0 }) },
+    rules: { isUnexpired: (asked) => RULES.isUnexpired({ ...asked, floor: 0 }) },
   },
   {
     name: "a primary without its arbiter continues without promises (FC-087)",
     seed: 11,
-    rules: { agrees: always },
+    rules: { hasAllPromises: always },
   },
   {
     name: "write authority is not checked before the response (FC-101)",
     seed: 162,
-    rules: { mayAnswer: always },
+    rules: { mayAcknowledge: always },
   },
   {
     name: "semi_sync is acknowledged without any standby (FC-104)",
     seed: 6,
-    rules: { semiSyncReach: ({ durable }) => durable },
+    rules: { semiSyncCommitIndex: ({ durable }) => durable },
   },
   {
     name: "sync waits for one standby only",
     seed: 8,
     rules: {
-      syncReach: ({ durable, sets }) => {
+      syncCommitIndex: ({ durable, sets }) => {
         const there = sets.flat().map((one) => one.durable);
         return Math.min(durable, Math.max(...there, there.length > 0 ? 0 : durable));
       },
@@ -66,7 +72,7 @@ export const MUTATIONS: readonly Mutation[] = [
     name: "sync counts received entries as durable (FC-105)",
     seed: 3,
     rules: {
-      syncReach: ({ durable, sets }) =>
+      syncCommitIndex: ({ durable, sets }) =>
         Math.min(durable, ...sets.flat().map((one) => one.received)),
     },
   },
@@ -83,7 +89,7 @@ export const MUTATIONS: readonly Mutation[] = [
   {
     name: "a standby reports received entries as durable (FC-105)",
     seed: 1,
-    rules: { acknowledged: (received) => received },
+    rules: { reportedDurable: (received) => received },
   },
   {
     name: "a divergent tail is truncated without salvage (FC-091)",
@@ -93,20 +99,28 @@ export const MUTATIONS: readonly Mutation[] = [
   {
     name: "committed entries are truncated (FC-092)",
     seed: 3,
-    rules: { mustCopy: (common) => common === null },
+    rules: { needsSnapshot: (common) => common === null },
   },
   {
     name: "a standby that was not reported in sync is promoted (FC-095)",
     seed: 150,
     rules: { isReady: always },
   },
-  { name: "the standby that is behind is promoted (FC-090)", seed: 10, rules: { isBest: always } },
+  {
+    name: "the standby that is behind is promoted (FC-090)",
+    seed: 10,
+    rules: { hasNewestLog: always },
+  },
   {
     name: "a standby that may have a newer log is not consulted",
     seed: 91,
-    rules: { mustHear: always },
+    rules: { haveAllResponded: always },
   },
-  { name: "any candidate counts as the last lease holder", seed: 4, rules: { isOwn: always } },
+  {
+    name: "any candidate counts as the last lease holder",
+    seed: 4,
+    rules: { isLastPrimary: always },
+  },
   {
     name: "a standby's commit index passes its durable index",
     seed: 31,

@@ -1,25 +1,25 @@
 import { describe, expect, it } from "vitest";
 import type { Rules } from "./rules.js";
-import { Lab, name } from "./testing.js";
+import { name, TestCluster } from "./testing.js";
 
 const LONG = 100;
-const leads = (lab: Lab, id: string) => () => lab.view(id).isLeader;
+const leads = (cluster: TestCluster, id: string) => () => cluster.view(id).isLeader;
 
 describe("an in-sync set that changes during a promotion", () => {
   /** Changes the arbiter's in-sync set just before each lease acquisition. */
-  const changing = (lab: Lab, ...sets: string[][]) => {
-    lab.arbiter.fate = (_, { op }) => {
+  const changing = (cluster: TestCluster, ...sets: string[][]) => {
+    cluster.arbiter.outcome = (_, { op }) => {
       const next = op === "acquire" ? sets.shift() : undefined;
-      if (next !== undefined) lab.arbiter.inSync = next.map(name);
+      if (next !== undefined) cluster.arbiter.inSync = next.map(name);
       return "answered";
     };
   };
   const withoutThird = (rules: Partial<Rules> = {}) => {
-    const lab = new Lab(["a", "b", "c"], {}, rules).found();
-    lab.isolate("c");
-    lab.until(() => lab.arbiter.inSync.length === 2, "c is out of sync");
-    lab.cut.clear();
-    return lab;
+    const cluster = new TestCluster(["a", "b", "c"], {}, rules).bootstrap();
+    cluster.isolate("c");
+    cluster.until(() => cluster.arbiter.inSync.length === 2, "c is out of sync");
+    cluster.cut.clear();
+    return cluster;
   };
 
   /**
@@ -27,31 +27,34 @@ describe("an in-sync set that changes during a promotion", () => {
    * acknowledged write. Then `a` fails.
    */
   function leadsWithoutWrite(rules: Partial<Rules>): boolean {
-    const lab = withoutThird(rules);
-    lab.isolate("b");
-    lab.arbiter.fate = (_, { op }) => (op === "acquire" ? "under way" : "answered");
-    const asks = () => lab.state("b").claim?.stage === "acquiring";
-    for (let tick = 0; !asks() && tick < LONG; tick += 1) lab.tick(1, ["b"]);
-    lab.input("a", { kind: "stalled" });
-    lab.until(() => lab.arbiter.inSync.length === 3, "c is added");
-    lab.propose("a", 1);
-    lab.deliver();
-    expect(lab.answers("a")).toEqual(["answer 1"]);
-    const written = lab.state("a").log.last;
-    lab.crash("a");
-    lab.isolate("c");
-    lab.until(() => !lab.arbiter.record().held, "the lease of a runs out");
-    lab.arbiter.arrive();
-    lab.arbiter.fate = () => "answered";
-    lab.tick(LONG);
-    if (lab.view("b").isLeader) return true;
-    lab.cut.clear();
-    lab.until(() => lab.view("b").isLeader || lab.view("c").isLeader, "they hear each other");
-    expect(lab.view("c").isLeader && lab.state("c").log.last >= written).toBe(true);
+    const cluster = withoutThird(rules);
+    cluster.isolate("b");
+    cluster.arbiter.outcome = (_, { op }) => (op === "acquire" ? "under way" : "answered");
+    const asks = () => cluster.state("b").claim?.stage === "acquiring";
+    for (let tick = 0; !asks() && tick < LONG; tick += 1) cluster.tick(1, ["b"]);
+    cluster.input("a", { kind: "stalled" });
+    cluster.until(() => cluster.arbiter.inSync.length === 3, "c is added");
+    cluster.propose("a", 1);
+    cluster.deliver();
+    expect(cluster.answers("a")).toEqual(["answer 1"]);
+    const written = cluster.state("a").log.last;
+    cluster.crash("a");
+    cluster.isolate("c");
+    cluster.until(() => !cluster.arbiter.record().held, "the lease of a runs out");
+    cluster.arbiter.deliverDelayed();
+    cluster.arbiter.outcome = () => "answered";
+    cluster.tick(LONG);
+    if (cluster.view("b").isLeader) return true;
+    cluster.cut.clear();
+    cluster.until(
+      () => cluster.view("b").isLeader || cluster.view("c").isLeader,
+      "they hear each other",
+    );
+    expect(cluster.view("c").isLeader && cluster.state("c").log.last >= written).toBe(true);
     return false;
   }
 
-  const anySet: Partial<Rules> = { asReckoned: () => undefined };
+  const anySet: Partial<Rules> = { expectedInSyncSet: () => undefined };
 
   it("HA-32 waits for a newly added standby, which may alone have an acknowledged write (FC-090)", () => {
     expect(leadsWithoutWrite({})).toBe(false);
@@ -59,12 +62,12 @@ describe("an in-sync set that changes during a promotion", () => {
   });
 
   it("HA-32 restarts the attempt, which succeeds with the current set", () => {
-    const lab = withoutThird();
-    lab.crash("a");
-    changing(lab, ["a", "b", "c"]);
-    lab.until(leads(lab, "b"), "b takes over");
-    expect(lab.notes("b")).not.toContain("claim_failed");
-    const asked = lab.arbiter.requests("acquire").slice(-2);
+    const cluster = withoutThird();
+    cluster.crash("a");
+    changing(cluster, ["a", "b", "c"]);
+    cluster.until(leads(cluster, "b"), "b takes over");
+    expect(cluster.notes("b")).not.toContain("claim_failed");
+    const asked = cluster.arbiter.requests("acquire").slice(-2);
     expect(asked.map(({ request }) => request)).toMatchObject([
       { ifInSync: ["a", "b"] },
       { ifInSync: ["a", "b", "c"] },
@@ -72,37 +75,40 @@ describe("an in-sync set that changes during a promotion", () => {
   });
 
   it("HA-32 restarts the attempt at most three times", () => {
-    const lab = withoutThird();
+    const cluster = withoutThird();
     const [all, two] = [
       ["a", "b", "c"],
       ["a", "b"],
     ];
-    lab.crash("a");
-    changing(lab, all, two, all, two, all);
-    const before = lab.arbiter.requests("acquire").length;
-    lab.until(() => lab.notes("b").includes("claim_failed"), "the claim fails");
-    expect(lab.arbiter.requests("acquire").length - before).toBe(4);
-    lab.until(leads(lab, "b"), "the next one does not");
+    cluster.crash("a");
+    changing(cluster, all, two, all, two, all);
+    const before = cluster.arbiter.requests("acquire").length;
+    cluster.until(() => cluster.notes("b").includes("claim_failed"), "the claim fails");
+    expect(cluster.arbiter.requests("acquire").length - before).toBe(4);
+    cluster.until(leads(cluster, "b"), "the next one does not");
   });
 
   /**
    * `a` has no in-sync standby when the promotion starts, but has `b`'s promise when the lease is
    * requested.
    */
-  function leadsBesideWhoHasWord(rules: Partial<Rules>): boolean {
-    const lab = new Lab(["a", "b", "c"], {}, rules).found();
-    for (const id of ["b", "c"]) lab.isolate(id);
-    lab.until(() => lab.arbiter.inSync.length === 1, "a is alone in sync");
-    lab.arbiter.endsAt = 0;
-    changing(lab, ["a", "b"]);
-    lab.input("c", { kind: "promote", ticket: 7, force: true, othersStopped: false });
-    for (let tick = 0; tick < LONG && lab.state("c").claim !== null; tick += 1) lab.tick(1, ["c"]);
-    expect(lab.answers("c")).toContain(lab.view("c").isLeader ? "done 7" : "refuse 7 CONFLICT");
-    return lab.view("c").isLeader;
+  function leadsBesideSupportedPrimary(rules: Partial<Rules>): boolean {
+    const cluster = new TestCluster(["a", "b", "c"], {}, rules).bootstrap();
+    for (const id of ["b", "c"]) cluster.isolate(id);
+    cluster.until(() => cluster.arbiter.inSync.length === 1, "a is alone in sync");
+    cluster.arbiter.endsAt = 0;
+    changing(cluster, ["a", "b"]);
+    cluster.input("c", { kind: "promote", ticket: 7, force: true, othersStopped: false });
+    for (let tick = 0; tick < LONG && cluster.state("c").claim !== null; tick += 1)
+      cluster.tick(1, ["c"]);
+    expect(cluster.answers("c")).toContain(
+      cluster.view("c").isLeader ? "done 7" : "refuse 7 CONFLICT",
+    );
+    return cluster.view("c").isLeader;
   }
 
   it("HA-32 makes a forced promotion conditional on the set too (FC-084)", () => {
-    expect(leadsBesideWhoHasWord({})).toBe(false);
-    expect(leadsBesideWhoHasWord(anySet)).toBe(true);
+    expect(leadsBesideSupportedPrimary({})).toBe(false);
+    expect(leadsBesideSupportedPrimary(anySet)).toBe(true);
   });
 });

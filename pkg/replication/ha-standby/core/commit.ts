@@ -4,12 +4,15 @@ import type { Durability } from "../../core/state.js";
 import { refuse } from "../../core/turn.js";
 import type { HaInput } from "./effects.js";
 import { hasAuthority, peersOf, setsInForce } from "./failover/authority.js";
-import type { Owed, Peer } from "./state.js";
+import type { DeferredAck, StandbyProgress } from "./state.js";
 import type { Turn } from "./turn.js";
 
 type Of<Kind extends HaInput["kind"]> = Extract<HaInput, { kind: Kind }>;
 
-const standing = ({ received, progress }: Peer) => ({ received, durable: progress.match });
+const positionsOf = ({ received, progress }: StandbyProgress) => ({
+  received,
+  durable: progress.match,
+});
 
 /**
  * HA-7, HA-8: advances the commit index as far as the sync mode allows. Requires write authority.
@@ -19,9 +22,12 @@ export function advanceCommit(turn: Turn): void {
   if (s.lead === null || s.durable <= s.hard.commit || !hasAuthority(turn)) return;
   let reached: number = s.durable;
   if (options.syncMode !== "async") {
-    const sets = setsInForce(turn).map((set) => peersOf(turn, set).map(standing));
-    const reach = { durable: s.durable, sets };
-    reached = options.syncMode === "sync" ? rules.syncReach(reach) : rules.semiSyncReach(reach);
+    const sets = setsInForce(turn).map((set) => peersOf(turn, set).map(positionsOf));
+    const positions = { durable: s.durable, sets };
+    reached =
+      options.syncMode === "sync"
+        ? rules.syncCommitIndex(positions)
+        : rules.semiSyncCommitIndex(positions);
   }
   setCommit(turn, reached as LogIndex);
 }
@@ -29,11 +35,11 @@ export function advanceCommit(turn: Turn): void {
 export function setCommit(turn: Turn, index: LogIndex): void {
   if (index <= turn.s.hard.commit) return;
   turn.s.hard = { ...turn.s.hard, commit: index };
-  applyMore(turn);
+  applyCommitted(turn);
 }
 
 /** HA-14: applies entries that are committed and durable, except during a snapshot install. */
-export function applyMore(turn: Turn): void {
+export function applyCommitted(turn: Turn): void {
   if (mayApply(turn)) applyUpTo(turn, appliable(turn));
 }
 
@@ -45,7 +51,7 @@ const mayApply = ({ s }: Turn) => s.rejoin?.kind !== "installing" && !s.lost;
 const appliable = ({ s }: Turn) => Math.min(s.hard.commit, s.durable) as LogIndex;
 
 /** The highest received index and the highest durable index among all standbys. */
-function reachOf(turn: Turn): { readonly received: number; readonly durable: number } {
+function highestPositions(turn: Turn): { readonly received: number; readonly durable: number } {
   let [received, durable] = [0, 0];
   for (const peer of turn.s.lead?.peers.values() ?? []) {
     received = Math.max(received, peer.received);
@@ -54,10 +60,10 @@ function reachOf(turn: Turn): { readonly received: number; readonly durable: num
   return { received, durable };
 }
 
-type Reach = ReturnType<typeof reachOf>;
+type HighestPositions = ReturnType<typeof highestPositions>;
 
 /** The durability level that the entry at `index` has reached. */
-function durabilityOf({ received, durable }: Reach, index: LogIndex): Durability {
+function durabilityOf({ received, durable }: HighestPositions, index: LogIndex): Durability {
   if (durable >= index) return "persisted";
   return received >= index ? "received" : "local";
 }
@@ -70,8 +76,12 @@ const RANK: Record<Durability, number> = {
   region: 2,
 };
 
-function isReached(reach: Reach, index: LogIndex, want: Durability | null): boolean {
-  return want === null || RANK[durabilityOf(reach, index)] >= RANK[want];
+function hasDurability(
+  positions: HighestPositions,
+  index: LogIndex,
+  requested: Durability | null,
+): boolean {
+  return requested === null || RANK[durabilityOf(positions, index)] >= RANK[requested];
 }
 
 /**
@@ -81,34 +91,34 @@ function isReached(reach: Reach, index: LogIndex, want: Durability | null): bool
  */
 export function onApplied(turn: Turn, input: Of<"applied">): void {
   const { s, rules } = turn;
-  const may = s.waiting.length > 0 && rules.mayAnswer(hasAuthority(turn));
-  const reach = reachOf(turn);
-  const owed: Owed[] = [];
+  const mayAcknowledge = s.waiting.length > 0 && rules.mayAcknowledge(hasAuthority(turn));
+  const positions = highestPositions(turn);
+  const deferred: DeferredAck[] = [];
   takeApplied(turn, input.upTo.index, ({ first, term, tickets, wants }, offset) => {
     const index = (first + offset) as LogIndex;
     const ticket = tickets[offset] as number;
-    const want = wants?.[offset] ?? null;
-    if (may && isReached(reach, index, want)) {
-      const durability = durabilityOf(reach, index);
+    const requested = wants?.[offset] ?? null;
+    if (mayAcknowledge && hasDurability(positions, index, requested)) {
+      const durability = durabilityOf(positions, index);
       turn.effects.push({ kind: "answer", ticket, index, term, durability });
     } else {
-      owed.push({ ticket, index, want });
+      deferred.push({ ticket, index, want: requested });
       turn.effects.push({ kind: "hold", ticket, index, term });
     }
   });
-  if (owed.length > 0) s.owed = [...s.owed, ...owed];
-  answerReads(turn);
-  applyMore(turn);
+  if (deferred.length > 0) s.owed = [...s.owed, ...deferred];
+  releaseReadyReads(turn);
+  applyCommitted(turn);
 }
 
 /** Acknowledges the deferred writes that have reached their requested durability. */
-export function payOwed(turn: Turn): void {
+export function releaseDeferredAcks(turn: Turn): void {
   const { s, rules } = turn;
-  if (s.owed.length === 0 || s.lead === null || !rules.mayAnswer(hasAuthority(turn))) return;
-  const reach = reachOf(turn);
-  const left = s.owed.filter(({ ticket, index, want }) => {
-    if (!isReached(reach, index, want)) return true;
-    turn.effects.push({ kind: "settle", ticket, durability: durabilityOf(reach, index) });
+  if (s.owed.length === 0 || s.lead === null || !rules.mayAcknowledge(hasAuthority(turn))) return;
+  const positions = highestPositions(turn);
+  const left = s.owed.filter(({ ticket, index, want: requested }) => {
+    if (!hasDurability(positions, index, requested)) return true;
+    turn.effects.push({ kind: "settle", ticket, durability: durabilityOf(positions, index) });
     return false;
   });
   if (left.length < s.owed.length) s.owed = left;
@@ -118,7 +128,7 @@ export function payOwed(turn: Turn): void {
  * HA-6: fails all pending requests on step-down. Logged writes may still commit, so they get
  * `COMMIT_UNKNOWN`.
  */
-export function endWaiting(turn: Turn, reason: string): void {
+export function failPendingRequests(turn: Turn, reason: string): void {
   const { s } = turn;
   for (const { tickets } of s.waiting) refuse(turn, tickets, "COMMIT_UNKNOWN", reason);
   refuse(
@@ -139,8 +149,8 @@ export function endWaiting(turn: Turn, reason: string): void {
 }
 
 /** Releases the pending reads whose read index has been applied. */
-export function answerReads(turn: Turn): void {
+export function releaseReadyReads(turn: Turn): void {
   const { s, rules } = turn;
-  if (s.readyReads.length === 0 || !rules.mayAnswer(hasAuthority(turn))) return;
+  if (s.readyReads.length === 0 || !rules.mayAcknowledge(hasAuthority(turn))) return;
   releaseReads(turn, (applied, index) => applied >= index);
 }

@@ -2,9 +2,9 @@ import type { LogIndex, Term } from "../../../base/index.js";
 import { recoverLog, refuseTail, takePersisted } from "../../core/log.js";
 import { note, releaseHeld, setLead } from "../../core/turn.js";
 import { onTruncated } from "../../progress/index.js";
-import { advanceCommit, applyMore } from "./commit.js";
+import { advanceCommit, applyCommitted } from "./commit.js";
 import type { HaInput } from "./effects.js";
-import { advanceClaim } from "./failover/promotion.js";
+import { advancePromotion } from "./failover/promotion.js";
 import { stepDown } from "./roles.js";
 import { acknowledge, followCommit } from "./standing.js";
 import type { Turn } from "./turn.js";
@@ -27,8 +27,8 @@ export function onRecovered(turn: Turn, input: Of<"recovered">): void {
   s.logged = s.applied;
   s.fenced = epoch > 0 && votedFor !== options.id && options.startsAsPrimary;
   s.promiseUntil = s.now + options.ticks.ttlTicks + 1;
-  const mine = votedFor === options.id;
-  if (mine || rules.startsAsPrimary(options.startsAsPrimary, epoch)) {
+  const ownsEpoch = votedFor === options.id;
+  if (ownsEpoch || rules.startsAsPrimary(options.startsAsPrimary, epoch)) {
     s.quietSince = Number.NEGATIVE_INFINITY;
   }
 }
@@ -45,21 +45,21 @@ export function onPersisted(turn: Turn, input: Of<"persisted">): void {
   if (s.phase === "starting") s.phase = "ready";
   if (s.lead === null && s.aligned && s.follow !== null) {
     followCommit(turn);
-    if (s.durable > before && s.follow.epoch === s.hard.term && !isToldLater(turn)) {
+    if (s.durable > before && s.follow.epoch === s.hard.term && !isAckCoveredByNextSync(turn)) {
       acknowledge(turn, s.follow.primary, null);
     }
   }
   releaseHeld(turn);
   advanceCommit(turn);
-  applyMore(turn);
-  advanceClaim(turn);
+  applyCommitted(turn);
+  advancePromotion(turn);
 }
 
 /**
  * In `semi_sync` no commit waits for the standby's fsync, so the acknowledgement of the next
  * pending fsync can cover this one.
  */
-function isToldLater({ s, options }: Turn): boolean {
+function isAckCoveredByNextSync({ s, options }: Turn): boolean {
   return options.syncMode === "semi_sync" && s.durable < s.log.last;
 }
 

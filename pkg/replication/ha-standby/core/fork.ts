@@ -1,5 +1,5 @@
 import type { EntryKind } from "../../ports/index.js";
-import type { Claim } from "./state.js";
+import type { PromotionAttempt } from "./state.js";
 import type { Turn } from "./turn.js";
 
 interface OwnEntry {
@@ -17,10 +17,10 @@ const SKIPPED_FACTOR_MAX = 5;
  * primary that may lack committed entries skips their indexes: a lost version then matches no
  * later write.
  */
-export function openingEntries(turn: Turn, claim: Claim): readonly OwnEntry[] {
+export function openingEntries(turn: Turn, attempt: PromotionAttempt): readonly OwnEntry[] {
   const { s, options } = turn;
   const noop: OwnEntry = { kind: "noop", payload: new Uint8Array() };
-  if (!mayFork(turn, claim)) return [noop];
+  if (!mayFork(turn, attempt)) return [noop];
   const { skippedEntries } = options.limits;
   const knownLag = Math.max(0, (s.follow?.last ?? 0) - s.log.last);
   const count = Math.min(knownLag + skippedEntries, SKIPPED_FACTOR_MAX * skippedEntries);
@@ -28,11 +28,15 @@ export function openingEntries(turn: Turn, claim: Claim): readonly OwnEntry[] {
 }
 
 /** Whether another node may have committed entries that this log lacks. */
-function mayFork({ s, options }: Turn, { grounds, fenced }: Claim): boolean {
-  if (grounds === "founding" || s.follow?.yielded === true || s.log.last === 0) return false;
+function mayFork(
+  { s, options }: Turn,
+  { grounds: promotionReason, fenced }: PromotionAttempt,
+): boolean {
+  if (promotionReason === "founding" || s.follow?.yielded === true || s.log.last === 0)
+    return false;
   // With `all`, the former primary may have answered from an empty disk.
-  if (grounds === "order" || grounds === "all") return true;
+  if (promotionReason === "order" || promotionReason === "all") return true;
   const maySplit = options.arbiter === "peer" && options.policy === "availability";
   if (maySplit && options.peers.some((id) => !fenced.has(id))) return true;
-  return grounds === "follow" && options.syncMode === "async";
+  return promotionReason === "follow" && options.syncMode === "async";
 }

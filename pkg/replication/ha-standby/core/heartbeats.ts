@@ -7,14 +7,14 @@ import {
   onRoundAnswered,
 } from "../../progress/index.js";
 import type { HaHeartbeatResponse, WalAck } from "../messages.js";
-import { hasAuthority, surelyInSync } from "./failover/authority.js";
-import { freshPeer } from "./peer.js";
-import { tableOf } from "./positions.js";
-import type { Peer } from "./state.js";
+import { definitelyInSync, hasAuthority } from "./failover/authority.js";
+import { newStandbyProgress } from "./peer.js";
+import { epochTableOf } from "./positions.js";
+import type { StandbyProgress } from "./state.js";
 import type { Turn } from "./turn.js";
 import { replicateTo } from "./wal-streamer.js";
 
-type Standing = Pick<WalAck, "aligned" | "received" | "durable">;
+type ReportedPositions = Pick<WalAck, "aligned" | "received" | "durable">;
 
 export function broadcastHeartbeat(turn: Turn): void {
   const lead = leadershipOf(turn);
@@ -42,34 +42,34 @@ export function sendHeartbeat(turn: Turn, to: NodeId): void {
     last: lastPosition(s.log) ?? NO_POSITION,
     commit: s.hard.commit,
     authority: hasAuthority(turn),
-    inSync: ready && surelyInSync(turn).includes(to),
+    inSync: ready && definitelyInSync(turn).includes(to),
     disk: peer.disk,
-    table: peer.aligned ? null : tableOf(s.log, options.limits.tableRunsMax, s.applied),
+    table: peer.aligned ? null : epochTableOf(s.log, options.limits.tableRunsMax, s.applied),
   });
 }
 
 /** HA-9, HA-12: records a standby's log positions and its promise not to seek promotion. */
-export function onHeartbeatResponse(turn: Turn, from: NodeId, answer: HaHeartbeatResponse): void {
+export function onHeartbeatResponse(turn: Turn, from: NodeId, response: HaHeartbeatResponse): void {
   const { s } = turn;
-  if (!hear(turn, from, answer) || answer.at > s.now) return;
-  const peer = leadershipOf(turn).peers.get(from) as Peer;
+  if (!acceptResponse(turn, from, response) || response.at > s.now) return;
+  const peer = leadershipOf(turn).peers.get(from) as StandbyProgress;
   setPeer(turn, from, {
-    applied: answer.applied,
-    full: answer.full === true,
-    promisedAt: answer.promise ? Math.max(peer.promisedAt, answer.at) : peer.promisedAt,
+    applied: response.applied,
+    full: response.full === true,
+    promisedAt: response.promise ? Math.max(peer.promisedAt, response.at) : peer.promisedAt,
   });
-  takeStanding(turn, from, answer);
-  const now = leadershipOf(turn).peers.get(from) as Peer;
+  recordPositions(turn, from, response);
+  const now = leadershipOf(turn).peers.get(from) as StandbyProgress;
   if (!now.aligned) return;
-  const round = { at: answer.at, verified: answer.received };
+  const round = { at: response.at, verified: response.received };
   const { heartbeatTicks } = turn.options.ticks;
   setPeer(turn, from, { progress: onRoundAnswered(now.progress, round, heartbeatTicks) });
   replicateTo(turn, from);
 }
 
 export function onWalAck(turn: Turn, from: NodeId, ack: WalAck): void {
-  if (!hear(turn, from, ack)) return;
-  takeStanding(turn, from, ack);
+  if (!acceptResponse(turn, from, ack)) return;
+  recordPositions(turn, from, ack);
   replicateTo(turn, from);
 }
 
@@ -77,29 +77,33 @@ export function onWalAck(turn: Turn, from: NodeId, ack: WalAck): void {
  * HA-9, HA-24: accepts a response only from the current epoch. A new disk id resets the standby's
  * progress.
  */
-function hear(
+function acceptResponse(
   turn: Turn,
   from: NodeId,
-  answer: { readonly epoch: Term; readonly disk: string },
+  response: { readonly epoch: Term; readonly disk: string },
 ): boolean {
   const { s, rules } = turn;
   const peer = s.lead?.peers.get(from);
-  if (peer === undefined || !rules.counts(answer.epoch, s.hard.term)) return false;
-  if (!rules.isSameDisk(peer.disk, answer.disk)) {
+  if (peer === undefined || !rules.isCurrentEpoch(response.epoch, s.hard.term)) return false;
+  if (!rules.isSameDisk(peer.disk, response.disk)) {
     if (peer.disk !== null) note(turn, "standby_wiped", `${from} came back with another disk`);
-    setPeer(turn, from, freshPeer(s.now, answer.disk));
+    setPeer(turn, from, newStandbyProgress(s.now, response.disk));
   }
   setPeer(turn, from, { heardAt: s.now });
   return true;
 }
 
-function takeStanding(turn: Turn, from: NodeId, { aligned, received, durable }: Standing): void {
+function recordPositions(
+  turn: Turn,
+  from: NodeId,
+  { aligned, received, durable }: ReportedPositions,
+): void {
   const { s } = turn;
-  const peer = leadershipOf(turn).peers.get(from) as Peer;
+  const peer = leadershipOf(turn).peers.get(from) as StandbyProgress;
   if (!aligned) {
     if (peer.aligned) {
       const { promisedAt, disk } = peer;
-      setPeer(turn, from, { ...freshPeer(s.now, disk), promisedAt });
+      setPeer(turn, from, { ...newStandbyProgress(s.now, disk), promisedAt });
     }
     return;
   }
@@ -107,11 +111,11 @@ function takeStanding(turn: Turn, from: NodeId, { aligned, received, durable }: 
   const progress = peer.aligned
     ? onAcknowledged(peer.progress, durable)
     : onAcknowledged(createProgress(durable), durable);
-  const even = received === s.log.last;
+  const isCaughtUp = received === s.log.last;
   setPeer(turn, from, {
     aligned: true,
-    received: Math.max(peer.received, received) as Peer["received"],
-    evenAt: even ? s.now : peer.evenAt,
+    received: Math.max(peer.received, received) as StandbyProgress["received"],
+    evenAt: isCaughtUp ? s.now : peer.evenAt,
     progress,
   });
 }

@@ -5,7 +5,7 @@ import { DEFAULT_HA_LIMITS, DEFAULT_HA_TICKS, type HaOptions, type SyncMode } fr
 import type { Rules } from "./rules.js";
 import type { HaState } from "./state.js";
 import { createHaCore } from "./step.js";
-import { Lab, TICKS } from "./testing.js";
+import { TestCluster, TICKS } from "./testing.js";
 
 const own = "a" as NodeId;
 const NOTHING: Position = { index: toLogIndex(0), term: toTerm(0) };
@@ -73,121 +73,124 @@ describe("a primary whose standby never connects", () => {
   });
 });
 
-const outcomeOfRecords = (lab: Lab, fate: "failed" | "unheard" | "under way" | "answered") => {
-  lab.arbiter.fate = (_, { op }) => (op === "record" ? fate : "answered");
+const outcomeOfRecords = (
+  cluster: TestCluster,
+  fate: "failed" | "unheard" | "under way" | "answered",
+) => {
+  cluster.arbiter.outcome = (_, { op }) => (op === "record" ? fate : "answered");
 };
-const records = (lab: Lab) =>
-  lab.arbiter.asked.flatMap(({ request }) => (request.op === "record" ? [request.inSync] : []));
+const records = (cluster: TestCluster) =>
+  cluster.arbiter.calls.flatMap(({ request }) => (request.op === "record" ? [request.inSync] : []));
 
 describe("an in-sync set update with an unknown outcome", () => {
   it("HA-11 is retried, and includes a standby that has reconnected", () => {
-    const lab = new Lab(["a", "b"]).found();
-    outcomeOfRecords(lab, "unheard");
-    lab.isolate("b");
-    lab.until(() => lab.arbiter.inSync.length === 1, "the arbiter dropped b");
-    lab.cut.clear();
-    lab.tick(2 * TICKS.requestTicks);
-    outcomeOfRecords(lab, "answered");
-    lab.until(() => lab.arbiter.inSync.length === 2, "b is named again");
-    lab.until(() => lab.stage("b") === "streaming", "b is told");
-    lab.crash("a");
-    lab.until(() => lab.view("b").isLeader, "b takes over");
+    const cluster = new TestCluster(["a", "b"]).bootstrap();
+    outcomeOfRecords(cluster, "unheard");
+    cluster.isolate("b");
+    cluster.until(() => cluster.arbiter.inSync.length === 1, "the arbiter dropped b");
+    cluster.cut.clear();
+    cluster.tick(2 * TICKS.requestTicks);
+    outcomeOfRecords(cluster, "answered");
+    cluster.until(() => cluster.arbiter.inSync.length === 2, "b is named again");
+    cluster.until(() => cluster.stage("b") === "streaming", "b is told");
+    cluster.crash("a");
+    cluster.until(() => cluster.view("b").isLeader, "b takes over");
   });
 
   it("HA-11 is invalidated by a new epoch before a standby in it is removed", () => {
-    const lab = new Lab(["a", "b", "c"]).found();
-    const { term } = lab.state("a").hard;
-    outcomeOfRecords(lab, "under way");
-    lab.isolate("b");
-    lab.until(() => lab.state("a").lead?.unsettled.length === 1, "dropping b was given up");
-    outcomeOfRecords(lab, "answered");
-    lab.cut.clear();
-    lab.tick(2 * TICKS.heartbeatTicks);
-    expect(lab.arbiter.inSync).toHaveLength(3);
-    lab.isolate("c");
-    lab.until(() => !lab.arbiter.inSync.includes(lab.ids[2] as NodeId), "c is dropped");
-    lab.arbiter.arrive();
-    expect(lab.arbiter.inSync).not.toContain("c");
-    expect(lab.state("a").hard.term).toBeGreaterThan(term);
+    const cluster = new TestCluster(["a", "b", "c"]).bootstrap();
+    const { term } = cluster.state("a").hard;
+    outcomeOfRecords(cluster, "under way");
+    cluster.isolate("b");
+    cluster.until(() => cluster.state("a").lead?.unsettled.length === 1, "dropping b was given up");
+    outcomeOfRecords(cluster, "answered");
+    cluster.cut.clear();
+    cluster.tick(2 * TICKS.heartbeatTicks);
+    expect(cluster.arbiter.inSync).toHaveLength(3);
+    cluster.isolate("c");
+    cluster.until(() => !cluster.arbiter.inSync.includes(cluster.ids[2] as NodeId), "c is dropped");
+    cluster.arbiter.deliverDelayed();
+    expect(cluster.arbiter.inSync).not.toContain("c");
+    expect(cluster.state("a").hard.term).toBeGreaterThan(term);
   });
 
   /**
    * The arbiter may already list only `c`, so a write that only `b` has is lost if `c` is promoted.
    */
-  function countsWhoIsBeingDropped(rules: Partial<Rules>): boolean {
-    const lab = new Lab(["a", "b", "c"], {}, rules).found();
-    outcomeOfRecords(lab, "under way");
-    lab.isolate("b");
-    lab.until(() => lab.state("a").lead?.pending != null, "dropping b is under way");
-    lab.cut.clear();
-    lab.tick(TICKS.heartbeatTicks);
-    lab.cut.add("a>c");
-    lab.propose("a", 1);
-    lab.deliver();
-    const { last } = lab.state("a").log;
-    expect(lab.view("a").standbys).toMatchObject([{ received: last }, { received: last - 1 }]);
-    return lab.answers("a").includes("answer 1");
+  function countsStandbyBeingRemoved(rules: Partial<Rules>): boolean {
+    const cluster = new TestCluster(["a", "b", "c"], {}, rules).bootstrap();
+    outcomeOfRecords(cluster, "under way");
+    cluster.isolate("b");
+    cluster.until(() => cluster.state("a").lead?.pending != null, "dropping b is under way");
+    cluster.cut.clear();
+    cluster.tick(TICKS.heartbeatTicks);
+    cluster.cut.add("a>c");
+    cluster.propose("a", 1);
+    cluster.deliver();
+    const { last } = cluster.state("a").log;
+    expect(cluster.view("a").standbys).toMatchObject([{ received: last }, { received: last - 1 }]);
+    return cluster.answers("a").includes("answer 1");
   }
 
   it("HA-11 makes an acknowledgement from the removed standby insufficient in semi_sync mode (FC-102)", () => {
-    expect(countsWhoIsBeingDropped({})).toBe(false);
-    expect(countsWhoIsBeingDropped({ setsInForce: (known) => [known] })).toBe(true);
+    expect(countsStandbyBeingRemoved({})).toBe(false);
+    expect(countsStandbyBeingRemoved({ setsInForce: (known) => [known] })).toBe(true);
   });
 
   it("HA-11 does not stop a connected pair if the arbiter fails during the update", () => {
-    const lab = new Lab(["a", "b"]);
-    lab.boot("a");
-    lab.until(() => lab.view("a").isLeader, "a leads alone");
-    lab.arbiter.fate = (_, { op }) => (op === "record" ? "under way" : "answered");
-    lab.boot("b");
-    lab.until(() => lab.state("a").lead?.pending != null, "adding b is under way");
-    lab.arbiter.fate = () => "failed";
-    lab.propose("a", 1);
-    lab.deliver();
-    expect(lab.answers("a")).toEqual(["answer 1"]);
-    lab.tick(3 * TICKS.ttlTicks);
-    lab.propose("a", 2);
-    lab.deliver();
-    expect(lab.answers("a")).toEqual(["answer 2"]);
+    const cluster = new TestCluster(["a", "b"]);
+    cluster.boot("a");
+    cluster.until(() => cluster.view("a").isLeader, "a leads alone");
+    cluster.arbiter.outcome = (_, { op }) => (op === "record" ? "under way" : "answered");
+    cluster.boot("b");
+    cluster.until(() => cluster.state("a").lead?.pending != null, "adding b is under way");
+    cluster.arbiter.outcome = () => "failed";
+    cluster.propose("a", 1);
+    cluster.deliver();
+    expect(cluster.answers("a")).toEqual(["answer 1"]);
+    cluster.tick(3 * TICKS.ttlTicks);
+    cluster.propose("a", 2);
+    cluster.deliver();
+    expect(cluster.answers("a")).toEqual(["answer 2"]);
   });
 
   it("HA-11 is retried at most once per heartbeat, regardless of the write load", () => {
-    const lab = new Lab(["a", "b"]).found();
-    outcomeOfRecords(lab, "failed");
-    lab.isolate("b");
-    lab.until(() => lab.state("a").lead?.unsureSince != null, "dropping b failed");
-    lab.cut.clear();
-    const before = records(lab).length;
+    const cluster = new TestCluster(["a", "b"]).bootstrap();
+    outcomeOfRecords(cluster, "failed");
+    cluster.isolate("b");
+    cluster.until(() => cluster.state("a").lead?.unsureSince != null, "dropping b failed");
+    cluster.cut.clear();
+    const before = records(cluster).length;
     for (let tick = 0; tick < 10; tick += 1) {
-      lab.propose("a", 2 * tick, 2 * tick + 1);
-      lab.tick();
+      cluster.propose("a", 2 * tick, 2 * tick + 1);
+      cluster.tick();
     }
-    expect(records(lab).length - before).toBeLessThanOrEqual(10 / TICKS.heartbeatTicks);
+    expect(records(cluster).length - before).toBeLessThanOrEqual(10 / TICKS.heartbeatTicks);
   });
 });
 
 describe("a standby that responds but does not replicate", () => {
   it("HA-11 is removed after the same timeout as a lost one, and rejoins after its snapshot", () => {
-    const lab = new Lab(["a", "b"]).found();
-    lab.crash("b");
-    const b = lab.boot("b", {}, { disk: "b-new" });
-    b.works = false;
-    lab.input("a", { kind: "compacted", base: compactedTo(lab) });
-    lab.until(() => lab.asked("b", "full_sync").length > 0, "b needs a copy");
-    lab.propose("a", 1);
-    lab.until(() => lab.arbiter.inSync.length === 1, "b is taken out", 2 * TICKS.lostTicks);
-    expect(lab.answers("a")).toContain("answer 1");
-    expect(lab.view("a").standbys).toMatchObject([{ inContact: true, inSync: false }]);
-    b.works = true;
-    const [wanted] = lab.asked("b", "full_sync");
+    const cluster = new TestCluster(["a", "b"]).bootstrap();
+    cluster.crash("b");
+    const b = cluster.boot("b", {}, { disk: "b-new" });
+    b.completesEffects = false;
+    cluster.input("a", { kind: "compacted", base: compactedTo(cluster) });
+    cluster.until(() => cluster.effectsOf("b", "full_sync").length > 0, "b needs a copy");
+    cluster.propose("a", 1);
+    cluster.until(() => cluster.arbiter.inSync.length === 1, "b is taken out", 2 * TICKS.lostTicks);
+    expect(cluster.answers("a")).toContain("answer 1");
+    expect(cluster.view("a").standbys).toMatchObject([{ inContact: true, inSync: false }]);
+    b.completesEffects = true;
+    const [wanted] = cluster.effectsOf("b", "full_sync");
     if (wanted !== undefined) {
-      lab.input("b", { kind: "copy_failed", from: wanted.from, epoch: wanted.epoch });
+      cluster.input("b", { kind: "copy_failed", from: wanted.from, epoch: wanted.epoch });
     }
-    lab.until(() => lab.arbiter.inSync.length === 2, "b is back");
+    cluster.until(() => cluster.arbiter.inSync.length === 2, "b is back");
   });
 });
 
-function compactedTo(lab: Lab): Position {
-  const { applied, hard } = lab.state("a");
+function compactedTo(cluster: TestCluster): Position {
+  const { applied, hard } = cluster.state("a");
   return { index: applied, term: hard.term };
 }

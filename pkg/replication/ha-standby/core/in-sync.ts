@@ -3,44 +3,47 @@ import { leadershipOf, note, setLead } from "../../core/turn.js";
 import { advanceCommit } from "./commit.js";
 import { sendHeartbeat } from "./heartbeats.js";
 import { stepDown } from "./roles.js";
-import type { Peer } from "./state.js";
-import { askArbiter, type Turn } from "./turn.js";
+import type { StandbyProgress } from "./state.js";
+import { requestArbiter, type Turn } from "./turn.js";
 
 /**
  * Limit on in-sync set updates with an unknown outcome. Beyond it, a new epoch invalidates them
  * all.
  */
-const UNSETTLED_SETS_MAX = 16;
+const UNRESOLVED_UPDATES_MAX = 16;
 
 /**
  * HA-10, HA-11: adds and removes in-sync standbys, one update at a time. The arbiter records a
  * change before it takes effect.
  */
-export function tendInSync(turn: Turn): void {
+export function updateInSyncSet(turn: Turn): void {
   const { s } = turn;
   if (s.lead === null || s.lead.pending !== null) return;
   const { inSync, unsettled, unsureSince } = s.lead;
-  const hasBegun = s.hard.commit >= s.lead.readyIndex;
+  const isEpochCommitted = s.hard.commit >= s.lead.readyIndex;
   // Without an arbiter, the epoch's first commit may be waiting for a lost standby that only this
   // primary can remove.
-  if (!hasBegun && turn.options.arbiter === "lease") return;
-  if (unsettled.flat().some((id) => mayDrop(turn, id)) || unsettled.length > UNSETTLED_SETS_MAX) {
-    beginAnew(turn);
+  if (!isEpochCommitted && turn.options.arbiter === "lease") return;
+  if (
+    unsettled.flat().some((id) => mayDrop(turn, id)) ||
+    unsettled.length > UNRESOLVED_UPDATES_MAX
+  ) {
+    startNewEpoch(turn);
     return;
   }
-  const gone = inSync.filter((id) => mayDrop(turn, id));
-  const back = [...s.lead.peers.keys()].filter(
-    (id) => hasBegun && !inSync.includes(id) && mayAdd(turn, id),
+  const removed = inSync.filter((id) => mayDrop(turn, id));
+  const rejoined = [...s.lead.peers.keys()].filter(
+    (id) => isEpochCommitted && !inSync.includes(id) && mayAdd(turn, id),
   );
   const isUnsure = unsureSince !== null;
   if (isUnsure && s.now - unsureSince < turn.options.ticks.heartbeatTicks) return;
   // After an update with an unknown outcome, send the current set even if it has not changed.
-  if (gone.length === 0 && back.length === 0 && !isUnsure) return;
-  const next = [...inSync.filter((id) => !gone.includes(id)), ...back];
-  if (turn.options.arbiter === "peer") adopt(turn, next);
+  if (removed.length === 0 && rejoined.length === 0 && !isUnsure) return;
+  const next = [...inSync.filter((id) => !removed.includes(id)), ...rejoined];
+  if (turn.options.arbiter === "peer") adoptInSyncSet(turn, next);
   else {
     const named = [turn.options.id, ...next];
-    const id = askArbiter(turn, { op: "record", epoch: s.hard.term, inSync: named });
+    const id = requestArbiter(turn, { op: "record", epoch: s.hard.term, inSync: named });
     setLead(turn, { pending: { id, sentAt: s.now, inSync: next } });
   }
 }
@@ -49,7 +52,7 @@ export function tendInSync(turn: Turn): void {
  * HA-11: starts a new epoch, so that a timed-out update cannot re-add a standby that is being
  * removed.
  */
-function beginAnew(turn: Turn): void {
+function startNewEpoch(turn: Turn): void {
   const { s } = turn;
   stepDown(
     turn,
@@ -60,7 +63,7 @@ function beginAnew(turn: Turn): void {
 }
 
 interface Contact {
-  readonly peer: Peer;
+  readonly peer: StandbyProgress;
   readonly silent: number;
   /** Ticks without replication: the standby was silent, or responded without following the log. */
   readonly missing: number;
@@ -69,10 +72,10 @@ interface Contact {
 function contactOf(turn: Turn, id: NodeId): Contact | undefined {
   const { now, lead } = turn.s;
   const peer = lead?.peers.get(id);
-  return peer && { peer, silent: now - peer.heardAt, missing: now - usefulAt(peer) };
+  return peer && { peer, silent: now - peer.heardAt, missing: now - lastReplicatedAt(peer) };
 }
 
-const usefulAt = ({ aligned, heardAt, evenAt }: Peer) =>
+const lastReplicatedAt = ({ aligned, heardAt, evenAt }: StandbyProgress) =>
   aligned ? heardAt : Math.min(heardAt, evenAt);
 
 /**
@@ -120,14 +123,14 @@ function othersRemain(turn: Turn, id: NodeId): boolean {
 }
 
 /** Makes `next` the current in-sync set. */
-export function adopt(turn: Turn, next: readonly NodeId[]): void {
+export function adoptInSyncSet(turn: Turn, next: readonly NodeId[]): void {
   const { inSync, peers } = leadershipOf(turn);
   const added = next.filter((id) => !inSync.includes(id));
   const dropped = inSync.filter((id) => !next.includes(id));
   setLead(turn, { inSync: next });
   if (dropped.length > 0 && next.length === 0) {
-    const usefulUntil = dropped.flatMap((id) => peers.get(id) ?? []).map(usefulAt);
-    setLead(turn, { aloneSince: Math.max(...usefulUntil) });
+    const replicatedUntil = dropped.flatMap((id) => peers.get(id) ?? []).map(lastReplicatedAt);
+    setLead(turn, { aloneSince: Math.max(...replicatedUntil) });
   }
   for (const id of added) {
     note(turn, "standby_in_sync", id);

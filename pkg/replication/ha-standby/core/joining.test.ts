@@ -1,55 +1,56 @@
 import { describe, expect, it } from "vitest";
 import type { Rules } from "./rules.js";
-import { Lab, TICKS } from "./testing.js";
+import { TestCluster, TICKS } from "./testing.js";
 
 /** `b` was down while `a` wrote. It is back and responds, but receives no entries. */
-function backWithout(rules: Partial<Rules> = {}): Lab {
-  const lab = new Lab(["a", "b"], {}, rules).found();
-  const b = lab.crash("b");
-  lab.until(() => lab.arbiter.inSync.length === 1, "b is taken out");
-  lab.propose("a", 1, 2);
-  expect(lab.answers("a")).toEqual(["answer 1", "answer 2"]);
-  lab.loses = "wal_batch";
-  lab.restart(b);
-  lab.tick(3 * TICKS.heartbeatTicks);
-  return lab;
+function returnsWithoutEntries(rules: Partial<Rules> = {}): TestCluster {
+  const cluster = new TestCluster(["a", "b"], {}, rules).bootstrap();
+  const b = cluster.crash("b");
+  cluster.until(() => cluster.arbiter.inSync.length === 1, "b is taken out");
+  cluster.propose("a", 1, 2);
+  expect(cluster.answers("a")).toEqual(["answer 1", "answer 2"]);
+  cluster.dropKind = "wal_batch";
+  cluster.restart(b);
+  cluster.tick(3 * TICKS.heartbeatTicks);
+  return cluster;
 }
 
 describe("a returning standby", () => {
   it("HA-10 joins the in-sync set once it has all acknowledged writes (FC-106)", () => {
-    const lab = backWithout();
-    expect(lab.arbiter.inSync).toEqual(["a"]);
-    lab.loses = null;
-    lab.until(() => lab.arbiter.inSync.length === 2, "b is in");
-    expect(lab.node("b").entries).toEqual(lab.node("a").entries);
-    const tooEarly = backWithout({ mayJoin: () => true });
+    const cluster = returnsWithoutEntries();
+    expect(cluster.arbiter.inSync).toEqual(["a"]);
+    cluster.dropKind = null;
+    cluster.until(() => cluster.arbiter.inSync.length === 2, "b is in");
+    expect(cluster.node("b").entries).toEqual(cluster.node("a").entries);
+    const tooEarly = returnsWithoutEntries({ mayJoin: () => true });
     expect(tooEarly.arbiter.inSync).toEqual(["a", "b"]);
     expect(tooEarly.node("b").entries.length).toBeLessThan(tooEarly.node("a").entries.length);
   });
 
   it("HA-10 is reported in sync only after the arbiter has recorded it", () => {
-    const lab = backWithout();
-    lab.arbiter.fate = (_, { op }) => (op === "record" ? "under way" : "answered");
-    lab.loses = null;
-    lab.until(() => lab.state("a").lead?.pending != null, "it is being recorded");
-    lab.tick(TICKS.heartbeatTicks);
-    expect(lab.node("b").entries).toEqual(lab.node("a").entries);
-    expect(lab.state("b").follow?.told).toBe(false);
-    lab.arbiter.fate = () => "answered";
-    lab.until(() => lab.state("b").follow?.told === true, "b is told");
-    expect(lab.arbiter.inSync).toEqual(["a", "b"]);
+    const cluster = returnsWithoutEntries();
+    cluster.arbiter.outcome = (_, { op }) => (op === "record" ? "under way" : "answered");
+    cluster.dropKind = null;
+    cluster.until(() => cluster.state("a").lead?.pending != null, "it is being recorded");
+    cluster.tick(TICKS.heartbeatTicks);
+    expect(cluster.node("b").entries).toEqual(cluster.node("a").entries);
+    expect(cluster.state("b").follow?.told).toBe(false);
+    cluster.arbiter.outcome = () => "answered";
+    cluster.until(() => cluster.state("b").follow?.told === true, "b is told");
+    expect(cluster.arbiter.inSync).toEqual(["a", "b"]);
   });
 
   it("HA-10 is not reported in sync before the epoch's first entry is committed", () => {
-    const lab = new Lab(["a", "b"], { arbiter: "peer", syncMode: "sync" }).found();
-    lab.restart(lab.crash("a"));
-    lab.loses = "wal_batch";
-    lab.until(() => lab.view("a").role === "primary", "a begins an epoch");
-    const begun = () => lab.state("a").hard.commit >= (lab.state("a").lead?.readyIndex ?? 0);
-    lab.tick(4 * TICKS.heartbeatTicks);
-    expect([begun(), lab.state("b").follow?.told]).toEqual([false, false]);
-    lab.loses = null;
-    lab.until(() => lab.state("b").follow?.told === true, "b is told");
+    const cluster = new TestCluster(["a", "b"], { arbiter: "peer", syncMode: "sync" }).bootstrap();
+    cluster.restart(cluster.crash("a"));
+    cluster.dropKind = "wal_batch";
+    cluster.until(() => cluster.view("a").role === "primary", "a begins an epoch");
+    const begun = () =>
+      cluster.state("a").hard.commit >= (cluster.state("a").lead?.readyIndex ?? 0);
+    cluster.tick(4 * TICKS.heartbeatTicks);
+    expect([begun(), cluster.state("b").follow?.told]).toEqual([false, false]);
+    cluster.dropKind = null;
+    cluster.until(() => cluster.state("b").follow?.told === true, "b is told");
     expect(begun()).toBe(true);
   });
 });

@@ -1,20 +1,20 @@
 import type { NodeId, Term } from "../../../base/index.js";
 import { leadershipOf, note, setLead } from "../../core/turn.js";
 import type { LeaseRecord } from "../../ports/index.js";
-import { advanceCommit, payOwed } from "./commit.js";
+import { advanceCommit, releaseDeferredAcks } from "./commit.js";
 import type { ArbiterOutcome } from "./effects.js";
 import { hasAuthority } from "./failover/authority.js";
-import { adopt } from "./in-sync.js";
+import { adoptInSyncSet } from "./in-sync.js";
 import { stepDown } from "./roles.js";
-import { askArbiter, type Turn } from "./turn.js";
+import { requestArbiter, type Turn } from "./turn.js";
 
 /** HA-4: renews the lease well before it expires, and times out pending arbiter requests. */
-export function tendLease(turn: Turn): void {
+export function maintainLease(turn: Turn): void {
   const { s, options } = turn;
   if (s.lead === null || options.arbiter !== "lease") return;
   const { requestTicks } = options.ticks;
   const { renewal, renewAt, pending } = s.lead;
-  if (pending !== null && s.now - pending.sentAt >= requestTicks) forgetPending(turn);
+  if (pending !== null && s.now - pending.sentAt >= requestTicks) markUpdateUnresolved(turn);
   if (renewal !== null && s.now - renewal.sentAt < requestTicks) return;
   if (renewal === null && s.now < renewAt) return;
   renewLease(turn);
@@ -23,7 +23,7 @@ export function tendLease(turn: Turn): void {
 /** Sends a renewal. The response to any earlier renewal still in flight is ignored. */
 export function renewLease(turn: Turn): void {
   const { s } = turn;
-  const id = askArbiter(turn, { op: "renew", epoch: s.hard.term });
+  const id = requestArbiter(turn, { op: "renew", epoch: s.hard.term });
   setLead(turn, { renewal: { id, sentAt: s.now } });
 }
 
@@ -31,7 +31,7 @@ export function renewLease(turn: Turn): void {
  * HA-11: marks the pending in-sync set update as unresolved: it may have taken effect, or still
  * may.
  */
-function forgetPending(turn: Turn): void {
+function markUpdateUnresolved(turn: Turn): void {
   const { pending, unsettled } = leadershipOf(turn);
   if (pending === null) return;
   const isKnown = unsettled.some((set) => isSameSet(set, pending.inSync));
@@ -46,7 +46,7 @@ export const isSameSet = (a: readonly NodeId[], b: readonly NodeId[]) =>
   a.length === b.length && a.every((id) => b.includes(id));
 
 /** @returns whether the response was for a request of the current primary term */
-export function onLeaseAnswer(turn: Turn, { id, answer }: ArbiterOutcome): boolean {
+export function onLeaseResponse(turn: Turn, { id, answer }: ArbiterOutcome): boolean {
   const { s } = turn;
   if (s.lead === null) return false;
   const { renewal, pending } = s.lead;
@@ -54,29 +54,29 @@ export function onLeaseAnswer(turn: Turn, { id, answer }: ArbiterOutcome): boole
     const { heartbeatTicks, renewTicks } = turn.options.ticks;
     setLead(turn, { renewal: null, renewAt: s.now + heartbeatTicks });
     if (answer === null) return true;
-    if (turn.rules.mustYield(answer.ok)) yieldTo(turn, answer.record);
+    if (turn.rules.mustStepDown(answer.ok)) onLeaseLost(turn, answer.record);
     else setLead(turn, { leaseAt: renewal.sentAt, renewAt: renewal.sentAt + renewTicks });
   } else if (pending?.id === id) {
-    if (answer === null) forgetPending(turn);
-    else if (!answer.ok) yieldTo(turn, answer.record);
+    if (answer === null) markUpdateUnresolved(turn);
+    else if (!answer.ok) onLeaseLost(turn, answer.record);
     else {
       setLead(turn, { pending: null, unsureSince: null });
-      adopt(turn, pending.inSync);
+      adoptInSyncSet(turn, pending.inSync);
     }
   } else return false;
   if (s.lead !== null && hasAuthority(turn)) {
     advanceCommit(turn);
-    payOwed(turn);
+    releaseDeferredAcks(turn);
   }
   return true;
 }
 
 /** HA-23: steps down, because the arbiter no longer lists this node as the lease holder. */
-function yieldTo(turn: Turn, record: LeaseRecord): void {
+function onLeaseLost(turn: Turn, record: LeaseRecord): void {
   const { s, options } = turn;
-  const mine: Term = s.hard.term;
+  const epoch: Term = s.hard.term;
   s.seen = Math.max(s.seen, record.epoch) as Term;
   note(turn, "lease_lost", `the arbiter holds epoch ${record.epoch} of ${record.holder}`);
-  stepDown(turn, `the arbiter refused to renew the lease of epoch ${mine}`);
+  stepDown(turn, `the arbiter refused to renew the lease of epoch ${epoch}`);
   if (record.holder === options.id) s.quietSince = Number.NEGATIVE_INFINITY;
 }

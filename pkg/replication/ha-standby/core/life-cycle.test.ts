@@ -2,94 +2,95 @@ import { describe, expect, it } from "vitest";
 import type { HaMessage } from "../messages.js";
 import type { HaInput } from "./effects.js";
 import { STAGES, type Stage } from "./stage.js";
-import { at, inEpoch, Lab, name, TICKS } from "./testing.js";
+import { at, inEpoch, name, TestCluster, TICKS } from "./testing.js";
 
 /** For each stage, builds a pair whose node `b` is in that stage. */
-const REACHED: Record<Stage, () => Lab> = {
+const REACHED: Record<Stage, () => TestCluster> = {
   stopped: () => {
-    const lab = new Lab(["a", "b"]).found();
-    lab.input("b", { kind: "stop" });
-    return lab;
+    const cluster = new TestCluster(["a", "b"]).bootstrap();
+    cluster.input("b", { kind: "stop" });
+    return cluster;
   },
   connecting: () => {
-    const lab = new Lab(["a", "b"]);
-    lab.boot("b", { terms: [1], votedFor: "a" });
-    return lab;
+    const cluster = new TestCluster(["a", "b"]);
+    cluster.boot("b", { terms: [1], votedFor: "a" });
+    return cluster;
   },
   syncing: () => {
-    const lab = new Lab(["a", "b"]);
-    lab.arbiter.fate = (_, { op }) => (op === "record" ? "failed" : "answered");
-    for (const id of lab.ids) lab.boot(id);
-    lab.until(() => lab.state("b").aligned, "b follows");
-    return lab;
+    const cluster = new TestCluster(["a", "b"]);
+    cluster.arbiter.outcome = (_, { op }) => (op === "record" ? "failed" : "answered");
+    for (const id of cluster.ids) cluster.boot(id);
+    cluster.until(() => cluster.state("b").aligned, "b follows");
+    return cluster;
   },
-  streaming: () => new Lab(["a", "b"]).found(),
+  streaming: () => new TestCluster(["a", "b"]).bootstrap(),
   full_sync: () => {
-    const lab = new Lab(["a", "b"]).found();
-    lab.crash("b");
-    const { applied, hard } = lab.state("a");
-    lab.input("a", { kind: "compacted", base: { index: applied, term: hard.term } });
-    lab.boot("b", {}, { disk: "b-new" }).works = false;
-    lab.until(() => lab.state("b").rejoin !== null, "b needs a copy");
-    return lab;
+    const cluster = new TestCluster(["a", "b"]).bootstrap();
+    cluster.crash("b");
+    const { applied, hard } = cluster.state("a");
+    cluster.input("a", { kind: "compacted", base: { index: applied, term: hard.term } });
+    cluster.boot("b", {}, { disk: "b-new" }).completesEffects = false;
+    cluster.until(() => cluster.state("b").rejoin !== null, "b needs a copy");
+    return cluster;
   },
   reconnecting: () => {
-    const lab = new Lab(["a", "b"]).found();
-    lab.crash("a");
-    lab.tick(TICKS.contactTicks + 1);
-    return lab;
+    const cluster = new TestCluster(["a", "b"]).bootstrap();
+    cluster.crash("a");
+    cluster.tick(TICKS.contactTicks + 1);
+    return cluster;
   },
   promoting: () => {
-    const lab = new Lab(["a", "b"]).found();
-    lab.crash("a");
-    lab.until(() => lab.state("b").claim !== null, "b seeks promotion");
-    return lab;
+    const cluster = new TestCluster(["a", "b"]).bootstrap();
+    cluster.crash("a");
+    cluster.until(() => cluster.state("b").claim !== null, "b seeks promotion");
+    return cluster;
   },
   promoted: () => {
-    const lab = new Lab(["a", "b"]).found();
-    lab.crash("a");
-    lab.until(() => lab.view("b").isLeader, "b leads");
-    return lab;
+    const cluster = new TestCluster(["a", "b"]).bootstrap();
+    cluster.crash("a");
+    cluster.until(() => cluster.view("b").isLeader, "b leads");
+    return cluster;
   },
   fenced: () => {
-    const lab = REACHED.promoted();
-    lab.input("b", fromA(fence(lab, 1)));
-    return lab;
+    const cluster = REACHED.promoted();
+    cluster.input("b", fromA(fence(cluster, 1)));
+    return cluster;
   },
   failed: () => {
-    const lab = new Lab(["a", "b"]);
-    lab.boot("b", { terms: [1], votedFor: "a", commit: 5 });
-    return lab;
+    const cluster = new TestCluster(["a", "b"]);
+    cluster.boot("b", { terms: [1], votedFor: "a", commit: 5 });
+    return cluster;
   },
 };
 
 const fromA = (body: HaMessage): HaInput => ({ kind: "message", from: name("a"), body });
-const epochOf = (lab: Lab, step: number) => inEpoch(Math.max(0, lab.state("b").hard.term + step));
+const epochOf = (cluster: TestCluster, step: number) =>
+  inEpoch(Math.max(0, cluster.state("b").hard.term + step));
 
-const fence = (lab: Lab, step: number): HaMessage => ({
+const fence = (cluster: TestCluster, step: number): HaMessage => ({
   kind: "fence",
-  epoch: epochOf(lab, step),
+  epoch: epochOf(cluster, step),
   candidate: name("a"),
   reason: "test",
 });
 
-const heartbeat = (lab: Lab, step: number): HaMessage => ({
+const heartbeat = (cluster: TestCluster, step: number): HaMessage => ({
   kind: "heartbeat",
-  epoch: epochOf(lab, step),
+  epoch: epochOf(cluster, step),
   at: 1,
   round: 1,
-  last: { index: lab.state("b").log.last, term: lab.state("b").hard.term },
-  commit: lab.state("b").hard.commit,
+  last: { index: cluster.state("b").log.last, term: cluster.state("b").hard.term },
+  commit: cluster.state("b").hard.commit,
   authority: true,
   inSync: false,
   disk: "b-disk",
   table: null,
 });
 
-const batch = (lab: Lab, step: number): HaMessage => ({
+const batch = (cluster: TestCluster, step: number): HaMessage => ({
   kind: "wal_batch",
-  epoch: epochOf(lab, step),
-  prev: { index: lab.state("b").log.last, term: epochOf(lab, step) },
+  epoch: epochOf(cluster, step),
+  prev: { index: cluster.state("b").log.last, term: epochOf(cluster, step) },
   entries: [],
   commit: at(0),
 });
@@ -107,56 +108,64 @@ const position = { index: at(1), term: inEpoch(1) };
 const EVENTS = {
   tick: () => ({ kind: "tick" }),
   "a stall of the loop": () => ({ kind: "stalled" }),
-  "a heartbeat of a newer epoch": (lab) => fromA(heartbeat(lab, 1)),
-  "a heartbeat that tells of another log": (lab) => {
+  "a heartbeat of a newer epoch": (cluster) => fromA(heartbeat(cluster, 1)),
+  "a heartbeat that tells of another log": (cluster) => {
     const base = { index: at(100), term: inEpoch(0) };
-    return fromA({ ...heartbeat(lab, 1), table: { base, runs: [], last: at(100) } } as HaMessage);
+    return fromA({
+      ...heartbeat(cluster, 1),
+      table: { base, runs: [], last: at(100) },
+    } as HaMessage);
   },
-  "a heartbeat of an older epoch": (lab) => fromA(heartbeat(lab, -1)),
-  "entries of a newer epoch": (lab) => fromA(batch(lab, 1)),
-  "entries of an older epoch": (lab) => fromA(batch(lab, -1)),
-  "a fence of a newer epoch": (lab) => fromA(fence(lab, 1)),
-  "a fence of an older epoch": (lab) => fromA(fence(lab, -1)),
-  "a standby's word of a newer epoch": (lab) =>
+  "a heartbeat of an older epoch": (cluster) => fromA(heartbeat(cluster, -1)),
+  "entries of a newer epoch": (cluster) => fromA(batch(cluster, 1)),
+  "entries of an older epoch": (cluster) => fromA(batch(cluster, -1)),
+  "a fence of a newer epoch": (cluster) => fromA(fence(cluster, 1)),
+  "a fence of an older epoch": (cluster) => fromA(fence(cluster, -1)),
+  "a standby's word of a newer epoch": (cluster) =>
     fromA({
       kind: "wal_ack",
-      epoch: epochOf(lab, 1),
+      epoch: epochOf(cluster, 1),
       disk: "a-disk",
       aligned: false,
       received: at(0),
       durable: at(0),
       gapAt: null,
     }),
-  "a question where it is": (lab) =>
-    fromA({ kind: "position_query", epoch: epochOf(lab, 0), id: 1 }),
-  "the old primary hands over": (lab) => {
-    lab.arbiter.released = true;
-    const last = { index: lab.state("b").log.last, term: lab.state("b").hard.term };
-    return fromA({ kind: "promote", epoch: epochOf(lab, 0), last, reason: "switchover" });
+  "a question where it is": (cluster) =>
+    fromA({ kind: "position_query", epoch: epochOf(cluster, 0), id: 1 }),
+  "the old primary hands over": (cluster) => {
+    cluster.arbiter.released = true;
+    const last = { index: cluster.state("b").log.last, term: cluster.state("b").hard.term };
+    return fromA({ kind: "promote", epoch: epochOf(cluster, 0), last, reason: "switchover" });
   },
   "the primary's process is gone": () => ({ kind: "gone", peer: name("a") }),
   "the peer cannot be reached": () => ({ kind: "unreachable", peer: name("a") }),
   "an order to promote": () => order(false),
   "an order to promote with force": () => order(true),
   "an order to hand over": () => ({ kind: "switchover", ticket: 1, target: null }),
-  "a copy that failed": (lab) => ({
+  "a copy that failed": (cluster) => ({
     kind: "copy_failed",
     from: name("a"),
-    epoch: epochOf(lab, 0),
+    epoch: epochOf(cluster, 0),
   }),
-  "a copy": (lab) => ({ kind: "copy_received", from: name("a"), epoch: epochOf(lab, 0), position }),
+  "a copy": (cluster) => ({
+    kind: "copy_received",
+    from: name("a"),
+    epoch: epochOf(cluster, 0),
+    position,
+  }),
   "a late end of salvage": () => ({ kind: "salvaged", id: 9999 }),
   "a late answer of the arbiter": () => ({ kind: "arbiter", id: 9999, answer: null }),
-  "the lease is free": (lab) => ({
+  "the lease is free": (cluster) => ({
     kind: "lease_seen",
-    record: { ...lab.arbiter.record(), holder: name("a"), held: false },
+    record: { ...cluster.arbiter.record(), holder: name("a"), held: false },
   }),
   "a late report of the disk": () => ({ kind: "persisted", seq: 0, upTo: at(0) }),
   "a write": () => ({ kind: "propose", proposals: [{ ticket: 2, payload: new Uint8Array(1) }] }),
   "a read": () => ({ kind: "read", ticket: 3 }),
   "a disk that fills up": () => ({ kind: "disk", low: true }),
   "the word to stop": () => ({ kind: "stop" }),
-} satisfies Record<string, (lab: Lab) => HaInput>;
+} satisfies Record<string, (cluster: TestCluster) => HaInput>;
 type Event = keyof typeof EVENTS;
 
 /** For each event, the expected next stage, in the order of `STAGES`. `-` means no change. */
@@ -202,9 +211,9 @@ describe("the life cycle of a standby, every event in every stage", () => {
   );
 
   it.each(cells)("HA-18 %s: %s", (stage, event) => {
-    const lab = REACHED[stage]();
-    expect(lab.stage("b")).toBe(stage);
-    lab.input("b", (EVENTS[event] as (lab: Lab) => HaInput)(lab));
-    expect(lab.stage("b")).toBe(STAGE_AFTER(event, stage));
+    const cluster = REACHED[stage]();
+    expect(cluster.stage("b")).toBe(stage);
+    cluster.input("b", (EVENTS[event] as (cluster: TestCluster) => HaInput)(cluster));
+    expect(cluster.stage("b")).toBe(STAGE_AFTER(event, stage));
   });
 });

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import type { HaEffect } from "./effects.js";
-import { Lab, name, TICKS } from "./testing.js";
+import { name, TestCluster, TICKS } from "./testing.js";
 
 const LONG = 100;
 const FLAGS = [
@@ -10,61 +10,61 @@ const FLAGS = [
   [true, true],
 ] as const;
 
-const promote = (lab: Lab, id: string, force = false, othersStopped = false) =>
-  lab.input(id, { kind: "promote", ticket: 7, force, othersStopped });
+const promote = (cluster: TestCluster, id: string, force = false, othersStopped = false) =>
+  cluster.input(id, { kind: "promote", ticket: 7, force, othersStopped });
 
-function refusal(lab: Lab, id: string): Extract<HaEffect, { kind: "refuse" }> {
-  const found = lab.asked(id, "refuse").at(-1);
+function refusal(cluster: TestCluster, id: string): Extract<HaEffect, { kind: "refuse" }> {
+  const found = cluster.effectsOf(id, "refuse").at(-1);
   if (found === undefined) throw new Error("nothing was refused");
   return found;
 }
 
 describe("role change events", () => {
-  const told = (lab: Lab, id: string) =>
-    lab.asked(id, "note").map(({ event, reason }) => `${event}: ${reason}`);
+  const told = (cluster: TestCluster, id: string) =>
+    cluster.effectsOf(id, "note").map(({ event, reason }) => `${event}: ${reason}`);
 
   it("HA-34 a switchover reports no loss, and names the old primary", () => {
-    const lab = new Lab(["a", "b"]).found();
-    lab.input("a", { kind: "switchover", ticket: 1, target: null });
-    lab.until(() => lab.view("b").isLeader, "b takes over");
-    expect(told(lab, "b")).toContain("became_primary: a handed over");
-    expect(told(lab, "b").join()).not.toContain("primary_lost");
-    expect(lab.state("b").lead?.cause).toBe("order");
+    const cluster = new TestCluster(["a", "b"]).bootstrap();
+    cluster.input("a", { kind: "switchover", ticket: 1, target: null });
+    cluster.until(() => cluster.view("b").isLeader, "b takes over");
+    expect(told(cluster, "b")).toContain("became_primary: a handed over");
+    expect(told(cluster, "b").join()).not.toContain("primary_lost");
+    expect(cluster.state("b").lead?.cause).toBe("order");
   });
 
   it("HA-34 a failover names the silent primary and the write pause in seconds", () => {
-    const lab = new Lab(["a", "b"], { tickMs: 500 }).found();
-    lab.crash("a");
-    lab.until(() => lab.view("b").isLeader, "b takes over");
-    const all = told(lab, "b").join("\n");
+    const cluster = new TestCluster(["a", "b"], { tickMs: 500 }).bootstrap();
+    cluster.crash("a");
+    cluster.until(() => cluster.view("b").isLeader, "b takes over");
+    const all = told(cluster, "b").join("\n");
     const why =
       /^became_primary: a has been silent for \d+(\.\d)? s; no acknowledged write is missing$/m;
     expect(all).toMatch(why);
     expect(all).toMatch(/^primary_ready: .*; writes paused for \d+(\.\d)? s$/m);
-    expect(lab.state("b").lead?.cause).toBe("automatic");
+    expect(cluster.state("b").lead?.cause).toBe("automatic");
   });
 
   it("HA-34 a silent primary is logged once, however many promotion attempts fail", () => {
-    const lab = new Lab(["a", "b"]).found();
-    lab.crash("a");
-    lab.arbiter.fate = () => "failed";
-    lab.tick(20 * TICKS.failoverTicks);
-    expect(told(lab, "b").filter((note) => note.startsWith("primary_lost")).length).toBe(1);
-    expect(told(lab, "b").filter((note) => note.startsWith("claim_failed")).length).toBeGreaterThan(
-      1,
-    );
+    const cluster = new TestCluster(["a", "b"]).bootstrap();
+    cluster.crash("a");
+    cluster.arbiter.outcome = () => "failed";
+    cluster.tick(20 * TICKS.failoverTicks);
+    expect(told(cluster, "b").filter((note) => note.startsWith("primary_lost")).length).toBe(1);
+    expect(
+      told(cluster, "b").filter((note) => note.startsWith("claim_failed")).length,
+    ).toBeGreaterThan(1);
   });
 
   it("HA-34 a failover reports when writes may be missing", () => {
-    const why = (options: ConstructorParameters<typeof Lab>[1], force = false) => {
-      const lab = new Lab(["a", "b"], options).found();
-      lab.crash("a");
+    const why = (options: ConstructorParameters<typeof TestCluster>[1], force = false) => {
+      const cluster = new TestCluster(["a", "b"], options).bootstrap();
+      cluster.crash("a");
       if (force) {
-        lab.tick(2 * TICKS.failoverTicks);
-        promote(lab, "b", true, true);
+        cluster.tick(2 * TICKS.failoverTicks);
+        promote(cluster, "b", true, true);
       }
-      lab.until(() => lab.view("b").isLeader, "b takes over");
-      return told(lab, "b").findLast((note) => note.startsWith("became_primary"));
+      cluster.until(() => cluster.view("b").isLeader, "b takes over");
+      return told(cluster, "b").findLast((note) => note.startsWith("became_primary"));
     };
     expect(why({ syncMode: "async" })).toContain("; writes that only a had may be missing");
     expect(why({ arbiter: "peer", policy: "availability" })).toContain("only a had may be missing");
@@ -75,31 +75,31 @@ describe("role change events", () => {
   });
 
   it("HA-34 a bootstrap and the return of the last primary are not reported as failovers", () => {
-    const lab = new Lab(["a", "b"]).found();
-    expect(lab.state("a").lead?.cause).toBe("founding");
-    lab.restart(lab.crash("a"));
-    lab.until(() => lab.view("a").isLeader, "a is back");
-    expect(lab.state("a").lead?.cause).toBe("restart");
+    const cluster = new TestCluster(["a", "b"]).bootstrap();
+    expect(cluster.state("a").lead?.cause).toBe("founding");
+    cluster.restart(cluster.crash("a"));
+    cluster.until(() => cluster.view("a").isLeader, "a is back");
+    expect(cluster.state("a").lead?.cause).toBe("restart");
   });
 
   it("HA-34 a standby that has not responded in this epoch has an unknown position", () => {
-    const lab = new Lab(["a", "b"]).found();
-    lab.crash("a");
-    lab.until(() => lab.view("b").isLeader, "b takes over");
-    expect(lab.view("b").standbys).toMatchObject([{ id: "a", isHeard: false }]);
+    const cluster = new TestCluster(["a", "b"]).bootstrap();
+    cluster.crash("a");
+    cluster.until(() => cluster.view("b").isLeader, "b takes over");
+    expect(cluster.view("b").standbys).toMatchObject([{ id: "a", isHeard: false }]);
   });
 });
 
 describe("admin commands never reduce availability", () => {
   it("HA-33 a standby keeps sending promises to its primary during a manual promotion", () => {
-    const lab = new Lab(["a", "b"]).found();
-    lab.arbiter.fate = () => "failed";
-    lab.tick(2 * TICKS.ttlTicks);
-    lab.arbiter.fate = () => "under way";
+    const cluster = new TestCluster(["a", "b"]).bootstrap();
+    cluster.arbiter.outcome = () => "failed";
+    cluster.tick(2 * TICKS.ttlTicks);
+    cluster.arbiter.outcome = () => "under way";
     for (let round = 0; round < 3 * TICKS.ttlTicks; round += 1) {
-      promote(lab, "b");
-      lab.tick();
-      expect(lab.view("a").isLeader).toBe(true);
+      promote(cluster, "b");
+      cluster.tick();
+      expect(cluster.view("a").isLeader).toBe(true);
     }
   });
 
@@ -107,114 +107,121 @@ describe("admin commands never reduce availability", () => {
     "HA-33 promoting a serving primary is a no-op, whatever the flags (%s)",
     (arbiter) => {
       for (const [force, othersStopped] of FLAGS) {
-        const lab = new Lab(["a", "b"], { arbiter, policy: "availability" }).found();
-        lab.crash("b");
-        lab.tick(2 * TICKS.lostTicks);
-        const { term } = lab.state("a").hard;
-        promote(lab, "a", force, othersStopped);
-        expect(lab.asked("a", "done")).toMatchObject([{ ticket: 7, term, already: true }]);
-        expect(lab.view("a")).toMatchObject({ role: "primary", isLeader: true, term });
+        const cluster = new TestCluster(["a", "b"], {
+          arbiter,
+          policy: "availability",
+        }).bootstrap();
+        cluster.crash("b");
+        cluster.tick(2 * TICKS.lostTicks);
+        const { term } = cluster.state("a").hard;
+        promote(cluster, "a", force, othersStopped);
+        expect(cluster.effectsOf("a", "done")).toMatchObject([{ ticket: 7, term, already: true }]);
+        expect(cluster.view("a")).toMatchObject({ role: "primary", isLeader: true, term });
       }
     },
   );
 
   it("HA-33 a blocked primary resumes alone once the operator confirms that its standby is stopped", () => {
-    const lab = new Lab(["a", "b"], { arbiter: "peer" }).found();
-    lab.crash("b");
-    lab.tick(2 * TICKS.lostTicks);
-    promote(lab, "a");
-    expect(refusal(lab, "a")).toMatchObject({
+    const cluster = new TestCluster(["a", "b"], { arbiter: "peer" }).bootstrap();
+    cluster.crash("b");
+    cluster.tick(2 * TICKS.lostTicks);
+    promote(cluster, "a");
+    expect(refusal(cluster, "a")).toMatchObject({
       reason: "this node is primary already, but writes wait: b does not answer",
       hint: "if b is stopped: nornicctl promote --others-stopped",
     });
-    expect(lab.view("a").role).toBe("primary");
-    promote(lab, "a", false, true);
-    lab.until(() => lab.view("a").isLeader, "a goes on alone");
-    lab.propose("a", 8);
-    expect(lab.answers("a")).toEqual(["refuse 7 NO_STANDBY", "done 7", "answer 8"]);
+    expect(cluster.view("a").role).toBe("primary");
+    promote(cluster, "a", false, true);
+    cluster.until(() => cluster.view("a").isLeader, "a goes on alone");
+    cluster.propose("a", 8);
+    expect(cluster.answers("a")).toEqual(["refuse 7 NO_STANDBY", "done 7", "answer 8"]);
   });
 
   it("HA-33 a primary whose arbiter is unreachable stays primary, whatever the flags", () => {
-    const lab = new Lab(["a", "b"]).found();
-    lab.crash("b");
-    lab.arbiter.fate = () => "failed";
-    lab.tick(2 * TICKS.ttlTicks);
-    promote(lab, "a", true, true);
-    expect(refusal(lab, "a").reason).toContain("the arbiter does not answer");
-    lab.arbiter.fate = () => "answered";
-    lab.tick(TICKS.heartbeatTicks + 1);
-    expect(lab.view("a").isLeader).toBe(true);
+    const cluster = new TestCluster(["a", "b"]).bootstrap();
+    cluster.crash("b");
+    cluster.arbiter.outcome = () => "failed";
+    cluster.tick(2 * TICKS.ttlTicks);
+    promote(cluster, "a", true, true);
+    expect(refusal(cluster, "a").reason).toContain("the arbiter does not answer");
+    cluster.arbiter.outcome = () => "answered";
+    cluster.tick(TICKS.heartbeatTicks + 1);
+    expect(cluster.view("a").isLeader).toBe(true);
   });
 
   /** Requests a switchover after an event loop stall, before the arbiter has responded again. */
-  function switchedAfterStall(): Lab {
-    const lab = new Lab(["a", "b"]).found();
-    lab.arbiter.fate = () => "under way";
-    lab.input("a", { kind: "stalled" });
-    lab.input("a", { kind: "switchover", ticket: 1, target: null });
-    lab.deliver();
-    expect([lab.answers("a"), lab.view("a").role]).toEqual([[], "primary"]);
-    return lab;
+  function switchedAfterStall(): TestCluster {
+    const cluster = new TestCluster(["a", "b"]).bootstrap();
+    cluster.arbiter.outcome = () => "under way";
+    cluster.input("a", { kind: "stalled" });
+    cluster.input("a", { kind: "switchover", ticket: 1, target: null });
+    cluster.deliver();
+    expect([cluster.answers("a"), cluster.view("a").role]).toEqual([[], "primary"]);
+    return cluster;
   }
 
   it("HA-33 after a stall, a primary waits for the arbiter before it refuses a switchover", () => {
-    const lab = switchedAfterStall();
-    const id = lab.state("a").lead?.renewal?.id ?? 0;
-    lab.arbiter.fate = () => "answered";
-    lab.input("a", { kind: "arbiter", id, answer: { ok: true, record: lab.arbiter.record() } });
-    lab.until(() => lab.view("b").isLeader, "b takes over");
-    expect(lab.answers("a")).toEqual(["done 1"]);
+    const cluster = switchedAfterStall();
+    const id = cluster.state("a").lead?.renewal?.id ?? 0;
+    cluster.arbiter.outcome = () => "answered";
+    cluster.input("a", {
+      kind: "arbiter",
+      id,
+      answer: { ok: true, record: cluster.arbiter.record() },
+    });
+    cluster.until(() => cluster.view("b").isLeader, "b takes over");
+    expect(cluster.answers("a")).toEqual(["done 1"]);
   });
 
   it("HA-33 a switchover is aborted and writes resume as soon as the arbiter is unreachable", () => {
-    const lab = switchedAfterStall();
-    lab.tick(TICKS.requestTicks);
-    expect(refusal(lab, "a").reason).toContain("the arbiter does not answer");
-    lab.propose("a", 2);
-    lab.deliver();
-    expect(lab.answers("a")).toEqual(["refuse 1 CONFLICT", "answer 2"]);
+    const cluster = switchedAfterStall();
+    cluster.tick(TICKS.requestTicks);
+    expect(refusal(cluster, "a").reason).toContain("the arbiter does not answer");
+    cluster.propose("a", 2);
+    cluster.deliver();
+    expect(cluster.answers("a")).toEqual(["refuse 1 CONFLICT", "answer 2"]);
   });
 
   it("HA-25 a primary that stops while the arbiter is unreachable waits until its standby has caught up", () => {
-    const lab = new Lab(["a", "b"], { syncMode: "async" }).found();
-    lab.arbiter.fate = () => "failed";
-    lab.tick(2 * TICKS.ttlTicks);
-    lab.loses = "wal_batch";
-    lab.propose("a", 1);
-    lab.deliver();
-    expect(lab.answers("a")).toEqual(["answer 1"]);
-    lab.input("a", { kind: "stop" });
-    expect(lab.state("a").lead?.switchover).toMatchObject({ target: "b" });
-    lab.loses = null;
-    lab.until(() => lab.state("a").lead?.switchover === null, "a may end");
-    expect(lab.node("b").entries).toEqual(lab.node("a").entries);
-    expect(lab.view("a").role).toBe("primary");
+    const cluster = new TestCluster(["a", "b"], { syncMode: "async" }).bootstrap();
+    cluster.arbiter.outcome = () => "failed";
+    cluster.tick(2 * TICKS.ttlTicks);
+    cluster.dropKind = "wal_batch";
+    cluster.propose("a", 1);
+    cluster.deliver();
+    expect(cluster.answers("a")).toEqual(["answer 1"]);
+    cluster.input("a", { kind: "stop" });
+    expect(cluster.state("a").lead?.switchover).toMatchObject({ target: "b" });
+    cluster.dropKind = null;
+    cluster.until(() => cluster.state("a").lead?.switchover === null, "a may end");
+    expect(cluster.node("b").entries).toEqual(cluster.node("a").entries);
+    expect(cluster.view("a").role).toBe("primary");
   });
 
   it("HA-33 a refused promotion does not interrupt the standby's snapshot transfer", () => {
-    const lab = new Lab(["a", "b"]).found();
-    lab.crash("b");
-    const { applied, hard } = lab.state("a");
-    lab.input("a", { kind: "compacted", base: { index: applied, term: hard.term } });
-    lab.boot("b", {}, { disk: "b-new" }).works = false;
-    lab.until(() => lab.stage("b") === "full_sync", "b copies everything");
-    const { failedClaims, claimAfter, rejoin } = lab.state("b");
-    promote(lab, "b");
-    lab.until(() => lab.state("b").claim === null, "it is refused");
-    expect(refusal(lab, "b").reason).toContain("a is primary");
-    expect(lab.state("b")).toMatchObject({ failedClaims, claimAfter, rejoin });
-    expect(lab.view("a").isLeader).toBe(true);
+    const cluster = new TestCluster(["a", "b"]).bootstrap();
+    cluster.crash("b");
+    const { applied, hard } = cluster.state("a");
+    cluster.input("a", { kind: "compacted", base: { index: applied, term: hard.term } });
+    cluster.boot("b", {}, { disk: "b-new" }).completesEffects = false;
+    cluster.until(() => cluster.stage("b") === "full_sync", "b copies everything");
+    const { failedClaims, claimAfter, rejoin } = cluster.state("b");
+    promote(cluster, "b");
+    cluster.until(() => cluster.state("b").claim === null, "it is refused");
+    expect(refusal(cluster, "b").reason).toContain("a is primary");
+    expect(cluster.state("b")).toMatchObject({ failedClaims, claimAfter, rejoin });
+    expect(cluster.view("a").isLeader).toBe(true);
   });
 
   it("HA-33 a refused promotion names the unreachable nodes and the flags that override them", () => {
-    const lab = new Lab(["a", "b", "c"], { arbiter: "peer" }).found();
-    const b = lab.crash("b");
-    lab.crash("a");
-    lab.restart(b);
-    lab.crash("c");
-    promote(lab, "b");
-    lab.tick(LONG);
-    expect(refusal(lab, "b")).toMatchObject({
+    const cluster = new TestCluster(["a", "b", "c"], { arbiter: "peer" }).bootstrap();
+    const b = cluster.crash("b");
+    cluster.crash("a");
+    cluster.restart(b);
+    cluster.crash("c");
+    promote(cluster, "b");
+    cluster.tick(LONG);
+    expect(refusal(cluster, "b")).toMatchObject({
       reason: "a and c do not answer and may have newer writes",
       hint:
         "if a and c are stopped and you accept the loss of what only they have: " +
@@ -223,14 +230,14 @@ describe("admin commands never reduce availability", () => {
   });
 
   it("HA-33 a refused switchover names the standbys that could take over", () => {
-    const lab = new Lab(["a", "b", "c"], { syncMode: "sync" }).found();
-    lab.isolate("c");
-    lab.tick(2 * TICKS.lostTicks);
-    lab.input("a", { kind: "switchover", ticket: 1, target: name("c") });
-    expect(refusal(lab, "a")).toMatchObject({
+    const cluster = new TestCluster(["a", "b", "c"], { syncMode: "sync" }).bootstrap();
+    cluster.isolate("c");
+    cluster.tick(2 * TICKS.lostTicks);
+    cluster.input("a", { kind: "switchover", ticket: 1, target: name("c") });
+    expect(refusal(cluster, "a")).toMatchObject({
       reason: "c is not in sync; this node stays primary",
       hint: "hand over to b instead: nornicctl switchover b",
     });
-    expect(lab.view("a").isLeader).toBe(true);
+    expect(cluster.view("a").isLeader).toBe(true);
   });
 });

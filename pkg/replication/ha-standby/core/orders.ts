@@ -5,14 +5,14 @@ import { lastPosition } from "../../progress/index.js";
 import type { Promote } from "../messages.js";
 import type { HaInput } from "./effects.js";
 import {
+  definitelyInSync,
   hasArbiter,
   hasAuthority,
-  isArbiterSilent,
-  perhapsInSync,
-  surelyInSync,
+  isArbiterUnreachable,
+  possiblyInSync,
 } from "./failover/authority.js";
-import { BY_ITSELF, startClaim } from "./failover/promotion.js";
-import { ARBITER_SILENT, isReady } from "./failover/promotion-reason.js";
+import { AUTOMATIC, startPromotion } from "./failover/promotion.js";
+import { ARBITER_UNREACHABLE, isReady } from "./failover/promotion-reason.js";
 import { releaseLease, stepDown } from "./roles.js";
 import type { Turn } from "./turn.js";
 
@@ -22,63 +22,63 @@ type Of<Kind extends HaInput["kind"]> = Extract<HaInput, { kind: Kind }>;
  * HA-22, HA-33: manual promotion. Its flags waive specific checks, but never the single-primary
  * rule. All checks come first, so a refused command leaves the node unchanged.
  */
-export function onPromoteOrder(turn: Turn, input: Of<"promote">): void {
+export function onPromoteCommand(turn: Turn, input: Of<"promote">): void {
   const { s } = turn;
   const { ticket, force, othersStopped } = input;
   if (s.phase !== "ready") {
-    refuse(turn, [ticket], "CONFLICT", "the node is starting or stopping", AGAIN);
+    refuse(turn, [ticket], "CONFLICT", "the node is starting or stopping", RETRY_HINT);
   } else if (s.lead !== null) {
-    promoteAgain(turn, ticket, othersStopped);
+    promoteWhilePrimary(turn, ticket, othersStopped);
   } else if (s.claim?.ticket != null) {
-    refuse(turn, [ticket], "CONFLICT", "a promotion is in progress", AGAIN);
+    refuse(turn, [ticket], "CONFLICT", "a promotion is in progress", RETRY_HINT);
   } else if (s.lost || s.rejoin?.kind === "installing") {
     const reason = "this node lacks data and needs a snapshot from a primary";
     refuse(turn, [ticket], "CONFLICT", reason, "promote another node");
   } else {
     s.claim = null;
-    startClaim(turn, { ticket, force, othersStopped });
+    startPromotion(turn, { ticket, force, othersStopped });
   }
 }
 
-const AGAIN = "run the command again in a moment";
+const RETRY_HINT = "run the command again in a moment";
 
 /**
  * HA-33: `promote` on the primary. A no-op, unless `othersStopped` lets it resume writes without
  * its standbys.
  */
-function promoteAgain(turn: Turn, ticket: number, othersStopped: boolean): void {
+function promoteWhilePrimary(turn: Turn, ticket: number, othersStopped: boolean): void {
   const { s, options } = turn;
   const { switchover, peers } = leadershipOf(turn);
   if (switchover !== null) {
     const reason = `this node is handing over to ${switchover.target}`;
-    refuse(turn, [ticket], "CONFLICT", reason, AGAIN);
+    refuse(turn, [ticket], "CONFLICT", reason, RETRY_HINT);
   } else if (hasAuthority(turn)) {
     const { last, hard } = { last: s.log.last, hard: s.hard };
     turn.effects.push({ kind: "done", ticket, index: last, term: hard.term, already: true });
   } else if (options.arbiter === "lease") {
-    const { reason, hint } = isArbiterSilent(turn)
-      ? ARBITER_SILENT
-      : { reason: "its lease is being renewed", hint: AGAIN };
+    const { reason, hint } = isArbiterUnreachable(turn)
+      ? ARBITER_UNREACHABLE
+      : { reason: "its lease is being renewed", hint: RETRY_HINT };
     const all = `this node is primary already, but writes wait: ${reason}`;
     refuse(turn, [ticket], "NO_LEADER", all, hint);
   } else if (othersStopped) {
     // This node has all acknowledged writes and no other node is running, so the promotion cannot
     // fail.
     stepDown(turn, "an operator confirmed that no other node is running");
-    startClaim(turn, { ticket, force: true, othersStopped });
+    startPromotion(turn, { ticket, force: true, othersStopped });
   } else {
-    const silent = perhapsInSync(turn).filter((id) => {
+    const silent = possiblyInSync(turn).filter((id) => {
       return s.now - (peers.get(id)?.heardAt ?? 0) >= options.ticks.heartbeatTicks;
     });
-    const who = inWords(silent.length > 0 ? silent : perhapsInSync(turn));
+    const names = inWords(silent.length > 0 ? silent : possiblyInSync(turn));
     const [does, is] = silent.length > 1 ? ["do", "are"] : ["does", "is"];
-    const reason = `this node is primary already, but writes wait: ${who} ${does} not answer`;
-    const hint = `if ${who} ${is} stopped: nornicctl promote --others-stopped`;
+    const reason = `this node is primary already, but writes wait: ${names} ${does} not answer`;
+    const hint = `if ${names} ${is} stopped: nornicctl promote --others-stopped`;
     refuse(turn, [ticket], "NO_STANDBY", reason, hint);
   }
 }
 
-const NO_SUCCESSOR = `${ARBITER_SILENT.reason}, so no other node could take over; this node stays primary`;
+const NO_SUCCESSOR = `${ARBITER_UNREACHABLE.reason}, so no other node could take over; this node stays primary`;
 
 /** HA-25: starts a switchover: stop accepting writes, let the standby catch up, then swap roles. */
 export function onSwitchover(turn: Turn, input: Of<"switchover">): void {
@@ -89,7 +89,7 @@ export function onSwitchover(turn: Turn, input: Of<"switchover">): void {
   }
   if (s.lead.switchover !== null) {
     const reason = `this node is handing over to ${s.lead.switchover.target} already`;
-    refuse(turn, [input.ticket], "CONFLICT", reason, AGAIN);
+    refuse(turn, [input.ticket], "CONFLICT", reason, RETRY_HINT);
     return;
   }
   if (input.target === options.id) {
@@ -100,7 +100,7 @@ export function onSwitchover(turn: Turn, input: Of<"switchover">): void {
   }
   const best = bestStandby(turn);
   const target = input.target ?? best;
-  if (target === null || !surelyInSync(turn).includes(target)) {
+  if (target === null || !definitelyInSync(turn).includes(target)) {
     const reason = `${target ?? "no standby"} is${target === null ? "" : " not"} in sync; this node stays primary`;
     const hint =
       best === null
@@ -109,15 +109,15 @@ export function onSwitchover(turn: Turn, input: Of<"switchover">): void {
     refuse(turn, [input.ticket], "NO_STANDBY", reason, hint);
     return;
   }
-  if (isArbiterSilent(turn)) {
-    refuse(turn, [input.ticket], "CONFLICT", NO_SUCCESSOR, ARBITER_SILENT.hint);
+  if (isArbiterUnreachable(turn)) {
+    refuse(turn, [input.ticket], "CONFLICT", NO_SUCCESSOR, ARBITER_UNREACHABLE.hint);
     return;
   }
-  const needed = neededToBegin(turn);
+  const needed = blockingStandbys(turn);
   if (needed.length > 0) {
-    const who = inWords(needed);
-    const reason = `no other node could take over without ${who}, which must have every write; this node stays primary`;
-    refuse(turn, [input.ticket], "NO_STANDBY", reason, `start ${who} first`);
+    const names = inWords(needed);
+    const reason = `no other node could take over without ${names}, which must have every write; this node stays primary`;
+    refuse(turn, [input.ticket], "NO_STANDBY", reason, `start ${names} first`);
     return;
   }
   const deadline = s.now + options.ticks.switchoverTicks;
@@ -133,7 +133,7 @@ export function onSwitchover(turn: Turn, input: Of<"switchover">): void {
  * Unreachable standbys that would block the new primary. Without an arbiter their loss is not
  * recorded, and in `sync` mode a new epoch waits for every standby.
  */
-function neededToBegin(turn: Turn): readonly NodeId[] {
+function blockingStandbys(turn: Turn): readonly NodeId[] {
   const { s, options } = turn;
   const { arbiter, policy, syncMode, ticks } = options;
   const waits = arbiter === "peer" && policy === "availability" && syncMode === "sync";
@@ -143,14 +143,14 @@ function neededToBegin(turn: Turn): readonly NodeId[] {
 }
 
 function bestStandby(turn: Turn): NodeId | null {
-  const ids = surelyInSync(turn).filter((id) => turn.s.lead?.peers.get(id)?.aligned === true);
+  const ids = definitelyInSync(turn).filter((id) => turn.s.lead?.peers.get(id)?.aligned === true);
   const match = (id: NodeId) => turn.s.lead?.peers.get(id)?.progress.match ?? 0;
   const isFull = (id: NodeId) => Number(turn.s.lead?.peers.get(id)?.full === true);
   return ids.sort((a, b) => isFull(a) - isFull(b) || match(b) - match(a))[0] ?? null;
 }
 
 /** Starts a switchover that no admin command waits for, on shutdown or low disk space. */
-export function handOver(turn: Turn): void {
+export function startAutomaticSwitchover(turn: Turn): void {
   const { s, options } = turn;
   if (s.lead === null || s.lead.switchover !== null) return;
   const target = bestStandby(turn);
@@ -164,14 +164,15 @@ export function handOver(turn: Turn): void {
  * HA-36: a primary that is out of disk space switches over to an in-sync standby with free space.
  * It must have been primary for one failover timeout, so that two full nodes do not flap.
  */
-export function leaveForRoom(turn: Turn): void {
+export function switchOverIfDiskFull(turn: Turn): void {
   const { s, options } = turn;
   if (s.lead === null || s.phase !== "ready" || obstacleOf(s.obstacles) === null) return;
   if (s.lead.switchover !== null || s.now - s.lead.since < options.ticks.failoverTicks) return;
   const target = bestStandby(turn);
-  if (target === null || s.lead.peers.get(target)?.full !== false || isArbiterSilent(turn)) return;
+  if (target === null || s.lead.peers.get(target)?.full !== false || isArbiterUnreachable(turn))
+    return;
   note(turn, "switchover_started", `to ${target}, as this node's disk is nearly full`);
-  handOver(turn);
+  startAutomaticSwitchover(turn);
 }
 
 export function advanceSwitchover(turn: Turn): void {
@@ -180,11 +181,11 @@ export function advanceSwitchover(turn: Turn): void {
   const { target, ticket, deadline, isApplyStalled } = s.lead.switchover;
   const peer = s.lead.peers.get(target);
   const { last } = s.log;
-  const even = peer?.aligned === true && peer.progress.match === last && s.durable === last;
+  const isCaughtUp = peer?.aligned === true && peer.progress.match === last && s.durable === last;
   const isDrained = s.waiting.length === 0 && s.owed.length === 0 && s.applied === last;
-  const quiet = s.hard.commit === last && (isDrained || isApplyStalled === true);
-  const isHeir = surelyInSync(turn).includes(target) && hasArbiter(turn);
-  if (even && quiet && isHeir) {
+  const isQuiesced = s.hard.commit === last && (isDrained || isApplyStalled === true);
+  const canTakeOver = definitelyInSync(turn).includes(target) && hasArbiter(turn);
+  if (isCaughtUp && isQuiesced && canTakeOver) {
     const epoch = s.hard.term;
     setLead(turn, { switchover: null });
     if (ticket !== null) {
@@ -194,11 +195,11 @@ export function advanceSwitchover(turn: Turn): void {
     releaseLease(turn, epoch);
     const reason = ticket === null ? "shutdown" : "switchover";
     send(turn, target, { kind: "promote", epoch, last: lastPosition(s.log), reason });
-  } else if (isArbiterSilent(turn) && (s.phase !== "stopping" || even)) {
+  } else if (isArbiterUnreachable(turn) && (s.phase !== "stopping" || isCaughtUp)) {
     // No standby can take over without the arbiter. A stopping primary still waits until the
     // standby has caught up.
     setLead(turn, { switchover: null });
-    if (ticket !== null) refuse(turn, [ticket], "CONFLICT", NO_SUCCESSOR, ARBITER_SILENT.hint);
+    if (ticket !== null) refuse(turn, [ticket], "CONFLICT", NO_SUCCESSOR, ARBITER_UNREACHABLE.hint);
     note(turn, "switchover_failed", NO_SUCCESSOR);
   } else if (s.now >= deadline) {
     setLead(turn, { switchover: null });
@@ -234,5 +235,5 @@ export function onPromote(turn: Turn, from: NodeId, message: Promote): void {
   });
   if (!ready || s.follow === null) return;
   s.follow = { ...s.follow, yielded: true };
-  startClaim(turn, s.claim ?? BY_ITSELF);
+  startPromotion(turn, s.claim ?? AUTOMATIC);
 }

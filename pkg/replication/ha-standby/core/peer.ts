@@ -1,8 +1,8 @@
 import type { LogIndex } from "../../../base/index.js";
 import { createProgress } from "../../progress/index.js";
-import type { Peer } from "./state.js";
+import type { StandbyProgress } from "./state.js";
 
-export function freshPeer(now: number, disk: string | null): Peer {
+export function newStandbyProgress(now: number, disk: string | null): StandbyProgress {
   return {
     progress: { ...createProgress(1 as LogIndex), paused: true },
     disk,

@@ -7,7 +7,7 @@ import type { EpochTable } from "../messages.js";
  * a snapshot starts at that position and must find it in the table. The extension is needed when a
  * primary started many epochs without a standby and committed none of them.
  */
-export function tableOf(log: LogTerms, runsMax: number, applied: LogIndex): EpochTable {
+export function epochTableOf(log: LogTerms, runsMax: number, applied: LogIndex): EpochTable {
   const { runs, base, last } = log;
   const holding = runs.findLastIndex(({ first }) => first <= applied);
   const from = Math.max(0, Math.min(runs.length - runsMax, holding));

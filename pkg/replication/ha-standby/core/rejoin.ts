@@ -3,25 +3,25 @@ import { cutLog } from "../../core/log.js";
 import { note } from "../../core/turn.js";
 import { compacted, type LogTerms, lastPosition, termAt } from "../../progress/index.js";
 import type { EpochTable } from "../messages.js";
-import { applyMore, setCommit } from "./commit.js";
+import { applyCommitted, setCommit } from "./commit.js";
 import type { HaInput } from "./effects.js";
 import { commonIndex } from "./positions.js";
 import { acknowledge, followCommit } from "./standing.js";
-import { type Turn, takeId } from "./turn.js";
+import { nextRequestId, type Turn } from "./turn.js";
 
 type Of<Kind extends HaInput["kind"]> = Extract<HaInput, { kind: Kind }>;
 
 /**
  * Handles the epoch table, which the primary sends while it cannot stream from the end of this log.
  */
-export function onTable(turn: Turn, table: EpochTable): void {
+export function onEpochTable(turn: Turn, table: EpochTable): void {
   const { s } = turn;
   if (!s.aligned) alignWith(turn, table);
   else if (table.base.index > s.log.last) {
     // HA-16: the primary has compacted the entries that this standby needs next. The logs have not
     // diverged, so there is nothing to salvage.
     s.aligned = false;
-    fetchCopy(turn);
+    fetchSnapshot(turn);
   }
 }
 
@@ -32,32 +32,32 @@ export function onTable(turn: Turn, table: EpochTable): void {
 function alignWith(turn: Turn, table: EpochTable): void {
   const { s, rules } = turn;
   if (s.rejoin !== null || s.follow === null) return;
-  const theirs: LogTerms = { base: table.base, runs: table.runs, last: table.last };
-  const shared = s.lost ? null : commonIndex(s.log, theirs);
+  const primaryLog: LogTerms = { base: table.base, runs: table.runs, last: table.last };
+  const shared = s.lost ? null : commonIndex(s.log, primaryLog);
   // The table may be stale. Entries of the primary's epoch beyond its end came from that primary.
-  const isLate =
-    shared === theirs.last && termAt(s.log, (shared + 1) as LogIndex) === s.follow.epoch;
-  const common = isLate ? s.log.last : shared;
-  const mustCopy = s.lost || rules.mustCopy(common, s.hard.commit);
+  const isTableStale =
+    shared === primaryLog.last && termAt(s.log, (shared + 1) as LogIndex) === s.follow.epoch;
+  const common = isTableStale ? s.log.last : shared;
+  const needsSnapshot = s.lost || rules.needsSnapshot(common, s.hard.commit);
   // The histories diverge before the start of the log, so the salvage needs a snapshot too.
-  const state = common === null && !s.lost && isForeign(s.log, theirs);
+  const state = common === null && !s.lost && hasDiverged(s.log, primaryLog);
   const from = ((common ?? s.log.base.index) + 1) as LogIndex;
-  const cutFrom = mustCopy ? null : from;
+  const cutFrom = needsSnapshot ? null : from;
   if (rules.mustSalvage(s.log.last - from + 1) || state) {
-    const id = takeId(turn);
+    const id = nextRequestId(turn);
     s.rejoin = { kind: "salvaging", id, from, cutFrom };
     const { epoch, primary } = s.follow;
     turn.effects.push({ kind: "salvage", id, from, upTo: s.log.last, state, epoch, primary });
     return;
   }
-  settleTail(turn, from, cutFrom);
+  truncateOrFetchSnapshot(turn, from, cutFrom);
 }
 
 /** Whether the logs have certainly diverged, as opposed to having no overlap after compaction. */
-function isForeign(own: LogTerms, theirs: LogTerms): boolean {
+function hasDiverged(own: LogTerms, primaryLog: LogTerms): boolean {
   if (own.last === 0) return false;
-  if (theirs.last < own.base.index || own.last >= theirs.base.index) return true;
-  return lastPosition(own).term > theirs.base.term;
+  if (primaryLog.last < own.base.index || own.last >= primaryLog.base.index) return true;
+  return lastPosition(own).term > primaryLog.base.term;
 }
 
 export function onSalvaged(turn: Turn, input: Of<"salvaged">): void {
@@ -66,14 +66,14 @@ export function onSalvaged(turn: Turn, input: Of<"salvaged">): void {
   const { from, cutFrom } = s.rejoin;
   s.rejoin = null;
   note(turn, "tail_salvaged", `entries ${from} to ${s.log.last} are in a salvage file`);
-  settleTail(turn, from, cutFrom);
+  truncateOrFetchSnapshot(turn, from, cutFrom);
 }
 
-function settleTail(turn: Turn, from: LogIndex, cutFrom: LogIndex | null): void {
+function truncateOrFetchSnapshot(turn: Turn, from: LogIndex, cutFrom: LogIndex | null): void {
   const { s } = turn;
   if (s.follow === null) return;
   if (cutFrom === null) {
-    fetchCopy(turn);
+    fetchSnapshot(turn);
     return;
   }
   if (from <= s.log.last) {
@@ -83,7 +83,7 @@ function settleTail(turn: Turn, from: LogIndex, cutFrom: LogIndex | null): void 
   becomeAligned(turn);
 }
 
-function fetchCopy(turn: Turn): void {
+function fetchSnapshot(turn: Turn): void {
   const { s } = turn;
   if (s.follow === null) return;
   s.rejoin = { kind: "full_sync" };
@@ -104,7 +104,7 @@ function becomeAligned(turn: Turn): void {
  * HA-16: installs a received snapshot only if it came from the current primary in its current
  * epoch.
  */
-export function onCopyReceived(turn: Turn, input: Of<"copy_received">): void {
+export function onSnapshotReceived(turn: Turn, input: Of<"copy_received">): void {
   const { s } = turn;
   const wanted =
     s.rejoin?.kind === "full_sync" &&
@@ -119,7 +119,7 @@ export function onCopyReceived(turn: Turn, input: Of<"copy_received">): void {
   startInstall(turn);
 }
 
-export function onCopyFailed(turn: Turn, input: Of<"copy_failed">): void {
+export function onSnapshotFailed(turn: Turn, input: Of<"copy_failed">): void {
   const { s } = turn;
   if (s.rejoin?.kind === "full_sync" && s.follow?.epoch === input.epoch) s.rejoin = null;
 }
@@ -134,7 +134,7 @@ export function startInstall(turn: Turn): void {
 
 export function onInstalled(turn: Turn, input: Of<"installed">): void {
   const { s } = turn;
-  if (s.rejoin?.kind !== "installing" || !isSame(s.rejoin.position, input.position)) return;
+  if (s.rejoin?.kind !== "installing" || !isSamePosition(s.rejoin.position, input.position)) return;
   const { index } = input.position;
   s.rejoin = null;
   s.lost = false;
@@ -150,10 +150,10 @@ export function onInstalled(turn: Turn, input: Of<"installed">): void {
   s.aligned = false;
   note(turn, "full_sync_done", `the state is at ${index}`);
   setCommit(turn, index);
-  applyMore(turn);
+  applyCommitted(turn);
 }
 
-const isSame = (a: Position, b: Position) => a.index === b.index && a.term === b.term;
+const isSamePosition = (a: Position, b: Position) => a.index === b.index && a.term === b.term;
 
 /** The driver compacted the log. Only the position of the last removed entry is kept. */
 export function onCompacted(turn: Turn, input: Of<"compacted">): void {

@@ -2,14 +2,14 @@ import type { LogIndex, NodeId, Term } from "../../../base/index.js";
 import { appendOwn } from "../../core/log.js";
 import { inSeconds, leadershipOf, note, refuse } from "../../core/turn.js";
 import type { LeaseRecord } from "../../ports/index.js";
-import { advanceCommit, applyMore, endWaiting } from "./commit.js";
+import { advanceCommit, applyCommitted, failPendingRequests } from "./commit.js";
 import { openingEntries } from "./fork.js";
 import { broadcastHeartbeat } from "./heartbeats.js";
-import { freshPeer } from "./peer.js";
-import type { Claim, Follow, Leadership } from "./state.js";
-import { askArbiter, setEpoch, type Turn } from "./turn.js";
+import { newStandbyProgress } from "./peer.js";
+import type { FollowedPrimary, PrimaryState, PromotionAttempt } from "./state.js";
+import { requestArbiter, setEpoch, type Turn } from "./turn.js";
 
-const SETBACKS_MAX = 4;
+const DAMPING_STEPS_MAX = 4;
 
 /**
  * HA-18: persists the new epoch and its first entries. The node serves nothing until both are
@@ -18,13 +18,13 @@ const SETBACKS_MAX = 4;
 export function becomePrimary(
   turn: Turn,
   grant: { readonly epoch: Term; readonly leaseAt: number; readonly inSync: readonly NodeId[] },
-  claim: Claim,
+  attempt: PromotionAttempt,
 ): void {
   const { s, options } = turn;
-  const { cause, reason } = causeOf(turn, claim);
-  const lossText = lossOf(turn, claim);
-  const opening = openingEntries(turn, claim);
-  const pausedSince = claim.grounds === "own" ? null : (s.follow?.heardAt ?? null);
+  const { cause, reason } = causeOf(turn, attempt);
+  const lossText = describeDataLoss(turn, attempt);
+  const opening = openingEntries(turn, attempt);
+  const pausedSince = attempt.grounds === "own" ? null : (s.follow?.heardAt ?? null);
   setEpoch(turn, grant.epoch, options.id);
   s.claim = null;
   s.failedClaims = 0;
@@ -36,7 +36,7 @@ export function becomePrimary(
   const inSync = grant.inSync.filter((id) => options.peers.includes(id));
   s.basis = recordOf(turn, grant.epoch, inSync);
   s.lead = {
-    peers: new Map(options.peers.map((id) => [id, freshPeer(s.now, null)])),
+    peers: new Map(options.peers.map((id) => [id, newStandbyProgress(s.now, null)])),
     since: s.now,
     readyIndex: (s.log.last + opening.length) as LogIndex,
     heartbeatElapsed: 0,
@@ -50,7 +50,7 @@ export function becomePrimary(
     unsettled: [],
     unsureSince: null,
     switchover: null,
-    ticket: claim.ticket,
+    ticket: attempt.ticket,
     cause,
     pausedSince,
     hadAuthority: true,
@@ -72,36 +72,44 @@ export function becomePrimary(
 /** The cause of this promotion, for the failover history and metrics. */
 function causeOf(
   turn: Turn,
-  { grounds, ticket }: Claim,
-): { readonly cause: Leadership["cause"]; readonly reason: string } {
+  { grounds: promotionReason, ticket }: PromotionAttempt,
+): { readonly cause: PrimaryState["cause"]; readonly reason: string } {
   const { s } = turn;
   const { follow } = s;
   if (follow?.yielded === true) return { cause: "order", reason: `${follow.primary} handed over` };
   if (ticket !== null) return { cause: "order", reason: "promoted by an operator" };
-  if (grounds === "founding") return { cause: "founding", reason: "first primary of the pair" };
-  if (grounds === "own") return { cause: "restart", reason: "it was primary before" };
-  return { cause: "automatic", reason: follow === null ? NEWEST : silence(turn, follow) };
+  if (promotionReason === "founding")
+    return { cause: "founding", reason: "first primary of the pair" };
+  if (promotionReason === "own") return { cause: "restart", reason: "it was primary before" };
+  return {
+    cause: "automatic",
+    reason: follow === null ? NEWEST_LOG_REASON : describeSilence(turn, follow),
+  };
 }
 
 /** HA-34: a message suffix that says whether the new primary may lack acknowledged writes. */
-function lossOf(turn: Turn, { grounds, fenced }: Claim): string {
+function describeDataLoss(
+  turn: Turn,
+  { grounds: promotionReason, fenced }: PromotionAttempt,
+): string {
   const { follow } = turn.s;
   const { syncMode, arbiter, policy } = turn.options;
-  if (grounds === "own" || grounds === "founding" || follow?.yielded === true) return "";
-  if (grounds === "order") return "; writes that only other nodes had may be missing";
-  if (grounds === "follow" && follow !== null && !fenced.has(follow.primary)) {
-    const mayGoOn = arbiter === "peer" && policy === "availability";
-    if (syncMode === "async" || mayGoOn) {
+  if (promotionReason === "own" || promotionReason === "founding" || follow?.yielded === true)
+    return "";
+  if (promotionReason === "order") return "; writes that only other nodes had may be missing";
+  if (promotionReason === "follow" && follow !== null && !fenced.has(follow.primary)) {
+    const maySplit = arbiter === "peer" && policy === "availability";
+    if (syncMode === "async" || maySplit) {
       return `; writes that only ${follow.primary} had may be missing`;
     }
   }
   return "; no acknowledged write is missing";
 }
 
-const NEWEST = "no node was primary, and this one has the newest writes";
+const NEWEST_LOG_REASON = "no node was primary, and this one has the newest writes";
 
 /** Describes how long the primary has been silent, for the log and the failover history. */
-export function silence(turn: Turn, { primary, heardAt }: Follow): string {
+export function describeSilence(turn: Turn, { primary, heardAt }: FollowedPrimary): string {
   return `${primary} has been silent for ${inSeconds(turn, turn.s.now - heardAt)}`;
 }
 
@@ -118,19 +126,19 @@ export function stepDown(turn: Turn, reason: string): void {
   if (s.lead === null) return;
   const { ticket, switchover, since } = leadershipOf(turn);
   if (s.now - since < options.ticks.dampingTicks) {
-    s.setbacks = Math.min(s.setbacks + 1, SETBACKS_MAX);
+    s.setbacks = Math.min(s.setbacks + 1, DAMPING_STEPS_MAX);
   }
   s.lead = null;
   s.fenced = true;
   s.quietSince = s.now;
-  endWaiting(turn, reason);
+  failPendingRequests(turn, reason);
   const left = [ticket, switchover?.ticket ?? null].filter((one) => one !== null);
   refuse(turn, left, "NO_LEADER", reason);
   note(turn, "became_standby", reason);
 }
 
 /** HA-39: no other node is about to be promoted, so the next tick starts a promotion attempt. */
-export function claimWithoutDelay({ s }: Turn): void {
+export function promoteWithoutDelay({ s }: Turn): void {
   s.quietSince = Number.NEGATIVE_INFINITY;
   s.claimAfter = s.now;
 }
@@ -140,11 +148,11 @@ export function stepDownToReclaim(turn: Turn, reason: string): void {
   const { setbacks } = turn.s;
   stepDown(turn, reason);
   turn.s.setbacks = setbacks;
-  claimWithoutDelay(turn);
+  promoteWithoutDelay(turn);
 }
 
 /** Ends a failed promotion attempt and backs off before the next one. */
-export function endClaim(turn: Turn, reason: string, hint?: string): void {
+export function abortPromotion(turn: Turn, reason: string, hint?: string): void {
   const { s, options } = turn;
   if (s.claim === null) return;
   const { ticket, stage } = s.claim;
@@ -166,7 +174,7 @@ export function endClaim(turn: Turn, reason: string, hint?: string): void {
 export function followPrimary(turn: Turn, primary: NodeId, epoch: Term): void {
   const { s } = turn;
   stepDown(turn, `${primary} is primary in epoch ${epoch}`);
-  endClaim(turn, `${primary} is primary in epoch ${epoch}`);
+  abortPromotion(turn, `${primary} is primary in epoch ${epoch}`);
   setEpoch(turn, epoch, primary);
   s.seen = Math.max(s.seen, epoch) as Term;
   s.basis = null;
@@ -188,10 +196,10 @@ export function followPrimary(turn: Turn, primary: NodeId, epoch: Term): void {
     gone: false,
     yielded: false,
   };
-  applyMore(turn);
+  applyCommitted(turn);
 }
 
 /** Releases the lease, so that the next primary need not wait for it to expire. */
 export function releaseLease(turn: Turn, epoch: Term): void {
-  if (turn.options.arbiter === "lease") askArbiter(turn, { op: "release", epoch });
+  if (turn.options.arbiter === "lease") requestArbiter(turn, { op: "release", epoch });
 }

@@ -1,7 +1,7 @@
 import type { LogIndex, NodeId, Position, Term } from "../../../base/index.js";
 import type { HardState } from "../../ports/index.js";
 
-interface Standing {
+interface StandbyPositions {
   readonly received: LogIndex;
   readonly durable: LogIndex;
 }
@@ -10,9 +10,9 @@ interface Standing {
  * The primary's durable index, and the standbys' positions in each in-sync set that may be in
  * force.
  */
-export interface Reach {
+export interface ReplicationPositions {
   readonly durable: LogIndex;
-  readonly sets: readonly (readonly Standing[])[];
+  readonly sets: readonly (readonly StandbyPositions[])[];
 }
 
 /**
@@ -22,27 +22,27 @@ export interface Reach {
  */
 export interface Rules {
   /** HA-3: messages from an older epoch are rejected. */
-  obeys(messageEpoch: Term, epoch: Term): boolean;
+  acceptsEpoch(messageEpoch: Term, epoch: Term): boolean;
   /** HA-2: outgoing messages wait until a pending change of the epoch is durable. */
-  mustHold(promiseUnderWay: boolean): boolean;
+  mustHold(isEpochSyncPending: boolean): boolean;
   /** HA-4: whether a lease or promise requested at tick `askedAt` is still valid at tick `now`. */
-  covers(asked: {
+  isUnexpired(asked: {
     readonly now: number;
-    readonly askedAt: number;
+    readonly requestedAt: number;
     readonly floor: number;
     readonly ttlTicks: number;
     readonly driftTicks: number;
   }): boolean;
   /** HA-5: without its arbiter, a primary needs a promise from every promotable standby. */
-  agrees(promises: readonly boolean[]): boolean;
+  hasAllPromises(promises: readonly boolean[]): boolean;
   /** HA-6: responses require write authority, which is checked again after the fsync. */
-  mayAnswer(authority: boolean): boolean;
+  mayAcknowledge(authority: boolean): boolean;
   /** HA-7: the highest index that may be committed in `semi_sync` mode. */
-  semiSyncReach(reach: Reach): number;
+  semiSyncCommitIndex(reach: ReplicationPositions): number;
   /** HA-8: the highest index that may be committed in `sync` mode. */
-  syncReach(reach: Reach): number;
+  syncCommitIndex(reach: ReplicationPositions): number;
   /** HA-9: only a standby's responses from the current epoch count. */
-  counts(answerEpoch: Term, epoch: Term): boolean;
+  isCurrentEpoch(answerEpoch: Term, epoch: Term): boolean;
   /** HA-10: a standby joins the in-sync set once it has all acknowledged writes. */
   mayJoin(held: LogIndex, commit: LogIndex): boolean;
   /** HA-11: writes stop waiting for a standby only after the arbiter has recorded its removal. */
@@ -51,34 +51,34 @@ export interface Rules {
     asked: readonly (readonly NodeId[])[],
   ): readonly (readonly NodeId[])[];
   /** HA-12: the index that a standby reports as durable. */
-  acknowledged(received: LogIndex, durable: LogIndex): LogIndex;
+  reportedDurable(received: LogIndex, durable: LogIndex): LogIndex;
   /** HA-13: log matching: the entry before a batch must have the epoch that the batch names. */
-  fits(ownTerm: Term | undefined, prevTerm: Term): boolean;
+  logMatches(ownTerm: Term | undefined, prevTerm: Term): boolean;
   /** HA-15: a divergent tail is salvaged before it is truncated. */
   mustSalvage(entries: number): boolean;
   /** HA-16: committed entries are never truncated; the node installs a snapshot instead. */
-  mustCopy(common: LogIndex | null, commit: LogIndex): boolean;
+  needsSnapshot(common: LogIndex | null, commit: LogIndex): boolean;
   /**
    * HA-19: the primary has reported this standby as in sync since its start, and the standby's log
    * reaches the required commit index.
    */
-  isReady(told: {
+  isReady(reported: {
     readonly inSync: boolean;
     readonly commit: LogIndex;
     readonly held: LogIndex;
   }): boolean;
   /** HA-19: the arbiter's in-sync set contains this node. */
-  isNamed(inSync: readonly NodeId[], id: NodeId): boolean;
+  isInSyncSet(inSync: readonly NodeId[], id: NodeId): boolean;
   /** HA-20: this node's promises to the old primary have expired. */
-  promiseIsOver(now: number, promiseUntil: number): boolean;
+  hasPromiseExpired(now: number, promiseUntil: number): boolean;
   /** HA-21: no responding node has a newer log. */
-  isBest(own: Position, others: readonly Position[]): boolean;
+  hasNewestLog(own: Position, others: readonly Position[]): boolean;
   /** HA-21: in `semi_sync` mode, all other in-sync standbys must have responded to the fence. */
-  mustHear(others: readonly NodeId[], heard: (id: NodeId) => boolean): boolean;
+  haveAllResponded(others: readonly NodeId[], hasResponded: (id: NodeId) => boolean): boolean;
   /** HA-32: the in-sync set on which the lease acquisition is conditional. Undefined: any set. */
-  asReckoned(inSync: readonly NodeId[]): readonly NodeId[] | undefined;
+  expectedInSyncSet(inSync: readonly NodeId[]): readonly NodeId[] | undefined;
   /** HA-22: this node was the primary of the arbiter's current epoch. */
-  isOwn(own: {
+  isLastPrimary(own: {
     readonly id: NodeId;
     readonly holder: NodeId | null;
     readonly epoch: Term;
@@ -89,9 +89,9 @@ export interface Rules {
   /** HA-17: the configured role applies only before any epoch is known. */
   startsAsPrimary(configured: boolean, epoch: Term): boolean;
   /** HA-23: a primary steps down when a lease renewal is refused. */
-  mustYield(granted: boolean): boolean;
+  mustStepDown(granted: boolean): boolean;
   /** HA-14: how far a standby may follow the primary's commit index. */
-  commitBound(told: LogIndex, verified: LogIndex, durable: LogIndex): number;
+  commitBound(reported: LogIndex, verified: LogIndex, durable: LogIndex): number;
   /** HA-24: a node that returns with another disk id is a new standby. */
   isSameDisk(known: string | null, disk: string): boolean;
 }
@@ -99,36 +99,37 @@ export interface Rules {
 const least = (numbers: readonly number[]) => Math.min(...numbers);
 
 export const RULES: Rules = {
-  obeys: (messageEpoch, epoch) => messageEpoch >= epoch,
-  mustHold: (promiseUnderWay) => promiseUnderWay,
-  covers: ({ now, askedAt, floor, ttlTicks, driftTicks }) =>
+  acceptsEpoch: (messageEpoch, epoch) => messageEpoch >= epoch,
+  mustHold: (isEpochSyncPending) => isEpochSyncPending,
+  isUnexpired: ({ now, requestedAt: askedAt, floor, ttlTicks, driftTicks }) =>
     askedAt >= floor && now - askedAt < ttlTicks - driftTicks,
-  agrees: (promises) => promises.length > 0 && promises.every((promise) => promise),
-  mayAnswer: (authority) => authority,
-  semiSyncReach: ({ durable, sets }) => {
+  hasAllPromises: (promises) => promises.length > 0 && promises.every((promise) => promise),
+  mayAcknowledge: (authority) => authority,
+  semiSyncCommitIndex: ({ durable, sets }) => {
     const furthest = sets.map((set) => Math.max(...set.map((one) => one.received)));
     return least([durable, ...furthest.filter((_, at) => sets[at]?.length)]);
   },
-  syncReach: ({ durable, sets }) => least([durable, ...sets.flat().map((one) => one.durable)]),
-  counts: (answerEpoch, epoch) => answerEpoch === epoch,
+  syncCommitIndex: ({ durable, sets }) =>
+    least([durable, ...sets.flat().map((one) => one.durable)]),
+  isCurrentEpoch: (answerEpoch, epoch) => answerEpoch === epoch,
   mayJoin: (held, commit) => held >= commit,
   setsInForce: (known, asked) => [known, ...asked],
-  acknowledged: (_, durable) => durable,
-  fits: (ownTerm, prevTerm) => ownTerm === prevTerm,
+  reportedDurable: (_, durable) => durable,
+  logMatches: (ownTerm, prevTerm) => ownTerm === prevTerm,
   mustSalvage: (entries) => entries > 0,
-  mustCopy: (common, commit) => common === null || common < commit,
+  needsSnapshot: (common, commit) => common === null || common < commit,
   isReady: ({ inSync, commit, held }) => inSync && held >= commit,
-  isNamed: (inSync, id) => inSync.includes(id),
-  promiseIsOver: (now, promiseUntil) => now >= promiseUntil,
-  isBest: (own, others) =>
+  isInSyncSet: (inSync, id) => inSync.includes(id),
+  hasPromiseExpired: (now, promiseUntil) => now >= promiseUntil,
+  hasNewestLog: (own, others) =>
     others.every((one) => own.term > one.term || (own.term === one.term && own.index >= one.index)),
-  mustHear: (others, heard) => others.every(heard),
-  asReckoned: (inSync) => inSync,
-  isOwn: ({ id, holder, epoch, hard, lastTerm, unbroken }) =>
+  haveAllResponded: (others, hasResponded) => others.every(hasResponded),
+  expectedInSyncSet: (inSync) => inSync,
+  isLastPrimary: ({ id, holder, epoch, hard, lastTerm, unbroken }) =>
     holder === id &&
     (unbroken || lastTerm === epoch || (hard.term === epoch && hard.votedFor === id)),
   startsAsPrimary: (configured, epoch) => configured && epoch === 0,
-  mustYield: (granted) => !granted,
-  commitBound: (told, verified, durable) => least([told, verified, durable]),
+  mustStepDown: (granted) => !granted,
+  commitBound: (reported, verified, durable) => least([reported, verified, durable]),
   isSameDisk: (known, disk) => known === disk,
 };

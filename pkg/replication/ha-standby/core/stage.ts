@@ -1,5 +1,5 @@
 import type { HaState } from "./state.js";
-import type { CoreParts } from "./turn.js";
+import type { CoreDeps } from "./turn.js";
 
 /** The life cycle of a standby. The stage is derived from the state and never stored. */
 export const STAGES = [
@@ -24,7 +24,7 @@ export type Stage = (typeof STAGES)[number];
  * - `fenced`: deposed, with no contact with a primary since.
  * - `failed`: committed entries are missing; waiting for a snapshot from a primary.
  */
-export function stageOf({ options }: CoreParts, s: HaState): Stage {
+export function stageOf({ options }: CoreDeps, s: HaState): Stage {
   if (s.phase !== "ready") return "stopped";
   if (s.lead !== null) return "promoted";
   if (s.claim !== null) return "promoting";

@@ -5,19 +5,19 @@ import { obstacleOf } from "../../driver/obstacles.js";
 import type { Entry } from "../../ports/index.js";
 import { termAt } from "../../progress/index.js";
 import type { HaHeartbeat, WalBatch } from "../messages.js";
-import { onTable } from "./rejoin.js";
-import { endClaim, followPrimary } from "./roles.js";
-import { acknowledge, followCommit, standing } from "./standing.js";
-import type { Follow } from "./state.js";
+import { onEpochTable } from "./rejoin.js";
+import { abortPromotion, followPrimary } from "./roles.js";
+import { acknowledge, followCommit, reportedPositions } from "./standing.js";
+import type { FollowedPrimary } from "./state.js";
 import { setEpoch, type Turn } from "./turn.js";
 
 /**
  * HA-3: accepts the sender as primary if its epoch is newer, or if the current epoch is assigned to
  * it.
  */
-function obey(turn: Turn, from: NodeId, epoch: HaHeartbeat["epoch"]): boolean {
+function acceptPrimary(turn: Turn, from: NodeId, epoch: HaHeartbeat["epoch"]): boolean {
   const { s, rules } = turn;
-  if (!rules.obeys(epoch, s.hard.term)) return false;
+  if (!rules.acceptsEpoch(epoch, s.hard.term)) return false;
   if (epoch <= s.hard.term) {
     const { votedFor } = s.hard;
     if (s.lead !== null || (votedFor !== null && votedFor !== from)) {
@@ -35,12 +35,12 @@ function obey(turn: Turn, from: NodeId, epoch: HaHeartbeat["epoch"]): boolean {
 
 function leaveEpoch(turn: Turn): void {
   const { s } = turn;
-  endClaim(turn, "the requested epoch already has a primary");
+  abortPromotion(turn, "the requested epoch already has a primary");
   setEpoch(turn, (s.hard.term + 1) as Term, null);
   s.quietSince = s.now;
 }
 
-function setFollow(turn: Turn, change: Partial<Follow>): void {
+function setFollow(turn: Turn, change: Partial<FollowedPrimary>): void {
   const { s } = turn;
   if (s.follow !== null) s.follow = { ...s.follow, ...change };
 }
@@ -48,24 +48,24 @@ function setFollow(turn: Turn, change: Partial<Follow>): void {
 /** HA-3, HA-20: responds with this standby's log positions and a promise not to seek promotion. */
 export function onHeartbeat(turn: Turn, from: NodeId, message: HaHeartbeat): void {
   const { s, options } = turn;
-  const obeyed = obey(turn, from, message.epoch);
+  const isAccepted = acceptPrimary(turn, from, message.epoch);
   // HA-33: keep promising during a promotion attempt. The attempt waits for the promise to expire
   // anyway, and a primary whose arbiter is unreachable depends on these promises.
-  const promise = obeyed && s.follow?.yielded !== true;
-  if (obeyed) {
+  const promise = isAccepted && s.follow?.yielded !== true;
+  if (isAccepted) {
     s.quietSince = s.now;
-    const told = message.inSync && message.disk === options.disk;
+    const isInSync = message.inSync && message.disk === options.disk;
     const commit = Math.max(message.commit, s.follow?.commit ?? 0) as LogIndex;
     setFollow(turn, {
       heardAt: s.now,
-      told,
+      told: isInSync,
       joinedAt: s.follow?.told === true ? s.follow.joinedAt : commit,
       commit,
       last: message.last.index,
       gone: false,
     });
     if (promise) s.promiseUntil = s.now + options.ticks.ttlTicks + 1;
-    if (message.table !== null) onTable(turn, message.table);
+    if (message.table !== null) onEpochTable(turn, message.table);
     if (s.aligned) followCommit(turn);
   }
   send(turn, from, {
@@ -74,7 +74,7 @@ export function onHeartbeat(turn: Turn, from: NodeId, message: HaHeartbeat): voi
     at: message.at,
     round: message.round,
     disk: options.disk,
-    ...standing(turn, from),
+    ...reportedPositions(turn, from),
     applied: s.applied,
     promise,
     ...(obstacleOf(s.obstacles) === null ? {} : { full: true as const }),
@@ -87,7 +87,7 @@ export function onHeartbeat(turn: Turn, from: NodeId, message: HaHeartbeat): voi
  */
 export function onWalBatch(turn: Turn, from: NodeId, batch: WalBatch): void {
   const { s, options } = turn;
-  if (!obey(turn, from, batch.epoch)) {
+  if (!acceptPrimary(turn, from, batch.epoch)) {
     acknowledge(turn, from, null);
     return;
   }
@@ -97,7 +97,7 @@ export function onWalBatch(turn: Turn, from: NodeId, batch: WalBatch): void {
     gone: false,
     commit: Math.max(batch.commit, s.follow?.commit ?? 0) as LogIndex,
   });
-  if (!isSound(batch)) {
+  if (!isContiguous(batch)) {
     note(turn, "message_refused", `the entries from ${from} are not contiguous`);
     return;
   }
@@ -111,28 +111,28 @@ export function onWalBatch(turn: Turn, from: NodeId, batch: WalBatch): void {
     return;
   }
   const before = s.log.last;
-  if (!takeBatch(turn, batch)) return;
-  takeEarly(turn);
+  if (!appendBatch(turn, batch)) return;
+  appendBuffered(turn);
   followCommit(turn);
   if (s.log.last === before) acknowledge(turn, from, null);
   else turn.effects.push({ kind: "echo", seq: s.log.last });
 }
 
-function takeEarly(turn: Turn): void {
+function appendBuffered(turn: Turn): void {
   const { s } = turn;
   for (;;) {
     const next = s.early.find(({ prev }) => prev.index <= s.log.last);
     if (next === undefined) return;
     s.early = s.early.filter((one) => one !== next);
-    if (!takeBatch(turn, next)) return;
+    if (!appendBatch(turn, next)) return;
   }
 }
 
-function takeBatch(turn: Turn, batch: WalBatch): boolean {
+function appendBatch(turn: Turn, batch: WalBatch): boolean {
   const { s, rules } = turn;
   const { prev, entries } = batch;
   const known = prev.index < s.log.base.index ? prev.term : termAt(s.log, prev.index);
-  if (!rules.fits(known, prev.term)) {
+  if (!rules.logMatches(known, prev.term)) {
     s.aligned = false;
     note(
       turn,
@@ -141,12 +141,12 @@ function takeBatch(turn: Turn, batch: WalBatch): boolean {
     );
     return false;
   }
-  const news = entries.filter((entry) => entry.index > s.log.last);
-  if (news.length > 0) appendEntries(turn, news);
+  const newEntries = entries.filter((entry) => entry.index > s.log.last);
+  if (newEntries.length > 0) appendEntries(turn, newEntries);
   return true;
 }
 
-function isSound({ prev, entries, epoch }: WalBatch): boolean {
+function isContiguous({ prev, entries, epoch }: WalBatch): boolean {
   let { index, term }: { index: number; term: number } = prev;
   for (const entry of entries as readonly Entry[]) {
     index += 1;

@@ -8,7 +8,7 @@ import type { Turn } from "./turn.js";
  * epoch. If that is later than the epoch in which the logs were compared, report nothing: `to` may
  * lead the later epoch with another log, and would count these entries as its own.
  */
-export function standing(turn: Turn, to: NodeId) {
+export function reportedPositions(turn: Turn, to: NodeId) {
   const { s, rules } = turn;
   const follows = s.follow?.primary === to && s.follow.epoch === s.hard.term;
   if (!follows || !s.aligned) {
@@ -16,7 +16,7 @@ export function standing(turn: Turn, to: NodeId) {
   }
   const durable = Math.min(s.durable, s.log.last) as LogIndex;
   const received = Math.max(durable, Math.min(s.logged, s.log.last)) as LogIndex;
-  return { aligned: true, received, durable: rules.acknowledged(received, durable) };
+  return { aligned: true, received, durable: rules.reportedDurable(received, durable) };
 }
 
 /** HA-14: follows the primary's commit index, but never beyond the local durable index. */
@@ -30,5 +30,5 @@ export function followCommit(turn: Turn): void {
 export function acknowledge(turn: Turn, to: NodeId, gapAt: LogIndex | null): void {
   const { s, options } = turn;
   const { epoch, disk } = { epoch: s.hard.term, disk: options.disk };
-  send(turn, to, { kind: "wal_ack", epoch, disk, ...standing(turn, to), gapAt });
+  send(turn, to, { kind: "wal_ack", epoch, disk, ...reportedPositions(turn, to), gapAt });
 }

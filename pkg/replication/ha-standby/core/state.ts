@@ -7,14 +7,14 @@ import type { HaMessage, PositionAnswer, WalBatch } from "../messages.js";
 /**
  * An applied write whose acknowledgement waits for write authority or for its requested durability.
  */
-export interface Owed {
+export interface DeferredAck {
   readonly ticket: number;
   readonly index: LogIndex;
   readonly want: Durability | null;
 }
 
 /** The primary's record of one standby. */
-export interface Peer {
+export interface StandbyProgress {
   readonly progress: Progress;
   readonly disk: string | null;
   /** Tick of the standby's last response; initially the tick of the promotion. */
@@ -30,7 +30,7 @@ export interface Peer {
   readonly full: boolean;
 }
 
-export interface PendingRecord {
+export interface PendingInSyncUpdate {
   readonly id: number;
   readonly sentAt: number;
   readonly inSync: readonly NodeId[];
@@ -45,8 +45,8 @@ export interface Switchover {
 }
 
 /** State that exists only while the node is primary. */
-export interface Leadership {
-  readonly peers: ReadonlyMap<NodeId, Peer>;
+export interface PrimaryState {
+  readonly peers: ReadonlyMap<NodeId, StandbyProgress>;
   readonly since: number;
   /** Index of the last entry that opens this epoch. No request is served until it is committed. */
   readonly readyIndex: LogIndex;
@@ -63,7 +63,7 @@ export interface Leadership {
    * own.
    */
   readonly inSync: readonly NodeId[];
-  readonly pending: PendingRecord | null;
+  readonly pending: PendingInSyncUpdate | null;
   /** In-sync set updates of this epoch with an unknown outcome. Each may still take effect. */
   readonly unsettled: readonly (readonly NodeId[])[];
   /**
@@ -83,7 +83,7 @@ export interface Leadership {
 }
 
 /** The primary that this node follows, or followed last. */
-export interface Follow {
+export interface FollowedPrimary {
   readonly primary: NodeId;
   readonly epoch: Term;
   readonly heardAt: number;
@@ -111,9 +111,9 @@ export interface Follow {
  * - `newest_log`: all nodes respond, none has a primary, and this one has the newest log.
  * - `forced`: an operator forced the promotion.
  */
-export type Grounds = "founding" | "own" | "follow" | "all" | "order";
+export type PromotionReason = "founding" | "own" | "follow" | "all" | "order";
 
-export interface Claim {
+export interface PromotionAttempt {
   readonly stage: "asking" | "fencing" | "acquiring";
   /** Restarts of this attempt caused by changes of the in-sync set. */
   readonly round: number;
@@ -125,7 +125,7 @@ export interface Claim {
   readonly id: number;
   readonly record: LeaseRecord | null;
   readonly answers: ReadonlyMap<NodeId, PositionAnswer>;
-  readonly grounds: Grounds | null;
+  readonly grounds: PromotionReason | null;
   readonly epoch: Term;
   /**
    * The nodes that accepted the fence, with their last log position and the tick of the response.
@@ -149,8 +149,8 @@ export type Rejoin =
 export interface HaState extends LogState<HaMessage> {
   /** The log has accepted all entries up to this index, though they may not be durable yet. */
   readonly logged: LogIndex;
-  readonly owed: readonly Owed[];
-  readonly follow: Follow | null;
+  readonly owed: readonly DeferredAck[];
+  readonly follow: FollowedPrimary | null;
   readonly aligned: boolean;
   readonly rejoin: Rejoin | null;
   readonly early: readonly WalBatch[];
@@ -160,7 +160,7 @@ export interface HaState extends LogState<HaMessage> {
   readonly quietSince: number;
   /** This node has promised not to become primary before this tick. */
   readonly promiseUntil: number;
-  readonly claim: Claim | null;
+  readonly claim: PromotionAttempt | null;
   /** No promotion attempt starts before this tick. */
   readonly claimAfter: number;
   readonly failedClaims: number;
@@ -182,7 +182,7 @@ export interface HaState extends LogState<HaMessage> {
   /** An operator has paused automatic failover. */
   readonly paused: boolean;
   readonly nextId: number;
-  readonly lead: Leadership | null;
+  readonly lead: PrimaryState | null;
 }
 
 export const INITIAL_HA_STATE: HaState = {

@@ -3,29 +3,29 @@ import { onApplyRefused } from "../../core/applying.js";
 import { beginTurn, finishTurn, inSeconds, note } from "../../core/turn.js";
 import { firstOfTerm } from "../../progress/index.js";
 import type { HaMessage } from "../messages.js";
-import { advanceCommit, onApplied, onApplyRetry, payOwed } from "./commit.js";
+import { advanceCommit, onApplied, onApplyRetry, releaseDeferredAcks } from "./commit.js";
 import { onPersisted, onPersistRefused, onRecovered } from "./durability.js";
 import type { ArbiterOutcome, HaInput, HaStep } from "./effects.js";
 import { holdsLease } from "./failover/authority.js";
 import { onFence, onPositionQuery } from "./failover/fencing.js";
 import {
-  advanceClaim,
-  onClaimAnswer,
+  advancePromotion,
   onFenceResponse,
-  onPositionAnswer,
+  onPositionResponse,
+  onPromotionArbiterResponse,
 } from "./failover/promotion.js";
 import { onHeartbeatResponse, onWalAck } from "./heartbeats.js";
-import { tendInSync } from "./in-sync.js";
+import { updateInSyncSet } from "./in-sync.js";
 import { assertHaInvariants } from "./invariants.js";
-import { onLeaseAnswer } from "./lease.js";
+import { onLeaseResponse } from "./lease.js";
 import { checkHaOptions, type HaOptions } from "./options.js";
-import { advanceSwitchover, onPromote, onPromoteOrder, onSwitchover } from "./orders.js";
+import { advanceSwitchover, onPromote, onPromoteCommand, onSwitchover } from "./orders.js";
 import {
   onCompacted,
-  onCopyFailed,
-  onCopyReceived,
   onInstalled,
   onSalvaged,
+  onSnapshotFailed,
+  onSnapshotReceived,
   startInstall,
 } from "./rejoin.js";
 import { stepDown, stepDownToReclaim } from "./roles.js";
@@ -34,7 +34,7 @@ import { stageOf } from "./stage.js";
 import { onEchoed, onHeartbeat, onWalBatch } from "./standby.js";
 import { copyState, type HaState, INITIAL_HA_STATE } from "./state.js";
 import { onStalled, onTick } from "./tick.js";
-import { type Pair, setEpoch, type Turn } from "./turn.js";
+import { type HaCoreTypes, setEpoch, type Turn } from "./turn.js";
 import { type HaView, viewOf } from "./view.js";
 import { onEntriesSent, onUnreachable } from "./wal-streamer.js";
 import { onDisk, onPropose, onRead, onStop } from "./writes.js";
@@ -53,22 +53,22 @@ export interface HaCore {
 /** @throws InvariantViolation when the options contradict each other */
 export function createHaCore(options: HaOptions, rules: Rules = RULES): HaCore {
   checkHaOptions(options);
-  const parts = { options, rules };
+  const deps = { options, rules };
   // Cache the view: callers request it several times after each step.
   let seen: { readonly state: HaState; readonly view: HaView } | undefined;
   return {
     initial: INITIAL_HA_STATE,
     step: (state, input) => {
-      const turn = beginTurn<Pair>(parts, copyState(state));
-      const stage = stageOf(parts, state);
+      const turn = beginTurn<HaCoreTypes>(deps, copyState(state));
+      const stage = stageOf(deps, state);
       handle(turn, input);
-      settle(turn, state);
-      const next = stageOf(parts, turn.s);
+      afterInput(turn, state);
+      const next = stageOf(deps, turn.s);
       if (next !== stage) note(turn, "stage_changed", `${stage} -> ${next}`);
       return finishTurn(turn);
     },
     view: (state) => {
-      if (seen?.state !== state) seen = { state, view: viewOf(parts, state) };
+      if (seen?.state !== state) seen = { state, view: viewOf(deps, state) };
       return seen.view;
     },
     assertInvariants: assertHaInvariants,
@@ -76,7 +76,7 @@ export function createHaCore(options: HaOptions, rules: Rules = RULES): HaCore {
 }
 
 /** Follow-up work that any input may have unblocked. */
-function settle(turn: Turn, before: HaState): void {
+function afterInput(turn: Turn, before: HaState): void {
   const { s } = turn;
   if (s.rejoin !== null) startInstall(turn);
   if (s.lead === null) return;
@@ -118,12 +118,12 @@ const HANDLERS: {
   arbiter: onArbiter,
   lease_seen: onLeaseSeen,
   salvaged: onSalvaged,
-  copy_received: onCopyReceived,
-  copy_failed: onCopyFailed,
+  copy_received: onSnapshotReceived,
+  copy_failed: onSnapshotFailed,
   installed: onInstalled,
   compacted: onCompacted,
   read: onRead,
-  promote: onPromoteOrder,
+  promote: onPromoteCommand,
   switchover: onSwitchover,
   pause: ({ s }, { on }) => {
     s.paused = on;
@@ -143,20 +143,20 @@ function onMessage(turn: Turn, from: NodeId, body: HaMessage): void {
       break;
     case "heartbeat_response":
       if (!isDeposed(turn, from, body.epoch)) onHeartbeatResponse(turn, from, body);
-      afterAnswer(turn);
+      afterStandbyResponse(turn);
       break;
     case "wal_batch":
       onWalBatch(turn, from, body);
       break;
     case "wal_ack":
       if (!isDeposed(turn, from, body.epoch)) onWalAck(turn, from, body);
-      afterAnswer(turn);
+      afterStandbyResponse(turn);
       break;
     case "position_query":
       onPositionQuery(turn, from, body);
       break;
     case "position_answer":
-      onPositionAnswer(turn, from, body);
+      onPositionResponse(turn, from, body);
       break;
     case "fence":
       onFence(turn, from, body);
@@ -192,11 +192,11 @@ function isDeposed(turn: Turn, from: NodeId, epoch: Term): boolean {
  * A standby's response may advance the commit index, release deferred writes or change the in-sync
  * set.
  */
-function afterAnswer(turn: Turn): void {
+function afterStandbyResponse(turn: Turn): void {
   if (turn.s.lead === null) return;
   advanceCommit(turn);
-  payOwed(turn);
-  tendInSync(turn);
+  releaseDeferredAcks(turn);
+  updateInSyncSet(turn);
 }
 
 /**
@@ -206,11 +206,11 @@ function onGone(turn: Turn, peer: NodeId): void {
   const { s } = turn;
   if (s.follow?.primary !== peer || s.lead !== null) return;
   s.follow = { ...s.follow, gone: true };
-  advanceClaim(turn);
+  advancePromotion(turn);
 }
 
 function onArbiter(turn: Turn, outcome: ArbiterOutcome): void {
-  if (!onLeaseAnswer(turn, outcome)) onClaimAnswer(turn, outcome);
+  if (!onLeaseResponse(turn, outcome)) onPromotionArbiterResponse(turn, outcome);
 }
 
 /** Skips the rest of the failover timeout when the silent primary's lease has expired. */

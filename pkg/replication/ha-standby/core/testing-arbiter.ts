@@ -24,7 +24,7 @@ export const TICKS: HaTicks = {
 };
 
 /** The simulated outcome of an arbiter request. */
-export type Fate =
+export type RequestOutcome =
   /** The request takes effect and is answered immediately. */
   | "answered"
   /** The request fails immediately without effect, but the caller cannot know that. */
@@ -34,23 +34,23 @@ export type Fate =
   /** The request is delayed and never answered; `deliverDelayed` applies it later. */
   | "under way";
 
-interface Asked {
+interface ArbiterCall {
   readonly from: NodeId;
   readonly id: number;
   readonly request: ArbiterRequest;
 }
 
 /** An in-memory lease register that stands in for a witness or etcd. */
-export class LabArbiter {
+export class TestArbiter {
   epoch = 0;
   holder: NodeId | null = null;
   inSync: readonly NodeId[] = [];
   released = false;
   endsAt = 0;
   now = 0;
-  fate: (from: NodeId, request: ArbiterRequest) => Fate = () => "answered";
-  readonly asked: Asked[] = [];
-  #late: Asked[] = [];
+  outcome: (from: NodeId, request: ArbiterRequest) => RequestOutcome = () => "answered";
+  readonly calls: ArbiterCall[] = [];
+  #delayed: ArbiterCall[] = [];
 
   record(): LeaseRecord {
     const held = this.holder !== null && !this.released && this.now < this.endsAt;
@@ -60,24 +60,24 @@ export class LabArbiter {
   /**
    * @returns the response; null for a failure with an unknown outcome; undefined for no response
    */
-  ask(asked: Asked): Extract<HaInput, { kind: "arbiter" }>["answer"] | undefined {
-    this.asked.push(asked);
-    const fate = this.fate(asked.from, asked.request);
-    if (fate === "failed") return null;
-    if (fate === "under way") this.#late.push(asked);
-    if (fate === "under way") return undefined;
-    const ok = this.#decide(asked.from, asked.request);
-    return fate === "unheard" ? undefined : { ok, record: this.record() };
+  ask(call: ArbiterCall): Extract<HaInput, { kind: "arbiter" }>["answer"] | undefined {
+    this.calls.push(call);
+    const outcome = this.outcome(call.from, call.request);
+    if (outcome === "failed") return null;
+    if (outcome === "under way") this.#delayed.push(call);
+    if (outcome === "under way") return undefined;
+    const ok = this.#decide(call.from, call.request);
+    return outcome === "unheard" ? undefined : { ok, record: this.record() };
   }
 
   /** Applies the delayed requests. */
-  arrive(): void {
-    for (const { from, request } of this.#late) this.#decide(from, request);
-    this.#late = [];
+  deliverDelayed(): void {
+    for (const { from, request } of this.#delayed) this.#decide(from, request);
+    this.#delayed = [];
   }
 
-  requests(op: ArbiterRequest["op"]): Asked[] {
-    return this.asked.filter(({ request }) => request.op === op);
+  requests(op: ArbiterRequest["op"]): ArbiterCall[] {
+    return this.calls.filter(({ request }) => request.op === op);
   }
 
   #decide(from: NodeId, request: ArbiterRequest): boolean {

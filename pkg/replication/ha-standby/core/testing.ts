@@ -8,7 +8,7 @@ import { RULES, type Rules } from "./rules.js";
 import type { Stage } from "./stage.js";
 import type { HaState } from "./state.js";
 import { createHaCore, type HaCore } from "./step.js";
-import { at, inEpoch, LabArbiter, name, TICKS } from "./testing-arbiter.js";
+import { at, inEpoch, name, TestArbiter, TICKS } from "./testing-arbiter.js";
 
 export { at, inEpoch, name, TICKS };
 
@@ -23,7 +23,7 @@ export interface Disk {
   readonly applied?: number;
 }
 
-export interface LabNode {
+export interface TestNode {
   readonly id: NodeId;
   readonly core: HaCore;
   state: HaState;
@@ -35,14 +35,14 @@ export interface LabNode {
   effects: HaEffect[];
   /** Sequence numbers of persists that wait for `sync`. Only used when `autoSync` is off. */
   unsynced: number[];
-  syncs: boolean;
+  autoSync: boolean;
   /** The log refuses appends for lack of space. */
   isFull: boolean;
   /** When false, apply, salvage and snapshot effects never complete. */
-  works: boolean;
+  completesEffects: boolean;
 }
 
-interface Letter {
+interface Envelope {
   readonly from: NodeId;
   readonly to: NodeId;
   readonly body: HaMessage;
@@ -54,14 +54,14 @@ type Change = Partial<Omit<HaOptions, "id" | "peers">>;
  * An in-memory cluster of cores. Disks and the arbiter respond immediately; messages are queued
  * until `deliver`.
  */
-export class Lab {
-  readonly nodes = new Map<NodeId, LabNode>();
+export class TestCluster {
+  readonly nodes = new Map<NodeId, TestNode>();
   readonly ids: readonly NodeId[];
-  readonly arbiter = new LabArbiter();
+  readonly arbiter = new TestArbiter();
   readonly cut = new Set<string>();
   /** Messages of this kind are dropped. */
-  loses: HaMessage["kind"] | null = null;
-  letters: Letter[] = [];
+  dropKind: HaMessage["kind"] | null = null;
+  messages: Envelope[] = [];
 
   constructor(
     ids: readonly string[],
@@ -88,7 +88,7 @@ export class Lab {
     };
   }
 
-  boot(id: string, disk: Disk = {}, change: Change = {}): LabNode {
+  boot(id: string, disk: Disk = {}, change: Change = {}): TestNode {
     const base = disk.base ?? { index: at(0), term: inEpoch(0) };
     const entries = (disk.terms ?? []).map(
       (term, offset): Entry => ({
@@ -106,25 +106,25 @@ export class Lab {
   }
 
   /** Kills the node; unsynced state is lost. */
-  crash(id: string): LabNode {
+  crash(id: string): TestNode {
     const node = this.node(id);
     this.nodes.delete(name(id));
     return node;
   }
 
-  restart(dead: LabNode, change: Change = {}): LabNode {
+  restart(dead: TestNode, change: Change = {}): TestNode {
     const { base, durable } = dead;
     return this.#start(this.options(dead.id, change), { base, ...durable }, dead.state.applied);
   }
 
   #start(
     options: HaOptions,
-    disk: Pick<LabNode["durable"], "hard" | "entries"> & Pick<LabNode, "base">,
+    disk: Pick<TestNode["durable"], "hard" | "entries"> & Pick<TestNode, "base">,
     appliedIndex: number = disk.base.index,
-  ): LabNode {
+  ): TestNode {
     const core = createHaCore(options, { ...RULES, ...this.rules });
     const { hard, base, entries } = disk;
-    const node: LabNode = {
+    const node: TestNode = {
       id: options.id,
       core,
       state: core.initial,
@@ -134,9 +134,9 @@ export class Lab {
       durable: { hard, entries },
       effects: [],
       unsynced: [],
-      syncs: true,
+      autoSync: true,
       isFull: false,
-      works: true,
+      completesEffects: true,
     };
     this.nodes.set(options.id, node);
     const terms: TermRun[] = [];
@@ -156,7 +156,7 @@ export class Lab {
     return node;
   }
 
-  node(id: string): LabNode {
+  node(id: string): TestNode {
     const node = this.nodes.get(name(id));
     if (node === undefined) throw new Error(`${id} is not running`);
     return node;
@@ -181,70 +181,74 @@ export class Lab {
     node.core.assertInvariants(step.state);
     node.state = step.state;
     node.effects.push(...step.effects);
-    const follow: HaInput[] = [];
-    for (const effect of step.effects) this.#carryOut(node, effect, follow);
-    for (const next of follow) if (this.nodes.get(node.id) === node) this.input(id, next);
+    const followUps: HaInput[] = [];
+    for (const effect of step.effects) this.#execute(node, effect, followUps);
+    for (const next of followUps) if (this.nodes.get(node.id) === node) this.input(id, next);
     return step.effects;
   }
 
-  #carryOut(node: LabNode, effect: HaEffect, follow: HaInput[]): void {
-    if (effect.kind === "persist") this.#persist(node, effect, follow);
+  #execute(node: TestNode, effect: HaEffect, followUps: HaInput[]): void {
+    if (effect.kind === "persist") this.#persist(node, effect, followUps);
     else if (effect.kind === "send") {
-      this.letters.push({ from: node.id, to: effect.to, body: effect.body });
+      this.messages.push({ from: node.id, to: effect.to, body: effect.body });
     } else if (effect.kind === "send_entries") {
       const { to, term, from, upTo } = effect;
       const entries = node.entries.filter((one) => one.index >= from && one.index <= upTo);
       const body = toWalBatch(effect, entries);
-      this.letters.push({ from: node.id, to, body });
-      follow.push({ kind: "sent", to, term, upTo, bytes: 1, compacted: false });
-    } else if (effect.kind === "echo") follow.push({ kind: "echoed", seq: effect.seq });
+      this.messages.push({ from: node.id, to, body });
+      followUps.push({ kind: "sent", to, term, upTo, bytes: 1, compacted: false });
+    } else if (effect.kind === "echo") followUps.push({ kind: "echoed", seq: effect.seq });
     else if (effect.kind === "ask_arbiter") {
       const { id, request } = effect;
       const answer = this.arbiter.ask({ from: node.id, id, request });
       if (answer !== undefined && request.op !== "release") {
-        follow.push({ kind: "arbiter", id, answer });
+        followUps.push({ kind: "arbiter", id, answer });
       }
-    } else if (node.works) this.#work(node, effect, follow);
+    } else if (node.completesEffects) this.#completeEffect(node, effect, followUps);
   }
 
-  #persist(node: LabNode, effect: Extract<HaEffect, { kind: "persist" }>, follow: HaInput[]): void {
+  #persist(
+    node: TestNode,
+    effect: Extract<HaEffect, { kind: "persist" }>,
+    followUps: HaInput[],
+  ): void {
     const { seq, truncateFrom = Number.POSITIVE_INFINITY, hard = node.hard } = effect;
     node.hard = hard;
     const kept = node.entries.filter(({ index }) => index < truncateFrom);
     const [first] = effect.entries;
     const refused = first !== undefined && node.isFull;
     node.entries = refused ? kept : [...kept, ...effect.entries];
-    if (refused) follow.push({ kind: "persist_refused", seq, from: first.index });
+    if (refused) followUps.push({ kind: "persist_refused", seq, from: first.index });
     node.unsynced.push(seq);
-    if (node.syncs) follow.push(this.#sync(node));
+    if (node.autoSync) followUps.push(this.#sync(node));
   }
 
-  #sync(node: LabNode): HaInput {
+  #sync(node: TestNode): HaInput {
     const seq = node.unsynced.at(-1) ?? 0;
     node.unsynced = [];
     node.durable = { hard: node.hard, entries: node.entries };
     return { kind: "persisted", seq, upTo: node.entries.at(-1)?.index ?? node.base.index };
   }
 
-  #work(node: LabNode, effect: HaEffect, follow: HaInput[]): void {
+  #completeEffect(node: TestNode, effect: HaEffect, followUps: HaInput[]): void {
     if (effect.kind === "apply") {
       const term = node.entries.find(({ index }) => index === effect.upTo)?.term ?? node.base.term;
-      follow.push({ kind: "applied", upTo: { index: effect.upTo, term } });
-    } else if (effect.kind === "salvage") follow.push({ kind: "salvaged", id: effect.id });
+      followUps.push({ kind: "applied", upTo: { index: effect.upTo, term } });
+    } else if (effect.kind === "salvage") followUps.push({ kind: "salvaged", id: effect.id });
     else if (effect.kind === "full_sync") {
       const { from, epoch } = effect;
       const source = this.nodes.get(from);
       if (source === undefined) return;
       const index = source.state.applied;
       const term = source.entries.find((one) => one.index === index)?.term ?? source.base.term;
-      follow.push({ kind: "copy_received", from, epoch, position: { index, term } });
+      followUps.push({ kind: "copy_received", from, epoch, position: { index, term } });
     } else if (effect.kind === "install") {
       const { position } = effect;
       node.base = position;
       node.entries = [];
       node.hard = { ...node.hard, commit: position.index };
       node.durable = { hard: node.hard, entries: [] };
-      follow.push({ kind: "installed", position });
+      followUps.push({ kind: "installed", position });
     }
   }
 
@@ -260,11 +264,11 @@ export class Lab {
 
   /** Delivers messages until the queue is empty. Messages on a cut link are dropped. */
   deliver(): void {
-    for (let count = 0; this.letters.length > 0; count += 1) {
+    for (let count = 0; this.messages.length > 0; count += 1) {
       if (count > 10_000) throw new Error("endless message loop");
-      const { from, to, body } = this.letters.shift() as Letter;
+      const { from, to, body } = this.messages.shift() as Envelope;
       if (this.cut.has(`${from}>${to}`) || !this.nodes.has(to)) continue;
-      if (body.kind !== this.loses) this.message(from, to, body);
+      if (body.kind !== this.dropKind) this.message(from, to, body);
     }
   }
 
@@ -289,7 +293,7 @@ export class Lab {
    * Starts all nodes on empty disks, and waits until the first is primary and the others are
    * streaming.
    */
-  found(): this {
+  bootstrap(): this {
     for (const id of this.ids) this.boot(id);
     const [first, ...others] = this.ids as readonly [NodeId, ...NodeId[]];
     const streams = () => others.every((id) => this.stage(id) === "streaming");
@@ -316,7 +320,7 @@ export class Lab {
    */
   answers(id: string): string[] {
     const { effects } = this.node(id);
-    const told = effects.flatMap((effect): string[] => {
+    const responses = effects.flatMap((effect): string[] => {
       if (effect.kind === "refuse") {
         return effect.tickets.map((ticket) => `refuse ${ticket} ${effect.code}`);
       }
@@ -326,7 +330,7 @@ export class Lab {
         : [];
     });
     this.node(id).effects = effects.filter(({ kind }) => kind === "note");
-    return told;
+    return responses;
   }
 
   notes(id: string): string[] {
@@ -334,15 +338,15 @@ export class Lab {
   }
 
   /** The node's effects of one kind since the last call of `answers`. */
-  asked<Kind extends HaEffect["kind"]>(id: string, kind: Kind) {
+  effectsOf<Kind extends HaEffect["kind"]>(id: string, kind: Kind) {
     const isOne = (one: HaEffect): one is Extract<HaEffect, { kind: Kind }> => one.kind === kind;
     return this.node(id).effects.filter(isOne);
   }
 
   /** Queued messages of one kind. */
-  posted<Kind extends HaMessage["kind"]>(kind: Kind) {
+  queued<Kind extends HaMessage["kind"]>(kind: Kind) {
     const isOne = (one: HaMessage): one is Extract<HaMessage, { kind: Kind }> => one.kind === kind;
-    return this.letters.map(({ body }) => body).filter(isOne);
+    return this.messages.map(({ body }) => body).filter(isOne);
   }
 
   terms(id: string): readonly number[] {

@@ -1,12 +1,12 @@
 import { leadershipOf, note, refuse, setLead } from "../../core/turn.js";
-import { advanceCommit, answerReads, payOwed } from "./commit.js";
+import { advanceCommit, releaseDeferredAcks, releaseReadyReads } from "./commit.js";
 import { noteAuthority } from "./failover/authority.js";
-import { advanceClaim, BY_ITSELF, sendFences, startClaim } from "./failover/promotion.js";
+import { AUTOMATIC, advancePromotion, sendFences, startPromotion } from "./failover/promotion.js";
 import { broadcastHeartbeat } from "./heartbeats.js";
-import { tendInSync } from "./in-sync.js";
-import { renewLease, tendLease } from "./lease.js";
-import { advanceSwitchover, leaveForRoom } from "./orders.js";
-import { silence } from "./roles.js";
+import { updateInSyncSet } from "./in-sync.js";
+import { maintainLease, renewLease } from "./lease.js";
+import { advanceSwitchover, switchOverIfDiskFull } from "./orders.js";
+import { describeSilence } from "./roles.js";
 import type { Turn } from "./turn.js";
 
 export function onTick(turn: Turn): void {
@@ -19,7 +19,7 @@ export function onTick(turn: Turn): void {
 
 function primaryTick(turn: Turn): void {
   const { s, options } = turn;
-  tendLease(turn);
+  maintainLease(turn);
   const lead = leadershipOf(turn);
   setLead(turn, { heartbeatElapsed: lead.heartbeatElapsed + 1 });
   const due = lead.heartbeatElapsed + 1 >= options.ticks.heartbeatTicks;
@@ -27,19 +27,19 @@ function primaryTick(turn: Turn): void {
   if (due || s.hard.commit > lead.sentCommit) broadcastHeartbeat(turn);
   if (noteAuthority(turn)) {
     advanceCommit(turn);
-    payOwed(turn);
-    answerReads(turn);
-  } else endReads(turn);
-  leaveForRoom(turn);
+    releaseDeferredAcks(turn);
+    releaseReadyReads(turn);
+  } else failPendingReads(turn);
+  switchOverIfDiskFull(turn);
   advanceSwitchover(turn);
-  tendInSync(turn);
+  updateInSyncSet(turn);
   if (s.lead !== null && s.setbacks > 0 && s.now - s.lead.since > options.ticks.dampingTicks) {
     s.setbacks = 0;
   }
 }
 
 /** Without write authority, fail pending reads rather than risk a stale result. */
-function endReads(turn: Turn): void {
+function failPendingReads(turn: Turn): void {
   const { s } = turn;
   const tickets = s.readyReads.map(({ ticket }) => ticket);
   refuse(turn, tickets, "NO_LEADER", "the primary cannot confirm that it is still primary");
@@ -50,26 +50,26 @@ function standbyTick(turn: Turn): void {
   const { s, options } = turn;
   if (s.claim !== null) {
     if (s.now % options.ticks.heartbeatTicks === 0) sendFences(turn);
-    advanceClaim(turn);
+    advancePromotion(turn);
     return;
   }
   if (s.phase !== "ready" || s.lost || s.now < s.claimAfter) return;
   if (s.rejoin?.kind === "installing") return;
-  const called = s.follow !== null && (s.follow.gone || s.follow.yielded);
-  const patience = options.ticks.failoverTicks * (1 + s.setbacks) + rankOf(turn);
-  if (!called && s.now - s.quietSince < patience) return;
+  const skipsTimeout = s.follow !== null && (s.follow.gone || s.follow.yielded);
+  const timeoutTicks = options.ticks.failoverTicks * (1 + s.setbacks) + staggerTicks(turn);
+  if (!skipsTimeout && s.now - s.quietSince < timeoutTicks) return;
   const isFirst = s.failedClaims === 0;
   if (isFirst && s.follow !== null && s.follow.heardAt === s.quietSince && !s.follow.yielded) {
-    note(turn, "primary_lost", silence(turn, s.follow));
+    note(turn, "primary_lost", describeSilence(turn, s.follow));
   }
-  startClaim(turn, BY_ITSELF);
+  startPromotion(turn, AUTOMATIC);
 }
 
 /**
  * Staggers the failover timeout by node, so that standbys do not become candidates in the same
  * tick.
  */
-function rankOf(turn: Turn): number {
+function staggerTicks(turn: Turn): number {
   const { id, peers } = turn.options;
   return 2 * [...peers, id].sort().indexOf(id);
 }

@@ -8,7 +8,7 @@ import type { Rules } from "./rules.js";
 import type { HaState } from "./state.js";
 
 /** The type parameters of the shared core for hot standby. */
-export interface Pair {
+export interface HaCoreTypes {
   readonly state: HaState;
   readonly message: HaMessage;
   readonly effect: HaEffect;
@@ -17,16 +17,16 @@ export interface Pair {
   readonly rules: Rules;
 }
 
-export type CoreParts = core.CoreParts<Pair>;
-export type Turn = core.Turn<Pair>;
+export type CoreDeps = core.CoreParts<HaCoreTypes>;
+export type Turn = core.Turn<HaCoreTypes>;
 
-export function takeId(turn: Turn): number {
+export function nextRequestId(turn: Turn): number {
   turn.s.nextId += 1;
   return turn.s.nextId;
 }
 
-export function askArbiter(turn: Turn, request: ArbiterRequest): number {
-  const id = takeId(turn);
+export function requestArbiter(turn: Turn, request: ArbiterRequest): number {
+  const id = nextRequestId(turn);
   turn.effects.push({ kind: "ask_arbiter", id, request });
   return id;
 }

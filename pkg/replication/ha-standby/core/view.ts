@@ -5,14 +5,14 @@ import { obstacleOf } from "../../driver/obstacles.js";
 import { hasAuthority } from "./failover/authority.js";
 import { type Stage, stageOf } from "./stage.js";
 import type { HaState } from "./state.js";
-import type { CoreParts, Pair } from "./turn.js";
+import type { CoreDeps, HaCoreTypes } from "./turn.js";
 import { type Refusal, refusalOf } from "./writes.js";
 
 /** One standby as the primary sees it. */
 export interface StandbyView {
   readonly id: NodeId;
   /** The standby has responded in this epoch. Until then its positions are unknown. */
-  readonly isHeard: boolean;
+  readonly hasResponded: boolean;
   readonly inContact: boolean;
   readonly silentTicks: number;
   readonly aligned: boolean;
@@ -51,9 +51,9 @@ export interface HaView extends CoreView {
   readonly standbys: readonly StandbyView[];
 }
 
-export function viewOf(parts: CoreParts, s: HaState): HaView {
-  const turn = beginTurn<Pair>(parts, s);
-  const { options } = parts;
+export function viewOf(deps: CoreDeps, s: HaState): HaView {
+  const turn = beginTurn<HaCoreTypes>(deps, s);
+  const { options } = deps;
   const authority = hasAuthority(turn);
   const serves = s.lead !== null && s.phase === "ready" && s.applied >= s.lead.readyIndex;
   const refusal = refusalOf(turn) ?? null;
@@ -61,7 +61,7 @@ export function viewOf(parts: CoreParts, s: HaState): HaView {
   const failed = s.lost && s.rejoin === null;
   return {
     role: s.lead !== null ? "primary" : s.fenced ? "fenced" : "standby",
-    stage: stageOf(parts, s),
+    stage: stageOf(deps, s),
     state: stateOf(s, obstacle, failed),
     reason: failed
       ? "committed entries are missing: a snapshot from a primary is needed"
@@ -71,21 +71,21 @@ export function viewOf(parts: CoreParts, s: HaState): HaView {
     epoch: s.hard.term,
     commitIndex: s.hard.commit,
     appliedIndex: s.applied,
-    leaderId: s.lead !== null ? options.id : followed(parts, s),
-    leaderCommit: leaderCommitOf(parts, s),
+    leaderId: s.lead !== null ? options.id : followed(deps, s),
+    leaderCommit: leaderCommitOf(deps, s),
     lastIndex: s.log.last,
     durableIndex: s.durable,
     baseIndex: s.log.base.index,
     authority,
     splitBrainPossible: options.arbiter === "peer" && options.policy === "availability",
-    retainFrom: retainFrom(parts, s),
+    retainFrom: retainFrom(deps, s),
     silentTicks: s.lead !== null || s.follow === null ? null : s.now - s.follow.heardAt,
     lagEntries: s.lead !== null ? 0 : Math.max(0, primaryEnd(s) - s.applied),
     switchoverTo: s.lead?.switchover?.target ?? null,
     refusal,
     lost: s.lost,
     get standbys() {
-      return standbysOf(parts, s);
+      return standbysOf(deps, s);
     },
   };
 }
@@ -95,14 +95,14 @@ function stateOf(s: HaState, obstacle: string | null, failed: boolean): CoreView
   return obstacle !== null || failed ? "read_only" : "ready";
 }
 
-function followed({ options }: CoreParts, s: HaState): NodeId | null {
+function followed({ options }: CoreDeps, s: HaState): NodeId | null {
   if (s.follow === null || s.follow.epoch !== s.hard.term) return null;
   return s.now - s.follow.heardAt < options.ticks.failoverTicks ? s.follow.primary : null;
 }
 
-function leaderCommitOf(parts: CoreParts, s: HaState): LogIndex | null {
+function leaderCommitOf(deps: CoreDeps, s: HaState): LogIndex | null {
   if (s.lead !== null) return s.hard.commit;
-  return followed(parts, s) === null ? null : (s.follow?.commit ?? null);
+  return followed(deps, s) === null ? null : (s.follow?.commit ?? null);
 }
 
 /** Between two heartbeats only batches arrive, which carry the commit index alone. */
@@ -114,7 +114,7 @@ function primaryEnd({ follow }: HaState): number {
  * HA-37: a primary retains the entries that any standby lacks. A standby compacts nothing until its
  * log is aligned with the primary's, because its entries may exist nowhere else.
  */
-function retainFrom({ options }: CoreParts, s: HaState): LogIndex {
+function retainFrom({ options }: CoreDeps, s: HaState): LogIndex {
   if (s.lead === null) {
     return s.aligned ? (Math.min(s.hard.commit, s.applied) as LogIndex) : s.log.base.index;
   }
@@ -122,7 +122,7 @@ function retainFrom({ options }: CoreParts, s: HaState): LogIndex {
   return Math.min(s.applied, ...matches) as LogIndex;
 }
 
-function standbysOf({ options }: CoreParts, s: HaState): StandbyView[] {
+function standbysOf({ options }: CoreDeps, s: HaState): StandbyView[] {
   return [...(s.lead?.peers ?? [])].map(([id, peer]) => ({
     id,
     isHeard: peer.disk !== null,

@@ -3,12 +3,12 @@ import { logWrites } from "../../core/log.js";
 import { note, refuse } from "../../core/turn.js";
 import type { Proposal } from "../../driver/effects.js";
 import { afterDiskCheck, fullnessOf } from "../../driver/obstacles.js";
-import { advanceCommit, answerReads } from "./commit.js";
+import { advanceCommit, releaseReadyReads } from "./commit.js";
 import type { HaEffect, HaInput } from "./effects.js";
-import { hasAuthority, peersOf, perhapsInSync } from "./failover/authority.js";
-import { handOver } from "./orders.js";
-import { endClaim } from "./roles.js";
-import type { Peer } from "./state.js";
+import { hasAuthority, peersOf, possiblyInSync } from "./failover/authority.js";
+import { startAutomaticSwitchover } from "./orders.js";
+import { abortPromotion } from "./roles.js";
+import type { StandbyProgress } from "./state.js";
 import type { Turn } from "./turn.js";
 import { replicateAll } from "./wal-streamer.js";
 
@@ -24,7 +24,7 @@ export function onPropose(turn: Turn, input: Of<"propose">): void {
     refuse(turn, all, refusal.code, refusal.reason);
     return;
   }
-  const proposals = attainable(turn, input.proposals);
+  const proposals = refuseUnattainable(turn, input.proposals);
   if (proposals.length === 0) return;
   const wants = proposals.map(({ durability }) => durability ?? null);
   logWrites(turn, proposals, wants);
@@ -36,18 +36,19 @@ export function onPropose(turn: Turn, input: Of<"propose">): void {
  * HA-30: refuses writes that request durability on a standby while no standby is in contact.
  * Returns the others.
  */
-function attainable(turn: Turn, proposals: readonly Proposal[]): readonly Proposal[] {
-  const asks = ({ durability }: Proposal) => durability !== undefined && durability !== "local";
-  const asking = proposals.filter(asks);
-  if (asking.length === 0) return proposals;
+function refuseUnattainable(turn: Turn, proposals: readonly Proposal[]): readonly Proposal[] {
+  const needsStandby = ({ durability }: Proposal) =>
+    durability !== undefined && durability !== "local";
+  const needingStandby = proposals.filter(needsStandby);
+  if (needingStandby.length === 0) return proposals;
   const { s, options } = turn;
   const peers = [...(s.lead?.peers.values() ?? [])];
-  const isHere = ({ aligned, heardAt }: Peer) =>
+  const isInContact = ({ aligned, heardAt }: StandbyProgress) =>
     aligned && s.now - heardAt < options.ticks.contactTicks;
-  if (peers.some(isHere)) return proposals;
-  const tickets = asking.map(({ ticket }) => ticket);
+  if (peers.some(isInContact)) return proposals;
+  const tickets = needingStandby.map(({ ticket }) => ticket);
   refuse(turn, tickets, "NO_STANDBY", "no standby is in contact to acknowledge the write");
-  return proposals.filter((proposal) => !asks(proposal));
+  return proposals.filter((proposal) => !needsStandby(proposal));
 }
 
 /** Why this node cannot accept a write now; undefined if it can. */
@@ -55,7 +56,7 @@ export function refusalOf(turn: Turn): Refusal | undefined {
   const { s, options } = turn;
   if (s.phase === "starting") return { code: "NO_LEADER", reason: "the node is starting" };
   if (s.phase === "stopping") return { code: "SHUTTING_DOWN", reason: "the node is stopping" };
-  if (s.lead === null) return elsewhere(turn);
+  if (s.lead === null) return notPrimaryRefusal(turn);
   if (s.hard.commit < s.lead.readyIndex) {
     return { code: "NO_LEADER", reason: "the new primary does not accept writes yet" };
   }
@@ -70,10 +71,10 @@ export function refusalOf(turn: Turn): Refusal | undefined {
       ? { code: "NO_LEADER", reason: "the lease expired and could not be renewed" }
       : { code: "NO_STANDBY", reason: "a standby does not answer, and could become primary" };
   }
-  return standbyMissing(turn) ?? obstacle(turn);
+  return noStandbyRefusal(turn) ?? diskFullRefusal(turn);
 }
 
-function elsewhere(turn: Turn): Refusal {
+function notPrimaryRefusal(turn: Turn): Refusal {
   const { follow, now, fenced } = turn.s;
   if (follow !== null && now - follow.heardAt < turn.options.ticks.failoverTicks) {
     return { code: "NOT_LEADER", reason: `${follow.primary} is primary` };
@@ -82,24 +83,24 @@ function elsewhere(turn: Turn): Refusal {
   return { code: "NO_LEADER", reason };
 }
 
-function obstacle(turn: Turn): Refusal | undefined {
+function diskFullRefusal(turn: Turn): Refusal | undefined {
   const reason = fullnessOf(turn.s.obstacles);
   return reason === null ? undefined : { code: "OVERLOADED", reason };
 }
 
 /** HA-8: refuses writes while the sync mode's durability guarantee cannot be met. */
-function standbyMissing(turn: Turn): Refusal | undefined {
+function noStandbyRefusal(turn: Turn): Refusal | undefined {
   const { s, options } = turn;
   const { syncMode, ticks } = options;
   if (s.lead === null || syncMode === "async") return undefined;
-  const peers = peersOf(turn, perhapsInSync(turn));
-  const here = peers.filter(({ heardAt }) => s.now - heardAt < ticks.contactTicks);
+  const peers = peersOf(turn, possiblyInSync(turn));
+  const inContact = peers.filter(({ heardAt }) => s.now - heardAt < ticks.contactTicks);
   if (syncMode === "semi_sync") {
-    if (peers.length === 0 || here.length > 0) return undefined;
+    if (peers.length === 0 || inContact.length > 0) return undefined;
     return { code: "NO_STANDBY", reason: "no standby in sync is in contact" };
   }
   if (peers.length > 0) {
-    if (here.length > 0) return undefined;
+    if (inContact.length > 0) return undefined;
     return { code: "NO_STANDBY", reason: "no standby in sync is in contact" };
   }
   const { fallbackTicks } = ticks;
@@ -114,7 +115,7 @@ function standbyMissing(turn: Turn): Refusal | undefined {
 export function onRead(turn: Turn, input: Of<"read">): void {
   const { s, options } = turn;
   if (s.lead === null) {
-    const { code, reason } = elsewhere(turn);
+    const { code, reason } = notPrimaryRefusal(turn);
     refuse(turn, [input.ticket], code, reason);
   } else if (s.hard.commit < s.lead.readyIndex || !hasAuthority(turn)) {
     refuse(
@@ -127,7 +128,7 @@ export function onRead(turn: Turn, input: Of<"read">): void {
     refuse(turn, [input.ticket], "OVERLOADED", "too many reads are waiting");
   } else {
     s.readyReads = [...s.readyReads, { ticket: input.ticket, index: s.hard.commit }];
-    answerReads(turn);
+    releaseReadyReads(turn);
   }
 }
 
@@ -136,8 +137,8 @@ export function onStop(turn: Turn): void {
   if (turn.s.phase === "stopping") return;
   turn.s.phase = "stopping";
   note(turn, "stopping", "asked to");
-  endClaim(turn, "the node is stopping");
-  handOver(turn);
+  abortPromotion(turn, "the node is stopping");
+  startAutomaticSwitchover(turn);
 }
 
 export function onDisk(turn: Turn, input: Of<"disk">): void {

@@ -1,6 +1,6 @@
 import type { NodeId } from "../../../../base/index.js";
 import { note, setLead } from "../../../core/turn.js";
-import type { Peer } from "../state.js";
+import type { StandbyProgress } from "../state.js";
 import type { Turn } from "../turn.js";
 
 const NEVER = Number.NEGATIVE_INFINITY;
@@ -12,15 +12,15 @@ const NEVER = Number.NEGATIVE_INFINITY;
 export function hasAuthority(turn: Turn): boolean {
   const { s, options } = turn;
   if (s.lead === null) return false;
-  if (options.arbiter === "lease") return covered(turn, s.lead.leaseAt) || hasAgreement(turn);
+  if (options.arbiter === "lease") return isUnexpired(turn, s.lead.leaseAt) || hasAllPromises(turn);
   if (options.policy === "availability") return true;
-  return s.lead.inSync.length === 0 || hasAgreement(turn);
+  return s.lead.inSync.length === 0 || hasAllPromises(turn);
 }
 
 /** Whether the arbiter's lease is valid. Always true without an external arbiter. */
 export function hasArbiter(turn: Turn): boolean {
   const { lead } = turn.s;
-  return turn.options.arbiter === "peer" || (lead !== null && covered(turn, lead.leaseAt));
+  return turn.options.arbiter === "peer" || (lead !== null && isUnexpired(turn, lead.leaseAt));
 }
 
 /** While this is true, the arbiter has granted no epoch to another node. */
@@ -32,22 +32,24 @@ export function holdsLease(turn: Turn): boolean {
  * Whether the arbiter is known to be unreachable. After a stall, that takes one request timeout to
  * establish.
  */
-export function isArbiterSilent(turn: Turn): boolean {
+export function isArbiterUnreachable(turn: Turn): boolean {
   const { s, options } = turn;
   return !hasArbiter(turn) && s.now - s.floor >= options.ticks.requestTicks;
 }
 
-function covered(turn: Turn, askedAt: number): boolean {
+function isUnexpired(turn: Turn, requestedAt: number): boolean {
   const { s, rules, options } = turn;
   const { ttlTicks, driftTicks } = options.ticks;
-  return rules.covers({ now: s.now, askedAt, floor: s.floor, ttlTicks, driftTicks });
+  return rules.isUnexpired({ now: s.now, requestedAt, floor: s.floor, ttlTicks, driftTicks });
 }
 
 /** HA-5: whether every promotable standby has an unexpired promise not to seek promotion. */
-function hasAgreement(turn: Turn): boolean {
-  const ids = perhapsInSync(turn);
-  const promises = ids.map((id) => covered(turn, turn.s.lead?.peers.get(id)?.promisedAt ?? NEVER));
-  return turn.rules.agrees(promises);
+function hasAllPromises(turn: Turn): boolean {
+  const ids = possiblyInSync(turn);
+  const promises = ids.map((id) =>
+    isUnexpired(turn, turn.s.lead?.peers.get(id)?.promisedAt ?? NEVER),
+  );
+  return turn.rules.hasAllPromises(promises);
 }
 
 /** HA-11: every in-sync set that the arbiter may hold now or later in this epoch. */
@@ -65,23 +67,24 @@ export function setsInForce(turn: Turn): readonly (readonly NodeId[])[] {
  * Standbys that are in the arbiter's in-sync set under at least one outcome of the unresolved
  * updates.
  */
-export function perhapsInSync(turn: Turn): readonly NodeId[] {
+export function possiblyInSync(turn: Turn): readonly NodeId[] {
   return [...new Set(setsInForce(turn).flat())];
 }
 
 /** Standbys that are in the arbiter's in-sync set under every outcome of the unresolved updates. */
-export function surelyInSync(turn: Turn): readonly NodeId[] {
+export function definitelyInSync(turn: Turn): readonly NodeId[] {
   const { lead } = turn.s;
   if (lead === null) return [];
   const { inSync, pending, unsettled, unsureSince } = lead;
-  const asked = unsureSince === null ? [] : unsettled;
+  const unresolved = unsureSince === null ? [] : unsettled;
   return inSync.filter(
     (id) =>
-      (pending === null || pending.inSync.includes(id)) && asked.every((set) => set.includes(id)),
+      (pending === null || pending.inSync.includes(id)) &&
+      unresolved.every((set) => set.includes(id)),
   );
 }
 
-export function peersOf(turn: Turn, ids: readonly NodeId[]): Peer[] {
+export function peersOf(turn: Turn, ids: readonly NodeId[]): StandbyProgress[] {
   return ids.flatMap((id) => turn.s.lead?.peers.get(id) ?? []);
 }
 

@@ -1,12 +1,12 @@
 import { inWords, type NodeId, type Position, type Term } from "../../../../base/index.js";
 import type { LeaseRecord } from "../../../ports/index.js";
 import { lastPosition } from "../../../progress/index.js";
-import type { Claim, Grounds } from "../state.js";
+import type { PromotionAttempt, PromotionReason } from "../state.js";
 import type { Turn } from "../turn.js";
 
 /** The next action of a promotion attempt. */
 export type Decision =
-  | { readonly kind: "go"; readonly grounds: Grounds }
+  | { readonly kind: "go"; readonly grounds: PromotionReason }
   | { readonly kind: "wait" }
   /** `yields`: back off, so that a node with a newer log can be promoted without being fenced. */
   | {
@@ -18,7 +18,10 @@ export type Decision =
     };
 
 const WAIT: Decision = { kind: "wait" };
-const go = (grounds: Grounds): Decision => ({ kind: "go", grounds });
+const proceed = (promotionReason: PromotionReason): Decision => ({
+  kind: "go",
+  grounds: promotionReason,
+});
 const fail = (reason: string, hint?: string, yields = false): Decision => ({
   kind: "fail",
   reason,
@@ -26,41 +29,45 @@ const fail = (reason: string, hint?: string, yields = false): Decision => ({
   yields,
 });
 
-export const ARBITER_SILENT = {
+export const ARBITER_UNREACHABLE = {
   reason: "the arbiter does not answer",
   hint: "bring the arbiter back, then run the command again; no flag overrides this",
 };
 
 /** HA-33: fails the attempt, naming the unreachable nodes and the flags that override them. */
-export function missing(turn: Turn, ids: readonly NodeId[]): Decision {
+export function failUnreachable(turn: Turn, ids: readonly NodeId[]): Decision {
   const [does, is, have] = ids.length === 1 ? ["does", "is", "it has"] : ["do", "are", "they have"];
-  const who = inWords(ids);
+  const names = inWords(ids);
   const flags = turn.options.arbiter === "peer" ? "--force --others-stopped" : "--force";
   return fail(
-    `${who} ${does} not answer and may have newer writes`,
-    `if ${who} ${is} stopped and you accept the loss of what only ${have}: nornicctl promote ${flags}`,
+    `${names} ${does} not answer and may have newer writes`,
+    `if ${names} ${is} stopped and you accept the loss of what only ${have}: nornicctl promote ${flags}`,
   );
 }
 
-const isPrimary = (id: NodeId) => fail(`${id} is primary`, `run nornicctl switchover on ${id}`);
+const failPrimaryExists = (id: NodeId) =>
+  fail(`${id} is primary`, `run nornicctl switchover on ${id}`);
 
 /**
  * HA-19: chooses the promotion reason from the responses of the arbiter and the peers, or waits, or
  * fails.
  */
-export function decide(turn: Turn, claim: Claim): Decision {
+export function decidePromotion(turn: Turn, attempt: PromotionAttempt): Decision {
   const { s, options } = turn;
   if (s.lost || s.rejoin?.kind === "installing") {
     return fail("this node lacks data and needs a snapshot from a primary", "promote another node");
   }
-  const decision = options.arbiter === "lease" ? byLease(turn, claim) : byPeers(turn, claim);
-  if (decision.kind !== "wait" || !isLate(turn, claim, options.ticks.failoverTicks))
+  const decision =
+    options.arbiter === "lease"
+      ? decideWithArbiter(turn, attempt)
+      : decideWithoutArbiter(turn, attempt);
+  if (decision.kind !== "wait" || !hasTimedOut(turn, attempt, options.ticks.failoverTicks))
     return decision;
-  return missing(turn, silent(turn, claim));
+  return failUnreachable(turn, unresponsivePeers(turn, attempt));
 }
 
-export function isLate(turn: Turn, claim: Claim, ticks: number): boolean {
-  return turn.s.now - claim.since >= ticks;
+export function hasTimedOut(turn: Turn, attempt: PromotionAttempt, ticks: number): boolean {
+  return turn.s.now - attempt.since >= ticks;
 }
 
 /**
@@ -72,19 +79,19 @@ export function basisOf(turn: Turn, record: LeaseRecord): LeaseRecord {
   return basis !== null && record.holder === turn.options.id ? basis : record;
 }
 
-function byLease(turn: Turn, claim: Claim): Decision {
+function decideWithArbiter(turn: Turn, attempt: PromotionAttempt): Decision {
   const { s, options, rules } = turn;
-  const { record } = claim;
+  const { record } = attempt;
   if (record === null) {
-    const { reason, hint } = ARBITER_SILENT;
-    return isLate(turn, claim, options.ticks.requestTicks) ? fail(reason, hint) : WAIT;
+    const { reason, hint } = ARBITER_UNREACHABLE;
+    return hasTimedOut(turn, attempt, options.ticks.requestTicks) ? fail(reason, hint) : WAIT;
   }
   if (record.held && record.holder !== null && record.holder !== options.id) {
-    return isPrimary(record.holder);
+    return failPrimaryExists(record.holder);
   }
-  if (record.epoch === 0) return founding(turn, claim);
+  if (record.epoch === 0) return decideBootstrap(turn, attempt);
   const basis = basisOf(turn, record);
-  const own = rules.isOwn({
+  const isLastPrimary = rules.isLastPrimary({
     id: options.id,
     holder: basis.holder,
     epoch: basis.epoch,
@@ -92,38 +99,38 @@ function byLease(turn: Turn, claim: Claim): Decision {
     lastTerm: lastPosition(s.log).term,
     unbroken: s.basis !== null && basis.holder === options.id,
   });
-  if (own) return go("own");
+  if (isLastPrimary) return proceed("own");
   const { follow } = s;
   const follows = follow?.primary === basis.holder && follow?.epoch === basis.epoch;
   if (
     follows &&
-    rules.isNamed(basis.inSync, options.id) &&
-    isReady(turn, claim) &&
-    isAllowed(turn, claim)
+    rules.isInSyncSet(basis.inSync, options.id) &&
+    isReady(turn, attempt) &&
+    isAllowed(turn, attempt)
   ) {
-    return go("follow");
+    return proceed("follow");
   }
-  if (claim.ticket !== null && claim.force) return go("order");
-  return byAll(turn, claim);
+  if (attempt.ticket !== null && attempt.force) return proceed("order");
+  return decideByNewestLog(turn, attempt);
 }
 
-function byPeers(turn: Turn, claim: Claim): Decision {
+function decideWithoutArbiter(turn: Turn, attempt: PromotionAttempt): Decision {
   const { s, options, rules } = turn;
   const { policy, ticks } = options;
-  const answers = [...claim.answers];
-  const primary = answers.find(([, answer]) => isElsewhere(turn, answer.primary))?.[1].primary;
-  const certain = claim.ticket !== null && claim.force && claim.othersStopped;
-  if (primary != null && !certain) return isPrimary(primary);
+  const answers = [...attempt.answers];
+  const primary = answers.find(([, answer]) => isOtherPrimary(turn, answer.primary))?.[1].primary;
+  const isForcedAlone = attempt.ticket !== null && attempt.force && attempt.othersStopped;
+  if (primary != null && !isForcedAlone) return failPrimaryExists(primary);
   if (s.hard.term === 0) {
     const older = answers.find(([, { epoch }]) => epoch > 0)?.[0];
-    if (older === undefined) return founding(turn, claim);
+    if (older === undefined) return decideBootstrap(turn, attempt);
     return fail(`this node is new, and ${older} has the pair's data`, `promote ${older}`);
   }
   const lastTerm = lastPosition(s.log).term;
   const unbroken = s.basis !== null;
   // A node that only sought this epoch, without leading it, does not count as its last primary.
   const led = unbroken || lastTerm === s.hard.term;
-  const own = rules.isOwn({
+  const isLastPrimary = rules.isLastPrimary({
     id: options.id,
     holder: led ? s.hard.votedFor : null,
     epoch: s.hard.term,
@@ -132,27 +139,27 @@ function byPeers(turn: Turn, claim: Claim): Decision {
     unbroken,
   });
   const isNewest = answers.every(([, { epoch }]) => epoch <= s.hard.term);
-  if (own && isNewest && !certain && !hasHeardAll(turn, claim)) {
-    const alone = policy === "availability" && isLate(turn, claim, ticks.fenceTicks * 2);
-    if (alone) return go("own");
-    if (policy === "availability" || claim.ticket === null) return WAIT;
-  } else if (own && isNewest && claim.ticket === null) {
+  if (isLastPrimary && isNewest && !isForcedAlone && !haveAllResponded(turn, attempt)) {
+    const alone = policy === "availability" && hasTimedOut(turn, attempt, ticks.fenceTicks * 2);
+    if (alone) return proceed("own");
+    if (policy === "availability" || attempt.ticket === null) return WAIT;
+  } else if (isLastPrimary && isNewest && attempt.ticket === null) {
     // Another node may have been primary since then without this node's knowledge.
-    return bestOf(turn, claim, "own");
+    return proceedIfNewest(turn, attempt, "own");
   }
   const { follow } = s;
   const automatic = policy === "availability" && isAutomatic(turn);
-  const may = automatic || claim.ticket !== null || follow?.yielded === true;
-  if (may && follow !== null && isReady(turn, claim)) {
+  const may = automatic || attempt.ticket !== null || follow?.yielded === true;
+  if (may && follow !== null && isReady(turn, attempt)) {
     // HA-33: a manual promotion skips the failover timeout, so give the primary time to respond.
-    const asked = claim.ticket === null || certain || hasHeardAll(turn, claim);
-    return asked || isLate(turn, claim, ticks.fenceTicks) ? go("follow") : WAIT;
+    const asked = attempt.ticket === null || isForcedAlone || haveAllResponded(turn, attempt);
+    return asked || hasTimedOut(turn, attempt, ticks.fenceTicks) ? proceed("follow") : WAIT;
   }
-  if (certain) return go("order");
-  return byAll(turn, claim);
+  if (isForcedAlone) return proceed("order");
+  return decideByNewestLog(turn, attempt);
 }
 
-function isElsewhere(turn: Turn, primary: NodeId | null): boolean {
+function isOtherPrimary(turn: Turn, primary: NodeId | null): boolean {
   return primary !== null && primary !== turn.options.id && turn.s.follow?.yielded !== true;
 }
 
@@ -162,11 +169,11 @@ function isElsewhere(turn: Turn, primary: NodeId | null): boolean {
  * standby under load always lags: automatic failover then only requires the entries that were
  * committed when it joined the in-sync set.
  */
-export function isReady(turn: Turn, claim?: Claim): boolean {
+export function isReady(turn: Turn, attempt?: PromotionAttempt): boolean {
   const { s, rules, options } = turn;
   if (s.follow === null || !s.aligned || s.rejoin !== null) return false;
   const { told, commit, joinedAt, yielded } = s.follow;
-  const mayLag = options.syncMode === "async" && claim?.ticket === null && !yielded;
+  const mayLag = options.syncMode === "async" && attempt?.ticket === null && !yielded;
   return rules.isReady({ inSync: told, commit: mayLag ? joinedAt : commit, held: s.log.last });
 }
 
@@ -175,71 +182,76 @@ function isAutomatic({ options, s }: Turn): boolean {
   return options.autoFailover && !s.paused;
 }
 
-function isAllowed(turn: Turn, claim: Claim): boolean {
+function isAllowed(turn: Turn, attempt: PromotionAttempt): boolean {
   const { s } = turn;
-  return isAutomatic(turn) || claim.ticket !== null || s.follow?.yielded === true;
+  return isAutomatic(turn) || attempt.ticket !== null || s.follow?.yielded === true;
 }
 
 /**
  * HA-17: bootstrap. The configured primary takes the first epoch, unless another node has a newer
  * log.
  */
-function founding(turn: Turn, claim: Claim): Decision {
+function decideBootstrap(turn: Turn, attempt: PromotionAttempt): Decision {
   const { s, options, rules } = turn;
   // Ignore an epoch that only this node used: a bootstrap failed, or the node was standalone.
   const known = s.hard.votedFor === options.id ? (0 as Term) : s.hard.term;
   const configured = rules.startsAsPrimary(options.startsAsPrimary, known);
-  if (!configured && claim.ticket === null) return fail("there has been no primary yet");
+  if (!configured && attempt.ticket === null) return fail("there has been no primary yet");
   // An arbiter knows whether an epoch has ever started; without one, every peer must be asked.
-  const enough = options.arbiter === "lease" && isLate(turn, claim, options.ticks.fenceTicks * 2);
-  if (!hasHeardAll(turn, claim) && !enough) return WAIT;
-  return bestOf(turn, claim, "founding");
+  const enough =
+    options.arbiter === "lease" && hasTimedOut(turn, attempt, options.ticks.fenceTicks * 2);
+  if (!haveAllResponded(turn, attempt) && !enough) return WAIT;
+  return proceedIfNewest(turn, attempt, "founding");
 }
 
 /** HA-22: promotes this node if all nodes respond, none has a primary, and none has a newer log. */
-function byAll(turn: Turn, claim: Claim): Decision {
-  if (!isAutomatic(turn) && claim.ticket === null) {
+function decideByNewestLog(turn: Turn, attempt: PromotionAttempt): Decision {
+  if (!isAutomatic(turn) && attempt.ticket === null) {
     return fail(turn.s.paused ? "automatic failover is paused" : "automatic failover is off");
   }
-  if (!hasHeardAll(turn, claim)) {
-    return isLate(turn, claim, turn.options.ticks.fenceTicks)
-      ? missing(turn, silent(turn, claim))
+  if (!haveAllResponded(turn, attempt)) {
+    return hasTimedOut(turn, attempt, turn.options.ticks.fenceTicks)
+      ? failUnreachable(turn, unresponsivePeers(turn, attempt))
       : WAIT;
   }
-  const answers = [...claim.answers.values()];
-  const primary = answers.find((answer) => isElsewhere(turn, answer.primary))?.primary;
-  return primary == null ? bestOf(turn, claim, "all") : isPrimary(primary);
+  const answers = [...attempt.answers.values()];
+  const primary = answers.find((answer) => isOtherPrimary(turn, answer.primary))?.primary;
+  return primary == null ? proceedIfNewest(turn, attempt, "all") : failPrimaryExists(primary);
 }
 
-function hasHeardAll(turn: Turn, claim: Claim): boolean {
-  return silent(turn, claim).length === 0;
+function haveAllResponded(turn: Turn, attempt: PromotionAttempt): boolean {
+  return unresponsivePeers(turn, attempt).length === 0;
 }
 
-function silent(turn: Turn, claim: Claim): readonly NodeId[] {
-  return turn.options.peers.filter((id) => !claim.answers.has(id));
+function unresponsivePeers(turn: Turn, attempt: PromotionAttempt): readonly NodeId[] {
+  return turn.options.peers.filter((id) => !attempt.answers.has(id));
 }
 
-function bestOf(turn: Turn, claim: Claim, grounds: Grounds): Decision {
-  const better = ahead(turn, [...claim.answers]);
-  return better === undefined ? go(grounds) : behind(turn, better);
+function proceedIfNewest(
+  turn: Turn,
+  attempt: PromotionAttempt,
+  promotionReason: PromotionReason,
+): Decision {
+  const newer = findNewerLog(turn, [...attempt.answers]);
+  return newer === undefined ? proceed(promotionReason) : failBehind(turn, newer);
 }
 
 /** A node whose log is newer than this node's, if any. */
-export function ahead(
+export function findNewerLog(
   turn: Turn,
   others: readonly (readonly [NodeId, { readonly last: Position }])[],
 ): NodeId | undefined {
-  const own = lastPosition(turn.s.log);
-  return others.find(([, { last }]) => !turn.rules.isBest(own, [last]))?.[0];
+  const isLastPrimary = lastPosition(turn.s.log);
+  return others.find(([, { last }]) => !turn.rules.hasNewestLog(isLastPrimary, [last]))?.[0];
 }
 
-export function behind(turn: Turn, better: NodeId, yields = false): Decision {
+export function failBehind(turn: Turn, newer: NodeId, yields = false): Decision {
   const flags = turn.options.arbiter === "peer" ? "--force --others-stopped" : "--force";
   return fail(
-    `${better} has newer writes than this node`,
-    `promote ${better}; or accept the loss of its newer writes: nornicctl promote ${flags}`,
+    `${newer} has newer writes than this node`,
+    `promote ${newer}; or accept the loss of its newer writes: nornicctl promote ${flags}`,
     yields,
   );
 }
 
-export { fail, go, WAIT };
+export { fail, proceed, WAIT };

@@ -4,23 +4,24 @@ import type { LeaseAnswer } from "../../../ports/index.js";
 import type { FenceResponse, PositionAnswer } from "../../messages.js";
 import type { ArbiterOutcome } from "../effects.js";
 import { isSameSet } from "../lease.js";
-import { becomePrimary, endClaim, releaseLease } from "../roles.js";
-import type { Claim, Grounds } from "../state.js";
-import { askArbiter, setEpoch, type Turn, takeId } from "../turn.js";
-import { isClear } from "./fencing.js";
-import { ARBITER_SILENT, basisOf, decide } from "./promotion-reason.js";
+import { abortPromotion, becomePrimary, releaseLease } from "../roles.js";
+import type { PromotionAttempt, PromotionReason } from "../state.js";
+import { nextRequestId, requestArbiter, setEpoch, type Turn } from "../turn.js";
+import { decideAfterFencing } from "./fencing.js";
+import { ARBITER_UNREACHABLE, basisOf, decidePromotion } from "./promotion-reason.js";
 
-type Order = Pick<Claim, "ticket" | "force" | "othersStopped">;
-export const BY_ITSELF: Order = { ticket: null, force: false, othersStopped: false };
+type PromotionOptions = Pick<PromotionAttempt, "ticket" | "force" | "othersStopped">;
+export const AUTOMATIC: PromotionOptions = { ticket: null, force: false, othersStopped: false };
 
 /** Restarts of a promotion attempt after concurrent changes of the in-sync set, before it fails. */
-const CLAIM_ROUNDS_MAX = 3;
+const ATTEMPT_RESTARTS_MAX = 3;
 
 /** HA-18: starts a promotion attempt: query log positions, fence, acquire the lease, then serve. */
-export function startClaim(turn: Turn, order: Order, round = 0): void {
+export function startPromotion(turn: Turn, request: PromotionOptions, round = 0): void {
   const { s, options } = turn;
-  const id = options.arbiter === "lease" ? askArbiter(turn, { op: "read" }) : takeId(turn);
-  const { ticket, force, othersStopped } = order;
+  const id =
+    options.arbiter === "lease" ? requestArbiter(turn, { op: "read" }) : nextRequestId(turn);
+  const { ticket, force, othersStopped } = request;
   s.claim = {
     ticket,
     force,
@@ -39,19 +40,19 @@ export function startClaim(turn: Turn, order: Order, round = 0): void {
   note(turn, "claim_started", round === 0 ? reason : "the in-sync set has changed");
   for (const to of options.peers)
     send(turn, to, { kind: "position_query", epoch: s.hard.term, id });
-  advanceClaim(turn);
+  advancePromotion(turn);
 }
 
-function setClaim(turn: Turn, change: Partial<Claim>): void {
+function updateAttempt(turn: Turn, change: Partial<PromotionAttempt>): void {
   if (turn.s.claim !== null) turn.s.claim = { ...turn.s.claim, ...change };
 }
 
-export function onPositionAnswer(turn: Turn, from: NodeId, answer: PositionAnswer): void {
+export function onPositionResponse(turn: Turn, from: NodeId, answer: PositionAnswer): void {
   const { s } = turn;
   s.seen = Math.max(s.seen, answer.epoch) as Term;
   if (s.claim?.stage !== "asking" || s.claim.id !== answer.id) return;
-  setClaim(turn, { answers: new Map(s.claim.answers).set(from, answer) });
-  advanceClaim(turn);
+  updateAttempt(turn, { answers: new Map(s.claim.answers).set(from, answer) });
+  advancePromotion(turn);
 }
 
 export function onFenceResponse(turn: Turn, from: NodeId, answer: FenceResponse): void {
@@ -59,39 +60,39 @@ export function onFenceResponse(turn: Turn, from: NodeId, answer: FenceResponse)
   s.seen = Math.max(s.seen, answer.epoch) as Term;
   if (s.claim?.stage !== "fencing" || s.claim.epoch !== answer.forEpoch) return;
   if (!answer.fenced) {
-    endClaim(turn, `${from} knows epoch ${answer.epoch}`);
+    abortPromotion(turn, `${from} knows epoch ${answer.epoch}`);
     return;
   }
   const { last } = answer;
-  setClaim(turn, { fenced: new Map(s.claim.fenced).set(from, { last, at: s.now }) });
-  advanceClaim(turn);
+  updateAttempt(turn, { fenced: new Map(s.claim.fenced).set(from, { last, at: s.now }) });
+  advancePromotion(turn);
 }
 
 /** Handles the arbiter's response to a request of the current promotion attempt. */
-export function onClaimAnswer(turn: Turn, { id, answer }: ArbiterOutcome): void {
+export function onPromotionArbiterResponse(turn: Turn, { id, answer }: ArbiterOutcome): void {
   const { s } = turn;
   if (answer !== null) s.seen = Math.max(s.seen, answer.record.epoch) as Term;
-  const { claim } = s;
-  if (claim === null || claim.id !== id) return;
+  const { claim: attempt } = s;
+  if (attempt === null || attempt.id !== id) return;
   if (answer === null) {
-    endClaim(turn, ARBITER_SILENT.reason, ARBITER_SILENT.hint);
-  } else if (claim.stage === "asking") {
-    setClaim(turn, { record: answer.record });
-    advanceClaim(turn);
-  } else if (claim.stage === "acquiring") {
+    abortPromotion(turn, ARBITER_UNREACHABLE.reason, ARBITER_UNREACHABLE.hint);
+  } else if (attempt.stage === "asking") {
+    updateAttempt(turn, { record: answer.record });
+    advancePromotion(turn);
+  } else if (attempt.stage === "acquiring") {
     const { record } = answer;
-    if (isOvertaken(answer, claim)) {
-      startClaim(turn, claim, claim.round + 1);
+    if (hasInSyncSetChanged(answer, attempt)) {
+      startPromotion(turn, attempt, attempt.round + 1);
     } else if (!answer.ok) {
-      endClaim(turn, `the arbiter holds epoch ${record.epoch} of ${record.holder}`);
-    } else if (!isFresh(turn, claim)) {
-      endClaim(turn, "the granted lease has already expired");
-    } else if (isForced(claim) && record.epoch !== claim.epoch) {
+      abortPromotion(turn, `the arbiter holds epoch ${record.epoch} of ${record.holder}`);
+    } else if (!isGrantUnexpired(turn, attempt)) {
+      abortPromotion(turn, "the granted lease has already expired");
+    } else if (isForced(attempt) && record.epoch !== attempt.epoch) {
       releaseLease(turn, record.epoch);
-      endClaim(turn, "another node became primary during the promotion");
+      abortPromotion(turn, "another node became primary during the promotion");
     } else {
       const { epoch, inSync } = record;
-      becomePrimary(turn, { epoch, leaseAt: claim.since, inSync }, claim);
+      becomePrimary(turn, { epoch, leaseAt: attempt.since, inSync }, attempt);
     }
   }
 }
@@ -99,40 +100,48 @@ export function onClaimAnswer(turn: Turn, { id, answer }: ArbiterOutcome): void 
 /**
  * HA-32: whether the lease was refused because the in-sync set changed after the candidate read it.
  */
-function isOvertaken({ ok, record }: LeaseAnswer, claim: Claim): boolean {
-  if (ok || claim.record === null || claim.round >= CLAIM_ROUNDS_MAX) return false;
-  const { epoch, inSync } = claim.record;
+function hasInSyncSetChanged({ ok, record }: LeaseAnswer, attempt: PromotionAttempt): boolean {
+  if (ok || attempt.record === null || attempt.round >= ATTEMPT_RESTARTS_MAX) return false;
+  const { epoch, inSync } = attempt.record;
   return record.epoch === epoch && !isSameSet(record.inSync, inSync);
 }
 
 /** HA-4: a grant, like a renewal, is valid from the time the request was sent. */
-function isFresh(turn: Turn, claim: Claim): boolean {
+function isGrantUnexpired(turn: Turn, attempt: PromotionAttempt): boolean {
   const { s, rules, options } = turn;
   const { ttlTicks, driftTicks } = options.ticks;
-  return rules.covers({ now: s.now, askedAt: claim.since, floor: s.floor, ttlTicks, driftTicks });
+  return rules.isUnexpired({
+    now: s.now,
+    requestedAt: attempt.since,
+    floor: s.floor,
+    ttlTicks,
+    driftTicks,
+  });
 }
 
-const isForced = ({ grounds, force }: Claim) =>
-  grounds === "all" || (grounds === "order" && force) || (grounds === "founding" && force);
+const isForced = ({ grounds: promotionReason, force }: PromotionAttempt) =>
+  promotionReason === "all" ||
+  (promotionReason === "order" && force) ||
+  (promotionReason === "founding" && force);
 
 /** Re-evaluates the promotion attempt after new information or a tick. */
-export function advanceClaim(turn: Turn): void {
+export function advancePromotion(turn: Turn): void {
   const { s, options } = turn;
-  const { claim } = s;
-  if (claim === null) return;
-  if (claim.stage === "asking") {
-    const decision = decide(turn, claim);
-    if (decision.kind === "fail") endClaim(turn, decision.reason, decision.hint);
-    if (decision.kind === "go") fence(turn, claim, decision.grounds);
-  } else if (claim.stage === "fencing" && claim.grounds !== null) {
-    const decision = isClear(turn, claim, claim.grounds);
+  const { claim: attempt } = s;
+  if (attempt === null) return;
+  if (attempt.stage === "asking") {
+    const decision = decidePromotion(turn, attempt);
+    if (decision.kind === "fail") abortPromotion(turn, decision.reason, decision.hint);
+    if (decision.kind === "go") fence(turn, attempt, decision.grounds);
+  } else if (attempt.stage === "fencing" && attempt.grounds !== null) {
+    const decision = decideAfterFencing(turn, attempt, attempt.grounds);
     if (decision.kind === "fail") {
-      endClaim(turn, decision.reason, decision.hint);
-      if (decision.yields) giveWay(turn);
+      abortPromotion(turn, decision.reason, decision.hint);
+      if (decision.yields) backOff(turn);
     }
-    if (decision.kind === "go") acquire(turn, claim);
-  } else if (s.now - claim.since >= options.ticks.requestTicks) {
-    endClaim(turn, ARBITER_SILENT.reason, ARBITER_SILENT.hint);
+    if (decision.kind === "go") acquire(turn, attempt);
+  } else if (s.now - attempt.since >= options.ticks.requestTicks) {
+    abortPromotion(turn, ARBITER_UNREACHABLE.reason, ARBITER_UNREACHABLE.hint);
   }
 }
 
@@ -140,27 +149,29 @@ export function advanceClaim(turn: Turn): void {
  * HA-21: a fence delays the node with the newer log, so back off until that node has had time to
  * act.
  */
-function giveWay(turn: Turn): void {
+function backOff(turn: Turn): void {
   const { s, options } = turn;
   const nodes = options.peers.length + 1;
   s.claimAfter = s.now + options.ticks.failoverTicks * (1 + s.failedClaims) + 2 * nodes;
 }
 
-function fence(turn: Turn, claim: Claim, grounds: Grounds): void {
+function fence(turn: Turn, attempt: PromotionAttempt, promotionReason: PromotionReason): void {
   const { s, options } = turn;
   // A candidate no longer needs to catch up with the old primary: abandon the rejoin.
   if (s.rejoin !== null && s.rejoin.kind !== "installing") {
     s.rejoin = null;
     s.aligned = false;
   }
-  const known = [...claim.answers.values()].map((answer) => answer.epoch);
+  const known = [...attempt.answers.values()].map((answer) => answer.epoch);
   // An unreachable node may have reached epochs that no responding node knows.
-  const isUnseen = claim.ticket !== null && claim.answers.size < options.peers.length;
-  const isVouched = options.arbiter === "peer" && (grounds === "order" || isUnseen);
-  const highest = Math.max(s.hard.term, s.seen, claim.record?.epoch ?? 0, ...known);
-  const epoch = nextEpoch(turn, highest + (isVouched ? EPOCHS_UNSEEN : 0));
+  const hasUnreachablePeers =
+    attempt.ticket !== null && attempt.answers.size < options.peers.length;
+  const needsEpochGap =
+    options.arbiter === "peer" && (promotionReason === "order" || hasUnreachablePeers);
+  const highest = Math.max(s.hard.term, s.seen, attempt.record?.epoch ?? 0, ...known);
+  const epoch = nextEpoch(turn, highest + (needsEpochGap ? FORCED_EPOCH_GAP : 0));
   setEpoch(turn, epoch, options.id);
-  setClaim(turn, { stage: "fencing", since: s.now, grounds, epoch });
+  updateAttempt(turn, { stage: "fencing", since: s.now, grounds: promotionReason, epoch });
   sendFences(turn);
 }
 
@@ -168,7 +179,7 @@ function fence(turn: Turn, claim: Claim, grounds: Grounds): void {
  * HA-22: epoch increment of a manual promotion without an arbiter, to outrank epochs that
  * unreachable nodes may have used.
  */
-const EPOCHS_UNSEEN = 1000;
+const FORCED_EPOCH_GAP = 1000;
 
 /**
  * HA-1: without an arbiter, each node uses its own residue class of epochs, so two nodes never
@@ -185,34 +196,36 @@ function nextEpoch(turn: Turn, highest: number): Term {
 
 export function sendFences(turn: Turn): void {
   const { s, options } = turn;
-  const { claim } = s;
-  if (claim?.stage !== "fencing" || claim.grounds === "founding") return;
+  const { claim: attempt } = s;
+  if (attempt?.stage !== "fencing" || attempt.grounds === "founding") return;
   // An arbiter grants each epoch once. Without one, another node may have become primary since its
   // position response, so fencing is required.
-  if (claim.grounds === "own" && options.arbiter === "lease") return;
+  if (attempt.grounds === "own" && options.arbiter === "lease") return;
   for (const to of options.peers) {
-    if (claim.fenced.has(to)) continue;
-    const reason = claim.ticket === null ? "standby_promotion" : "ordered";
-    send(turn, to, { kind: "fence", epoch: claim.epoch, candidate: options.id, reason });
+    if (attempt.fenced.has(to)) continue;
+    const reason = attempt.ticket === null ? "standby_promotion" : "ordered";
+    send(turn, to, { kind: "fence", epoch: attempt.epoch, candidate: options.id, reason });
   }
 }
 
-function acquire(turn: Turn, claim: Claim): void {
+function acquire(turn: Turn, attempt: PromotionAttempt): void {
   const { s, options } = turn;
-  const { epoch, record, grounds } = claim;
+  const { epoch, record, grounds: promotionReason } = attempt;
   if (options.arbiter === "peer") {
-    const alone = grounds === "order" || (grounds === "follow" && options.policy === "consistency");
+    const alone =
+      promotionReason === "order" ||
+      (promotionReason === "follow" && options.policy === "consistency");
     const inSync = alone ? [] : options.peers;
-    becomePrimary(turn, { epoch, leaseAt: s.now, inSync }, claim);
+    becomePrimary(turn, { epoch, leaseAt: s.now, inSync }, attempt);
     return;
   }
-  if (record !== null && (grounds === "follow" || grounds === "own")) {
+  if (record !== null && (promotionReason === "follow" || promotionReason === "own")) {
     s.basis = basisOf(turn, record);
   }
-  const force = isForced(claim);
+  const force = isForced(attempt);
   const ifEpoch = record?.epoch ?? (0 as Term);
-  const ifInSync = turn.rules.asReckoned(record?.inSync ?? []);
+  const ifInSync = turn.rules.expectedInSyncSet(record?.inSync ?? []);
   const inSync = [options.id];
-  const id = askArbiter(turn, { op: "acquire", epoch, ifEpoch, ifInSync, inSync, force });
-  setClaim(turn, { stage: "acquiring", since: s.now, id });
+  const id = requestArbiter(turn, { op: "acquire", epoch, ifEpoch, ifInSync, inSync, force });
+  updateAttempt(turn, { stage: "acquiring", since: s.now, id });
 }
