@@ -21,7 +21,11 @@ const units = lane(
   ["pkg/**/*.test.ts", "cmd/**/*.test.ts", "tools/**/*.test.ts"],
   SHARED_WORKERS,
 );
-const contracts = lane("contract", ["test/contract/**/*.test.ts"], SHARED_WORKERS);
+const contracts = lane(
+  "contract",
+  ["test/contract/**/*.test.ts", "test/compat/formats/*.test.ts"],
+  SHARED_WORKERS,
+);
 const scenarios = lane("scenario", ["test/scenario/**/*.test.ts"]);
 const simulations = lane(
   "simulation",
@@ -35,7 +39,7 @@ const processes = (include: string[], exclude: string[] = []) =>
 const ONE_NODE = ["docs", "monitoring", "nornicctl", "server", "storage-worker", "wiring"].map(
   (name) => `test/integration/${name}.test.ts`,
 );
-const PROCESSES = ["test/{integration,compat}/**/*.test.ts"];
+const PROCESSES = ["test/integration/**/*.test.ts", "test/compat/*.test.ts"];
 
 /**
  * `npm test` runs the quick lane, with an eighth of the simulation seeds. `npm run test:slow` runs

@@ -45,4 +45,5 @@ export {
 } from "./new-history.js";
 export { isNoSpace } from "./no-space.js";
 export { once } from "./once.js";
+export { invertNames, renameKeys } from "./rename-keys.js";
 export { compareUtf8 } from "./text-order.js";

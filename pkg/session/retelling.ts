@@ -1,63 +1,96 @@
+/**
+ * The result cache of idempotent requests. A transaction with a request id commits its results in a
+ * `note` operation, so that a retry on any node returns them. This file is the codec of that note: only
+ * the `Stored…` types have the stored field names.
+ */
+
 import { crc32 } from "node:zlib";
 import type { JsonObject, JsonValue, Position } from "../base/index.js";
 import { ReplicationError } from "../replication/index.js";
 import type { Batch, RowFormat, StatementType, Summary } from "./protocol.js";
 
-/** What a client was told of one statement. */
+/** The result of one statement, as the client received it. */
 export interface Told {
-  /** Sum of this statement and those before it, with their parameters. */
+  /** CRC32 of this statement and the preceding ones, with their parameters. */
   readonly asked: number;
   readonly columns: readonly string[];
   readonly type: StatementType;
   readonly format: RowFormat;
-  /** JSON, or bytes in base64. */
+  /** JSON, or PackStream in base64. */
   readonly rows: string;
   readonly ends: readonly number[];
   readonly summary: Summary | undefined;
 }
 
-/** What is kept of a transaction under its request id, so that whoever repeats it is told the same. */
-interface Kept {
-  /** Of the first statement: parameters of later ones may come from what was read. */
+interface StoredNote {
+  /** Fingerprint of the first statement only: later parameters may depend on what was read. */
   readonly asked: number;
-  readonly told?: readonly Told[];
-  /** In its place when it was too long. */
+  readonly told?: readonly StoredResult[] | undefined;
+  /** CRC32 of the full note; replaces the results when they are too long. */
   readonly sum?: number;
 }
 
-/** A transaction that took effect, and is asked for again. */
+interface StoredResult {
+  readonly asked: number;
+  readonly columns: readonly string[];
+  readonly type: StatementType;
+  readonly format:
+    | { readonly kind: "json"; readonly face: "readable" | "exact" }
+    | { readonly kind: "packstream"; readonly elementIds: boolean; readonly utc: boolean };
+  readonly rows: string;
+  readonly ends: readonly number[];
+  readonly summary: Summary | undefined;
+}
+
+/** A committed transaction whose request is being retried. */
 export interface Retold {
   readonly position: Position;
   readonly told: readonly Told[];
 }
 
-/** Characters of a note; longer answers are not kept. */
+/** Longer results are not cached. */
 const NOTE_CHARS_MAX = 32_768;
 
 export function askedSum(text: string, parameters: JsonObject, before: number): number {
   return crc32(`${text}\0${JSON.stringify(parameters)}`, before);
 }
 
-export function noteOf(asked: number, told: readonly Told[] | undefined): string {
-  const whole = JSON.stringify({ asked, told } satisfies Kept | { told: undefined });
-  if (whole.length <= NOTE_CHARS_MAX) return whole;
-  return JSON.stringify({ asked, sum: crc32(whole) } satisfies Kept);
+/** Notes are compared as strings, also between versions, so the order of the keys must not change. */
+export function noteOf(fingerprint: number, results: readonly Told[] | undefined): string {
+  const stored: StoredNote = { asked: fingerprint, told: results?.map(encodeResult) };
+  const full = JSON.stringify(stored);
+  if (full.length <= NOTE_CHARS_MAX) return full;
+  return JSON.stringify({ asked: fingerprint, sum: crc32(full) } satisfies StoredNote);
 }
 
-/** @param result - what the state remembers of a command */
+function encodeResult(result: Told): StoredResult {
+  const { columns, type, rows, ends, summary } = result;
+  const format: StoredResult["format"] =
+    result.format.kind === "json" ? { kind: "json", face: result.format.face } : result.format;
+  return { asked: result.asked, columns, type, format, rows, ends, summary };
+}
+
+function decodeResult(stored: StoredResult): Told {
+  const { columns, type, rows, ends, summary } = stored;
+  const format: RowFormat =
+    stored.format.kind === "json" ? { kind: "json", face: stored.format.face } : stored.format;
+  return { asked: stored.asked, columns, type, format, rows, ends, summary };
+}
+
+/** @param result - the outcome of a command, from the idempotency cache */
 export function noteIn(result: JsonValue): string | undefined {
   const steps = result as unknown as readonly { readonly op: string; readonly text?: string }[];
   return steps.find(({ op }) => op === "note")?.text;
 }
 
 /**
- * @returns undefined if it was too long to be kept
- * @throws ReplicationError `KEY_REUSED` when the request was another one
+ * @returns undefined if the results were too long to be cached
+ * @throws ReplicationError `KEY_REUSED` if the note belongs to a different request
  */
-export function toldIn(note: string, asked: number): readonly Told[] | undefined {
-  const kept: Kept = JSON.parse(note);
-  checkAsked(kept.asked, asked);
-  return kept.told;
+export function toldIn(note: string, fingerprint: number): readonly Told[] | undefined {
+  const stored: StoredNote = JSON.parse(note);
+  checkAsked(stored.asked, fingerprint);
+  return stored.told?.map(decodeResult);
 }
 
 export function checkAsked(before: number | undefined, now: number): void {

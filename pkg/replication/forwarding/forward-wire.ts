@@ -20,16 +20,16 @@ export const FORWARDED_WRITES_MAX = 16_384;
  */
 export function forwardMessage(writes: readonly ForwardedWrite[]): PeerMessage {
   const ends: number[] = [];
-  const wants: [number, Durability][] = [];
+  const durabilities: [number, Durability][] = [];
   let end = 0;
   for (const [at, { payload, durability }] of writes.entries()) {
     end += payload.length;
     ends.push(end);
-    if (durability !== undefined) wants.push([at, durability]);
+    if (durability !== undefined) durabilities.push([at, durability]);
   }
   const data = new Uint8Array(end);
   for (const [at, { payload }] of writes.entries()) data.set(payload, at === 0 ? 0 : ends[at - 1]);
-  const body = wants.length === 0 ? { ends, data } : { ends, wants, data };
+  const body = durabilities.length === 0 ? { ends, data } : { ends, wants: durabilities, data };
   return { type: MessageType.forward, payload: body };
 }
 
@@ -49,17 +49,17 @@ export function forwardedWrites(payload: PeerPayload): ForwardedWrite[] {
   const packed: PackedPayloads = { bytes, ends: Uint32Array.from(ends) };
   const writes: ForwardedWrite[] = unpackPayloads(packed).map((bytes) => ({ payload: bytes }));
   if (fields.value("wants") !== undefined) {
-    for (const [at, durability] of wantsOf(fields, writes.length)) {
+    for (const [at, durability] of readDurabilities(fields, writes.length)) {
       writes[at] = { ...(writes[at] as ForwardedWrite), durability };
     }
   }
   return writes;
 }
 
-function wantsOf(fields: PayloadFields, count: number): (readonly [number, Durability])[] {
+function readDurabilities(fields: PayloadFields, count: number): (readonly [number, Durability])[] {
   return fields.list("wants", count).map((item) => {
-    const [at, asked] = Array.isArray(item) ? (item as readonly PeerPayload[]) : [];
-    const durability = DURABILITIES.find((one) => one === asked);
+    const [at, requested] = Array.isArray(item) ? (item as readonly PeerPayload[]) : [];
+    const durability = DURABILITIES.find((one) => one === requested);
     if (durability === undefined || !isSafeCount(at) || at >= count) {
       throw fields.bad("wants", "pairs of a write index and a durability");
     }

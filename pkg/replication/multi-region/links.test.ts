@@ -7,7 +7,7 @@ import { RegionFormats } from "./region-formats.js";
 import { toAnswerFrame } from "./wire/index.js";
 
 const MESSAGE = { from: EU, contains: new Map(), runs: [] };
-const TAKEN = toAnswerFrame({ kind: "taken", have: new Map(), learned: true });
+const TAKEN = toAnswerFrame({ kind: "accepted", have: new Map(), learned: true });
 
 /** Links to `us` at two addresses; `answers` says what comes from where. */
 function open(answers: (address: string) => Promise<PeerMessage>, level = 1) {
@@ -58,7 +58,7 @@ test("MR-44 who does not answer is passed over, once for all that were sent ther
     links.retarget(US, null);
   }
   expect(links.addressOf(US)).toBe("b:1");
-  expect(await links.send(US, MESSAGE)).toMatchObject({ kind: "taken" });
+  expect(await links.send(US, MESSAGE)).toMatchObject({ kind: "accepted" });
 });
 
 test("MR-44 whoever is named as leader is asked, even where no setting names it", async () => {
@@ -88,7 +88,7 @@ test("MR-51 a region is asked until its leader answers, and not for ever", async
 test("MR-54 a region at a lower format level is asked, and told nothing until it has followed", async () => {
   let said: FormatFacts | undefined;
   const have = new Map();
-  const answer = async () => toAnswerFrame({ kind: "taken", have, learned: true }, said);
+  const answer = async () => toAnswerFrame({ kind: "accepted", have, learned: true }, said);
   const { links, formats, events } = open(answer, 2);
   const changes = { ...MESSAGE, runs: [{ origin: EU, firstSeq: 1, texts: ["{}"] }] };
   await links.send(US, MESSAGE);
@@ -101,7 +101,7 @@ test("MR-54 a region at a lower format level is asked, and told nothing until it
   });
   said = { level: 2, newest: 2 };
   await links.send(US, MESSAGE);
-  expect(await links.send(US, changes)).toMatchObject({ kind: "taken" });
+  expect(await links.send(US, changes)).toMatchObject({ kind: "accepted" });
 });
 
 test("MR-54 who is asked for its format too slowly keeps the link over which changes go", async () => {

@@ -37,15 +37,22 @@ export interface VoteRequest {
 
 /**
  * Why a vote was rejected:
- * - `behind`: the voter's log is more up to date.
- * - `loyal`: leader stickiness; the voter had recent leader contact.
+ * - `log_behind`: the voter's log is more up to date.
+ * - `leader_active`: leader stickiness; the voter had recent leader contact.
  * - `removed`: a newer configuration does not include the candidate.
- * - `founded`: the candidate is bootstrapping a cluster that already exists.
+ * - `already_bootstrapped`: the candidate is bootstrapping a cluster that already exists.
  * - `voted`: the voter chose another candidate in this term.
  * - `stale`: the term is over.
  * - `lost`: the voter lost acknowledged entries.
  */
-export type VoteRefusal = "behind" | "loyal" | "removed" | "founded" | "voted" | "stale" | "lost";
+export type VoteRefusal =
+  | "log_behind"
+  | "leader_active"
+  | "removed"
+  | "already_bootstrapped"
+  | "voted"
+  | "stale"
+  | "lost";
 
 /** Wire type 2, or 27 for a pre-vote. `forTerm` and `preVote` echo the request. */
 export interface VoteResponse {

@@ -165,11 +165,11 @@ export class Replica {
   async #atMarker(entry: Entry): Promise<void> {
     const marker = decodeMarker(entry.payload);
     if (marker === undefined) return;
-    const concerns = marker.ask !== "compare" && marker.node === this.#parts.host.self;
+    const concerns = marker.action !== "compare" && marker.node === this.#parts.host.self;
     if (concerns) this.#progress = { index: entry.index, state: "running" };
     await this.#fix(entry.index);
     this.onMarker(marker.id, entry.index);
-    if (marker.ask === "sync" && marker.source === this.#parts.host.self) {
+    if (marker.action === "sync" && marker.source === this.#parts.host.self) {
       await this.#offerCopy(marker.node, entry.index);
     }
     if (concerns) {
@@ -234,14 +234,14 @@ export class Replica {
   }
 
   async #look(index: LogIndex, query: VerifyQuery): Promise<VerifyAnswers[keyof VerifyAnswers]> {
-    if (query.kind === "copy") return this.#outgoing === index;
+    if (query.kind === "snapshot") return this.#outgoing === index;
     if (query.kind === "progress") {
       return this.#progress?.index === index ? this.#progress.state : "failed";
     }
     const fixed = this.#fixed;
     if (fixed?.index !== index) throw new Error("no content is pinned at the marker");
     if (query.kind === "end") {
-      if (query.proven && this.#damage === undefined) this.#quarantined = false;
+      if (query.matchesMajority && this.#damage === undefined) this.#quarantined = false;
       await this.#release();
       return null;
     }
@@ -276,7 +276,7 @@ export class Replica {
   }
 
   async #putRight(
-    marker: Exclude<Marker, { readonly ask: "compare" }>,
+    marker: Exclude<Marker, { readonly action: "compare" }>,
     index: LogIndex,
   ): Promise<boolean> {
     const { host, logger, clock } = this.#parts;
@@ -284,7 +284,7 @@ export class Replica {
     // A leader must not pause apply, so it transfers leadership before it is repaired.
     if (host.leads()) return false;
     const startMs = clock.monotonicMs();
-    const how = marker.ask;
+    const how = marker.action;
     const before = this.#needsCopy ? undefined : this.#fixed?.shards;
     const problem =
       how === "repair"
@@ -312,7 +312,7 @@ export class Replica {
     const { stateMachine } = this.#parts;
     if (stateMachine.content?.check !== undefined) return;
     const after = (await this.#digest())?.shards;
-    const sources = marker.ask === "sync" ? [marker.source] : [];
+    const sources = marker.action === "sync" ? [marker.source] : [];
     const [source] = await this.#askAll(sources, index, { kind: "digest", sample: null });
     const correct = source?.result.shards ?? after;
     if (after && correct) this.#divergence.onRepaired(index, { before, after, correct });
@@ -434,7 +434,7 @@ export class Replica {
       this.#arrival = undefined;
       if (this.#arrived?.index === index) return;
       const reply = await this.#unlessClosing(
-        host.ask(source, index, { kind: "copy" }, VERIFY_LIMITS.reachMsMax),
+        host.ask(source, index, { kind: "snapshot" }, VERIFY_LIMITS.reachMsMax),
       );
       misses = reply?.status === "ready" && reply.result ? 0 : misses + 1;
     }

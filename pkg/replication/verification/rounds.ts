@@ -93,7 +93,7 @@ export class Rounds {
   async #mark(): Promise<{ readonly members: Members; readonly index: LogIndex }> {
     this.#planned = undefined;
     this.#ends = [];
-    const index = await this.#host.mark({ ask: "compare" });
+    const index = await this.#host.mark({ action: "compare" });
     this.#lastMark = index;
     return { members: this.#host.members(), index };
   }
@@ -209,7 +209,7 @@ export class Rounds {
         hint,
       });
     }
-    const index = await this.#host.mark({ ask: "sync", node, source });
+    const index = await this.#host.mark({ action: "sync", node, source });
     const isDone = await this.#seeThrough(node, index);
     this.#ends = nodes.flatMap(({ id, status }) => (status === "unknown" ? [] : [[id, false]]));
     await this.finish();
@@ -229,8 +229,8 @@ export class Rounds {
     if (planned !== undefined) await this.#act(planned.node, planned.wanted);
     const ends = this.#ends;
     this.#ends = [];
-    for (const [id, proven] of ends) {
-      const end = { kind: "end" as const, proven };
+    for (const [id, matchesMajority] of ends) {
+      const end = { kind: "end" as const, matchesMajority };
       void this.#host.ask(id, this.#lastMark, end, VERIFY_LIMITS.answerMsMax);
     }
   }
@@ -243,8 +243,8 @@ export class Rounds {
     const isSync = "source" in wanted;
     if (!isSync) this.#tries.set(node, (this.#tries.get(node) ?? 0) + 1);
     const wish = isSync
-      ? { ask: "sync" as const, node, source: wanted.source }
-      : { ask: "repair" as const, node, keys: wanted.keys };
+      ? { action: "sync" as const, node, source: wanted.source }
+      : { action: "repair" as const, node, keys: wanted.keys };
     await this.#seeThrough(node, await this.#host.mark(wish));
   }
 
@@ -345,8 +345,8 @@ export class Rounds {
     const nodes = replies.map(([id, reply]): NodeReport => {
       const one = found.get(id) ?? NOTHING;
       const differs = one.action !== "none";
-      const proven = depth === "full" && !differs && reply.status === "ready";
-      if (reply.status === "ready") this.#ends.push([id, proven]);
+      const matchesMajority = depth === "full" && !differs && reply.status === "ready";
+      if (reply.status === "ready") this.#ends.push([id, matchesMajority]);
       if (reply.status === "unknown") {
         return { id, status: "unknown", reason: reply.reason, ...NOTHING };
       }

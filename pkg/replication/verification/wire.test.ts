@@ -35,8 +35,8 @@ const sampleQuery = fc.record({
 const query: fc.Arbitrary<VerifyQuery> = fc.oneof(
   fc.constant({ kind: "sums" as const }),
   fc.constant({ kind: "progress" as const }),
-  fc.constant({ kind: "copy" as const }),
-  fc.record({ kind: fc.constant("end" as const), proven: fc.boolean() }),
+  fc.constant({ kind: "snapshot" as const }),
+  fc.record({ kind: fc.constant("end" as const), matchesMajority: fc.boolean() }),
   fc.record({
     kind: fc.constant("digest" as const),
     sample: fc.oneof(fc.constant(null), sampleQuery),
@@ -60,7 +60,7 @@ const sample = fc.record({
   checksums: few(count),
 });
 const answer = fc.oneof(
-  fc.tuple(fc.constant("copy" as const), fc.boolean()),
+  fc.tuple(fc.constant("snapshot" as const), fc.boolean()),
   fc.tuple(fc.constant("progress" as const), fc.constantFrom("running", "done", "failed")),
   fc.tuple(fc.constant("sums" as const), fc.record({ sums, counts: sums })),
   fc.tuple(
@@ -156,9 +156,9 @@ describe("VF-12 verification messages", () => {
   test("VF-12 markers round-trip, and an unknown marker is ignored", () => {
     const node = "n1" as NodeId;
     const markers: Marker[] = [
-      { id: "m", ask: "compare" },
-      { id: "m", ask: "repair", node, keys: ["n:ä", "i:L\0p"] },
-      { id: "m", ask: "sync", node, source: "n2" as NodeId },
+      { id: "m", action: "compare" },
+      { id: "m", action: "repair", node, keys: ["n:ä", "i:L\0p"] },
+      { id: "m", action: "sync", node, source: "n2" as NodeId },
     ];
     for (const marker of markers) expect(decodeMarker(encodeMarker(marker))).toEqual(marker);
     const texts = ["", "{", "null", "[]", '{"id":"m","ask":"explode"}', '{"id":"m","ask":"sync"}'];

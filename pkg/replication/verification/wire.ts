@@ -1,4 +1,4 @@
-import { isSafeCount } from "../../base/index.js";
+import { isSafeCount, renameKeys } from "../../base/index.js";
 import {
   type ContentAnswers,
   MessageType,
@@ -21,7 +21,8 @@ const KEY_CHARS_MAX = 1_024;
 const COMMANDS_MAX = 4 * keysMax;
 
 export function encodeMarker(marker: Marker): Uint8Array {
-  return new Uint8Array(Buffer.from(JSON.stringify(marker), "utf8"));
+  const stored = renameKeys(marker, { action: "ask" });
+  return new Uint8Array(Buffer.from(JSON.stringify(stored), "utf8"));
 }
 
 /** @returns undefined for a marker that this version does not understand */
@@ -29,18 +30,24 @@ export function decodeMarker(payload: Uint8Array): Marker | undefined {
   try {
     const fields = new PayloadFields(JSON.parse(Buffer.from(payload).toString("utf8")), "marker");
     const id = fields.text("id", 256);
-    const ask = fields.oneOf("ask", ["compare", "repair", "sync"] as const);
-    if (ask === "compare") return { id, ask };
+    const action = fields.oneOf("ask", ["compare", "repair", "sync"] as const);
+    if (action === "compare") return { id, action };
     const node = fields.nodeId("node");
-    if (ask === "sync") return { id, ask, node, source: fields.nodeId("source") };
-    return { id, ask, node, keys: toKeys(fields, "keys", VERIFY_LIMITS.repairKeysMax) };
+    if (action === "sync") return { id, action, node, source: fields.nodeId("source") };
+    return { id, action, node, keys: toKeys(fields, "keys", VERIFY_LIMITS.repairKeysMax) };
   } catch {
     return undefined;
   }
 }
 
 export function requestToPeer({ index, query }: VerifyRequest): PeerMessage {
-  return { type: MessageType.verify, payload: { index, query: query as never as PeerPayload } };
+  return { type: MessageType.verify, payload: { index, query: encodeQuery(query) } };
+}
+
+function encodeQuery(query: VerifyQuery): PeerPayload {
+  if (query.kind === "end") return { kind: "end", proven: query.matchesMajority };
+  if (query.kind === "snapshot") return { kind: "copy" };
+  return query as never as PeerPayload;
 }
 
 /** @throws ReplicationError `INVALID` naming the field */
@@ -53,11 +60,12 @@ function toQuery(fields: PayloadFields): VerifyQuery {
   const kind = fields.oneOf("kind", KINDS);
   switch (kind) {
     case "sums":
-    case "copy":
     case "progress":
       return { kind };
+    case "copy":
+      return { kind: "snapshot" };
     case "end":
-      return { kind, proven: fields.flag("proven") };
+      return { kind, matchesMajority: fields.flag("proven") };
     case "digest": {
       if (fields.value("sample") === null) return { kind, sample: null };
       return { kind, sample: toSampleQuery(fields.fields("sample")) };
@@ -90,7 +98,7 @@ const KINDS = [
   "progress",
   "copy",
   "end",
-] as const satisfies readonly (keyof VerifyAnswers)[];
+] as const satisfies readonly (keyof VerifyAnswers | "copy")[];
 
 function toSampleQuery(fields: PayloadFields) {
   return {
@@ -123,7 +131,7 @@ export function replyFromPeer<Kind extends keyof VerifyAnswers>(
 
 function toResult(fields: PayloadFields, query: VerifyQuery): VerifyAnswers[keyof VerifyAnswers] {
   switch (query.kind) {
-    case "copy":
+    case "snapshot":
       return fields.flag("result");
     case "progress":
       return fields.oneOf("result", ["running", "done", "failed"] as const);

@@ -118,9 +118,9 @@ it("the snapshot container keeps its bytes", async () => {
 
 it("the payloads of log entries keep their bytes", () => {
   const markers: Record<string, Marker> = {
-    "compare marker": { id: "m", ask: "compare" },
-    "repair marker": { id: "m", ask: "repair", node: N1, keys: ["n:a"] },
-    "sync marker": { id: "m", ask: "sync", node: N1, source: N2 },
+    "compare marker": { id: "m", action: "compare" },
+    "repair marker": { id: "m", action: "repair", node: N1, keys: ["n:a"] },
+    "sync marker": { id: "m", action: "sync", node: N1, source: N2 },
   };
   expectFixture("entry-payloads", {
     command: COMMAND,

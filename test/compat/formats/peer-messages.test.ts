@@ -115,10 +115,10 @@ function expectFrames<T>(
 
 it("Raft messages keep their bytes", () => {
   const refusals: readonly VoteRefusal[] = [
-    "behind",
-    "loyal",
+    "log_behind",
+    "leader_active",
     "removed",
-    "founded",
+    "already_bootstrapped",
     "voted",
     "stale",
     "lost",
@@ -275,9 +275,9 @@ it("cross-region messages keep their bytes", () => {
     ({ payload }) => readChangesFrame(payload),
   );
   const responses: Record<string, ChangesAnswer> = {
-    accepted: { kind: "taken", have: vector, learned: true },
+    accepted: { kind: "accepted", have: vector, learned: true },
     gap: { kind: "gap", have: vector, missing },
-    "missing dependency": { kind: "early", have: vector, missing },
+    "missing dependency": { kind: "missing_dependency", have: vector, missing },
     busy: { kind: "busy", have: vector },
     failed: { kind: "failed" },
     "not leader": { kind: "not_leader", leader: "a:7688" },
@@ -343,8 +343,8 @@ it("verification messages keep their bytes", () => {
     records: [{ kind: "records", keys: ["n:a"] }, [{ key: "n:a", value: null }]],
     commands: [{ kind: "commands", indexes: [7, 8] }, ["c", null]],
     progress: [{ kind: "progress" }, "running"],
-    snapshot: [{ kind: "copy" }, true],
-    end: [{ kind: "end", proven: true }, null],
+    snapshot: [{ kind: "snapshot" }, true],
+    end: [{ kind: "end", matchesMajority: true }, null],
   };
   const requests: Record<string, VerifyRequest> = {};
   const responses: Cases = {};

@@ -25,13 +25,13 @@ export type Refusal = "stranger" | "lost" | "settings";
 /** What comes back. `have` is what the receiver's committed state contains. */
 export type ChangesAnswer =
   | {
-      readonly kind: "taken";
+      readonly kind: "accepted";
       readonly have: Vector;
       /** What the sender's region contains is part of the receiver's state, too. */
       readonly learned: boolean;
     }
   /** Something is missing before it; `missing` must come first. */
-  | { readonly kind: "gap" | "early"; readonly have: Vector; readonly missing: Vector }
+  | { readonly kind: "gap" | "missing_dependency"; readonly have: Vector; readonly missing: Vector }
   /** Too much is under way; nothing of it was taken. */
   | { readonly kind: "busy"; readonly have: Vector }
   /** Whether it was taken is not known. */

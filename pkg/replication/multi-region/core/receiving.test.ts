@@ -64,7 +64,11 @@ test("MR-33 behind a gap nothing is written, and what is missing is named", () =
 test("MR-33 what is here already costs no entry", () => {
   const node = leader({ us: 4 });
   expect(node.request({ runs: [runOf(US, 1, 4)] })).toEqual([
-    { kind: "answer", call: 1, answer: { kind: "taken", have: vector({ us: 4 }), learned: true } },
+    {
+      kind: "answer",
+      call: 1,
+      answer: { kind: "accepted", have: vector({ us: 4 }), learned: true },
+    },
   ]);
 });
 
@@ -74,7 +78,11 @@ test("MR-34 the answer says what the state contains, and comes once it does", ()
   const first = ticketOf(node.request(message));
   const second = ticketOf(node.request({ ...message, runs: [runOf(US, 3, 3)] }, 2));
   expect(node.input({ kind: "proposed", ticket: first, outcome: result({ us: 2 }) })).toEqual([
-    { kind: "answer", call: 1, answer: { kind: "taken", have: vector({ us: 2 }), learned: true } },
+    {
+      kind: "answer",
+      call: 1,
+      answer: { kind: "accepted", have: vector({ us: 2 }), learned: true },
+    },
   ]);
   expect(node.input({ kind: "proposed", ticket: second, outcome: { ok: false } })).toEqual([
     { kind: "answer", call: 2, answer: { kind: "failed" } },
@@ -91,7 +99,7 @@ test("MR-34 where something is missing first the answer names it, and a clock th
   const outcome = { ok: true, have: vector({ us: 1 }), stopped, clockAheadMs: 5_000 } as const;
   expect(node.input({ kind: "proposed", ticket, outcome })).toMatchObject([
     { kind: "note", event: "region_clock_ahead", reason: "its clock is 5 s ahead" },
-    { answer: { kind: "early", have: vector({ us: 1 }), missing: vector({ ap: 3 }) } },
+    { answer: { kind: "missing_dependency", have: vector({ us: 1 }), missing: vector({ ap: 3 }) } },
   ]);
 });
 
@@ -100,7 +108,7 @@ test("MR-36 what another region contains is worth one entry, once its changes ar
   node.see({ known: new Map([[US, vector({ us: 2, eu: 5 })]]) });
   node.ticks(3);
   expect(node.request({ contains: vector({ us: 3, eu: 6 }) })).toMatchObject([
-    { answer: { kind: "taken", learned: false } },
+    { answer: { kind: "accepted", learned: false } },
   ]);
   const contains = vector({ us: 2, eu: 6 });
   const ticket = ticketOf(node.request({ contains }, 2));

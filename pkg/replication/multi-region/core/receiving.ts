@@ -61,7 +61,7 @@ function onNothingNew(turn: Turn, call: number, message: ChangesMessage, receive
   const have = contained(turn, receiver);
   if (!isHere) answer(turn, call, { kind: "busy", have });
   else if (!isNews || isBehind || isSoon || receiver.proposals.length > 0) {
-    answer(turn, call, { kind: "taken", have, learned: !isNews });
+    answer(turn, call, { kind: "accepted", have, learned: !isNews });
   } else propose(turn, call, message, []);
 }
 
@@ -100,8 +100,8 @@ export function onProposed(turn: Turn, ticket: number, outcome: Proposed): void 
 function answerOf(from: RegionId, { upTo }: Proposal, outcome: Proposed): ChangesAnswer {
   if (!outcome.ok) return { kind: "failed" };
   const { have, stopped } = outcome;
-  if (stopped === null) return { kind: "taken", have, learned: seqOf(have, from) >= upTo };
-  const kind = stopped.outcome === "early" ? "early" : "gap";
+  if (stopped === null) return { kind: "accepted", have, learned: seqOf(have, from) >= upTo };
+  const kind = stopped.outcome === "early" ? "missing_dependency" : "gap";
   return { kind, have, missing: stopped.missing };
 }
 

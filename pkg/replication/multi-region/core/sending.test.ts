@@ -111,7 +111,11 @@ test("MR-35 a third region's changes are passed on once the receiver has waited 
   node.see({ have: vector({ eu: 1, ap: 7 }) });
   node.ticks(2);
   node.loaded();
-  const early = { kind: "early", have: vector({ ap: 3 }), missing: vector({ ap: 6 }) } as const;
+  const early = {
+    kind: "missing_dependency",
+    have: vector({ ap: 3 }),
+    missing: vector({ ap: 6 }),
+  } as const;
   node.reply(early);
   for (let wait = 0; wait < 2; wait += 1) {
     expect(kinds(node.ticks(2).filter(({ kind }) => kind === "load"))).toEqual(["load"]);
@@ -140,7 +144,7 @@ test("MR-35 that something is missing is heard also when what went out behind it
   const reply = (ticket: number, answer: object) =>
     node.input({ kind: "reply", region: US, ticket, answer } as never);
   reply(second, { kind: "gap", have, missing: vector({ eu: 4 }) });
-  reply(first, { kind: "early", have, missing: vector({ ap: 6 }) });
+  reply(first, { kind: "missing_dependency", have, missing: vector({ ap: 6 }) });
   expect(node.lag(US)).toMatchObject({ state: "waiting" });
   expect(kinds(node.ticks(2))).toEqual(["load"]);
   node.loaded();

@@ -128,13 +128,14 @@ export function onReply(turn: Turn, region: RegionId, ticket: number, answer: Ch
   const sent = sender.inFlight.find((message) => message.ticket === ticket);
   if (sent === undefined) {
     // What went out behind it was answered first; that something is missing is true all the same.
-    if (answer.kind === "early" && sender.position !== null) hold(turn, region, answer.missing);
+    if (answer.kind === "missing_dependency" && sender.position !== null)
+      hold(turn, region, answer.missing);
     return;
   }
   const inFlight = sender.inFlight.filter((message) => message !== sent);
   if ("have" in answer && isAhead(turn, region, answer.have)) return;
   switch (answer.kind) {
-    case "taken":
+    case "accepted":
       setSender(turn, region, { inFlight });
       onTaken(turn, region, sent, answer);
       return;
@@ -143,7 +144,7 @@ export function onReply(turn: Turn, region: RegionId, ticket: number, answer: Ch
       goBack(turn, region, answer.have);
       setSender(turn, region, { retryAt: turn.s.now + 1 });
       return;
-    case "early":
+    case "missing_dependency":
       goBack(turn, region, answer.have);
       hold(turn, region, answer.missing);
       return;
@@ -200,7 +201,7 @@ function onTaken(
   turn: Turn,
   region: RegionId,
   sent: SentMessage,
-  { have, learned }: ChangesAnswer & { readonly kind: "taken" },
+  { have, learned }: ChangesAnswer & { readonly kind: "accepted" },
 ): void {
   const sender = senderOf(turn, region);
   const { self } = turn.options;

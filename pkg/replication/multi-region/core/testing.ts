@@ -101,7 +101,7 @@ export class Driven {
 
   /** The oldest message is taken. */
   taken(have: Readonly<Record<string, number>>, learned = true): readonly RegionEffect[] {
-    return this.reply({ kind: "taken", have: vector(have), learned });
+    return this.reply({ kind: "accepted", have: vector(have), learned });
   }
 
   reply(answer: (RegionInput & { readonly kind: "reply" })["answer"], region = US) {

@@ -30,9 +30,9 @@ const messages = fc.record({
   runs: fc.array(runs, { maxLength: 3 }),
 });
 const answers: fc.Arbitrary<ChangesAnswer> = fc.oneof(
-  fc.record({ kind: fc.constant("taken" as const), have: vector, learned: fc.boolean() }),
+  fc.record({ kind: fc.constant("accepted" as const), have: vector, learned: fc.boolean() }),
   fc.record({
-    kind: fc.constantFrom("gap" as const, "early" as const),
+    kind: fc.constantFrom("gap" as const, "missing_dependency" as const),
     have: vector,
     missing: vector,
   }),

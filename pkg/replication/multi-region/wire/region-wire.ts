@@ -101,11 +101,12 @@ export function toAnswerFrame(answer: ChangesAnswer, format?: FormatFacts): Peer
 
 function answerPayload(answer: ChangesAnswer): { readonly [field: string]: PeerPayload } {
   switch (answer.kind) {
-    case "taken":
-      return { kind: answer.kind, have: pairs(answer.have), learned: answer.learned };
+    case "accepted":
+      return { kind: "taken", have: pairs(answer.have), learned: answer.learned };
     case "gap":
-    case "early":
-      return { kind: answer.kind, have: pairs(answer.have), missing: pairs(answer.missing) };
+      return { kind: "gap", have: pairs(answer.have), missing: pairs(answer.missing) };
+    case "missing_dependency":
+      return { kind: "early", have: pairs(answer.have), missing: pairs(answer.missing) };
     case "busy":
       return { kind: answer.kind, have: pairs(answer.have) };
     case "failed":
@@ -127,10 +128,18 @@ export function readAnswerFrame(payload: PeerPayload): ChangesAnswer {
   const kind = fields.oneOf("kind", KINDS);
   switch (kind) {
     case "taken":
-      return { kind, have: readVector(fields, "have"), learned: fields.flag("learned") };
+      return {
+        kind: "accepted",
+        have: readVector(fields, "have"),
+        learned: fields.flag("learned"),
+      };
     case "gap":
     case "early":
-      return { kind, have: readVector(fields, "have"), missing: readVector(fields, "missing") };
+      return {
+        kind: kind === "gap" ? kind : "missing_dependency",
+        have: readVector(fields, "have"),
+        missing: readVector(fields, "missing"),
+      };
     case "busy":
       return { kind, have: readVector(fields, "have") };
     case "failed":

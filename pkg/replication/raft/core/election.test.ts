@@ -93,8 +93,8 @@ describe("raft core: elections", () => {
   });
 
   it.each([
-    ["an older last term, though longer", { lastIndex: at(99), lastTerm: inTerm(2) }, "behind"],
-    ["the same term, but shorter", { lastIndex: at(2), lastTerm: inTerm(3) }, "behind"],
+    ["an older last term, though longer", { lastIndex: at(99), lastTerm: inTerm(2) }, "log_behind"],
+    ["the same term, but shorter", { lastIndex: at(2), lastTerm: inTerm(3) }, "log_behind"],
     ["the same log", { lastIndex: at(3), lastTerm: inTerm(3) }, null],
     ["a newer term, though shorter", { lastIndex: at(2), lastTerm: inTerm(4) }, null],
   ])("RA-3 election restriction: %s (FC-005)", (_, last, refusal) => {
@@ -140,7 +140,7 @@ describe("raft core: elections", () => {
 
   it("RA-5 leader stickiness holds for one election timeout after a restart", () => {
     const lab = trio({ n2: [1] });
-    expect(verdict(lab, "n1", "n2", ask({ preVote: true }))?.refusal).toBe("loyal");
+    expect(verdict(lab, "n1", "n2", ask({ preVote: true }))?.refusal).toBe("leader_active");
     lab.input("n2", { kind: "tick" });
     const state = { ...lab.node("n2").state, electionTimeout: 1_000 };
     lab.node("n2").state = state;

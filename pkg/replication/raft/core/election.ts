@@ -112,7 +112,7 @@ export function onVoteRequest(turn: Turn, from: NodeId, request: VoteRequest): v
   if (blocked !== null) {
     // Under leader stickiness the request's term is ignored, because adopting it would depose the
     // leader.
-    if (blocked !== "loyal" || request.preVote) answerVote(turn, from, request, blocked);
+    if (blocked !== "leader_active" || request.preVote) answerVote(turn, from, request, blocked);
     return;
   }
   if (!request.preVote && request.term > s.hard.term) {
@@ -145,10 +145,12 @@ function blockedBy(turn: Turn, from: NodeId, request: VoteRequest): VoteRefusal 
     return "removed";
   }
   if (s.lost) return "lost";
-  if (request.lastIndex <= 1 && request.lastTerm <= 1 && !isFresh(s)) return "founded";
+  if (request.lastIndex <= 1 && request.lastTerm <= 1 && !isFresh(s)) return "already_bootstrapped";
   if (request.transfer) return null;
   const leads = s.role === "leader";
-  return leads || rules.isLoyal(s.sinceLeader, options.ticks.electionTicks) ? "loyal" : null;
+  return leads || rules.isLoyal(s.sinceLeader, options.ticks.electionTicks)
+    ? "leader_active"
+    : null;
 }
 
 function refusalOf(turn: Turn, from: NodeId, request: VoteRequest): VoteRefusal | null {
@@ -157,12 +159,12 @@ function refusalOf(turn: Turn, from: NodeId, request: VoteRequest): VoteRefusal 
   const upToDate = rules.upToDate(candidate, lastPosition(s.log));
   if (request.preVote) {
     if (request.forTerm <= s.hard.term) return "stale";
-    return upToDate ? null : "behind";
+    return upToDate ? null : "log_behind";
   }
   if (request.forTerm < s.hard.term) return "stale";
   if (s.leader !== null && s.hard.votedFor !== from) return "voted";
   if (!rules.mayVote(s.hard.votedFor, from)) return "voted";
-  return upToDate ? null : "behind";
+  return upToDate ? null : "log_behind";
 }
 
 function answerVote(
@@ -191,7 +193,7 @@ export function onVoteResponse(turn: Turn, from: NodeId, answer: VoteResponse): 
   const asked = s.role === "precandidate" ? s.hard.term + 1 : s.hard.term;
   if (!rules.answersThisTerm(answer.forTerm, asked as Term)) return;
   if (s.role !== (answer.preVote ? "precandidate" : "candidate")) return;
-  if (answer.refusal === "removed" || (answer.refusal === "founded" && isFresh(s))) {
+  if (answer.refusal === "removed" || (answer.refusal === "already_bootstrapped" && isFresh(s))) {
     const why = answer.refusal === "removed" ? "no longer a member" : "the cluster already exists";
     becomeQuiet(turn, `${from} reports: ${why}`);
     becomeFollower(turn, s.hard.term, null, why);
@@ -213,7 +215,7 @@ function tally(turn: Turn): void {
   };
   const result = countVotes(rules.electorate(membership), voteOf);
   if (result === "lost") {
-    const behind = [...s.votes.values()].some((vote) => vote.refusal === "behind");
+    const behind = [...s.votes.values()].some((vote) => vote.refusal === "log_behind");
     if (behind) s.setbacks = Math.min(s.setbacks + 1, SETBACKS_MAX);
     becomeFollower(
       turn,

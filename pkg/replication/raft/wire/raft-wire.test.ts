@@ -77,10 +77,10 @@ const append = fc
   });
 
 const refusal = fc.constantFrom(
-  "behind" as const,
-  "loyal" as const,
+  "log_behind" as const,
+  "leader_active" as const,
   "removed" as const,
-  "founded" as const,
+  "already_bootstrapped" as const,
   "voted" as const,
   "stale" as const,
   "lost" as const,

@@ -1,4 +1,5 @@
 import {
+  invertNames,
   NO_POSITION,
   type NodeId,
   type Position,
@@ -25,15 +26,17 @@ export interface WireSender {
   readonly address: string;
 }
 
-const VOTE_REFUSALS: { readonly [Reason in VoteRefusal]: true } = {
-  behind: true,
-  loyal: true,
-  removed: true,
-  founded: true,
-  voted: true,
-  stale: true,
-  lost: true,
+/** The wire name of each reason. */
+const VOTE_REFUSALS: Readonly<Record<VoteRefusal, string>> = {
+  log_behind: "behind",
+  leader_active: "loyal",
+  removed: "removed",
+  already_bootstrapped: "founded",
+  voted: "voted",
+  stale: "stale",
+  lost: "lost",
 };
+const VOTE_REFUSALS_BY_WIRE_NAME = invertNames(VOTE_REFUSALS);
 
 /** Encodes a message. Types 1 to 4 use NornicDB's format, with extension fields under `x`. */
 export function toPeerMessage(body: RaftMessage, sender: WireSender): PeerMessage {
@@ -99,7 +102,11 @@ function voteResponse(body: VoteResponse, sender: WireSender): PeerMessage {
       term: body.term,
       vote_granted: body.granted,
       voter_id: sender.id,
-      x: { for: body.forTerm, refusal: body.refusal, disk: body.disk },
+      x: {
+        for: body.forTerm,
+        refusal: body.refusal && VOTE_REFUSALS[body.refusal],
+        disk: body.disk,
+      },
     },
   };
 }
@@ -234,9 +241,10 @@ function toVoteResponse(from: NodeId, payload: PeerPayload, preVote: boolean): V
   const x = extras(fields);
   const term = fields.term("term");
   const granted = fields.flag("vote_granted");
-  const reasons = Object.keys(VOTE_REFUSALS) as VoteRefusal[];
   const named = x !== undefined && x.value("refusal") !== null;
-  const refusal = named ? x.oneOf("refusal", reasons) : null;
+  const refusal = named
+    ? (VOTE_REFUSALS_BY_WIRE_NAME[x.oneOf("refusal", Object.values(VOTE_REFUSALS))] as VoteRefusal)
+    : null;
   if (granted && refusal !== null)
     throw badField("vote_response.x.refusal", "null when the vote is granted");
   const forTerm = x?.term("for") ?? term;

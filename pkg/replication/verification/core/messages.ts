@@ -6,11 +6,11 @@ import type { ContentAnswers, ContentQuery } from "../../ports/index.js";
  * can be queried at the same log position while they continue to apply.
  */
 export type Marker = { readonly id: string } & (
-  | { readonly ask: "compare" }
+  | { readonly action: "compare" }
   /** `node` fetches these records from its peers, as of this marker. */
-  | { readonly ask: "repair"; readonly node: NodeId; readonly keys: readonly string[] }
+  | { readonly action: "repair"; readonly node: NodeId; readonly keys: readonly string[] }
   /** `node` installs a snapshot that `source` takes at this marker. */
-  | { readonly ask: "sync"; readonly node: NodeId; readonly source: NodeId }
+  | { readonly action: "sync"; readonly node: NodeId; readonly source: NodeId }
 );
 
 /**
@@ -30,9 +30,9 @@ export type VerifyQuery =
    */
   | { readonly kind: "progress" }
   /** Asks whether the snapshot taken at the marker is still being sent. */
-  | { readonly kind: "copy" }
-  /** Ends the round. `proven` means that this node's content matches the majority's. */
-  | { readonly kind: "end"; readonly proven: boolean };
+  | { readonly kind: "snapshot" }
+  /** Ends the round. `matchesMajority` is true if this node's content matches the majority's. */
+  | { readonly kind: "end"; readonly matchesMajority: boolean };
 
 export interface VerifyAnswers extends ContentAnswers {
   readonly digest: {
@@ -40,7 +40,7 @@ export interface VerifyAnswers extends ContentAnswers {
     readonly sample: ContentAnswers["sample"] | null;
   };
   readonly progress: "running" | "done" | "failed";
-  readonly copy: boolean;
+  readonly snapshot: boolean;
   readonly end: null;
 }
 
