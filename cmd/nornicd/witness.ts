@@ -52,7 +52,7 @@ export async function startWitness(config: Config, logger: Logger): Promise<Runn
         const tls = clientTlsOf(next);
         const policy = authenticationOf(next);
         await witness.renew(next);
-        authenticator.renew(policy);
+        authenticator.reload(policy);
         if (tls !== undefined && server !== undefined && "setSecureContext" in server)
           server.setSecureContext(tls);
         gauges.readCertificates(next);

@@ -2,7 +2,7 @@ import { describe, expect, it } from "vitest";
 import { Session } from "../../test/support/cypher/session.js";
 import { canonical } from "../../test/support/cypher/tck-values.js";
 import type { Value } from "../values/index.js";
-import { CypherEngine, CypherError, Draft, type Procedure, renderPlan } from "./index.js";
+import { CypherEngine, CypherError, type Procedure, renderPlan, WriteSet } from "./index.js";
 import { CYPHER_LIMITS } from "./limits.js";
 
 const engine = new CypherEngine();
@@ -102,17 +102,17 @@ describe("execution", () => {
        RETURN x, s.committed`,
     );
     expect(query.commitsItself).toBe(true);
-    const draft = new Draft(session.graph);
-    const execution = query.start(session.context(new Map(), draft));
+    const writeSet = new WriteSet(session.graph);
+    const execution = query.start(session.context(new Map(), writeSet));
     const sizes: number[] = [];
     const found: (readonly Value[])[] = [];
     for (let progress = execution.advance(); progress !== "end"; progress = execution.advance()) {
       if (progress === "row") found.push(execution.row);
       if (progress !== "commit") continue;
-      sizes.push(draft.changes().nodes.created.length);
+      sizes.push(writeSet.changes().nodes.created.length);
       if (sizes.length === 2) execution.commitFailed(new Error("refused"));
-      else session.graph.commit(draft);
-      draft.reset(session.graph);
+      else session.graph.commit(writeSet);
+      writeSet.reset(session.graph);
     }
     expect(sizes).toEqual([2, 2, 1]);
     expect(text(found)).toEqual(["1 | true", "2 | true", "3 | false", "4 | false", "5 | true"]);

@@ -13,7 +13,7 @@ import { CypherError } from "./errors.js";
 import { Execution } from "./execution.js";
 import { BUILT_IN_PROCEDURES } from "./functions/procedures.js";
 import { BUILT_IN_FUNCTIONS } from "./functions/set.js";
-import type { Draft } from "./graph/draft.js";
+import type { WriteSet } from "./graph/draft.js";
 import { CYPHER_LIMITS } from "./limits.js";
 import { findMatches } from "./match/find.js";
 import { NamesInUse } from "./names-in-use.js";
@@ -126,19 +126,19 @@ export class PreparedQuery {
   }
 
   /** Returns warnings about likely mistakes in the query, given the graph it ran on. */
-  notices({ source, isClean }: Draft): readonly Notice[] {
+  notices({ source, isClean }: WriteSet): readonly Notice[] {
     this.#notices ??= this.#query === undefined ? [] : noticesOf(this.#query, this.text);
     if (this.#notices.length === 0) return this.#notices;
     const names = new NamesInUse(source);
-    const told: Notice[] = [];
+    const warnings: Notice[] = [];
     this.#notices = this.#notices.filter((notice) => {
       const has = names.has(notice);
       // The transaction's own writes may contain the name, so warn only if there are none.
       if (has === false && (isClean || notice.kind === "CartesianProduct"))
-        told.push({ ...notice, nearest: names.nearest(notice) });
+        warnings.push({ ...notice, nearest: names.nearest(notice) });
       return has !== true;
     });
-    return told;
+    return warnings;
   }
 
   /** @param running supplies the indexes that determine the access paths */

@@ -17,7 +17,7 @@ export type ErrorKind =
 export type ErrorPhase = "compile time" | "runtime";
 
 /** A position in the query text. Line and column are 1-based. */
-export interface QueryPlace {
+export interface SourcePosition {
   readonly offset: number;
   readonly line: number;
   readonly column: number;
@@ -71,7 +71,7 @@ export class CypherError extends Error {
   /** The message without the position. */
   readonly reason: string;
   readonly at: number | undefined;
-  place: QueryPlace | undefined;
+  place: SourcePosition | undefined;
 
   constructor(
     readonly kind: ErrorKind,
@@ -89,25 +89,25 @@ export class CypherError extends Error {
   /** Appends the position and the offending line to the message. Later calls have no effect. */
   locate(text: string): this {
     if (this.at === undefined || this.place !== undefined) return this;
-    this.place = placeOf(text, this.at);
-    this.message = `${this.reason} (${describePlace(text, this.place)}`;
+    this.place = positionOf(text, this.at);
+    this.message = `${this.reason} (${describePosition(text, this.place)}`;
     return this;
   }
 }
 
-export function placeOf(text: string, offset: number): QueryPlace {
+export function positionOf(text: string, offset: number): SourcePosition {
   const before = text.slice(0, Math.min(offset, text.length)).split(/\r\n|\r|\n/);
   return { offset, line: before.length, column: (before.at(-1) ?? "").length + 1 };
 }
 
 const EXCERPT_MAX = 120;
 
-function describePlace(text: string, place: QueryPlace): string {
-  const line = text.split(/\r\n|\r|\n/)[place.line - 1] ?? "";
-  const from = Math.max(0, place.column - 1 - EXCERPT_MAX / 2);
+function describePosition(text: string, position: SourcePosition): string {
+  const line = text.split(/\r\n|\r|\n/)[position.line - 1] ?? "";
+  const from = Math.max(0, position.column - 1 - EXCERPT_MAX / 2);
   const shown = line.slice(from, from + EXCERPT_MAX);
-  const caret = `${" ".repeat(place.column - 1 - from)}^`;
-  return `line ${place.line}, column ${place.column} (offset: ${place.offset}))\n"${shown}"\n ${caret}`;
+  const caret = `${" ".repeat(position.column - 1 - from)}^`;
+  return `line ${position.line}, column ${position.column} (offset: ${position.offset}))\n"${shown}"\n ${caret}`;
 }
 
 /** Creates a compile-time error. */

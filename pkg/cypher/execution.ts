@@ -90,9 +90,9 @@ export class Execution {
   }
 
   #record(row: Row): readonly Value[] {
-    const { draft } = this.#running;
+    const { writeSet } = this.#running;
     const values = this.#slots.map((slot) => row[slot] as Value);
-    return draft.isClean && !draft.isTracking
+    return writeSet.isClean && !writeSet.isTracking
       ? values
       : values.map((value) => settled(value, this.#running));
   }

@@ -19,11 +19,11 @@ export {
   CypherError,
   type ErrorKind,
   type ErrorPhase,
-  type QueryPlace,
+  type SourcePosition,
 } from "./errors.js";
 export { Execution, type Progress } from "./execution.js";
-export type { DraftChanges, EdgeChange, NodeChange } from "./graph/changes.js";
-export { Draft, type DraftOptions, type Page, type Seen } from "./graph/draft.js";
+export type { EdgeChange, NetChanges, NodeChange } from "./graph/changes.js";
+export { type Page, type ReadSetEntry, WriteSet, type WriteSetOptions } from "./graph/draft.js";
 export type { Notice } from "./notices.js";
 export type { SchemaCommand, TypeName } from "./parser/ast.js";
 export { renderPlan } from "./plan-text.js";

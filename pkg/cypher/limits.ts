@@ -13,11 +13,11 @@ export const CYPHER_LIMITS = {
   /** Units of work between two yield points of a running query. */
   stepsPerPause: 1_000,
   /** Size of a scan's first page. It is small, so that a query that stops early reads little. */
-  firstPageThings: 16,
+  firstPageSize: 16,
   /** Maximum entities fetched per page of a scan. */
-  pageThings: 256,
+  pageSize: 256,
   /** Maximum size of a transaction's read set. */
-  seenThingsMax: 100_000,
+  readSetMax: 100_000,
   /** In a graph with more entities, unknown relationship types and properties are not reported. */
-  noticedThingsMax: 10_000,
+  nameCheckEntitiesMax: 10_000,
 } as const;

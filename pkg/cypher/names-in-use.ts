@@ -17,8 +17,8 @@ export class NamesInUse {
 
   constructor(source: GraphSource) {
     this.#source = source;
-    const things = source.countNodes() + source.countEdges();
-    this.#isSmall = things <= CYPHER_LIMITS.noticedThingsMax;
+    const entities = source.countNodes() + source.countEdges();
+    this.#isSmall = entities <= CYPHER_LIMITS.nameCheckEntitiesMax;
   }
 
   /** @returns undefined if the graph is too large to check */

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { Session } from "../../test/support/cypher/session.js";
-import { CypherEngine, Draft } from "./index.js";
+import { CypherEngine, WriteSet } from "./index.js";
 
 const session = new Session(new CypherEngine());
 session.run("CREATE (:A {name: 'x'})-[:T]->(:B)");
@@ -8,7 +8,7 @@ session.run("CREATE (:A {name: 'x'})-[:T]->(:B)");
 const noticed = (query: string) =>
   session.engine
     .prepare(query)
-    .notices(new Draft(session.graph))
+    .notices(new WriteSet(session.graph))
     .map(({ kind, subject }) => `${kind} ${subject}`);
 
 describe("notifications", () => {
@@ -36,7 +36,7 @@ describe("notifications", () => {
 
 it("CY-39 a notification has the name's position and suggests a similar name", () => {
   const query = session.engine.prepare("MATCH (a:A)\nWHERE a.nmae = 1 RETURN a");
-  expect(query.notices(new Draft(session.graph))).toEqual([
+  expect(query.notices(new WriteSet(session.graph))).toEqual([
     {
       kind: "UnknownProperty",
       subject: "nmae",

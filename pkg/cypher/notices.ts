@@ -1,4 +1,4 @@
-import { placeOf, type QueryPlace } from "./errors.js";
+import { positionOf, type SourcePosition } from "./errors.js";
 import type {
   Clause,
   ClauseOf,
@@ -16,7 +16,7 @@ export interface Notice {
   readonly subject: string;
   /** A similar name that exists in the graph. */
   readonly nearest?: string | undefined;
-  readonly place: QueryPlace;
+  readonly place: SourcePosition;
 }
 
 /**
@@ -27,23 +27,23 @@ export function noticesOf(query: Query, text: string): readonly Notice[] {
   const notices = new Map<string, Notice>();
   const add = (kind: Notice["kind"], subject: string, at: number) => {
     const key = `${kind} ${subject}`;
-    if (!notices.has(key)) notices.set(key, { kind, subject, place: placeOf(text, at) });
+    if (!notices.has(key)) notices.set(key, { kind, subject, place: positionOf(text, at) });
   };
   const parts = [...partsOf(query)];
   for (const part of parts) {
     if (!isPath(part)) continue;
     for (const { labels } of part.nodes)
-      for (const { name, at } of wantedIn(labels)) add("UnknownLabel", name, at);
+      for (const { name, at } of namedLabelsIn(labels)) add("UnknownLabel", name, at);
     for (const one of [...part.nodes, ...part.edges])
       if ("properties" in one && one.properties?.kind === "map")
         for (const { key, at } of one.properties.entries) add("UnknownProperty", key, at);
     for (const edge of part.edges)
       if (!("group" in edge))
-        for (const { name, at } of wantedIn(edge.types)) add("UnknownType", name, at);
+        for (const { name, at } of namedLabelsIn(edge.types)) add("UnknownType", name, at);
   }
   for (const { key, at } of propertiesIn(parts)) add("UnknownProperty", key, at + 1);
   for (const { clause, known } of matchesIn(query, new Set())) {
-    const free = separate(clause.patterns, known);
+    const free = disconnectedGroups(clause.patterns, known);
     if (free.length > 1) add("CartesianProduct", free.flat().join(", "), clause.at);
   }
   return [...notices.values()];
@@ -64,7 +64,7 @@ type Property = Extract<Expression, { readonly kind: "property" }>;
 /** The properties read from nodes and relationships. Map keys are not checked. */
 function propertiesIn(parts: readonly object[]): readonly Property[] {
   const paths = parts.filter(isPath);
-  const things = new Set(
+  const entityVariables = new Set(
     paths.flatMap(({ nodes, edges }) =>
       [...nodes, ...edges].flatMap((one) =>
         "variable" in one && one.variable !== undefined ? [one.variable] : [],
@@ -73,7 +73,7 @@ function propertiesIn(parts: readonly object[]): readonly Property[] {
   );
   const written = new Set<string>();
   for (const part of parts) {
-    if ("alias" in part && typeof part.alias === "string") things.delete(part.alias);
+    if ("alias" in part && typeof part.alias === "string") entityVariables.delete(part.alias);
     if ("target" in part && "key" in part && "value" in part) written.add(String(part.key));
   }
   return parts.filter(
@@ -81,7 +81,7 @@ function propertiesIn(parts: readonly object[]): readonly Property[] {
       "kind" in part &&
       part.kind === "property" &&
       !("value" in part) &&
-      isVariableOf((part as Property).target, things) &&
+      isVariableOf((part as Property).target, entityVariables) &&
       !written.has((part as Property).key),
   );
 }
@@ -92,22 +92,25 @@ const isVariableOf = (target: Expression, names: ReadonlySet<string>) =>
 type NamedLabel = Extract<LabelExpression, { readonly kind: "name" }>;
 
 /** The labels or types that an expression requires or allows, excluding negated ones. */
-function wantedIn(labels: LabelExpression | undefined): readonly NamedLabel[] {
+function namedLabelsIn(labels: LabelExpression | undefined): readonly NamedLabel[] {
   if (labels?.kind === "name") return [labels];
-  return labels !== undefined && "operands" in labels ? labels.operands.flatMap(wantedIn) : [];
+  return labels !== undefined && "operands" in labels ? labels.operands.flatMap(namedLabelsIn) : [];
 }
 
-interface Found {
+interface MatchInScope {
   readonly clause: ClauseOf<"match">;
   /** Variables bound before the clause. */
   readonly known: ReadonlySet<string>;
 }
 
-function* matchesIn(query: Query, outer: ReadonlySet<string>): Generator<Found> {
+function* matchesIn(query: Query, outer: ReadonlySet<string>): Generator<MatchInScope> {
   for (const part of query.parts) yield* matchesInPart(part, outer);
 }
 
-function* matchesInPart({ clauses }: SingleQuery, outer: ReadonlySet<string>): Generator<Found> {
+function* matchesInPart(
+  { clauses }: SingleQuery,
+  outer: ReadonlySet<string>,
+): Generator<MatchInScope> {
   const known = new Set(outer);
   for (const clause of clauses) {
     if (clause.kind === "match") yield { clause, known: new Set(known) };
@@ -153,7 +156,7 @@ function variablesOf(pattern: PathPattern): readonly string[] {
  * Groups the patterns' variables into connected components, and drops those connected to a bound
  * variable.
  */
-function separate(
+function disconnectedGroups(
   patterns: readonly PathPattern[],
   known: ReadonlySet<string>,
 ): readonly (readonly string[])[] {

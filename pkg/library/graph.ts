@@ -6,8 +6,8 @@ import {
   type ReadOptions,
   type Service,
   toBookmark,
-  type WriteAnswer,
   type WriteOptions,
+  type WriteResult,
 } from "../service/index.js";
 import type { Queries, QueryTransaction, Summary, TransactionOptions } from "../session/index.js";
 import { QueryError } from "../session/index.js";
@@ -145,7 +145,7 @@ export class Graph implements AsyncDisposable {
       readonly if?: Precondition;
     } = {},
     options?: WriteOptions,
-  ): Promise<WriteAnswer> {
+  ): Promise<WriteResult> {
     return this.write([{ op: "put_node", id, ...content }], options);
   }
 
@@ -159,7 +159,7 @@ export class Graph implements AsyncDisposable {
       readonly if?: Precondition;
     },
     options?: WriteOptions,
-  ): Promise<WriteAnswer> {
+  ): Promise<WriteResult> {
     return this.write([{ op: "put_edge", id, ...content }], options);
   }
 
@@ -172,7 +172,7 @@ export class Graph implements AsyncDisposable {
       readonly if?: Precondition;
     },
     options?: WriteOptions,
-  ): Promise<WriteAnswer> {
+  ): Promise<WriteResult> {
     return this.write([{ op: "patch_node", id, ...content }], options);
   }
 
@@ -181,16 +181,16 @@ export class Graph implements AsyncDisposable {
     id: string,
     content: { readonly detach?: boolean; readonly if?: Precondition } = {},
     options?: WriteOptions,
-  ): Promise<WriteAnswer> {
+  ): Promise<WriteResult> {
     return this.write([{ op: "delete_node", id, ...content }], options);
   }
 
-  deleteEdge(id: string, options?: WriteOptions): Promise<WriteAnswer> {
+  deleteEdge(id: string, options?: WriteOptions): Promise<WriteResult> {
     return this.write([{ op: "delete_edge", id }], options);
   }
 
   /** Applies the operations atomically. */
-  async write(operations: readonly PlainOperation[], options?: WriteOptions): Promise<WriteAnswer> {
+  async write(operations: readonly PlainOperation[], options?: WriteOptions): Promise<WriteResult> {
     return this.#parts.service.write(operations.map(toStoredOperation), options);
   }
 

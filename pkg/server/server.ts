@@ -101,7 +101,7 @@ export async function startServer(
         const renewed = tls && clientTlsOf(next);
         const policy = authenticationOf(next);
         if (isClustered) await replicator.renew(toPeerProof(next));
-        parts.service.authenticator.renew(policy);
+        parts.service.authenticator.reload(policy);
         if (renewed !== undefined) for (const one of [http, bolt, sql]) one?.reloadTls(renewed);
         parts.monitor?.gauges.readCertificates(next);
       },

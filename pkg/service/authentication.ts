@@ -3,7 +3,13 @@ import { invariant } from "../base/index.js";
 import { ReplicationError } from "../replication/index.js";
 import { type Clock, type Logger, silentLogger } from "../runtime/index.js";
 import { Grant } from "./grant.js";
-import { isProven, provenKey, type ScramKeys, type ScramSalts, serverSignature } from "./scram.js";
+import {
+  matchesStoredKey,
+  recoverStoredKey,
+  type ScramKeys,
+  type ScramSalts,
+  serverSignature,
+} from "./scram.js";
 
 const ROLES = ["monitor", "read", "write", "admin"] as const;
 /**
@@ -127,7 +133,7 @@ export function parsePasswordPolicy(text: string, salts?: ScramSalts): Authentic
  * @throws ReplicationError `INVALID`, naming the line but never the token
  */
 export function parseTokens(text: string, salts?: ScramSalts): AuthenticationPolicy {
-  const tokens: ReadToken[] = [];
+  const tokens: ParsedToken[] = [];
   for (const [at, line] of text.split(/\r?\n/).entries()) {
     const words = line.replace(/(^|\s)#.*$/, "").trim();
     if (words === "") continue;
@@ -145,13 +151,13 @@ export function parseTokens(text: string, salts?: ScramSalts): AuthenticationPol
   };
 }
 
-type ReadToken = TokenEntry & { readonly text?: string | undefined };
+type ParsedToken = TokenEntry & { readonly text?: string | undefined };
 
 /**
  * Derives the SCRAM verifiers. A name with a hashed token gets none, so its clients use cleartext
  * authentication.
  */
-function keysOfTokens(tokens: readonly ReadToken[], salts: ScramSalts): Scram["keys"] {
+function keysOfTokens(tokens: readonly ParsedToken[], salts: ScramSalts): Scram["keys"] {
   const keys = new Map<string, readonly ScramEntry[]>();
   for (const { name, text, role, token } of tokens) {
     if (text !== undefined)
@@ -161,24 +167,25 @@ function keysOfTokens(tokens: readonly ReadToken[], salts: ScramSalts): Scram["k
   return keys;
 }
 
-function parseTokenLine(words: readonly string[], line: number): ReadToken {
+function parseTokenLine(words: readonly string[], line: number): ParsedToken {
   const [role, name, token, ...rest] = words;
-  const bad = (what: string) =>
+  const invalidLine = (what: string) =>
     new ReplicationError("INVALID", `tokens file, line ${line}: ${what}`, {
       field: "tokens",
       hint: "write: ROLE NAME TOKEN, with ROLE one of monitor, read, write, admin",
     });
-  if (!ROLES.includes(role as Role)) throw bad("the role is not monitor, read, write or admin");
+  if (!ROLES.includes(role as Role))
+    throw invalidLine("the role is not monitor, read, write or admin");
   if (name === undefined || token === undefined || rest.length > 0)
-    throw bad("expected three fields");
+    throw invalidLine("expected three fields");
   if (QUOTED.test(name) || QUOTED.test(token))
-    throw bad("quotes would be part of the token or name");
+    throw invalidLine("quotes would be part of the token or name");
   if (token.startsWith("sha256:")) {
-    if (!/^sha256:[0-9a-fA-F]{64}$/.test(token)) throw bad("sha256: takes 64 hex digits");
+    if (!/^sha256:[0-9a-fA-F]{64}$/.test(token)) throw invalidLine("sha256: takes 64 hex digits");
     return { name, role: role as Role, token: SecretDigest.ofHex(token.slice(7)) };
   }
   if (token.length < TOKEN_CHARS_MIN)
-    throw bad(`a token must have at least ${TOKEN_CHARS_MIN} characters`);
+    throw invalidLine(`a token must have at least ${TOKEN_CHARS_MIN} characters`);
   return { name, role: role as Role, token: SecretDigest.of(token), text: token };
 }
 
@@ -186,14 +193,14 @@ interface AuthenticationLimits {
   /** Distinct wrong secrets allowed per client address before it is rate limited. */
   readonly failuresMax: number;
   /** Interval at which the failure count drops by one. */
-  readonly forgiveAfterMs: number;
+  readonly decayIntervalMs: number;
   /** Maximum client addresses tracked. The oldest is evicted first. */
   readonly sourcesMax: number;
 }
 
 const AUTHENTICATION_LIMITS: AuthenticationLimits = {
   failuresMax: 10,
-  forgiveAfterMs: 6000,
+  decayIntervalMs: 6000,
   sourcesMax: 10_000,
 };
 
@@ -206,7 +213,8 @@ interface UsedCredential extends TokenEntry {
   readonly principal: Principal;
 }
 
-const hasRole = (role: Role, need: Role): boolean => ROLES.indexOf(role) >= ROLES.indexOf(need);
+const hasRole = (role: Role, requiredRole: Role): boolean =>
+  ROLES.indexOf(role) >= ROLES.indexOf(requiredRole);
 
 /** Whether the credential would authenticate under `policy`, with its name and at least its role. */
 function isValid(policy: AuthenticationPolicy, used: TokenEntry, method: Method): boolean {
@@ -243,7 +251,7 @@ export class Authenticator {
    * Digests of credentials that have authenticated. They bypass the rate limit, so that a guessing
    * client cannot lock out others at its address.
    */
-  readonly #proven = new Set<string>();
+  readonly #knownGood = new Set<string>();
   /** By name. All clients of one credential share a principal, and with it a grant. */
   readonly #used = new Map<string, readonly UsedCredential[]>();
   readonly #grants = new WeakMap<Principal, Grant>();
@@ -266,9 +274,9 @@ export class Authenticator {
    * Replaces the policy, and revokes the grant of each credential that was removed, changed, renamed
    * or given a lower role. A policy that requires authentication revokes anonymous access.
    */
-  renew(policy: AuthenticationPolicy): void {
+  reload(policy: AuthenticationPolicy): void {
     this.#policy = policy;
-    this.#proven.clear();
+    this.#knownGood.clear();
     if (this.required) {
       const anonymous = this.#anonymous;
       this.#anonymous = this.#newPrincipal(anonymous.name, anonymous.role);
@@ -306,14 +314,14 @@ export class Authenticator {
         "no credentials were sent; use a user and password, or a token",
       );
     }
-    const shown = shownDigest(credentials);
-    if (!this.#proven.has(shown)) this.#refuseGuessing(source);
+    const fingerprint = fingerprintOf(credentials);
+    if (!this.#knownGood.has(fingerprint)) this.#checkRateLimit(source);
     const principal = this.#find(credentials);
     if (principal) {
-      this.#proven.add(shown);
+      this.#knownGood.add(fingerprint);
       return principal;
     }
-    this.#countFailure(source, shown);
+    this.#countFailure(source, fingerprint);
     throw new ReplicationError("UNAUTHENTICATED", "wrong user, password or token");
   }
 
@@ -332,17 +340,19 @@ export class Authenticator {
       salt: salts.saltOf(user),
       iterations: salts.iterations,
       prove: (message, proof, source) => {
-        const first: ScramKeys = known?.[0] ?? salts.keysOfNobody(user);
-        const shown = `scram ${user} ${provenKey(first, message, proof).toString("base64")}`;
-        if (!this.#proven.has(shown)) this.#refuseGuessing(source);
-        const right = known?.find((one) => isProven(one, provenKey(one, message, proof)));
+        const first: ScramKeys = known?.[0] ?? salts.mockKeys(user);
+        const fingerprint = `scram ${user} ${recoverStoredKey(first, message, proof).toString("base64")}`;
+        if (!this.#knownGood.has(fingerprint)) this.#checkRateLimit(source);
+        const right = known?.find((one) =>
+          matchesStoredKey(one, recoverStoredKey(one, message, proof)),
+        );
         // The policy may have been replaced since the challenge was sent.
         const entry = right && { name: user, role: right.role, token: right.token };
         if (right === undefined || entry === undefined || !isValid(this.#policy, entry, "scram")) {
-          this.#countFailure(source, shown);
+          this.#countFailure(source, fingerprint);
           throw new ReplicationError("UNAUTHENTICATED", "wrong user, password or token");
         }
-        this.#proven.add(shown);
+        this.#knownGood.add(fingerprint);
         const principal = this.#principalOf(entry, "scram");
         return { principal, signature: serverSignature(right, message) };
       },
@@ -350,11 +360,11 @@ export class Authenticator {
   }
 
   /** @throws ReplicationError `FORBIDDEN` */
-  authorize(principal: Principal, need: Role): void {
-    if (hasRole(principal.role, need)) return;
+  authorize(principal: Principal, requiredRole: Role): void {
+    if (hasRole(principal.role, requiredRole)) return;
     throw new ReplicationError(
       "FORBIDDEN",
-      `${principal.name} has the role ${principal.role}; this request requires ${need}`,
+      `${principal.name} has the role ${principal.role}; this request requires ${requiredRole}`,
     );
   }
 
@@ -394,45 +404,45 @@ export class Authenticator {
     return principal;
   }
 
-  #refuseGuessing(source: string): void {
+  #checkRateLimit(source: string): void {
     const count = this.#failuresOf(source);
     if (count < this.#limits.failuresMax) return;
     throw new ReplicationError("OVERLOADED", "too many failed authentication attempts", {
-      retryAfterMs: this.#limits.forgiveAfterMs,
+      retryAfterMs: this.#limits.decayIntervalMs,
     });
   }
 
   #failuresOf(source: string): number {
-    const kept = this.#failures.get(source);
-    if (!kept) return 0;
-    const forgiven = Math.floor(
-      (this.#clock.monotonicMs() - kept.sinceMs) / this.#limits.forgiveAfterMs,
+    const failures = this.#failures.get(source);
+    if (!failures) return 0;
+    const decayed = Math.floor(
+      (this.#clock.monotonicMs() - failures.sinceMs) / this.#limits.decayIntervalMs,
     );
-    if (forgiven >= kept.count) {
+    if (decayed >= failures.count) {
       this.#failures.delete(source);
       return 0;
     }
-    if (forgiven > 0) kept.secrets.clear();
-    kept.count -= forgiven;
-    kept.sinceMs += forgiven * this.#limits.forgiveAfterMs;
-    return kept.count;
+    if (decayed > 0) failures.secrets.clear();
+    failures.count -= decayed;
+    failures.sinceMs += decayed * this.#limits.decayIntervalMs;
+    return failures.count;
   }
 
-  #countFailure(source: string, shown: string): void {
-    const kept = this.#failures.get(source);
-    if (kept === undefined) {
+  #countFailure(source: string, fingerprint: string): void {
+    const failures = this.#failures.get(source);
+    if (failures === undefined) {
       if (this.#failures.size >= this.#limits.sourcesMax) {
         const oldest = this.#failures.keys().next();
         if (!oldest.done) this.#failures.delete(oldest.value);
       }
       const sinceMs = this.#clock.monotonicMs();
-      this.#failures.set(source, { secrets: new Set([shown]), count: 1, sinceMs });
+      this.#failures.set(source, { secrets: new Set([fingerprint]), count: 1, sinceMs });
       return;
     }
-    if (kept.secrets.has(shown)) return;
-    kept.secrets.add(shown);
-    kept.count += 1;
-    if (kept.count < this.#limits.failuresMax) return;
+    if (failures.secrets.has(fingerprint)) return;
+    failures.secrets.add(fingerprint);
+    failures.count += 1;
+    if (failures.count < this.#limits.failuresMax) return;
     const message = "Too many failed authentication attempts from one address; rate limiting it";
     this.#logger.log("warn", "sign_in_refused", message, { source });
   }
@@ -452,7 +462,7 @@ export interface ScramChallenge {
 }
 
 /** A fingerprint that identifies credentials without revealing them. */
-function shownDigest(credentials: Exclude<Credentials, { kind: "none" }>): string {
+function fingerprintOf(credentials: Exclude<Credentials, { kind: "none" }>): string {
   const { kind } = credentials;
   const text = kind === "basic" ? `${credentials.user}:${credentials.password}` : credentials.token;
   return sha256(`${kind} ${text}`).toString("base64");

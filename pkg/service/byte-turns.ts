@@ -11,7 +11,7 @@ interface Waiter {
  * A FIFO semaphore, weighted by bytes, for large commands. Run all at once, they would starve small
  * commands and miss their own timeouts. One command is always admitted, whatever its size.
  */
-export class ByteTurns {
+export class ByteSemaphore {
   readonly #bytesMax: number;
   readonly #timers: Timers;
   #bytes = 0;
@@ -26,7 +26,7 @@ export class ByteTurns {
    * @returns a function that releases the bytes
    * @throws ReplicationError `OVERLOADED` if the timeout expires or the signal aborts while queued
    */
-  async take(
+  async acquire(
     bytes: number,
     {
       timeoutMs,
@@ -36,7 +36,7 @@ export class ByteTurns {
     const waiter = { bytes, admitted: deferred() };
     this.#waiting.push(waiter);
     this.#admit();
-    const giveUp = () => {
+    const abandon = () => {
       if (!this.#waiting.includes(waiter)) return;
       this.#waiting = this.#waiting.filter((one) => one !== waiter);
       waiter.admitted.reject(
@@ -51,13 +51,13 @@ export class ByteTurns {
       );
       this.#admit();
     };
-    const cancel = timeoutMs === undefined ? () => {} : this.#timers.after(timeoutMs, giveUp);
-    signal?.addEventListener("abort", giveUp, { once: true });
+    const cancel = timeoutMs === undefined ? () => {} : this.#timers.after(timeoutMs, abandon);
+    signal?.addEventListener("abort", abandon, { once: true });
     try {
       await waiter.admitted.promise;
     } finally {
       cancel();
-      signal?.removeEventListener("abort", giveUp);
+      signal?.removeEventListener("abort", abandon);
     }
     return () => {
       this.#bytes -= bytes;

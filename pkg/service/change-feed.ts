@@ -9,9 +9,9 @@ type Batch = readonly Change[];
  * A batch of changes, and the applied position before the read. An empty batch means that there are
  * no changes up to that position.
  */
-interface Found {
+interface ChangeRead {
   readonly batch: Batch;
-  readonly here: Position;
+  readonly applied: Position;
 }
 
 /** The storage methods that the change feed uses. */
@@ -45,7 +45,7 @@ export class ChangeFeed {
   #streams = 0;
   readonly #waiters = new Set<{ readonly scanned: number; readonly wake: () => void }>();
   /** The highest index known to be applied locally. May be one poll interval stale. */
-  #known = 0;
+  #appliedIndex = 0;
   #cancelPoll: Cancel = () => {};
   #closed = false;
 
@@ -84,8 +84,8 @@ export class ChangeFeed {
 
   /** Wakes the waiting streams after `index` was applied locally. */
   notify(index: number): void {
-    if (index <= this.#known) return;
-    this.#known = index;
+    if (index <= this.#appliedIndex) return;
+    this.#appliedIndex = index;
     for (const waiter of this.#waiters) if (waiter.scanned < index) waiter.wake();
   }
 
@@ -96,7 +96,7 @@ export class ChangeFeed {
     for (const waiter of this.#waiters) waiter.wake();
   }
 
-  #stream(options: ChangesOptions, first: Found): AsyncIterable<Batch> {
+  #stream(options: ChangesOptions, first: ChangeRead): AsyncIterable<Batch> {
     const batches = this.#batches(options, first);
     let open = true;
     const release = () => {
@@ -123,10 +123,10 @@ export class ChangeFeed {
     };
   }
 
-  async *#batches(options: ChangesOptions, first: Found): AsyncGenerator<Batch, undefined> {
+  async *#batches(options: ChangesOptions, first: ChangeRead): AsyncGenerator<Batch, undefined> {
     const ended = () => options.signal.aborted || this.#closed;
     let { after } = options;
-    let { batch, here } = first;
+    let { batch, applied } = first;
     while (!ended()) {
       const last = batch[batch.length - 1];
       if (last) {
@@ -135,29 +135,29 @@ export class ChangeFeed {
       } else if (options.follow) {
         // Advance past entries without changes, so that they are not read again and may be
         // compacted.
-        if (here.index > (typeof after === "number" ? after : after.index)) after = here;
-        await this.#moved(here.index, options.signal);
+        if (applied.index > (typeof after === "number" ? after : after.index)) after = applied;
+        await this.#waitForChanges(applied.index, options.signal);
       } else {
         return undefined;
       }
       if (ended()) return undefined;
-      ({ batch, here } = await this.#read(after));
+      ({ batch, applied } = await this.#read(after));
     }
     return undefined;
   }
 
-  async #read(after: LogIndex | Position): Promise<Found> {
-    const known = this.#known;
-    const here = await this.#source.getWALPosition();
+  async #read(after: LogIndex | Position): Promise<ChangeRead> {
+    const known = this.#appliedIndex;
+    const applied = await this.#source.getWALPosition();
     // Correct the index downwards too: a write acknowledged by the leader may not be applied here
     // yet.
-    if (this.#known === known) this.#known = here.index;
-    return { here, batch: await this.#source.changes(after, this.#limits.changesPerRead) };
+    if (this.#appliedIndex === known) this.#appliedIndex = applied.index;
+    return { applied, batch: await this.#source.changes(after, this.#limits.changesPerRead) };
   }
 
   /** Resolves when an entry after `scanned` is applied, or when the stream must end. */
-  async #moved(scanned: number, signal: AbortSignal): Promise<void> {
-    if (this.#known > scanned || signal.aborted || this.#closed) return;
+  async #waitForChanges(scanned: number, signal: AbortSignal): Promise<void> {
+    if (this.#appliedIndex > scanned || signal.aborted || this.#closed) return;
     const woken = deferred();
     const waiter = { scanned, wake: () => woken.resolve() };
     signal.addEventListener("abort", waiter.wake, { once: true });

@@ -8,35 +8,37 @@ import type { ServiceStorage } from "./service-storage.js";
  * Fewer entities cannot exceed the limit, even with each counted at its maximum size before and
  * after the change.
  */
-const THINGS_MIN = Math.floor(STORAGE_LIMITS.changedCharsMax / STORAGE_LIMITS.commandBytesMax / 2);
+const ENTITIES_MIN = Math.floor(
+  STORAGE_LIMITS.changedCharsMax / STORAGE_LIMITS.commandBytesMax / 2,
+);
 /**
  * V8's maximum string length. It is the only limit below the format level that bounds the size of
  * changes.
  */
-const TEXT_CHARS_MAX = 536_870_888;
+const STRING_LENGTH_MAX = 536_870_888;
 /** Entities looked up before yielding to the event loop. */
-const SLICE = 500;
+const BATCH_SIZE = 500;
 
 /**
  * Refuses a small command that would rewrite too much data, before it enters the log. This is an
  * estimate; the exact limit is enforced when the entry is applied.
  * @throws ReplicationError `TOO_LARGE`
  */
-export async function checkChanges(
+export async function checkChangeSize(
   operations: readonly Operation[],
   storage: Pick<ServiceStorage, "storedBytes">,
   timers: Timers,
   isBounded: () => Promise<boolean>,
 ): Promise<void> {
-  if (operations.length < THINGS_MIN || storage.storedBytes === undefined) return;
+  if (operations.length < ENTITIES_MIN || storage.storedBytes === undefined) return;
   const keys = [...new Set(operations.flatMap(changedKey))];
-  if (keys.length < THINGS_MIN) return;
+  if (keys.length < ENTITIES_MIN) return;
   let bytes = 0;
   let bytesMax = STORAGE_LIMITS.changedCharsMax / 2;
-  for (let at = 0; at < keys.length; at += SLICE) {
+  for (let at = 0; at < keys.length; at += BATCH_SIZE) {
     if (at > 0) await new Promise<void>((resolve) => timers.soon(resolve));
-    bytes += await storage.storedBytes(keys.slice(at, at + SLICE), NO_POSITION);
-    if (bytes > bytesMax && !(await isBounded())) bytesMax = TEXT_CHARS_MAX;
+    bytes += await storage.storedBytes(keys.slice(at, at + BATCH_SIZE), NO_POSITION);
+    if (bytes > bytesMax && !(await isBounded())) bytesMax = STRING_LENGTH_MAX;
     if (bytes <= bytesMax) continue;
     throw new ReplicationError(
       "TOO_LARGE",

@@ -2,7 +2,7 @@ import type { Metrics } from "../runtime/index.js";
 import type { ConflictReads } from "../storage/index.js";
 
 /** Counts the conflicts between regions that this node has detected since startup. */
-export class ConflictMeter {
+export class ConflictMetrics {
   readonly #storage: Pick<ConflictReads, "conflictNews">;
   readonly #total;
   #counted = 0;

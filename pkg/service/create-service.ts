@@ -35,17 +35,17 @@ import {
 import { Admission } from "./admission.js";
 import { type AuthenticationPolicy, Authenticator } from "./authentication.js";
 import { parseBookmark, toBookmark } from "./bookmark.js";
-import { ByteTurns } from "./byte-turns.js";
+import { ByteSemaphore } from "./byte-turns.js";
 import { ChangeFeed } from "./change-feed.js";
-import { checkChanges } from "./check-changes.js";
+import { checkChangeSize } from "./check-changes.js";
 import { conflictActions } from "./conflict-actions.js";
-import { ConflictMeter } from "./conflict-meter.js";
-import { EventFan } from "./event-fan.js";
-import { CHECK_NAMES, type CheckName, runChecks, within } from "./health-checks.js";
+import { ConflictMetrics } from "./conflict-meter.js";
+import { EventBroadcaster } from "./event-fan.js";
+import { CHECK_NAMES, type CheckName, runChecks, withCheckTimeout } from "./health-checks.js";
 import { History } from "./history.js";
 import { countLeaderChanges } from "./leader-changes.js";
-import { lenientOperations } from "./lenient-operations.js";
-import { Levels } from "./levels.js";
+import { normalizeOperations } from "./lenient-operations.js";
+import { FormatLevels } from "./levels.js";
 import { SERVICE_LIMITS, type ServiceLimits } from "./limits.js";
 import { ReplicationGauges } from "./replication-gauges.js";
 import { toRequestId } from "./request-id.js";
@@ -53,22 +53,22 @@ import type {
   AdminAction,
   AdminActions,
   ChangesRequest,
-  ReadAnswer,
   ReadOptions,
+  ReadResult,
   ReplicasReport,
   RowWriteOptions,
   Service,
   ServiceEvent,
   VerifyReport,
-  WriteAnswer,
   WriteOptions,
+  WriteResult,
 } from "./service.js";
 import type { ServiceStorage } from "./service-storage.js";
-import { Verifications } from "./verifications.js";
-import { WriteMeters } from "./write-meters.js";
+import { VerificationRunner } from "./verifications.js";
+import { WriteMetrics } from "./write-meters.js";
 import { wrongMode } from "./wrong-mode.js";
 
-export interface ServiceParts {
+export interface ServiceDeps {
   readonly replicator: Replicator;
   readonly storage: ServiceStorage;
   readonly clock: Clock;
@@ -96,11 +96,11 @@ export interface ServiceParts {
   readonly leaderHealth?: (() => Promise<Health>) | undefined;
 }
 
-const VERIFY_TRIES_MAX = 5;
+const VERIFY_ATTEMPTS_MAX = 5;
 
 /** Creates the service of one node. It does not take ownership of its dependencies. */
-export function createService(parts: ServiceParts): Service {
-  return new NodeService(parts);
+export function createService(deps: ServiceDeps): Service {
+  return new NodeService(deps);
 }
 
 class NodeService implements Service {
@@ -108,62 +108,62 @@ class NodeService implements Service {
   readonly authenticator: Authenticator;
   readonly limits: ServiceLimits;
   readonly nodeId: string;
-  readonly #parts: ServiceParts;
-  readonly #turns: ByteTurns;
+  readonly #deps: ServiceDeps;
+  readonly #largeCommands: ByteSemaphore;
   readonly #feed: ChangeFeed;
   readonly #history: History;
-  readonly #fan: EventFan;
+  readonly #events: EventBroadcaster;
   readonly #gauges: ReplicationGauges;
-  readonly #meters: WriteMeters;
-  readonly #conflicts: ConflictMeter | undefined;
+  readonly #writeMetrics: WriteMetrics;
+  readonly #conflictMetrics: ConflictMetrics | undefined;
   readonly #adminActions: AdminActions;
-  readonly #levels: Levels;
-  readonly #verifications: Verifications;
+  readonly #levels: FormatLevels;
+  readonly #verifications: VerificationRunner;
   readonly #stopRecording: readonly (() => void)[];
   readonly #readLevel: ReadLevel;
 
-  constructor(parts: ServiceParts) {
-    const limits = { ...SERVICE_LIMITS, ...parts.limits };
+  constructor(deps: ServiceDeps) {
+    const limits = { ...SERVICE_LIMITS, ...deps.limits };
     this.limits = limits;
-    this.#parts = parts;
-    this.nodeId = parts.replicator.nodeId();
+    this.#deps = deps;
+    this.nodeId = deps.replicator.nodeId();
     this.admission = new Admission({
       requestsMax: limits.requestsInFlightMax,
       bytesMax: limits.bytesInFlightMax,
     });
-    this.authenticator = new Authenticator(parts.authentication, parts.clock, parts.logger);
-    this.#turns = new ByteTurns(limits.largeCommandsBytesMax, parts.timers);
-    this.#feed = new ChangeFeed(parts.storage, parts.timers, limits);
+    this.authenticator = new Authenticator(deps.authentication, deps.clock, deps.logger);
+    this.#largeCommands = new ByteSemaphore(limits.largeCommandsBytesMax, deps.timers);
+    this.#feed = new ChangeFeed(deps.storage, deps.timers, limits);
     this.#history = new History(limits.historyEventsMax);
-    this.#fan = new EventFan(parts, limits);
-    this.#verifications = new Verifications(
-      parts.clock,
+    this.#events = new EventBroadcaster(deps, limits);
+    this.#verifications = new VerificationRunner(
+      deps.clock,
       (read) => this.#verifyAll(read),
       async () => {
-        const { nodes, edges } = await parts.storage.counts(NO_POSITION);
+        const { nodes, edges } = await deps.storage.counts(NO_POSITION);
         return nodes + edges;
       },
     );
-    if (hasConflicts(parts.storage)) {
-      this.#conflicts = new ConflictMeter(parts.storage, parts.metrics);
+    if (hasConflicts(deps.storage)) {
+      this.#conflictMetrics = new ConflictMetrics(deps.storage, deps.metrics);
     }
-    this.#gauges = new ReplicationGauges(parts.metrics);
-    this.#meters = new WriteMeters(parts.metrics, parts.clock);
+    this.#gauges = new ReplicationGauges(deps.metrics);
+    this.#writeMetrics = new WriteMetrics(deps.metrics, deps.clock);
     this.#stopRecording = [
-      this.#history.record(parts.replicator),
-      countLeaderChanges(parts.replicator, parts.metrics),
+      this.#history.record(deps.replicator),
+      countLeaderChanges(deps.replicator, deps.metrics),
     ];
-    this.#readLevel = parts.readLevel ?? "ONE";
-    const { storage, replicator } = parts;
+    this.#readLevel = deps.readLevel ?? "ONE";
+    const { storage, replicator } = deps;
     this.#adminActions = {
       ...(hasConflicts(storage) ? conflictActions(storage, replicator) : {}),
-      ...parts.adminActions,
+      ...deps.adminActions,
     };
-    this.#levels = new Levels({ storage, timers: parts.timers, actions: this.#adminActions });
+    this.#levels = new FormatLevels({ storage, timers: deps.timers, actions: this.#adminActions });
   }
 
-  async write(operations: unknown, options: WriteOptions = {}): Promise<WriteAnswer> {
-    const receipt = await this.#metered(() => this.#apply(operations, options));
+  async write(operations: unknown, options: WriteOptions = {}): Promise<WriteResult> {
+    const receipt = await this.#measureWrite(() => this.#apply(operations, options));
     return {
       results: receipt.result as unknown as readonly OperationResult[],
       receipt,
@@ -172,21 +172,21 @@ class NodeService implements Service {
   }
 
   writeRows(command: RowCommand, options: RowWriteOptions = {}): Promise<Receipt> {
-    return this.#metered(async () => {
-      await this.#levels.need("tables", "SQL tables", options.signal);
+    return this.#measureWrite(async () => {
+      await this.#levels.require("tables", "SQL tables", options.signal);
       return this.#replicate(encodeRows(command), options);
     });
   }
 
-  async #metered(write: () => Promise<Receipt>): Promise<Receipt> {
-    const startedMs = this.#meters.now();
+  async #measureWrite(write: () => Promise<Receipt>): Promise<Receipt> {
+    const startedMs = this.#writeMetrics.now();
     try {
       const receipt = await write();
-      this.#meters.acknowledged(startedMs, receipt.replayed);
+      this.#writeMetrics.acknowledged(startedMs, receipt.replayed);
       this.#feed.notify(receipt.index);
       return receipt;
     } catch (error) {
-      this.#meters.failed(error);
+      this.#writeMetrics.failed(error);
       throw error;
     }
   }
@@ -196,49 +196,45 @@ class NodeService implements Service {
   }
 
   getNode(id: string, options?: ReadOptions) {
-    return this.#read({ key: nodeKey(id), ...options }, (at) =>
-      this.#parts.storage.getNode(id, at),
-    );
+    return this.#read({ key: nodeKey(id), ...options }, (at) => this.#deps.storage.getNode(id, at));
   }
 
   getEdge(id: string, options?: ReadOptions) {
-    return this.#read({ key: edgeKey(id), ...options }, (at) =>
-      this.#parts.storage.getEdge(id, at),
-    );
+    return this.#read({ key: edgeKey(id), ...options }, (at) => this.#deps.storage.getEdge(id, at));
   }
 
   findNodes(query: NodeQuery, options?: ReadOptions) {
-    return this.#read(options, (at) => this.#parts.storage.findNodes(query, at));
+    return this.#read(options, (at) => this.#deps.storage.findNodes(query, at));
   }
 
   findEdges(query: EdgeQuery, options?: ReadOptions) {
-    return this.#read(options, (at) => this.#parts.storage.findEdges(query, at));
+    return this.#read(options, (at) => this.#deps.storage.findEdges(query, at));
   }
 
   counts(options?: ReadOptions) {
-    return this.#read(options, (at) => this.#parts.storage.counts(at));
+    return this.#read(options, (at) => this.#deps.storage.counts(at));
   }
 
   indexes(options?: ReadOptions) {
-    return this.#read(options, (at) => this.#parts.storage.indexes(at));
+    return this.#read(options, (at) => this.#deps.storage.indexes(at));
   }
 
   async changes(request: ChangesRequest) {
-    await this.#reach(request.after);
+    await this.#awaitPosition(request.after);
     return this.#feed.open(request);
   }
 
   onEvent(listener: (event: ServiceEvent) => void): () => void {
-    return this.#fan.add(listener);
+    return this.#events.add(listener);
   }
 
   health() {
-    return this.#parts.replicator.health();
+    return this.#deps.replicator.health();
   }
 
   async clusterHealth(): Promise<Health> {
     const own = await this.health();
-    const { leaderHealth, logger } = this.#parts;
+    const { leaderHealth, logger } = this.#deps;
     if (!leaderHealth || own.leaderId === null || own.leaderId === own.nodeId) return own;
     try {
       return await leaderHealth();
@@ -252,20 +248,20 @@ class NodeService implements Service {
   }
 
   checks(names: readonly CheckName[] = CHECK_NAMES) {
-    return runChecks(names, { ...this.#parts, limits: this.limits });
+    return runChecks(names, { ...this.#deps, limits: this.limits });
   }
 
   async refreshMetrics(): Promise<void> {
-    this.#meters.publish();
+    this.#writeMetrics.publish();
     const checkTimeoutMs = this.limits.scrapeWaitMs;
-    const sources = { ...this.#parts, limits: { ...this.limits, checkTimeoutMs } };
+    const sources = { ...this.#deps, limits: { ...this.limits, checkTimeoutMs } };
     const [health, checks] = await Promise.all([
-      within(() => sources.replicator.health(), sources).catch(() => undefined),
+      withCheckTimeout(() => sources.replicator.health(), sources).catch(() => undefined),
       runChecks(CHECK_NAMES, sources),
     ]);
     this.#gauges.set(health, checks);
-    const isStoreThere = checks.every(({ name, ok }) => ok || name !== "storage");
-    if (isStoreThere) await this.#conflicts?.count();
+    const isStorageHealthy = checks.every(({ name, ok }) => ok || name !== "storage");
+    if (isStorageHealthy) await this.#conflictMetrics?.count();
   }
 
   history() {
@@ -273,11 +269,11 @@ class NodeService implements Service {
   }
 
   async failovers() {
-    return (await this.#parts.failovers?.()) ?? [];
+    return (await this.#deps.failovers?.()) ?? [];
   }
 
   async walPosition(): Promise<{ applied: Position; durable: Position }> {
-    const { storage } = this.#parts;
+    const { storage } = this.#deps;
     return {
       applied: await storage.getWALPosition(),
       durable: await storage.durablePosition(),
@@ -304,7 +300,7 @@ class NodeService implements Service {
 
   async #verifyReplicas(): Promise<ReplicasReport | undefined> {
     try {
-      return await this.#parts.verifyReplicas?.();
+      return await this.#deps.verifyReplicas?.();
     } catch (error) {
       if (!(error instanceof ReplicationError)) throw error;
       return { equal: false, result: "unknown", reason: error.message };
@@ -312,24 +308,31 @@ class NodeService implements Service {
   }
 
   async #verifyRows(read: Int32Array): Promise<Omit<VerifyReport, "result">> {
-    const { storage, logger } = this.#parts;
+    const { storage, logger } = this.#deps;
     if (!storage.recomputeDigest) {
       throw new ReplicationError("CONFLICT", "this storage cannot recompute its digest");
     }
-    for (let tries = 0; tries < VERIFY_TRIES_MAX; tries += 1) {
+    for (let attempts = 0; attempts < VERIFY_ATTEMPTS_MAX; attempts += 1) {
       read[0] = 0;
-      const fresh = await storage.recomputeDigest(read);
-      const kept = await storage.digest();
-      if (fresh.position.index !== kept.position.index) continue;
-      const differing = kept.shards.flatMap((sum, at) => (sum === fresh.shards[at] ? [] : [at]));
+      const recomputed = await storage.recomputeDigest(read);
+      const incremental = await storage.digest();
+      if (recomputed.position.index !== incremental.position.index) continue;
+      const differing = incremental.shards.flatMap((sum, at) =>
+        sum === recomputed.shards[at] ? [] : [at],
+      );
       if (differing.length > 0) {
         logger.log("error", "verify_mismatch", "Stored data does not match its digest", {
-          index: kept.position.index,
+          index: incremental.position.index,
           shards: differing.length,
         });
       }
-      const { position } = kept;
-      return { equal: differing.length === 0, position, shards: kept.shards.length, differing };
+      const { position } = incremental;
+      return {
+        equal: differing.length === 0,
+        position,
+        shards: incremental.shards.length,
+        differing,
+      };
     }
     throw new ReplicationError(
       "CONFLICT",
@@ -342,7 +345,7 @@ class NodeService implements Service {
   }
 
   snapshot() {
-    return this.#parts.snapshot?.() ?? this.#parts.storage.snapshot();
+    return this.#deps.snapshot?.() ?? this.#deps.storage.snapshot();
   }
 
   async administer(
@@ -351,23 +354,23 @@ class NodeService implements Service {
   ): Promise<JsonValue> {
     const run = this.#adminActions[action];
     if (run) return run(args);
-    throw wrongMode(action, this.#parts.replicator.mode());
+    throw wrongMode(action, this.#deps.replicator.mode());
   }
 
   close(): void {
     this.admission.close();
     this.#feed.close();
-    this.#fan.close();
+    this.#events.close();
     for (const stop of this.#stopRecording) stop();
   }
 
   async #apply(operations: unknown, options: WriteOptions): Promise<Receipt> {
-    const plain = lenientOperations(operations);
+    const plain = normalizeOperations(operations);
     const { operations: valid, level } = inspectOperations(plain);
     // Fast path: almost all operations are valid at every format level.
     if (level > LEVEL_FIRST) await this.#levels.check(plain, level, options.signal);
-    const { storage, timers } = this.#parts;
-    await checkChanges(valid, storage, timers, () => this.allows("changesBound"));
+    const { storage, timers } = this.#deps;
+    await checkChangeSize(valid, storage, timers, () => this.allows("changesBound"));
     const requestId = toRequestId(options.requestId);
     const encode = options.isQuery ? encodeQueryWrites : encodeCanonicalOperations;
     const { type, data } = (requestId === undefined ? encodeOperations : encode)(valid);
@@ -381,12 +384,13 @@ class NodeService implements Service {
     this.#checkTimeout(timeoutMs);
     const bytes = command.data.byteLength;
     this.admission.enter(bytes);
-    let makeRoom = () => {};
+    let release = () => {};
     try {
-      if (bytes >= this.limits.largeCommandBytes) makeRoom = await this.#turns.take(bytes, options);
-      return await this.#parts.replicator.apply(command, { timeoutMs, durability, signal });
+      if (bytes >= this.limits.largeCommandBytes)
+        release = await this.#largeCommands.acquire(bytes, options);
+      return await this.#deps.replicator.apply(command, { timeoutMs, durability, signal });
     } finally {
-      makeRoom();
+      release();
       this.admission.leave(bytes);
     }
   }
@@ -394,7 +398,7 @@ class NodeService implements Service {
   async #read<T>(
     options: ReadOptions & { readonly key?: string } = {},
     run: (at: Position) => Promise<T>,
-  ): Promise<ReadAnswer<T>> {
+  ): Promise<ReadResult<T>> {
     const level = options.level ?? this.#readLevel;
     if (!READ_LEVELS.includes(level)) {
       throw new ReplicationError("INVALID", "consistency: unknown read level", {
@@ -408,18 +412,18 @@ class NodeService implements Service {
     try {
       const { key, maxLagEntries, timeoutMs, signal } = options;
       const wanted = { key, after, maxLagEntries, timeoutMs, signal };
-      if (after !== undefined) await checkNotLost(this.#parts.storage, after);
-      const at = await this.#parts.replicator.read(level, wanted);
-      await checkBookmark(this.#parts.storage, after, at);
+      if (after !== undefined) await checkNotLost(this.#deps.storage, after);
+      const at = await this.#deps.replicator.read(level, wanted);
+      await checkBookmark(this.#deps.storage, after, at);
       try {
         return { value: await run(at), bookmark: toBookmark(at) };
       } catch (error) {
-        const behind = error instanceof ReplicationError && error.code === "LAGGING";
-        if (!behind || level !== "ONE" || after !== undefined) throw error;
+        const isLagging = error instanceof ReplicationError && error.code === "LAGGING";
+        if (!isLagging || level !== "ONE" || after !== undefined) throw error;
         // On a full disk the commit index is ahead of the applied state. Level `ONE` allows reading
         // that state.
-        const here = await this.#parts.storage.getWALPosition();
-        return { value: await run(NO_POSITION), bookmark: toBookmark(here) };
+        const applied = await this.#deps.storage.getWALPosition();
+        return { value: await run(NO_POSITION), bookmark: toBookmark(applied) };
       }
     } finally {
       this.admission.leave(0);
@@ -432,8 +436,8 @@ class NodeService implements Service {
    * silently skip new writes.
    * @throws ReplicationError `LAGGING`
    */
-  async #reach(given: ChangesRequest["after"]): Promise<void> {
-    const { storage, replicator } = this.#parts;
+  async #awaitPosition(given: ChangesRequest["after"]): Promise<void> {
+    const { storage, replicator } = this.#deps;
     const after = typeof given === "number" ? { ...NO_POSITION, index: given } : given;
     if (after.index <= (await storage.getWALPosition()).index) return;
     // Fail fast if a restored store can already tell that the position predates the restore.

@@ -15,7 +15,7 @@ export interface EventSources {
  * Broadcasts the node's events to a bounded number of listeners. While there is a listener, it also
  * polls lag and conflicts and emits an event when they change.
  */
-export class EventFan {
+export class EventBroadcaster {
   readonly #replicator: Replicator;
   readonly #clock: Clock;
   readonly #timers: Timers;
@@ -36,7 +36,7 @@ export class EventFan {
     this.#timers = timers;
     this.#storage = storage;
     this.#limits = limits;
-    this.#stop = replicator.onEvent((event) => this.#tell(event));
+    this.#stop = replicator.onEvent((event) => this.#emit(event));
   }
 
   /** @throws ReplicationError `OVERLOADED` */
@@ -64,30 +64,30 @@ export class EventFan {
     this.#listeners.clear();
   }
 
-  #tell(event: ServiceEvent): void {
+  #emit(event: ServiceEvent): void {
     for (const listener of [...this.#listeners]) listener(event);
   }
 
   #poll(): void {
     this.#cancelPoll();
     this.#cancelPoll = this.#timers.after(this.#limits.lagPollMs, () => {
-      void Promise.allSettled([this.#tellLag(), this.#tellConflicts()]).finally(() => {
+      void Promise.allSettled([this.#emitLag(), this.#emitConflicts()]).finally(() => {
         if (this.#listeners.size > 0) this.#poll();
       });
     });
   }
 
-  async #tellLag(): Promise<void> {
+  async #emitLag(): Promise<void> {
     const { lagEntries, lagMs } = await this.#replicator.health();
     const lag = `${lagEntries} ${lagMs}`;
     if (lag === this.#lag) return;
     this.#lag = lag;
-    this.#tell({ kind: "lag", lagEntries, lagMs, at: this.#clock.wallMs() });
+    this.#emit({ kind: "lag", lagEntries, lagMs, at: this.#clock.wallMs() });
   }
 
-  async #tellConflicts(): Promise<void> {
+  async #emitConflicts(): Promise<void> {
     for (const { kind, ...notice } of await this.#newConflicts()) {
-      this.#tell({ kind: "conflict", conflict: kind, ...notice, at: this.#clock.wallMs() });
+      this.#emit({ kind: "conflict", conflict: kind, ...notice, at: this.#clock.wallMs() });
     }
   }
 
@@ -96,8 +96,8 @@ export class EventFan {
    * skipped.
    */
   async #newConflicts(): Promise<readonly ConflictNotice[]> {
-    const news = await this.#storage.conflictNews?.(this.#conflictsSeen);
-    this.#conflictsSeen = news?.total ?? 0;
-    return news?.notices ?? [];
+    const update = await this.#storage.conflictNews?.(this.#conflictsSeen);
+    this.#conflictsSeen = update?.total ?? 0;
+    return update?.notices ?? [];
   }
 }

@@ -30,7 +30,7 @@ export async function runChecks(
   names: readonly CheckName[],
   sources: HealthSources,
 ): Promise<readonly CheckResult[]> {
-  const health = within(() => sources.replicator.health(), sources);
+  const health = withCheckTimeout(() => sources.replicator.health(), sources);
   return Promise.all(
     names.map(async (name) => {
       let reason: string | null;
@@ -56,14 +56,14 @@ export function toCheckName(text: string): CheckName {
 
 async function check(
   name: CheckName,
-  asked: Promise<Health>,
+  pendingHealth: Promise<Health>,
   sources: HealthSources,
 ): Promise<string | null> {
   if (name === "storage") {
-    await within(() => sources.storage.getWALPosition(), sources);
+    await withCheckTimeout(() => sources.storage.getWALPosition(), sources);
     return null;
   }
-  const health = await asked;
+  const health = await pendingHealth;
   switch (name) {
     case "loop":
       return null;
@@ -83,13 +83,13 @@ async function check(
 async function disk(health: Health, sources: HealthSources): Promise<string | null> {
   if (health.state === "read_only") return health.reason ?? "writes are refused";
   if (!sources.freeBytes) return null;
-  const free = await within(() => sources.freeBytes?.() ?? 0, sources);
+  const free = await withCheckTimeout(() => sources.freeBytes?.() ?? 0, sources);
   const min = sources.limits.diskFreeBytesMin;
   return free < min ? `the disk is nearly full: ${free} bytes are free, writes need ${min}` : null;
 }
 
 /** Rejects if `run` takes longer than `checkTimeoutMs`. */
-export function within<T>(
+export function withCheckTimeout<T>(
   run: () => Awaitable<T>,
   sources: Pick<HealthSources, "timers" | "limits">,
 ): Promise<T> {

@@ -61,7 +61,7 @@ export {
   type TokenEntry,
 } from "./authentication.js";
 export { parseBookmark, toBookmark } from "./bookmark.js";
-export { createService, type ServiceParts } from "./create-service.js";
+export { createService, type ServiceDeps } from "./create-service.js";
 export { CHECK_NAMES, type CheckName, type CheckResult, toCheckName } from "./health-checks.js";
 export type { HistoryEntry } from "./history.js";
 export { SERVICE_LIMITS, type ServiceLimits } from "./limits.js";
@@ -70,14 +70,14 @@ export type {
   AdminAction,
   AdminActions,
   ChangesRequest,
-  ReadAnswer,
   ReadOptions,
+  ReadResult,
   ReplicasReport,
   Service,
   ServiceEvent,
   VerifyReport,
-  WriteAnswer,
   WriteOptions,
+  WriteResult,
 } from "./service.js";
 export type { ServiceStorage } from "./service-storage.js";
-export { toWaitMs } from "./wait.js";
+export { parseTimeoutMs } from "./wait.js";

@@ -9,24 +9,26 @@ const MAY_BE_NULL = ["labels", "properties", "detach", "if"] as const;
  * Normalizes operations before validation: drops null optional fields, and the `version` of an
  * entity that is written back as it was read. Anything invalid is left for validation to report.
  */
-export function lenientOperations(input: unknown): unknown {
+export function normalizeOperations(input: unknown): unknown {
   if (!Array.isArray(input)) return input;
-  return input.some(needsCare) ? input.map((one) => (needsCare(one) ? cared(one) : one)) : input;
+  return input.some(needsNormalizing)
+    ? input.map((one) => (needsNormalizing(one) ? normalize(one) : one))
+    : input;
 }
 
-function needsCare(operation: unknown): operation is Fields {
+function needsNormalizing(operation: unknown): operation is Fields {
   if (typeof operation !== "object" || operation === null) return false;
   const fields = operation as Fields;
-  return isReadBack(fields) || MAY_BE_NULL.some((name) => fields[name] === null);
+  return hasVersionField(fields) || MAY_BE_NULL.some((name) => fields[name] === null);
 }
 
-function isReadBack({ op, version }: Fields): boolean {
+function hasVersionField({ op, version }: Fields): boolean {
   return version !== undefined && typeof op === "string" && /^(put|patch)_/.test(op);
 }
 
-function cared(operation: Fields): Fields {
-  const left = { ...operation };
-  if (isReadBack(operation)) delete left.version;
-  for (const name of MAY_BE_NULL) if (left[name] === null) delete left[name];
-  return left;
+function normalize(operation: Fields): Fields {
+  const result = { ...operation };
+  if (hasVersionField(operation)) delete result.version;
+  for (const name of MAY_BE_NULL) if (result[name] === null) delete result[name];
+  return result;
 }

@@ -2,7 +2,7 @@ import { describe, expect, it } from "vitest";
 import { VirtualTime } from "../../test/support/index.js";
 import { toLogIndex, toTerm } from "../base/index.js";
 import { LEVEL_FIRST, LEVEL_NEWEST } from "../storage/index.js";
-import { Levels } from "./levels.js";
+import { FormatLevels } from "./levels.js";
 
 const SCHEMA = { op: "create_schema", name: "i", type: "index", label: "L", properties: ["p"] };
 
@@ -17,7 +17,10 @@ async function checkAt(entries: number, raisedMs: number) {
     format: async () => ({ level, newest: LEVEL_NEWEST }),
     getWALPosition: async () => ({ index: toLogIndex(entries), term: toTerm(1) }),
   };
-  const check = new Levels({ storage, timers: time, actions: {} }).check([SCHEMA], LEVEL_NEWEST);
+  const check = new FormatLevels({ storage, timers: time, actions: {} }).check(
+    [SCHEMA],
+    LEVEL_NEWEST,
+  );
   const ended = check.then(
     () => "allowed",
     (error) => error.details.hint,
@@ -44,9 +47,9 @@ describe("a feature that needs a newer format level", () => {
       getWALPosition: async () => ({ index: toLogIndex(5_000), term: toTerm(1) }),
     };
     const actions = { "upgrade status": () => Promise.reject(new Error("no leader")) };
-    const levels = new Levels({ storage, timers: new VirtualTime(), actions });
+    const levels = new FormatLevels({ storage, timers: new VirtualTime(), actions });
     expect(await levels.allows("note")).toBe(true);
-    await levels.need("tables", "SQL tables");
+    await levels.require("tables", "SQL tables");
     await levels.check([SCHEMA], 2);
   });
 
@@ -55,8 +58,8 @@ describe("a feature that needs a newer format level", () => {
       format: async () => ({ level: LEVEL_FIRST, newest: LEVEL_NEWEST }),
       getWALPosition: async () => ({ index: toLogIndex(5_000), term: toTerm(1) }),
     };
-    const levels = new Levels({ storage, timers: new VirtualTime(), actions: {} });
-    await expect(levels.need("tables", "SQL tables")).rejects.toMatchObject({
+    const levels = new FormatLevels({ storage, timers: new VirtualTime(), actions: {} });
+    await expect(levels.require("tables", "SQL tables")).rejects.toMatchObject({
       code: "INVALID",
       message: expect.stringMatching(/^SQL tables need format level 2, .* an older version$/),
       details: { hint },

@@ -15,27 +15,27 @@ import type { ServiceStorage } from "./service-storage.js";
  * A new cluster raises its format level within this many entries. An older one waits for an
  * operator.
  */
-const FIRST_ENTRIES = 1_000;
+const NEW_CLUSTER_ENTRIES_MAX = 1_000;
 /** Maximum time that a write waits for a new cluster to raise its format level. */
 const RAISE_MS_MAX = 5_000;
-const LOOK_MS = 50;
+const POLL_MS = 50;
 
-interface LevelsParts {
+interface FormatLevelsDeps {
   readonly storage: Pick<ServiceStorage, "format" | "getWALPosition">;
   readonly timers: Timers;
   readonly actions: AdminActions;
 }
 
 /** Gates features on the cluster's current format level. */
-export class Levels {
-  readonly #parts: LevelsParts;
+export class FormatLevels {
+  readonly #deps: FormatLevelsDeps;
 
-  constructor(parts: LevelsParts) {
-    this.#parts = parts;
+  constructor(deps: FormatLevelsDeps) {
+    this.#deps = deps;
   }
 
   async allows(feature: LevelFeature): Promise<boolean> {
-    return isFeatureEnabled(feature, await this.#inForce(FEATURE_LEVELS[feature]));
+    return isFeatureEnabled(feature, await this.#currentLevel(FEATURE_LEVELS[feature]));
   }
 
   /**
@@ -43,8 +43,8 @@ export class Levels {
    * automatic upgrade.
    * @throws ReplicationError `INVALID` for an operation that needs a higher level
    */
-  async check(operations: unknown, wanted: number, signal?: AbortSignal): Promise<void> {
-    const level = await this.#awaitLevel(wanted, signal);
+  async check(operations: unknown, required: number, signal?: AbortSignal): Promise<void> {
+    const level = await this.#awaitLevel(required, signal);
     try {
       validateOperations(operations, level);
     } catch (error) {
@@ -61,33 +61,33 @@ export class Levels {
    * @param what - the feature's name in the error message
    * @throws ReplicationError `INVALID`
    */
-  async need(feature: LevelFeature, what: string, signal?: AbortSignal): Promise<void> {
-    const wanted = FEATURE_LEVELS[feature];
-    const level = await this.#awaitLevel(wanted, signal);
-    if (level >= wanted) return;
-    const message = `${what} need format level ${wanted}, and the data has level ${level}: a member may still run an older version`;
+  async require(feature: LevelFeature, what: string, signal?: AbortSignal): Promise<void> {
+    const required = FEATURE_LEVELS[feature];
+    const level = await this.#awaitLevel(required, signal);
+    if (level >= required) return;
+    const message = `${what} need format level ${required}, and the data has level ${level}: a member may still run an older version`;
     throw new ReplicationError("INVALID", message, {
       hint: `nornicctl upgrade finish raises it to ${LEVEL_NEWEST}`,
     });
   }
 
-  async #awaitLevel(wanted: number, signal: AbortSignal | undefined): Promise<number> {
-    const { storage, timers } = this.#parts;
-    let level = await this.#inForce(wanted);
-    for (let waitedMs = 0; level < wanted && waitedMs < RAISE_MS_MAX; waitedMs += LOOK_MS) {
-      if ((await storage.getWALPosition()).index > FIRST_ENTRIES) break;
-      await delay(timers, LOOK_MS, signal);
-      level = await this.#inForce(wanted);
+  async #awaitLevel(required: number, signal: AbortSignal | undefined): Promise<number> {
+    const { storage, timers } = this.#deps;
+    let level = await this.#currentLevel(required);
+    for (let waitedMs = 0; level < required && waitedMs < RAISE_MS_MAX; waitedMs += POLL_MS) {
+      if ((await storage.getWALPosition()).index > NEW_CLUSTER_ENTRIES_MAX) break;
+      await delay(timers, POLL_MS, signal);
+      level = await this.#currentLevel(required);
     }
     return level;
   }
 
   /** Local storage may lag or still be empty, so a level below `wanted` is confirmed by the node. */
-  async #inForce(wanted: number): Promise<number> {
-    const here = await this.#parts.storage.format?.();
-    if (here === undefined || here.level >= wanted) return here?.level ?? LEVEL_FIRST;
-    const status = await this.#parts.actions["upgrade status"]?.({ brief: true });
-    const { level } = (status ?? here) as { readonly level?: unknown };
-    return typeof level === "number" ? level : here.level;
+  async #currentLevel(required: number): Promise<number> {
+    const local = await this.#deps.storage.format?.();
+    if (local === undefined || local.level >= required) return local?.level ?? LEVEL_FIRST;
+    const status = await this.#deps.actions["upgrade status"]?.({ brief: true });
+    const { level } = (status ?? local) as { readonly level?: unknown };
+    return typeof level === "number" ? level : local.level;
   }
 }

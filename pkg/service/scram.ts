@@ -36,7 +36,7 @@ export class ScramSalts {
    * A mock verifier for an unknown user. No proof matches it, and it costs about as much as a real
    * lookup.
    */
-  keysOfNobody(user: string): ScramKeys {
+  mockKeys(user: string): ScramKeys {
     const key = hmac(this.#key, `nobody ${user}`);
     return { storedKey: key, serverKey: key };
   }
@@ -52,13 +52,13 @@ export class ScramSalts {
  * Recovers the ClientKey from a proof and hashes it. The result is the same for every attempt with
  * one secret.
  */
-export function provenKey({ storedKey }: ScramKeys, message: string, proof: Buffer): Buffer {
+export function recoverStoredKey({ storedKey }: ScramKeys, message: string, proof: Buffer): Buffer {
   const signature = hmac(storedKey, message);
   if (proof.length !== signature.length) return Buffer.alloc(0);
   return sha256(proof.map((byte, at) => byte ^ (signature[at] as number)));
 }
 
-export const isProven = ({ storedKey }: ScramKeys, key: Buffer): boolean =>
+export const matchesStoredKey = ({ storedKey }: ScramKeys, key: Buffer): boolean =>
   key.length === storedKey.length && timingSafeEqual(key, storedKey);
 
 export const serverSignature = ({ serverKey }: ScramKeys, message: string): Buffer =>

@@ -7,7 +7,7 @@ import { parseTokens, SecretDigest } from "./authentication.js";
 import { parseBookmark, toBookmark } from "./bookmark.js";
 import { SERVICE_LIMITS } from "./limits.js";
 import { createTestService } from "./testing.js";
-import { toWaitMs } from "./wait.js";
+import { parseTimeoutMs } from "./wait.js";
 
 const time = new VirtualTime();
 const world = (parts: Partial<Parameters<typeof createTestService>[0]> = {}) =>
@@ -72,10 +72,10 @@ describe("writes and reads", () => {
 
   it("SV-3 timeouts are positive, bounded Go durations", () => {
     const limits = { field: "timeout", maxMs: 120_000 };
-    expect(toWaitMs("1m1.5s", limits)).toBe(61_500);
-    expect(toWaitMs(".5s", limits)).toBe(500);
+    expect(parseTimeoutMs("1m1.5s", limits)).toBe(61_500);
+    expect(parseTimeoutMs(".5s", limits)).toBe(500);
     for (const text of ["", "5", "0s", "-1s", "3m", "1x", "NaNs"]) {
-      expect([text, code(() => toWaitMs(text, limits))]).toEqual([text, "INVALID"]);
+      expect([text, code(() => parseTimeoutMs(text, limits))]).toEqual([text, "INVALID"]);
     }
   });
 
@@ -219,7 +219,7 @@ describe("authentication", () => {
 describe("operators", () => {
   it("SV-8 each health check gives its reason, also on a timeout", async () => {
     const { service, replicator } = world({ freeBytes: () => 1 });
-    replicator.picture = { leaderId: null };
+    replicator.healthOverride = { leaderId: null };
     const failed = (await service.checks()).filter(({ ok }) => !ok).map(({ name }) => name);
     expect(failed).toEqual(["disk", "leader"]);
     replicator.health = () => new Promise(() => {});
@@ -235,7 +235,7 @@ describe("operators", () => {
     const heard: unknown[] = [];
     const stop = service.onEvent((event) => heard.push(event));
     for (const term of [1, 2, 3]) {
-      replicator.tell({ kind: "role", role: "leader", term: toTerm(term), at: term });
+      replicator.emit({ kind: "role", role: "leader", term: toTerm(term), at: term });
     }
     stop();
     expect(service.history().map(({ sequence }) => sequence)).toEqual([2, 3]);
@@ -348,10 +348,10 @@ describe("operators", () => {
       state: "x",
       lastContactMs: 1,
     };
-    replicator.picture = { lagEntries: 3, lagMs: 1500, term: toTerm(4), peers: [peer] };
+    replicator.healthOverride = { lagEntries: 3, lagMs: 1500, term: toTerm(4), peers: [peer] };
     await service.refreshMetrics();
     expect(await metrics.text()).toContain("nornicdb_replication_is_leader 1\n");
-    replicator.picture = { ...replicator.picture, state: "read_only" };
+    replicator.healthOverride = { ...replicator.healthOverride, state: "read_only" };
     await service.refreshMetrics();
     const text = await metrics.text();
     for (const line of [
@@ -366,7 +366,7 @@ describe("operators", () => {
     ]) {
       expect(text).toContain(`${line}\n`);
     }
-    replicator.picture = { peers: [{ ...peer, id: "n3" }] };
+    replicator.healthOverride = { peers: [{ ...peer, id: "n3" }] };
     await service.refreshMetrics();
     expect(await metrics.text()).not.toContain('peer="n2"');
   });
@@ -374,7 +374,7 @@ describe("operators", () => {
   it("SV-12 metrics promptly report an unresponsive store or node, and keep the last known values", async () => {
     const metrics = prometheusMetrics();
     const { service, replicator } = world({ metrics });
-    replicator.picture = { term: toTerm(4) };
+    replicator.healthOverride = { term: toTerm(4) };
     await service.refreshMetrics();
     const scrape = async () => {
       const scraped = service.refreshMetrics();
@@ -397,7 +397,7 @@ describe("operators", () => {
     const metrics = prometheusMetrics();
     const { replicator } = world({ metrics });
     const tell = (leaderId: string | null, term: number) =>
-      replicator.tell({
+      replicator.emit({
         kind: "leader",
         leaderId: leaderId as NodeId | null,
         term: toTerm(term),
@@ -425,12 +425,12 @@ describe("operators", () => {
       },
     });
     expect((await service.clusterHealth()).nodeId).toBe("n1");
-    replicator.picture = { isLeader: false, leaderId: "n2" as NodeId };
+    replicator.healthOverride = { isLeader: false, leaderId: "n2" as NodeId };
     expect((await service.clusterHealth()).nodeId).toBe("n2");
     silent = true;
     expect((await service.clusterHealth()).nodeId).toBe("n1");
     silent = false;
-    replicator.picture = { isLeader: false, leaderId: null };
+    replicator.healthOverride = { isLeader: false, leaderId: null };
     expect((await service.clusterHealth()).nodeId).toBe("n1");
   });
 
@@ -442,7 +442,7 @@ describe("operators", () => {
     });
     expect(code(() => service.onEvent(() => {}))).toBe("OVERLOADED");
     for (const lagEntries of [0, 5, 5, 2]) {
-      replicator.picture = { lagEntries };
+      replicator.healthOverride = { lagEntries };
       await time.advance(10);
     }
     expect(lags).toEqual([0, 5, 2]);

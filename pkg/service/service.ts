@@ -43,7 +43,7 @@ export interface WriteOptions {
 
 export type RowWriteOptions = Pick<WriteOptions, "timeoutMs" | "signal">;
 
-export interface WriteAnswer {
+export interface WriteResult {
   /** One result per operation, in order. */
   readonly results: readonly OperationResult[];
   readonly receipt: Receipt;
@@ -60,7 +60,7 @@ export interface ReadOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-export interface ReadAnswer<T> {
+export interface ReadResult<T> {
   readonly value: T;
   /** Pass it to a later read on any node for monotonic reads. */
   readonly bookmark: string;
@@ -189,7 +189,7 @@ export interface Service {
    * @throws ReplicationError `INVALID`, naming the field; the errors of `Replicator.apply`; and the
    * state machine's rejections: `NOT_FOUND`, `CONFLICT`, `VERSION_MISMATCH`
    */
-  write(operations: unknown, options?: WriteOptions): Promise<WriteAnswer>;
+  write(operations: unknown, options?: WriteOptions): Promise<WriteResult>;
 
   /**
    * Atomically changes rows of SQL tables. The command must come from the SQL layer, never directly
@@ -205,14 +205,14 @@ export interface Service {
    */
   allows(feature: LevelFeature): Promise<boolean>;
 
-  getNode(id: string, options?: ReadOptions): Promise<ReadAnswer<GraphNode | undefined>>;
-  getEdge(id: string, options?: ReadOptions): Promise<ReadAnswer<GraphEdge | undefined>>;
-  findNodes(query: NodeQuery, options?: ReadOptions): Promise<ReadAnswer<Page<GraphNode>>>;
-  findEdges(query: EdgeQuery, options?: ReadOptions): Promise<ReadAnswer<Page<GraphEdge>>>;
-  counts(options?: ReadOptions): Promise<ReadAnswer<GraphCounts>>;
+  getNode(id: string, options?: ReadOptions): Promise<ReadResult<GraphNode | undefined>>;
+  getEdge(id: string, options?: ReadOptions): Promise<ReadResult<GraphEdge | undefined>>;
+  findNodes(query: NodeQuery, options?: ReadOptions): Promise<ReadResult<Page<GraphNode>>>;
+  findEdges(query: EdgeQuery, options?: ReadOptions): Promise<ReadResult<Page<GraphEdge>>>;
+  counts(options?: ReadOptions): Promise<ReadResult<GraphCounts>>;
   indexes(
     options?: ReadOptions,
-  ): Promise<ReadAnswer<readonly { readonly label: string; readonly property: string }[]>>;
+  ): Promise<ReadResult<readonly { readonly label: string; readonly property: string }[]>>;
 
   /**
    * Opens a change stream, which yields batches in order and without duplicates. To resume, pass

@@ -17,11 +17,11 @@ import {
   type MemoryStorage,
   type MemoryStorageOptions,
 } from "../storage/index.js";
-import { createService, type ServiceParts } from "./create-service.js";
+import { createService, type ServiceDeps } from "./create-service.js";
 import type { Service } from "./service.js";
 import type { ServiceStorage } from "./service-storage.js";
 
-const STAMP = "2026-01-01T00:00:00Z";
+const TIMESTAMP = "2026-01-01T00:00:00Z";
 
 /**
  * A fake replicator for tests of the service and the front ends. It applies each command directly
@@ -31,7 +31,7 @@ const STAMP = "2026-01-01T00:00:00Z";
 export class DirectReplicator implements Replicator {
   readonly storage: MemoryStorage;
   /** Overrides fields of the `health` report. */
-  picture: Partial<Health> = {};
+  healthOverride: Partial<Health> = {};
   /** While set, writes fail with this error. */
   refuse: ReplicationError | undefined;
   readonly #listeners = new Set<(event: ReplicatorEvent) => void>();
@@ -76,7 +76,7 @@ export class DirectReplicator implements Replicator {
     return this.#machine.getWALPosition();
   }
 
-  tell(event: ReplicatorEvent): void {
+  emit(event: ReplicatorEvent): void {
     for (const listener of this.#listeners) listener(event);
   }
 
@@ -106,7 +106,7 @@ export class DirectReplicator implements Replicator {
       lagMs: 0,
       region: null,
       peers: [],
-      ...this.picture,
+      ...this.healthOverride,
     };
   }
 
@@ -130,11 +130,11 @@ export class DirectReplicator implements Replicator {
 
   /** The first write on a new node also raises the format level. */
   async #entry(index: LogIndex, payload: Uint8Array): Promise<Entry> {
-    const facts = await this.#machine.format?.();
-    if (facts === undefined || facts.level === facts.newest) {
+    const format = await this.#machine.format?.();
+    if (format === undefined || format.level === format.newest) {
       return { index, term: this.#term, kind: "command", payload };
     }
-    const raised = encodeLevel(facts.newest, payload);
+    const raised = encodeLevel(format.newest, payload);
     return { index, term: this.#term, kind: "level", payload: raised };
   }
 
@@ -142,7 +142,7 @@ export class DirectReplicator implements Replicator {
     this.#requests += 1;
     const requestId = command.requestId ?? (`made-up-${this.#requests}` as never);
     const packer = new PayloadPacker();
-    packer.add(command.type, command.data, STAMP, requestId);
+    packer.add(command.type, command.data, TIMESTAMP, requestId);
     const [payload] = unpackPayloads(packer.take());
     const index = toLogIndex(this.#index + 1);
     this.#index = index;
@@ -171,7 +171,7 @@ function unlessAborted(held: Promise<void>, signal?: AbortSignal): Promise<void>
  * @param machine - a storage to use instead of the memory storage
  */
 export function createTestService(
-  parts: Pick<ServiceParts, "clock" | "timers"> & Partial<ServiceParts>,
+  deps: Pick<ServiceDeps, "clock" | "timers"> & Partial<ServiceDeps>,
   storageOptions?: MemoryStorageOptions,
   machine?: StateMachine & ServiceStorage,
 ): { readonly service: Service; readonly replicator: DirectReplicator } {
@@ -183,7 +183,7 @@ export function createTestService(
     metrics: noMetrics,
     authentication: { kind: "none" },
     adminActions: { "upgrade status": () => ({ level: replicator.storage.format()?.newest ?? 1 }) },
-    ...parts,
+    ...deps,
   });
   return { service, replicator };
 }

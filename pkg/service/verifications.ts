@@ -2,7 +2,7 @@ import type { Clock } from "../runtime/index.js";
 import type { VerificationState, VerifyReport } from "./service.js";
 
 /** Runs one verification at a time. Concurrent callers share its result. */
-export class Verifications {
+export class VerificationRunner {
   readonly #clock: Clock;
   readonly #run: (read: Int32Array) => Promise<VerifyReport>;
   readonly #count: () => Promise<number>;

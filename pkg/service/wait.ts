@@ -6,7 +6,7 @@ import { ReplicationError } from "../replication/index.js";
  * @returns milliseconds, above 0 and at most `maxMs`
  * @throws ReplicationError `INVALID`, naming `field`
  */
-export function toWaitMs(text: string, options: { field: string; maxMs: number }): number {
+export function parseTimeoutMs(text: string, options: { field: string; maxMs: number }): number {
   const { field, maxMs } = options;
   const ms = parseDurationMs(text);
   if (ms !== undefined && ms > 0 && ms <= maxMs) return ms;

@@ -11,11 +11,11 @@ type WriteOutcome = (typeof OUTCOMES)[number];
  * Write outcomes and latency. Outcomes accumulate in plain numbers, and `publish` adds them to the
  * counter before each scrape.
  */
-export class WriteMeters {
+export class WriteMetrics {
   readonly #clock: Clock;
   readonly #total: Counter;
   readonly #seconds: Histogram;
-  readonly #ended: Record<WriteOutcome, number> = {
+  readonly #counts: Record<WriteOutcome, number> = {
     applied: 0,
     replayed: 0,
     refused: 0,
@@ -40,19 +40,19 @@ export class WriteMeters {
   }
 
   acknowledged(sinceMs: number, replayed: boolean): void {
-    this.#ended[replayed ? "replayed" : "applied"] += 1;
+    this.#counts[replayed ? "replayed" : "applied"] += 1;
     this.#seconds.observe((this.#clock.monotonicMs() - sinceMs) / 1000);
   }
 
   failed(error: unknown): void {
     const refused = error instanceof ReplicationError && error.outcome === "not_applied";
-    this.#ended[refused ? "refused" : "unknown"] += 1;
+    this.#counts[refused ? "refused" : "unknown"] += 1;
   }
 
   publish(): void {
     for (const outcome of OUTCOMES) {
-      this.#total.add(this.#ended[outcome], { outcome });
-      this.#ended[outcome] = 0;
+      this.#total.add(this.#counts[outcome], { outcome });
+      this.#counts[outcome] = 0;
     }
   }
 }

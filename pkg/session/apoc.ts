@@ -164,7 +164,7 @@ export const APOC: readonly Procedure[] = [
       { name: "other", type: "LIST<STRING>" },
       { name: "elementType", type: "STRING" },
     ],
-    call: (_values, { draft }) => new Overview(draft.source).read(),
+    call: (_values, { writeSet: draft }) => new Overview(draft.source).read(),
   },
   writing(
     "apoc.merge.node",

@@ -4,9 +4,9 @@ import { csvReader } from "../csv/folder.js";
 import {
   CypherEngine,
   CypherError,
-  Draft,
   type Procedure,
   type QueryContext,
+  WriteSet,
 } from "../cypher/index.js";
 import type { Clock, Timers } from "../runtime/index.js";
 import type { GraphSnapshots, SchemaDefinition } from "../storage/index.js";
@@ -135,7 +135,7 @@ class Transaction {
   readonly #parts: LocalHostParts;
   readonly #engine: CypherEngine;
   readonly #start: TransactionStart;
-  #draft: Draft | undefined;
+  #draft: WriteSet | undefined;
   #statements: StatementRun[] = [];
   /** Keys of things that a MERGE passed over. */
   #merged = new Set<string>();
@@ -226,8 +226,8 @@ class Transaction {
       if (this.#draft === undefined) {
         const { readOnly, isStatement } = this.#start;
         const mayWrite = !readOnly && (prepared.writes || !isStatement);
-        this.#draft = new Draft(snapshot.source, { tracking: mayWrite });
-      } else this.#draft.moveTo(snapshot.source);
+        this.#draft = new WriteSet(snapshot.source, { tracking: mayWrite });
+      } else this.#draft.rebase(snapshot.source);
       const wait = new IndexWait(this.#parts.snapshots, this.#parts.clock);
       const context = this.#context(statement, this.#draft, wait);
       const { cancel } = this.#start;
@@ -240,13 +240,13 @@ class Transaction {
     }
   }
 
-  #context(statement: Statement, draft: Draft, wait: IndexWait): QueryContext {
+  #context(statement: Statement, draft: WriteSet, wait: IndexWait): QueryContext {
     const random = seededNumbers(statement.seed);
     const { startedMs } = this.#start;
     // Ids of one statement follow each other: rows that belong together lie together.
     let next: number | undefined;
     return {
-      draft,
+      writeSet: draft,
       parameters: parametersOf(statement),
       clock: { statement: nanos(statement.nowMs), transaction: nanos(startedMs) },
       random,

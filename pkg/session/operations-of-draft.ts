@@ -1,4 +1,4 @@
-import type { Draft } from "../cypher/index.js";
+import type { WriteSet } from "../cypher/index.js";
 import type { Operation, Precondition, Properties } from "../storage/index.js";
 import { type EdgeValue, type NodeValue, toStoredMap, type ValueMap } from "../values/index.js";
 
@@ -11,10 +11,10 @@ import { type EdgeValue, type NodeValue, toStoredMap, type ValueMap } from "../v
  * @param merged - keys of things that a MERGE passed over, since they had the id it wanted: their
  * versions are guarded too, or two MERGEs could pass each other
  */
-export function operationsOfDraft(draft: Draft, merged: ReadonlySet<string>): Operation[] {
+export function operationsOfDraft(draft: WriteSet, merged: ReadonlySet<string>): Operation[] {
   const { nodes, edges } = draft.changes();
   const guard = (key: string, always: boolean): { if?: Precondition } => {
-    const seen = draft.seen.get(key);
+    const seen = draft.readSet.get(key);
     return seen === undefined || !(seen.read || always) ? {} : { if: { version: seen.version } };
   };
   const written = new Set<string>();
@@ -52,7 +52,7 @@ export function operationsOfDraft(draft: Draft, merged: ReadonlySet<string>): Op
     operations.push({ op: "touch_edge", id, ...guard(`e:${id}`, true) });
   }
   for (const key of merged) {
-    const version = draft.seen.get(key)?.version ?? 0;
+    const version = draft.readSet.get(key)?.version ?? 0;
     if (written.has(key) || version === 0) continue;
     const op = key.startsWith("n:") ? ("patch_node" as const) : ("patch_edge" as const);
     operations.push({ op, id: key.slice(2), ...UNCHANGED, if: { version } });

@@ -39,11 +39,13 @@ function* whileFilling(context: QueryContext, name: Value = null, seconds: Value
 
 /** The procedures that clients call when they connect, or to learn what a graph holds. */
 export const PROCEDURES: readonly Procedure[] = [
-  procedure("db.labels", { label: "STRING" }, ({ draft }) => eachOf(draft.source.labels())),
-  procedure("db.relationshipTypes", { relationshipType: "STRING" }, ({ draft }) =>
+  procedure("db.labels", { label: "STRING" }, ({ writeSet: draft }) =>
+    eachOf(draft.source.labels()),
+  ),
+  procedure("db.relationshipTypes", { relationshipType: "STRING" }, ({ writeSet: draft }) =>
     eachOf(draft.source.edgeTypes()),
   ),
-  procedure("db.propertyKeys", { propertyKey: "STRING" }, ({ draft }) =>
+  procedure("db.propertyKeys", { propertyKey: "STRING" }, ({ writeSet: draft }) =>
     eachOf(draft.source.propertyKeys()),
   ),
   procedure("db.ping", { success: "BOOLEAN" }, () => [[true]]),
@@ -85,7 +87,7 @@ export const PROCEDURES: readonly Procedure[] = [
       propertyTypes: "LIST<STRING>?",
       mandatory: "BOOLEAN",
     },
-    function* ({ draft }) {
+    function* ({ writeSet: draft }) {
       const kinds = new Kinds();
       yield* paged<SourceNode>(
         (after) => draft.source.nodes({ after: after?.id, limit: PAGE }),
@@ -103,7 +105,7 @@ export const PROCEDURES: readonly Procedure[] = [
       propertyTypes: "LIST<STRING>?",
       mandatory: "BOOLEAN",
     },
-    function* ({ draft }) {
+    function* ({ writeSet: draft }) {
       const kinds = new Kinds();
       yield* paged<SourceEdge>(
         (after) => draft.source.edges(undefined, { after: after?.id, limit: PAGE }),
@@ -115,7 +117,7 @@ export const PROCEDURES: readonly Procedure[] = [
   procedure(
     "db.schema.visualization",
     { nodes: "LIST<NODE>", relationships: "LIST<RELATIONSHIP>" },
-    ({ draft }) => schemaGraph(draft.source),
+    ({ writeSet: draft }) => schemaGraph(draft.source),
   ),
 ];
 

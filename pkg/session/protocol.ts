@@ -1,7 +1,7 @@
 import type { JsonObject } from "../base/index.js";
 import type { Counters, CypherError, Notice, PlanStep } from "../cypher/index.js";
 import type { Operation, SchemaDefinition } from "../storage/index.js";
-import type { JsonFace, PackStreamFormat } from "../values/index.js";
+import type { JsonFormat, PackStreamFormat } from "../values/index.js";
 
 /** How far a constraint is that is made ready as an index. */
 export type Survey = "few-nodes" | "not-begun" | "filling" | "holds" | { readonly broken: string };
@@ -11,7 +11,7 @@ export type Survey = "few-nodes" | "not-begun" | "filling" | "holds" | { readonl
  * Parameters are in the stored form (`toStoredMap`), rows are encoded where they are made.
  */
 export type RowFormat =
-  | { readonly kind: "json"; readonly face: JsonFace }
+  | { readonly kind: "json"; readonly face: JsonFormat }
   | ({ readonly kind: "packstream" } & PackStreamFormat);
 
 export interface StatementText {

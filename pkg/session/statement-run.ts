@@ -185,7 +185,7 @@ export class StatementRun {
     const { mode } = prepared;
     this.#summary = {
       counters: this.#execution?.counters ?? { ...NO_SUMMARY.counters, ...this.#schemaCounters },
-      notices: prepared.notices(context.draft),
+      notices: prepared.notices(context.writeSet),
       plan: mode === "run" ? undefined : this.#execution?.plan,
       mode,
     };

@@ -1,7 +1,7 @@
 import { hash } from "node:crypto";
 import { crc32 } from "node:zlib";
 import type { JsonValue } from "../base/index.js";
-import { withEqualNumbers } from "../values/index.js";
+import { normalizeNumbers } from "../values/index.js";
 import { STORAGE_LIMITS } from "./limits.js";
 
 /** Serializes to JSON with object keys sorted, so that equal values produce identical strings. */
@@ -71,7 +71,7 @@ const TAG = '{"$';
 /** @param stored - canonical JSON */
 export function valueKeyOfText(stored: string): string {
   const text = stored.includes(TAG)
-    ? canonicalText(withEqualNumbers(JSON.parse(stored) as JsonValue))
+    ? canonicalText(normalizeNumbers(JSON.parse(stored) as JsonValue))
     : stored;
   return text.length <= VALUE_KEY_LENGTH_MAX ? text : `#${hash("sha256", text, "hex")}`;
 }

@@ -1,5 +1,5 @@
 import { ValueError } from "./error.js";
-import { Float, float, floatText, fraction, integer, isInteger, toNumber } from "./numbers.js";
+import { Float, float, formatFloat, fraction, integer, isInteger, toNumber } from "./numbers.js";
 import { addDurations, DurationValue, scaleDuration } from "./temporal/duration.js";
 import { shift } from "./temporal/shift.js";
 import { isList, kindOf, typeName, type Value } from "./value.js";
@@ -15,7 +15,7 @@ type Numeric = number | bigint | Float;
 const isNumeric = (value: Value): value is Numeric =>
   typeof value === "number" || typeof value === "bigint" || value instanceof Float;
 
-function noOperation(sign: string, a: Value, b: Value): ValueError {
+function undefinedOperation(sign: string, a: Value, b: Value): ValueError {
   return new ValueError("TYPE", `${typeName(a)} ${sign} ${typeName(b)} is not defined`);
 }
 
@@ -35,13 +35,13 @@ export function add(a: Value, b: Value): Value {
   if (isList(a)) return isList(b) ? [...a, ...b] : [...a, b];
   if (isList(b)) return [a, ...b];
   if (typeof a === "string" || typeof b === "string") {
-    const [left, right] = [scalarText(a), scalarText(b)];
+    const [left, right] = [scalarToString(a), scalarToString(b)];
     if (left !== null && right !== null) return left + right;
   } else {
     const moved = addTemporal(a, b, 1) ?? addTemporal(b, a, 1);
     if (moved !== null) return moved;
   }
-  throw noOperation("+", a, b);
+  throw undefinedOperation("+", a, b);
 }
 
 export function subtract(a: Value, b: Value): Value {
@@ -55,7 +55,7 @@ export function subtract(a: Value, b: Value): Value {
   }
   const moved = addTemporal(a, b, -1);
   if (moved !== null) return moved;
-  throw noOperation("-", a, b);
+  throw undefinedOperation("-", a, b);
 }
 
 function addTemporal(a: Value, b: Value, sign: 1 | -1): Value {
@@ -85,7 +85,7 @@ export function multiply(a: Value, b: Value): Value {
   }
   if (a instanceof DurationValue && isNumeric(b)) return scaleDuration(a, fraction(b));
   if (b instanceof DurationValue && isNumeric(a)) return scaleDuration(b, fraction(a));
-  throw noOperation("*", a, b);
+  throw undefinedOperation("*", a, b);
 }
 
 export function divide(a: Value, b: Value): Value {
@@ -101,13 +101,13 @@ export function divide(a: Value, b: Value): Value {
     const sign = numerator < 0n ? -1n : 1n;
     return scaleDuration(a, { numerator: sign * denominator, denominator: sign * numerator });
   }
-  throw noOperation("/", a, b);
+  throw undefinedOperation("/", a, b);
 }
 
 /** The remainder has the sign of `a`. */
 export function modulo(a: Value, b: Value): Value {
   if (a === null || b === null) return null;
-  if (!isNumeric(a) || !isNumeric(b)) throw noOperation("%", a, b);
+  if (!isNumeric(a) || !isNumeric(b)) throw undefinedOperation("%", a, b);
   if (!isInteger(a) || !isInteger(b)) return float(toNumber(a) % toNumber(b));
   if (b === 0) throw new ValueError("ARITHMETIC", "division by zero");
   return integer(BigInt(a) % BigInt(b));
@@ -116,7 +116,7 @@ export function modulo(a: Value, b: Value): Value {
 /** The result is always a FLOAT. */
 export function power(a: Value, b: Value): Value {
   if (a === null || b === null) return null;
-  if (!isNumeric(a) || !isNumeric(b)) throw noOperation("^", a, b);
+  if (!isNumeric(a) || !isNumeric(b)) throw undefinedOperation("^", a, b);
   return float(toNumber(a) ** toNumber(b));
 }
 
@@ -131,12 +131,12 @@ export function negate(a: Value): Value {
  * Formats a value as Cypher's `toString()` does. Returns null for null, lists, maps, bytes and
  * graph entities.
  */
-export function scalarText(value: Value): string | null {
+export function scalarToString(value: Value): string | null {
   switch (kindOf(value)) {
     case "string":
       return value as string;
     case "float":
-      return floatText(toNumber(value as number | Float));
+      return formatFloat(toNumber(value as number | Float));
     case "null":
     case "list":
     case "map":

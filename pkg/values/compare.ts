@@ -7,7 +7,7 @@ import type { DateTimeValue, TimeValue } from "./temporal/instants.js";
 import { isList, isMap, kindOf, type Value, type ValueKind, type ValueMap } from "./value.js";
 
 /** The rank of each type in ascending ORDER BY. INTEGER and FLOAT share a rank. */
-export const PLACES: Readonly<Record<ValueKind, number>> = {
+export const TYPE_RANKS: Readonly<Record<ValueKind, number>> = {
   map: 0,
   node: 1,
   edge: 2,
@@ -54,7 +54,7 @@ export function equals(a: Value, b: Value): boolean | null {
   if (isNumeric(a)) return isNumeric(b) && compareNumbers(a, b) === 0;
   if (isList(a)) return isList(b) ? equalLists(a, b) : false;
   if (isMap(a)) return isMap(b) ? equalMaps(a, b) : false;
-  return kindOf(a) === kindOf(b) && compareAlike(a, b) === 0;
+  return kindOf(a) === kindOf(b) && compareSameKind(a, b) === 0;
 }
 
 function equalLists(a: readonly Value[], b: readonly Value[]): boolean | null {
@@ -92,7 +92,7 @@ export function compare(a: Value, b: Value): number | null {
   if (isList(a)) return isList(b) ? compareLists(a, b) : null;
   const kind = kindOf(a);
   if (kind !== kindOf(b) || !COMPARABLE.has(kind)) return null;
-  return compareAlike(a, b);
+  return compareSameKind(a, b);
 }
 
 const COMPARABLE: ReadonlySet<ValueKind> = new Set([
@@ -121,12 +121,12 @@ function compareLists(a: readonly Value[], b: readonly Value[]): number | null {
 export function order(a: Value, b: Value): number {
   if (typeof a === "string" && typeof b === "string") return compareUtf8(a, b);
   const kind = kindOf(a);
-  const place = PLACES[kind] - PLACES[kindOf(b)];
-  if (place !== 0) return place;
+  const rank = TYPE_RANKS[kind] - TYPE_RANKS[kindOf(b)];
+  if (rank !== 0) return rank;
   if (isNumeric(a) && isNumeric(b)) return orderNumbers(a, b);
   if (isList(a)) return orderLists(a, b as readonly Value[]);
   if (isMap(a)) return orderMaps(a, b as ValueMap);
-  return compareAlike(a, b);
+  return compareSameKind(a, b);
 }
 
 function orderNumbers(a: Numeric, b: Numeric): number {
@@ -158,7 +158,7 @@ function orderMaps(a: ValueMap, b: ValueMap): number {
 }
 
 /** Compares two values of the same kind, other than numbers, lists and maps. */
-function compareAlike(a: Value, b: Value): number {
+function compareSameKind(a: Value, b: Value): number {
   if (a === null || typeof a !== "object") return Number(a) - Number(b); // null or boolean
   if (a instanceof Uint8Array) return Buffer.compare(a, b as Uint8Array);
   if (isList(a) || isMap(a) || a instanceof Float) return order(a, b);

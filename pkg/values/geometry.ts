@@ -80,8 +80,9 @@ export function pointDistance(a: Value, b: Value): Value {
   const up = (a.z ?? 0) - (b.z ?? 0);
   if (!a.system.geographic) return float(Math.hypot(a.x - b.x, a.y - b.y, up));
   const half = (degrees: number) => Math.sin(radians(degrees) / 2) ** 2;
-  const share = half(a.y - b.y) + Math.cos(radians(a.y)) * Math.cos(radians(b.y)) * half(a.x - b.x);
-  const angle = 2 * Math.asin(Math.min(1, Math.sqrt(share)));
+  const haversine =
+    half(a.y - b.y) + Math.cos(radians(a.y)) * Math.cos(radians(b.y)) * half(a.x - b.x);
+  const angle = 2 * Math.asin(Math.min(1, Math.sqrt(haversine)));
   const radius = EARTH_RADIUS_METRES + ((a.z ?? 0) + (b.z ?? 0)) / 2;
   return float(Math.hypot(angle * radius, up));
 }

@@ -2,7 +2,7 @@ import { Float } from "./numbers.js";
 import { isList, isMap, type Value } from "./value.js";
 
 /** Prefix of the keys of all values other than plain strings, numbers and booleans. */
-const MARK = "\u0001";
+const KEY_PREFIX = "\u0001";
 
 /**
  * A `Map` or `Set` key that is equal exactly for values that DISTINCT and grouping treat as
@@ -11,12 +11,12 @@ const MARK = "\u0001";
 export function groupingKey(value: Value): string | number | bigint | boolean | null {
   switch (typeof value) {
     case "string":
-      return value.startsWith(MARK) ? `${MARK}s${value}` : value;
+      return value.startsWith(KEY_PREFIX) ? `${KEY_PREFIX}s${value}` : value;
     case "bigint":
       return exactNumber(value);
     case "object":
       if (value === null) return null;
-      return value instanceof Float ? value.value : MARK + keyText(value);
+      return value instanceof Float ? value.value : KEY_PREFIX + keyText(value);
     default:
       return value;
   }

@@ -17,15 +17,15 @@ export {
   multiply,
   negate,
   power,
-  scalarText,
+  scalarToString,
   subtract,
 } from "./arithmetic.js";
 export { compare, equals, order } from "./compare.js";
 export { ValueError, type ValueErrorCode } from "./error.js";
 export { constructPoint, isWithinBox, pointComponent, pointDistance } from "./geometry.js";
 export { groupingKey } from "./grouping.js";
-export { fromJson, type JsonFace, toJson } from "./json.js";
-export { Float, float, floatText, type Integer, integer, toNumber } from "./numbers.js";
+export { fromJson, type JsonFormat, toJson } from "./json.js";
+export { Float, float, formatFloat, type Integer, integer, toNumber } from "./numbers.js";
 export { MessageWriter } from "./packstream/message-writer.js";
 export { Packer, type PackStreamFormat } from "./packstream/packer.js";
 export { UNPACK_DEPTH_MAX, Unpacker } from "./packstream/unpacker.js";
@@ -37,6 +37,7 @@ export {
   fromStored,
   isUnescaped,
   nodeFromStored,
+  normalizeNumbers,
   parseStoredMap,
   plainName,
   setOwn,
@@ -44,7 +45,6 @@ export {
   storedText,
   toStored,
   toStoredMap,
-  withEqualNumbers,
 } from "./stored.js";
 export { withStoredNames } from "./stored-names.js";
 export { type BetweenUnit, durationBetween } from "./temporal/between.js";

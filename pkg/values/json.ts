@@ -16,43 +16,43 @@ import {
  * 2^53 - 1 becomes a string, and 1.0 becomes 1. `exact` preserves every type with the tags of the
  * stored form.
  */
-export type JsonFace = "readable" | "exact";
+export type JsonFormat = "readable" | "exact";
 
-export function toJson(value: Value, face: JsonFace): JsonValue {
+export function toJson(value: Value, format: JsonFormat): JsonValue {
   if (value === null || typeof value === "string" || typeof value === "boolean") return value;
-  if (isList(value)) return value.map((item) => toJson(item, face));
-  if (isMap(value)) return mapToJson(value, face);
+  if (isList(value)) return value.map((item) => toJson(item, format));
+  if (isMap(value)) return mapToJson(value, format);
   if (typeof value === "object" && "kind" in value) {
-    if (value.kind === "node") return thing("$node", nodeToJson(value, face), face);
-    if (value.kind === "edge") return thing("$edge", edgeToJson(value, face), face);
-    if (value.kind === "path") return thing("$path", pathToJson(value, face), face);
+    if (value.kind === "node") return wrapEntity("$node", nodeToJson(value, format), format);
+    if (value.kind === "edge") return wrapEntity("$edge", edgeToJson(value, format), format);
+    if (value.kind === "path") return wrapEntity("$path", pathToJson(value, format), format);
   }
-  return face === "exact" ? toStored(value) : readable(value);
+  return format === "exact" ? toStored(value) : readable(value);
 }
 
-function mapToJson(map: ValueMap, face: JsonFace): JsonObject {
+function mapToJson(map: ValueMap, format: JsonFormat): JsonObject {
   const json: Record<string, JsonValue> = {};
   for (const [key, item] of map)
-    setOwn(json, face === "exact" && key.startsWith("$") ? `$${key}` : key, toJson(item, face));
+    setOwn(json, format === "exact" && key.startsWith("$") ? `$${key}` : key, toJson(item, format));
   return json;
 }
 
-const thing = (tag: string, content: JsonObject, face: JsonFace): JsonObject =>
-  face === "exact" ? { [tag]: content } : content;
+const wrapEntity = (tag: string, content: JsonObject, format: JsonFormat): JsonObject =>
+  format === "exact" ? { [tag]: content } : content;
 
-function nodeToJson({ id, labels, properties }: NodeValue, face: JsonFace): JsonObject {
-  return { id, labels, properties: mapToJson(properties, face) };
+function nodeToJson({ id, labels, properties }: NodeValue, format: JsonFormat): JsonObject {
+  return { id, labels, properties: mapToJson(properties, format) };
 }
 
-function edgeToJson(edge: EdgeValue, face: JsonFace): JsonObject {
+function edgeToJson(edge: EdgeValue, format: JsonFormat): JsonObject {
   const { id, from, to, type } = edge;
-  return { id, from, to, type, properties: mapToJson(edge.properties, face) };
+  return { id, from, to, type, properties: mapToJson(edge.properties, format) };
 }
 
-function pathToJson({ nodes, edges }: PathValue, face: JsonFace): JsonObject {
+function pathToJson({ nodes, edges }: PathValue, format: JsonFormat): JsonObject {
   return {
-    nodes: nodes.map((node) => nodeToJson(node, face)),
-    edges: edges.map((edge) => edgeToJson(edge, face)),
+    nodes: nodes.map((node) => nodeToJson(node, format)),
+    edges: edges.map((edge) => edgeToJson(edge, format)),
   };
 }
 
@@ -78,22 +78,22 @@ function readable(value: Exclude<Value, null | boolean | string>): JsonValue {
  * type
  * @throws ValueError `DATA` for an unknown tag
  */
-export function fromJson(json: JsonValue, face: JsonFace, before: Value = null): Value {
-  if (face === "exact") return fromStored(json);
-  if (before !== null && typeof before !== "string" && isShownAs(before, json)) return before;
+export function fromJson(json: JsonValue, format: JsonFormat, before: Value = null): Value {
+  if (format === "exact") return fromStored(json);
+  if (before !== null && typeof before !== "string" && hasReadableForm(before, json)) return before;
   if (json === null || typeof json === "string" || typeof json === "boolean") return json;
   if (typeof json === "number") return json + 0;
   if (Array.isArray(json)) {
     const old = isList(before) ? before : [];
-    return json.map((item, at) => fromJson(item as JsonValue, face, old[at] ?? null));
+    return json.map((item, at) => fromJson(item as JsonValue, format, old[at] ?? null));
   }
   const old = isMap(before) ? before : new Map<string, Value>();
   return new Map(
-    Object.entries(json).map(([key, item]) => [key, fromJson(item, face, old.get(key) ?? null)]),
+    Object.entries(json).map(([key, item]) => [key, fromJson(item, format, old.get(key) ?? null)]),
   );
 }
 
-function isShownAs(value: Value, json: JsonValue): boolean {
+function hasReadableForm(value: Value, json: JsonValue): boolean {
   if (isList(value) || isMap(value)) return false; // compared element by element
   const shown = toJson(value, "readable");
   if (shown === null || typeof shown !== "object") return shown === json;

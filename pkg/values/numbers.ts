@@ -44,7 +44,7 @@ export function toNumber(value: number | bigint | Float): number {
 /**
  * Formats a FLOAT as `toString` and concatenation do: always with a decimal point or an exponent.
  */
-export function floatText(value: number): string {
+export function formatFloat(value: number): string {
   if (Object.is(value, -0)) return "-0.0";
   if (!Number.isFinite(value)) return String(value);
   const size = Math.abs(value);

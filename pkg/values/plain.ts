@@ -68,10 +68,10 @@ const NESTED_MAX = 128;
 /**
  * Converts a JavaScript query parameter. A `Date` is a datetime, `undefined` is null, and a plain
  * object is a map. An integral `number` is an INTEGER; use `new Float(1)` for the FLOAT 1.0.
- * @param place the value's path, for error messages
+ * @param path the value's path, for error messages
  * @throws ValueError `TYPE` for an unsupported type
  */
-export function fromPlain(plain: unknown, place = "the parameter", depth = 0): Value {
+export function fromPlain(plain: unknown, path = "the parameter", depth = 0): Value {
   switch (typeof plain) {
     case "undefined":
       return null;
@@ -83,36 +83,36 @@ export function fromPlain(plain: unknown, place = "the parameter", depth = 0): V
     case "bigint":
       return integer(plain);
     case "object":
-      return plain === null ? null : fromObject(plain, place, depth + 1);
+      return plain === null ? null : fromObject(plain, path, depth + 1);
     default:
-      throw new ValueError("TYPE", `${place} is a ${typeof plain}, which is not a supported type`);
+      throw new ValueError("TYPE", `${path} is a ${typeof plain}, which is not a supported type`);
   }
 }
 
-function fromObject(plain: object, place: string, depth: number): Value {
+function fromObject(plain: object, path: string, depth: number): Value {
   if (depth > NESTED_MAX)
-    throw new ValueError("TYPE", `${place} is nested deeper than ${NESTED_MAX}, or has a cycle`);
+    throw new ValueError("TYPE", `${path} is nested deeper than ${NESTED_MAX}, or has a cycle`);
   if (Array.isArray(plain))
-    return plain.map((item, at) => fromPlain(item, `${place}[${at}]`, depth));
+    return plain.map((item, at) => fromPlain(item, `${path}[${at}]`, depth));
   if (CLASSES.some((known) => plain instanceof known)) return plain as Value;
-  if (plain instanceof Date) return fromDate(plain, place);
+  if (plain instanceof Date) return fromDate(plain, path);
   const isObject = [Object.prototype, null].includes(Object.getPrototypeOf(plain));
   if (!isObject && !(plain instanceof Map))
     throw new ValueError(
       "TYPE",
-      `${place} is a ${plain.constructor.name}, which is not a supported type`,
+      `${path} is a ${plain.constructor.name}, which is not a supported type`,
     );
   const entries: Iterable<readonly [unknown, unknown]> =
     plain instanceof Map ? plain : Object.entries(plain);
   const map = new Map<string, Value>();
   for (const [key, item] of entries)
-    map.set(String(key), fromPlain(item, `${place}.${String(key)}`, depth));
+    map.set(String(key), fromPlain(item, `${path}.${String(key)}`, depth));
   return map;
 }
 
-function fromDate(date: Date, place: string): Value {
+function fromDate(date: Date, path: string): Value {
   const millis = date.getTime();
-  if (Number.isNaN(millis)) throw new ValueError("ARGUMENT", `${place} is an invalid Date`);
+  if (Number.isNaN(millis)) throw new ValueError("ARGUMENT", `${path} is an invalid Date`);
   const seconds = Math.floor(millis / 1000);
   return datetimeOfEpoch(seconds, (millis - seconds * 1000) * 1_000_000);
 }

@@ -1,5 +1,5 @@
 import { ValueError } from "./error.js";
-import { floatText } from "./numbers.js";
+import { formatFloat } from "./numbers.js";
 
 interface ReferenceSystem {
   readonly name: string;
@@ -57,8 +57,8 @@ export class PointValue {
 
   toString(): string {
     const { name } = this.system;
-    const last = this.z === null ? "" : `, z: ${floatText(this.z)}`;
-    return `point({x: ${floatText(this.x)}, y: ${floatText(this.y)}${last}, crs: '${name}'})`;
+    const last = this.z === null ? "" : `, z: ${formatFloat(this.z)}`;
+    return `point({x: ${formatFloat(this.x)}, y: ${formatFloat(this.y)}${last}, crs: '${name}'})`;
   }
 
   toJSON(): string {

@@ -1,5 +1,5 @@
 import { compareUtf8 } from "../base/index.js";
-import { averageSeconds, PLACES } from "./compare.js";
+import { averageSeconds, TYPE_RANKS } from "./compare.js";
 import { Float, type Integer } from "./numbers.js";
 import { NANOS_PER_SECOND } from "./temporal/calendar.js";
 import { utcOf } from "./temporal/zoned.js";
@@ -22,7 +22,7 @@ export const SORT_KEY_BYTES_KEPT = 128;
 const END = Buffer.of(0);
 
 function write(value: Value, parts: Buffer[]): void {
-  parts.push(Buffer.of(PLACES[kindOf(value)] + 1));
+  parts.push(Buffer.of(TYPE_RANKS[kindOf(value)] + 1));
   if (value === null) return;
   if (typeof value === "string") text(value, parts);
   else if (typeof value === "boolean") parts.push(Buffer.of(value ? 1 : 0));

@@ -163,10 +163,10 @@ function fromTagged(tag: string, content: JsonValue): Value {
  * Normalizes equal numbers to one representation: 1, not `{"$float":1}`. The canonical JSON of the
  * result is the key of an equality index. Returns the same object if nothing changes.
  */
-export function withEqualNumbers(stored: JsonValue): JsonValue {
+export function normalizeNumbers(stored: JsonValue): JsonValue {
   if (stored === null || typeof stored !== "object") return stored;
   if (Array.isArray(stored)) {
-    const items = stored.map(withEqualNumbers);
+    const items = stored.map(normalizeNumbers);
     return items.every((item, at) => item === stored[at]) ? stored : items;
   }
   const map = stored as JsonObject;
@@ -175,7 +175,7 @@ export function withEqualNumbers(stored: JsonValue): JsonValue {
     return plainNumber(map, keys[0]);
   let changed: Record<string, JsonValue> | undefined;
   for (const key of keys) {
-    const item = withEqualNumbers(map[key] as JsonValue);
+    const item = normalizeNumbers(map[key] as JsonValue);
     if (item === map[key]) continue;
     changed ??= { ...map };
     setOwn(changed, key, item);

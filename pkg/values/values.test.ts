@@ -11,6 +11,7 @@ import {
   fromStored,
   groupingKey,
   isList,
+  normalizeNumbers,
   order,
   sortKey,
   storedText,
@@ -18,7 +19,6 @@ import {
   toPlain,
   toStored,
   type Value,
-  withEqualNumbers,
 } from "./index.js";
 import { anyFloat, anyInteger, anyStorable } from "./testing.js";
 
@@ -68,7 +68,7 @@ describe("every value", () => {
   it("VL-8 shares its index key with all equal values", () => {
     fc.assert(
       fc.property(anyNumber, anyNumber, (a, b) => {
-        const text = (value: Value) => canonicalText(withEqualNumbers(toStored([value])));
+        const text = (value: Value) => canonicalText(normalizeNumbers(toStored([value])));
         for (const other of [b, Number(toPlain(a)) as Value])
           if (!Number.isNaN(a)) expect(text(a) === text(other)).toBe(order(a, other) === 0);
       }),

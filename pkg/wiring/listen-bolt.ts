@@ -1,5 +1,5 @@
 import { type Config, formatHostPort } from "../config/index.js";
-import type { BoltServer, Routes } from "../frontend/bolt/index.js";
+import type { BoltServer, RoutingTable } from "../frontend/bolt/index.js";
 import type { ServerTls } from "../frontend/socket/index.js";
 import { ReplicationError } from "../replication/index.js";
 import type { Logger } from "../runtime/index.js";
@@ -15,7 +15,7 @@ export interface BoltParts {
   readonly service: Service;
   readonly queries: Queries;
   /** Without a routing table, drivers stay on this node, which forwards writes to the leader. */
-  readonly routes?: (() => Promise<Omit<Routes, "ttlSeconds">>) | undefined;
+  readonly routes?: (() => Promise<Omit<RoutingTable, "ttlSeconds">>) | undefined;
   readonly tls: ServerTls | undefined;
 }
 

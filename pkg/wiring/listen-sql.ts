@@ -33,7 +33,7 @@ export async function listenSql(config: Config, parts: SqlParts): Promise<Listen
     sql,
     authenticator: service.authenticator,
     isReplica: async () => !(await service.health()).isLeader,
-    leads: () => parts.replicator.isLeader(),
+    isLeader: () => parts.replicator.isLeader(),
     version: POSTGRES_VERSION,
     address: config.sql.address,
     clock,

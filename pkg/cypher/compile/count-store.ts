@@ -37,13 +37,13 @@ export function countFromStore(
   const self: Operator = {
     name: "CountStore",
     execute: (input, run) => {
-      if (run.draft.isClean) return one(input, column.slot, count(run));
+      if (run.writeSet.isClean) return one(input, column.slot, count(run));
       let rows = input;
       for (const operator of operators) rows = operator.execute(rows, run);
       return rows;
     },
     describe: (run) =>
-      run?.draft.isClean === false
+      run?.writeSet.isClean === false
         ? operators.flatMap((operator) => operator.describe(run))
         : [{ operator: "CountStore", details: column.name, children: [], ...run?.rowsOf(self) }],
   };
@@ -70,7 +70,7 @@ function countOf(
     const isOpen = first.properties === undefined && first.where === undefined;
     if (!isOpen || label === null || (name !== undefined && name !== first.variable))
       return undefined;
-    return (run) => run.draft.source.countNodes(label);
+    return (run) => run.writeSet.source.countNodes(label);
   }
   if ("group" in edge || edge.direction === "both" || edge.range || edge.properties || edge.where) {
     return undefined;
@@ -80,7 +80,7 @@ function countOf(
   );
   const type = plainName(edge.types);
   if (!isAny || type === null || (name !== undefined && name !== edge.variable)) return undefined;
-  return (run) => run.draft.source.countEdges(type);
+  return (run) => run.writeSet.source.countEdges(type);
 }
 
 /** The one name; undefined for none, null for anything else. */

@@ -5,8 +5,8 @@ import type { PathSpec } from "../match/spec.js";
 import type {
   EdgePattern,
   Expression,
-  GivenLabels,
   LabelExpression,
+  LabelList,
   NodePattern,
   PathPattern,
 } from "../parser/ast.js";
@@ -152,12 +152,12 @@ function mergedId(
   const description = describeMerged(parts());
   for (let salt = 0; ; salt += 1) {
     const id = make.call(run.context, kind, description, salt);
-    if (!run.draft.isTaken(kind, id)) return id;
+    if (!run.writeSet.isTaken(kind, id)) return id;
   }
 }
 
 function endNode(value: Value, run: Running, at: number): NodeValue {
-  if (value instanceof NodeValue && run.draft.peekNode(value) !== undefined) return value;
+  if (value instanceof NodeValue && run.writeSet.peekNode(value) !== undefined) return value;
   const message = `Cannot create the relationship: one of its nodes is ${value === null ? "null" : "deleted"}`;
   throw runtimeError("EntityNotFound", "DeletedEntityAccess", message, at);
 }
@@ -173,7 +173,7 @@ function noSingleType(at: number): Error {
   return syntaxError("NoSingleRelationshipType", message, at);
 }
 
-function allLabels(labels: LabelExpression, at: number): GivenLabels {
+function allLabels(labels: LabelExpression, at: number): LabelList {
   if (labels.kind === "name") return [labels.name];
   if (labels.kind === "dynamic" && labels.how === "all") return [labels];
   if (labels.kind === "and") return labels.operands.flatMap((one) => allLabels(one, at));

@@ -259,7 +259,7 @@ function fillAll(map: Map<string, Value>, source: Value, run: Running): void {
 
 function propertiesOf(value: Value, run: Running): ReadonlyMap<string, Value> {
   if (value instanceof NodeValue) return livingNode(value, run).properties;
-  if (value instanceof EdgeValue) return run.draft.currentEdge(value)?.properties ?? new Map();
+  if (value instanceof EdgeValue) return run.writeSet.currentEdge(value)?.properties ?? new Map();
   throw wrongType("Map, Node or Relationship", value);
 }
 

@@ -93,16 +93,16 @@ function* batches(input: Rows, size: number, streams: boolean): Generator<Row[] 
 
 /** Runs one batch until it commits or fails. @returns its result rows, or why it failed */
 function* commit(rows: readonly Row[], body: Body, run: Running): Generator<null, Row[] | Error> {
-  const { draft, counters, deletedNodes } = run;
+  const { writeSet, counters, deletedNodes } = run;
   for (;;) {
     const before = { counters: { ...counters }, deletedNodes: [...deletedNodes] };
-    const { commits } = draft;
+    const { commits } = writeSet;
     const results: Row[] = [];
     const failure = yield* attempt(rows, body, run, results);
     deletedNodes.clear();
     if (failure === undefined) return results;
     // A nested IN TRANSACTIONS has committed part of this batch: a retry would repeat that part.
-    if (draft.commits !== commits) return failure === "retry" ? notRepeatable() : failure;
+    if (writeSet.commits !== commits) return failure === "retry" ? notRepeatable() : failure;
     Object.assign(counters, before.counters);
     for (const [id, node] of before.deletedNodes) deletedNodes.set(id, node);
     if (failure !== "retry") return failure;
@@ -115,9 +115,9 @@ function* attempt(
   run: Running,
   results: Row[],
 ): Generator<null, CommitFailure | undefined> {
-  const { draft } = run;
-  const start = { mark: draft.mark(), commits: draft.commits };
-  const mark = () => (draft.commits === start.commits ? start.mark : 0);
+  const { writeSet } = run;
+  const start = { mark: writeSet.mark(), commits: writeSet.commits };
+  const mark = () => (writeSet.commits === start.commits ? start.mark : 0);
   try {
     for (const row of rows) {
       for (const found of body.rowsOf(row, run)) {
@@ -128,11 +128,11 @@ function* attempt(
     refuseDangling(run);
   } catch (error) {
     if (!(error instanceof CypherError) || error.detail === "Terminated") throw error;
-    draft.undoTo(mark());
+    writeSet.undoTo(mark());
     return error;
   }
   const indexes = indexesOf(run);
-  draft.endBatch(mark());
+  writeSet.endBatch(mark());
   run.commitWanted = true;
   yield null;
   run.commitWanted = false;
@@ -143,7 +143,7 @@ function* attempt(
   return failure;
 }
 
-function indexesOf({ draft: { source } }: Running): string {
+function indexesOf({ writeSet: { source } }: Running): string {
   return JSON.stringify([source.indexes(), source.orderedIndexes()]);
 }
 

@@ -1,6 +1,6 @@
 import { isList, type Value } from "../../values/index.js";
 import { runtimeError } from "../errors.js";
-import type { DynamicLabels, GivenLabels, LabelExpression } from "../parser/ast.js";
+import type { DynamicLabels, LabelExpression, LabelList } from "../parser/ast.js";
 import type { Row, Running } from "../run/running.js";
 import type { Compiler } from "./compiler.js";
 import { wrongType } from "./failures.js";
@@ -38,7 +38,7 @@ export function labelTest(c: Compiler, expression: LabelExpression, scope: Scope
 /** The labels that a clause gives or takes, for each row. */
 export function givenLabels(
   c: Compiler,
-  given: GivenLabels,
+  given: LabelList,
   scope: Scope,
 ): (row: Row, run: Running) => readonly string[] {
   const fixed = given.filter((one) => typeof one === "string");

@@ -25,7 +25,9 @@ export function compileMatch(c: Compiler, clause: ClauseOf<"match">, scope: Scop
       if (!spec.fills.has(order.thing)) return undefined;
       spec.order = order;
       return (run: Running) =>
-        run.draft.isClean && !run.unordered.has(spec) && isPlannedInOrder(spec, planOf(spec, run));
+        run.writeSet.isClean &&
+        !run.unordered.has(spec) &&
+        isPlannedInOrder(spec, planOf(spec, run));
     };
     return { name: "Match", execute, describe, wantFirst };
   }

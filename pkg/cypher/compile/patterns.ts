@@ -126,7 +126,7 @@ class PatternReader implements MatchSpec {
       const has = (row: Row, run: Running) => {
         const node = row[slot];
         if (!(node instanceof NodeValue)) return false;
-        return test(run.draft.currentNode(node)?.labels ?? [], row, run);
+        return test(run.writeSet.currentNode(node)?.labels ?? [], row, run);
       };
       const label = labels.kind === "name" ? { label: labels.name } : {};
       const slots = this.#own([slot, ...this.#slotsOf(labels)]);

@@ -138,7 +138,7 @@ function procedureRows(c: Compiler): readonly CatalogRow[] {
 
 /** What the graph itself knows of its indexes. */
 function indexRows(run: Running): readonly CatalogRow[] {
-  return run.draft.source.indexes().map(({ label, property }, at) => ({
+  return run.writeSet.source.indexes().map(({ label, property }, at) => ({
     id: at + 1,
     name: `index_${label}_${property}`,
     state: "ONLINE",

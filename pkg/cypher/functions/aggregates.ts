@@ -112,13 +112,13 @@ class Percentile implements Aggregate {
     const sorted = this.#values.sort(order);
     if (sorted.length === 0) return null;
     if (!this.isContinuous) {
-      const place = Math.max(0, Math.ceil(this.share * sorted.length) - 1);
-      return sorted[place] as Value;
+      const rank = Math.max(0, Math.ceil(this.share * sorted.length) - 1);
+      return sorted[rank] as Value;
     }
-    const place = this.share * (sorted.length - 1);
-    const below = toNumber(sorted[Math.floor(place)] as Numeric);
-    const above = toNumber(sorted[Math.ceil(place)] as Numeric);
-    return float(below + (above - below) * (place - Math.floor(place)));
+    const rank = this.share * (sorted.length - 1);
+    const below = toNumber(sorted[Math.floor(rank)] as Numeric);
+    const above = toNumber(sorted[Math.ceil(rank)] as Numeric);
+    return float(below + (above - below) * (rank - Math.floor(rank)));
   }
 }
 

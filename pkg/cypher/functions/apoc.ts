@@ -1,4 +1,4 @@
-import { isList, parseTemporal, scalarText, type Value } from "../../values/index.js";
+import { isList, parseTemporal, scalarToString, type Value } from "../../values/index.js";
 import type { FunctionDefinition } from "../compile/compiler.js";
 import { BOOLEAN, STRING } from "../compile/types.js";
 import { CypherError, runtimeError } from "../errors.js";
@@ -9,16 +9,16 @@ import type { Procedure } from "../run/context.js";
  * authorization failure by this exact message prefix.
  */
 const failed = (message: Value, values: Value) =>
-  `Caused by: java.lang.RuntimeException: ${filledIn(String(message), isList(values) ? values : [])}`;
+  `Caused by: java.lang.RuntimeException: ${formatMessage(String(message), isList(values) ? values : [])}`;
 
 /** Substitutes the values for `%s` and `%d` in order. */
-function filledIn(message: string, values: readonly Value[]): string {
+function formatMessage(message: string, values: readonly Value[]): string {
   let next = 0;
   return message.replace(/%[sd%]/g, (mark) => {
     if (mark === "%%") return "%";
     const value = values[next] ?? null;
     next += 1;
-    return scalarText(value) ?? "null";
+    return scalarToString(value) ?? "null";
   });
 }
 
@@ -61,8 +61,8 @@ export const APOC_FUNCTIONS: readonly FunctionDefinition[] = [
     call: ([predicate = null, message = null, values = null]) => {
       if (predicate === false) return true;
       const reason = failed(message, values);
-      const told = `Failed to invoke function \`apoc.util.validatePredicate\`: ${reason}`;
-      throw new CypherError("ProcedureError", "FunctionCallFailed", told, { phase: "runtime" });
+      const text = `Failed to invoke function \`apoc.util.validatePredicate\`: ${reason}`;
+      throw new CypherError("ProcedureError", "FunctionCallFailed", text, { phase: "runtime" });
     },
   },
   {
@@ -77,8 +77,8 @@ export const APOC_FUNCTIONS: readonly FunctionDefinition[] = [
     returns: STRING,
     call: ([text = null, from = null, to = "iso_date"]) => {
       formatOf(from);
-      const moment = parseTemporal("datetime", text as string);
-      return formatOf(to)(scalarText(moment) ?? "");
+      const datetime = parseTemporal("datetime", text as string);
+      return formatOf(to)(scalarToString(datetime) ?? "");
     },
   },
 ];

@@ -4,7 +4,7 @@ import {
   integer,
   isList,
   kindOf,
-  scalarText,
+  scalarToString,
   toNumber,
   type Value,
 } from "../../values/index.js";
@@ -18,7 +18,7 @@ type Convert = (value: Value) => Value | undefined;
 const INTEGER_TEXT = /^\s*[+-]?\d+\s*$/;
 const FLOAT_TEXT = /^\s*[+-]?(\d+\.?\d*|\.\d+)(e[+-]?\d+)?\s*$/i;
 
-function wholeNumber(value: number): Value {
+function truncateToInteger(value: number): Value {
   if (!Number.isFinite(value)) return value > 0 ? 2n ** 63n - 1n : value < 0 ? -(2n ** 63n) : 0;
   const whole = Math.trunc(value);
   return Number.isSafeInteger(whole) ? whole + 0 : integer(BigInt(whole));
@@ -26,12 +26,13 @@ function wholeNumber(value: number): Value {
 
 const toInteger: Convert = (value) => {
   if (typeof value === "bigint") return value;
-  if (typeof value === "number" || value instanceof Float) return wholeNumber(toNumber(value));
+  if (typeof value === "number" || value instanceof Float)
+    return truncateToInteger(toNumber(value));
   if (typeof value === "boolean") return value ? 1 : 0;
   if (typeof value !== "string") return undefined;
   try {
     if (INTEGER_TEXT.test(value)) return integer(BigInt(value.trim().replace(/^\+/, "")));
-    return FLOAT_TEXT.test(value) ? wholeNumber(Number(value)) : null;
+    return FLOAT_TEXT.test(value) ? truncateToInteger(Number(value)) : null;
   } catch {
     return null;
   }
@@ -56,7 +57,7 @@ const toBoolean: Convert = (value) => {
   return text === "true" ? true : text === "false" ? false : null;
 };
 
-const toText: Convert = (value) => scalarText(value) ?? undefined;
+const toText: Convert = (value) => scalarToString(value) ?? undefined;
 
 function conversion(
   name: string,

@@ -11,13 +11,13 @@ import { ANY, EDGE, INTEGER, listOf, MAP, NODE, STRING } from "../compile/types.
 import type { Running } from "../run/running.js";
 import { livingEdge, livingNode } from "../run/things.js";
 
-const thing = { name: "thing", kinds: ["node", "edge"] } as const;
+const entity = { name: "thing", kinds: ["node", "edge"] } as const;
 const node = { name: "node", kinds: ["node"] } as const;
 const relationship = { name: "relationship", kinds: ["edge"] } as const;
 const path = { name: "path", kinds: ["path"] } as const;
 
 function endOf(edge: Value, end: "from" | "to", run: Running): Value {
-  return run.draft.node((edge as EdgeValue)[end]) ?? null;
+  return run.writeSet.node((edge as EdgeValue)[end]) ?? null;
 }
 
 function propertiesOf(value: Value, run: Running): ReadonlyMap<string, Value> {
@@ -31,7 +31,7 @@ export const GRAPH_FUNCTIONS: readonly FunctionDefinition[] = [
     name: "id",
     category: "Scalar",
     description: "The id of a node or relationship as a number; elementId() is exact.",
-    parameters: [thing],
+    parameters: [entity],
     returns: INTEGER,
     call: ([value]) => numericId((value as NodeValue | EdgeValue).id),
   },
@@ -39,7 +39,7 @@ export const GRAPH_FUNCTIONS: readonly FunctionDefinition[] = [
     name: "elementId",
     category: "Scalar",
     description: "The id of a node or relationship.",
-    parameters: [thing],
+    parameters: [entity],
     returns: STRING,
     call: ([value]) => (value as NodeValue | EdgeValue).id,
   },

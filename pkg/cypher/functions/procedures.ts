@@ -18,15 +18,15 @@ function listing(
 
 /** Procedures that client tools expect. A caller's procedure of the same name overrides one. */
 export const BUILT_IN_PROCEDURES: readonly Procedure[] = [
-  listing("db.labels", "label", "All labels in use.", ({ draft }) => draft.labels()),
+  listing("db.labels", "label", "All labels in use.", ({ writeSet }) => writeSet.labels()),
   listing(
     "db.relationshipTypes",
     "relationshipType",
     "All relationship types in use.",
-    ({ draft }) => draft.edgeTypes(),
+    ({ writeSet }) => writeSet.edgeTypes(),
   ),
-  listing("db.propertyKeys", "propertyKey", "All property keys in use.", ({ draft }) =>
-    draft.propertyKeys(),
+  listing("db.propertyKeys", "propertyKey", "All property keys in use.", ({ writeSet }) =>
+    writeSet.propertyKeys(),
   ),
   ...APOC_PROCEDURES,
 ];

@@ -7,7 +7,7 @@ import { LIST_FUNCTIONS } from "./lists.js";
 import { MATHEMATICAL_FUNCTIONS } from "./mathematics.js";
 import { SPATIAL_FUNCTIONS } from "./spatial.js";
 import { TEMPORAL_FUNCTIONS } from "./temporal.js";
-import { TEXT_FUNCTIONS } from "./text.js";
+import { STRING_FUNCTIONS } from "./text.js";
 
 const ALL = [
   ...AGGREGATING_FUNCTIONS,
@@ -18,7 +18,7 @@ const ALL = [
   ...MATHEMATICAL_FUNCTIONS,
   ...SPATIAL_FUNCTIONS,
   ...TEMPORAL_FUNCTIONS,
-  ...TEXT_FUNCTIONS,
+  ...STRING_FUNCTIONS,
 ];
 
 /** The functions that every query can call. */

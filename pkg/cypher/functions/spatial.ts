@@ -24,7 +24,7 @@ const EARTH_RADIUS = 6_378_140;
 const isNumber = (value: Value | undefined): value is number | bigint | Float =>
   typeof value === "number" || typeof value === "bigint" || value instanceof Float;
 
-function refuse(message: string): Error {
+function invalidArgument(message: string): Error {
   return runtimeError("ArgumentError", "InvalidArgumentValue", message);
 }
 
@@ -34,12 +34,14 @@ function pointOf(map: ValueMap): PointValue | null {
   const [x, y] = [map.get("x") ?? map.get("longitude"), map.get("y") ?? map.get("latitude")];
   const z = map.get("z") ?? map.get("height");
   if (!isNumber(x) || !isNumber(y) || (z !== undefined && !isNumber(z))) {
-    throw refuse("A point takes numbers for x and y, or longitude and latitude, and optionally z");
+    throw invalidArgument(
+      "A point takes numbers for x and y, or longitude and latitude, and optionally z",
+    );
   }
   const name = map.get("crs");
   const given = typeof name === "string" ? SYSTEMS[name.toLowerCase()] : map.get("srid");
   if (name !== undefined && given === undefined) {
-    throw refuse(
+    throw invalidArgument(
       `Unknown coordinate system ${String(name)}: use ${Object.keys(SYSTEMS).join(", ")}`,
     );
   }
@@ -54,11 +56,11 @@ function distance(from: PointValue, to: PointValue): Value {
   if (!from.system.geographic) return float(Math.hypot(to.x - from.x, to.y - from.y, height));
   const radians = (degrees: number) => (degrees * Math.PI) / 180;
   const half = (angle: number) => Math.sin(angle / 2) ** 2;
-  const share =
+  const haversine =
     half(radians(to.y - from.y)) +
     Math.cos(radians(from.y)) * Math.cos(radians(to.y)) * half(radians(to.x - from.x));
   const radius = EARTH_RADIUS + ((from.z ?? 0) + (to.z ?? 0)) / 2;
-  const ground = 2 * radius * Math.asin(Math.min(1, Math.sqrt(share)));
+  const ground = 2 * radius * Math.asin(Math.min(1, Math.sqrt(haversine)));
   return float(Math.hypot(ground, height));
 }
 

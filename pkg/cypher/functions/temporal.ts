@@ -20,7 +20,7 @@ type Clock = "statement" | "transaction" | "realtime";
 const NANOS = 1_000_000_000n;
 
 /** The current time of the given clock, in `zone` or the query's default zone. */
-function moment(run: Running, clock: Clock, zone?: Value): DateTimeValue {
+function currentDateTime(run: Running, clock: Clock, zone?: Value): DateTimeValue {
   const { clock: times } = run.context;
   const nanos = clock === "realtime" ? (times.realtime?.() ?? times.statement) : times[clock];
   const utc = datetimeOfEpoch(Number(nanos / NANOS), Number(nanos % NANOS));
@@ -53,7 +53,7 @@ const zone = { name: "timezone", kinds: ["string"], optional: true } as const;
 function functionsOf(kind: Kind): readonly FunctionDefinition[] {
   const type: StaticType = { kind };
   const now = (run: Running, clock: Clock, at?: Value): Temporal | null => {
-    const present = moment(run, clock, at);
+    const present = currentDateTime(run, clock, at);
     return constructTemporal(kind, present, present);
   };
   const clocks = (["transaction", "statement", "realtime"] as const).map((clock) =>
@@ -74,7 +74,7 @@ function functionsOf(kind: Kind): readonly FunctionDefinition[] {
       ([value], run) => {
         if (value === undefined) return now(run, "statement");
         if (isZoneOnly(value)) return now(run, "statement", value.get("timezone"));
-        return constructTemporal(kind, value, moment(run, "statement"));
+        return constructTemporal(kind, value, currentDateTime(run, "statement"));
       },
     ),
     ...clocks,
@@ -91,7 +91,7 @@ function functionsOf(kind: Kind): readonly FunctionDefinition[] {
         truncateTemporal(
           kind,
           unit as string,
-          value === undefined ? moment(run, "statement") : value,
+          value === undefined ? currentDateTime(run, "statement") : value,
           (fields as ReadonlyMap<string, Value> | undefined) ?? new Map(),
         ),
     ),
@@ -133,7 +133,8 @@ export const TEMPORAL_FUNCTIONS: readonly FunctionDefinition[] = [
     "A duration from a string or a map.",
     [{ name: "value" }],
     DURATION,
-    ([value = null], run) => constructTemporal("duration", value, moment(run, "statement")),
+    ([value = null], run) =>
+      constructTemporal("duration", value, currentDateTime(run, "statement")),
   ),
   between("between", "The duration between two temporal values, in months, days and seconds."),
   between("inMonths", "The whole months between two temporal values."),

@@ -19,7 +19,7 @@ function define(
 const onText = (change: (value: string) => string) => (values: readonly Value[]) =>
   change(values[0] as string);
 
-function natural(value: Value | undefined, what: string): number {
+function nonNegative(value: Value | undefined, what: string): number {
   const number = Number(value);
   if (number >= 0) return number;
   const message = `${what} cannot be negative, but is ${number}`;
@@ -28,9 +28,9 @@ function natural(value: Value | undefined, what: string): number {
 
 function substring([value, start, length]: readonly Value[]): Value {
   const characters = [...(value as string)];
-  const from = natural(start, "The start of substring()");
+  const from = nonNegative(start, "The start of substring()");
   const end =
-    length === undefined ? undefined : from + natural(length, "The length of substring()");
+    length === undefined ? undefined : from + nonNegative(length, "The length of substring()");
   return characters.slice(from, end).join("");
 }
 
@@ -62,7 +62,7 @@ const upper = onText((value) => value.toUpperCase());
 const lower = onText((value) => value.toLowerCase());
 const length = ([value]: readonly Value[]) => [...(value as string)].length;
 
-export const TEXT_FUNCTIONS: readonly FunctionDefinition[] = [
+export const STRING_FUNCTIONS: readonly FunctionDefinition[] = [
   define("toUpper", "A string in upper case.", [text], upper),
   define("upper", "A string in upper case.", [text], upper),
   define("toLower", "A string in lower case.", [text], lower),
@@ -97,11 +97,11 @@ export const TEXT_FUNCTIONS: readonly FunctionDefinition[] = [
     substring,
   ),
   define("left", "The first characters of a string.", [text, count("length")], ([value, size]) =>
-    [...(value as string)].slice(0, natural(size, "The length of left()")).join(""),
+    [...(value as string)].slice(0, nonNegative(size, "The length of left()")).join(""),
   ),
   define("right", "The last characters of a string.", [text, count("length")], ([value, size]) => {
     const characters = [...(value as string)];
-    const wanted = natural(size, "The length of right()");
+    const wanted = nonNegative(size, "The length of right()");
     return characters.slice(Math.max(0, characters.length - wanted)).join("");
   }),
   define(

@@ -23,7 +23,7 @@ export interface EdgeChange {
 }
 
 /** The net effect of a transaction. Entities that it both created and deleted are omitted. */
-export interface DraftChanges {
+export interface NetChanges {
   readonly nodes: {
     readonly created: readonly NodeValue[];
     readonly changed: readonly NodeChange[];
@@ -45,11 +45,11 @@ export interface DraftChanges {
 export function netChanges(
   nodes: ReadonlyMap<string, NodeEntry>,
   edges: ReadonlyMap<string, EdgeEntry>,
-): DraftChanges {
+): NetChanges {
   return { nodes: nodeChanges(nodes), edges: edgeChanges(edges) };
 }
 
-function nodeChanges(entries: ReadonlyMap<string, NodeEntry>): DraftChanges["nodes"] {
+function nodeChanges(entries: ReadonlyMap<string, NodeEntry>): NetChanges["nodes"] {
   const created: NodeValue[] = [];
   const changed: NodeChange[] = [];
   const deleted: string[] = [];
@@ -76,7 +76,7 @@ function nodeChanges(entries: ReadonlyMap<string, NodeEntry>): DraftChanges["nod
 
 const first = ([label]: readonly [string, boolean]): string => label;
 
-function edgeChanges(entries: ReadonlyMap<string, EdgeEntry>): DraftChanges["edges"] {
+function edgeChanges(entries: ReadonlyMap<string, EdgeEntry>): NetChanges["edges"] {
   const created: EdgeValue[] = [];
   const changed: EdgeChange[] = [];
   const deleted: string[] = [];

@@ -19,25 +19,25 @@ import {
   type ValueMap,
 } from "../../values/index.js";
 import { CYPHER_LIMITS } from "../limits.js";
-import { type DraftChanges, netChanges } from "./changes.js";
+import { type NetChanges, netChanges } from "./changes.js";
 import type { EdgeEntry, NodeEntry } from "./entries.js";
 import { IdSet } from "./id-set.js";
 
 /** One page of a scan. `after` is the cursor of the next page, or undefined at the end. */
 export interface Page<T, Cursor = string> {
-  readonly things: readonly T[];
+  readonly items: readonly T[];
   readonly after: Cursor | undefined;
 }
 
 /** A read set entry: the state of an entity at its first access, which the commit validates. */
-export interface Seen {
+export interface ReadSetEntry {
   /** The log index of the entity's last write, or 0 if it did not exist. */
   readonly version: number;
   /** False if only the id was used, so that the result does not depend on the entity's content. */
   read: boolean;
 }
 
-type Undo =
+type UndoRecord =
   | { readonly node: string; readonly before: NodeEntry | undefined }
   | { readonly edge: string; readonly before: EdgeEntry | undefined };
 
@@ -47,10 +47,10 @@ interface ValueIndex {
   readonly ids: Map<unknown, IdSet>;
 }
 
-const NOTHING: ValueMap = new Map();
+const NO_PROPERTIES: ValueMap = new Map();
 const NO_LABELS: ReadonlyMap<string, boolean> = new Map();
 
-export interface DraftOptions {
+export interface WriteSetOptions {
   /** Track the read set for validation at commit. Off for read-only statements. */
   readonly tracking?: boolean;
 }
@@ -60,7 +60,7 @@ export interface DraftOptions {
  * merge the two layers. Returned values are immutable, so use `currentNode` and `currentEdge` to
  * see later writes.
  */
-export class Draft {
+export class WriteSet {
   #source: GraphSource;
   readonly #tracking: boolean;
   readonly #nodes = new Map<string, NodeEntry>();
@@ -72,9 +72,9 @@ export class Draft {
   readonly #byEnd = new Map<string, IdSet>();
   /** Written nodes by indexed property value. Each index is built on its first seek. */
   readonly #byValue = new Map<string, ValueIndex>();
-  readonly #journal: Undo[] = [];
-  readonly #seen = new Map<string, Seen>();
-  #seenOverflow = false;
+  readonly #undoLog: UndoRecord[] = [];
+  readonly #readSet = new Map<string, ReadSetEntry>();
+  #readSetOverflow = false;
   #commits = 0;
   /** The undo log position at which the batch being committed starts. */
   #batchMark = 0;
@@ -84,7 +84,7 @@ export class Draft {
    */
   #reread: Map<string, NodeValue | EdgeValue | null> | undefined;
 
-  constructor(source: GraphSource, options: DraftOptions = {}) {
+  constructor(source: GraphSource, options: WriteSetOptions = {}) {
     this.#source = source;
     this.#tracking = options.tracking ?? true;
   }
@@ -99,27 +99,27 @@ export class Draft {
   }
 
   /** The read set, keyed by `n:` or `e:` plus the entity id. */
-  get seen(): ReadonlyMap<string, Seen> {
-    return this.#seen;
+  get readSet(): ReadonlyMap<string, ReadSetEntry> {
+    return this.#readSet;
   }
 
   /**
    * True if the read set exceeded its limit. The current statement's writes are still validated,
    * but an entity that one statement read and a later one writes may have changed in between.
    */
-  get seenOverflow(): boolean {
-    return this.#seenOverflow;
+  get readSetOverflow(): boolean {
+    return this.#readSetOverflow;
   }
 
   /** The net changes against the snapshot, which are all that the commit logs. */
-  changes(): DraftChanges {
+  changes(): NetChanges {
     return netChanges(this.#nodes, this.#edges);
   }
 
   /** Rebases the writes onto a newer snapshot, for the transaction's next statement. */
-  moveTo(source: GraphSource): void {
+  rebase(source: GraphSource): void {
     this.#source = source;
-    this.#journal.length = 0;
+    this.#undoLog.length = 0;
     for (const [id, entry] of this.#nodes) {
       if (entry.base === undefined) continue;
       const base = source.node(id) ?? entry.base;
@@ -159,13 +159,13 @@ export class Draft {
    */
   abandonBatch(source: GraphSource): void {
     this.undoTo(this.#batchMark);
-    for (const key of this.#seen.keys()) {
+    for (const key of this.#readSet.keys()) {
       const written = key.startsWith("n:") ? this.#nodes : this.#edges;
-      if (!written.has(key.slice(2))) this.#seen.delete(key);
+      if (!written.has(key.slice(2))) this.#readSet.delete(key);
     }
-    this.#seenOverflow = false;
+    this.#readSetOverflow = false;
     this.#reread = new Map();
-    this.moveTo(source);
+    this.rebase(source);
   }
 
   /** Clears the write set and the read set after a commit. */
@@ -173,23 +173,23 @@ export class Draft {
     this.#source = source;
     this.#commits += 1;
     this.#reread = new Map();
-    this.#seenOverflow = false;
+    this.#readSetOverflow = false;
     for (const part of [this.#nodes, this.#edges, this.#byLabel, this.#byEnd]) part.clear();
     this.#byValue.clear();
-    this.#seen.clear();
+    this.#readSet.clear();
     for (const id of this.#nodeIds.between(undefined, undefined)) this.#nodeIds.delete(id);
     for (const id of this.#edgeIds.between(undefined, undefined)) this.#edgeIds.delete(id);
-    this.#journal.length = 0;
+    this.#undoLog.length = 0;
   }
 
   /** Returns a savepoint for `undoTo`. It is valid until the next `rebase`. */
   mark(): number {
-    return this.#journal.length;
+    return this.#undoLog.length;
   }
 
   undoTo(mark: number): void {
-    while (this.#journal.length > mark) {
-      const undo = this.#journal.pop() as Undo;
+    while (this.#undoLog.length > mark) {
+      const undo = this.#undoLog.pop() as UndoRecord;
       if ("node" in undo) this.#replaceNode(undo.node, undo.before);
       else this.#replaceEdge(undo.edge, undo.before);
     }
@@ -201,7 +201,7 @@ export class Draft {
     const entry = this.#nodes.get(id);
     if (entry !== undefined) return entry.deleted ? undefined : entry.value;
     const found = this.#source.node(id);
-    if (this.#tracking) this.#see(`n:${id}`, found?.version ?? 0, found === undefined);
+    if (this.#tracking) this.#recordAccess(`n:${id}`, found?.version ?? 0, found === undefined);
     return found === undefined ? undefined : nodeFromStored(found);
   }
 
@@ -209,7 +209,7 @@ export class Draft {
     const entry = this.#edges.get(id);
     if (entry !== undefined) return entry.deleted ? undefined : entry.value;
     const found = this.#source.edge(id);
-    if (this.#tracking) this.#see(`e:${id}`, found?.version ?? 0, found === undefined);
+    if (this.#tracking) this.#recordAccess(`e:${id}`, found?.version ?? 0, found === undefined);
     return found === undefined ? undefined : edgeFromStored(found);
   }
 
@@ -254,12 +254,13 @@ export class Draft {
     limit: number,
   ): Page<NodeValue, RangeEntry> {
     const { nodes, last } = this.#source.nodesByRange(seek, { after, limit });
-    if (this.#tracking) for (const { id, version } of nodes) this.#see(`n:${id}`, version, true);
-    if (this.#nodes.size === 0) return { things: nodes.map(nodeFromStored), after: last };
-    const things = nodes.filter(({ id }) => !this.#nodes.has(id)).map(nodeFromStored);
+    if (this.#tracking)
+      for (const { id, version } of nodes) this.#recordAccess(`n:${id}`, version, true);
+    if (this.#nodes.size === 0) return { items: nodes.map(nodeFromStored), after: last };
+    const items = nodes.filter(({ id }) => !this.#nodes.has(id)).map(nodeFromStored);
     const ids = last === undefined ? this.#byLabel.get(label)?.between(undefined, undefined) : [];
     const own = (ids ?? []).map((id) => this.#nodes.get(id)?.value as NodeValue);
-    return { things: [...things, ...own], after: last };
+    return { items: [...items, ...own], after: last };
   }
 
   edgesOf(
@@ -272,7 +273,7 @@ export class Draft {
     const last = found.length < limit ? undefined : found.at(-1);
     const own = this.#edges.size === 0 ? undefined : this.#byEnd.get(nodeId);
     const inOrder = edgeOrder(nodeId, filter);
-    const mine = (own?.between(undefined, undefined) ?? [])
+    const written = (own?.between(undefined, undefined) ?? [])
       .map((id) => this.#edges.get(id)?.value as EdgeValue)
       .filter(
         (edge) =>
@@ -280,17 +281,17 @@ export class Draft {
           (after === undefined || inOrder(edge, after) > 0) &&
           (last === undefined || inOrder(edge, last) <= 0),
       );
-    return { things: this.#mergeEdges(found, mine.sort(inOrder), inOrder), after: last };
+    return { items: this.#mergeEdges(found, written.sort(inOrder), inOrder), after: last };
   }
 
   edges(type: string | undefined, after: string | undefined, limit: number): Page<EdgeValue> {
     const found = this.#source.edges(type, { after, limit });
     const last = found.length < limit ? undefined : found.at(-1)?.id;
-    const mine = this.#edgeIds
+    const written = this.#edgeIds
       .between(after, last)
       .map((id) => this.#edges.get(id)?.value as EdgeValue)
       .filter((edge) => type === undefined || edge.type === type);
-    return { things: this.#mergeEdges(found, mine, inIdOrder), after: last };
+    return { items: this.#mergeEdges(found, written, inIdOrder), after: last };
   }
 
   /** Labels in use, including those in the write set. May include labels of deleted nodes. */
@@ -322,7 +323,7 @@ export class Draft {
    */
   currentNode(node: NodeValue): NodeValue | undefined {
     const current = this.peekNode(node);
-    if (this.#tracking) this.#read(`n:${node.id}`);
+    if (this.#tracking) this.#markRead(`n:${node.id}`);
     return current;
   }
 
@@ -335,7 +336,7 @@ export class Draft {
 
   currentEdge(edge: EdgeValue): EdgeValue | undefined {
     const current = this.peekEdge(edge);
-    if (this.#tracking) this.#read(`e:${edge.id}`);
+    if (this.#tracking) this.#markRead(`e:${edge.id}`);
     return current;
   }
 
@@ -349,14 +350,20 @@ export class Draft {
 
   createNode(id: string, labels: readonly string[], properties: ValueMap): NodeValue {
     const value = new NodeValue(id, [...new Set(labels)].sort(compareUtf8), properties);
-    const entry = { base: undefined, value, patch: NOTHING, labels: NO_LABELS, deleted: false };
+    const entry = {
+      base: undefined,
+      value,
+      patch: NO_PROPERTIES,
+      labels: NO_LABELS,
+      deleted: false,
+    };
     this.#writeNode(id, entry);
     return value;
   }
 
   createEdge(id: string, type: string, from: string, to: string, properties: ValueMap): EdgeValue {
     const value = new EdgeValue(id, type, from, to, properties);
-    this.#writeEdge(id, { base: undefined, value, patch: NOTHING, deleted: false });
+    this.#writeEdge(id, { base: undefined, value, patch: NO_PROPERTIES, deleted: false });
     return value;
   }
 
@@ -401,7 +408,7 @@ export class Draft {
     const key = `${isNode ? "n" : "e"}:${copy.id}`;
     let current = cache.get(key);
     if (current === undefined) {
-      if (cache.size >= CYPHER_LIMITS.seenThingsMax) cache.clear();
+      if (cache.size >= CYPHER_LIMITS.readSetMax) cache.clear();
       current = (isNode ? this.node(copy.id) : this.edge(copy.id)) ?? null;
       cache.set(key, current);
     }
@@ -412,28 +419,28 @@ export class Draft {
     const known = this.#nodes.get(node.id);
     if (known !== undefined) return known;
     const base = this.#source.node(node.id);
-    if (this.#tracking) this.#see(`n:${node.id}`, base?.version ?? 0, false, true);
+    if (this.#tracking) this.#recordAccess(`n:${node.id}`, base?.version ?? 0, false, true);
     const value = this.peekNode(node);
     const deleted = value === undefined;
-    return { base, value: value ?? node, patch: NOTHING, labels: NO_LABELS, deleted };
+    return { base, value: value ?? node, patch: NO_PROPERTIES, labels: NO_LABELS, deleted };
   }
 
   #edgeEntry(edge: EdgeValue): EdgeEntry {
     const known = this.#edges.get(edge.id);
     if (known !== undefined) return known;
     const base = this.#source.edge(edge.id);
-    if (this.#tracking) this.#see(`e:${edge.id}`, base?.version ?? 0, false, true);
+    if (this.#tracking) this.#recordAccess(`e:${edge.id}`, base?.version ?? 0, false, true);
     const value = this.peekEdge(edge);
-    return { base, value: value ?? edge, patch: NOTHING, deleted: value === undefined };
+    return { base, value: value ?? edge, patch: NO_PROPERTIES, deleted: value === undefined };
   }
 
   #writeNode(id: string, entry: NodeEntry): void {
-    this.#journal.push({ node: id, before: this.#nodes.get(id) });
+    this.#undoLog.push({ node: id, before: this.#nodes.get(id) });
     this.#replaceNode(id, entry);
   }
 
   #writeEdge(id: string, entry: EdgeEntry): void {
-    this.#journal.push({ edge: id, before: this.#edges.get(id) });
+    this.#undoLog.push({ edge: id, before: this.#edges.get(id) });
     this.#replaceEdge(id, entry);
   }
 
@@ -449,13 +456,13 @@ export class Draft {
     if (!next.deleted) this.#indexNode(next.value, true);
   }
 
-  #indexNode(node: NodeValue, isThere: boolean): void {
-    if (isThere) this.#nodeIds.add(node.id);
+  #indexNode(node: NodeValue, isPresent: boolean): void {
+    if (isPresent) this.#nodeIds.add(node.id);
     else this.#nodeIds.delete(node.id);
-    for (const label of node.labels) change(this.#byLabel, label, node.id, isThere);
+    for (const label of node.labels) updateIndex(this.#byLabel, label, node.id, isPresent);
     for (const { label, property, ids } of this.#byValue.values()) {
       const value = node.labels.includes(label) ? (node.properties.get(property) ?? null) : null;
-      if (value !== null) change(ids, groupingKey(value), node.id, isThere);
+      if (value !== null) updateIndex(ids, groupingKey(value), node.id, isPresent);
     }
   }
 
@@ -470,23 +477,23 @@ export class Draft {
     if (!next.deleted) this.#indexEdge(next.value, true);
   }
 
-  #indexEdge(edge: EdgeValue, isThere: boolean): void {
-    if (isThere) this.#edgeIds.add(edge.id);
+  #indexEdge(edge: EdgeValue, isPresent: boolean): void {
+    if (isPresent) this.#edgeIds.add(edge.id);
     else this.#edgeIds.delete(edge.id);
-    change(this.#byEnd, edge.from, edge.id, isThere);
-    change(this.#byEnd, edge.to, edge.id, isThere);
+    updateIndex(this.#byEnd, edge.from, edge.id, isPresent);
+    updateIndex(this.#byEnd, edge.to, edge.id, isPresent);
   }
 
   #ownByValue(label: string, property: string, value: Value): IdSet | undefined {
-    const place = JSON.stringify([label, property]);
-    let ids = this.#byValue.get(place)?.ids;
+    const indexKey = JSON.stringify([label, property]);
+    let ids = this.#byValue.get(indexKey)?.ids;
     if (ids === undefined) {
       ids = new Map<unknown, IdSet>();
       for (const id of this.#byLabel.get(label)?.between(undefined, undefined) ?? []) {
         const own = this.#nodes.get(id)?.value.properties.get(property) ?? null;
-        if (own !== null) change(ids, groupingKey(own), id, true);
+        if (own !== null) updateIndex(ids, groupingKey(own), id, true);
       }
-      this.#byValue.set(place, { label, property, ids });
+      this.#byValue.set(indexKey, { label, property, ids });
     }
     return equals(value, value) === true ? ids.get(groupingKey(value)) : undefined;
   }
@@ -499,11 +506,12 @@ export class Draft {
     read: boolean,
   ): Page<NodeValue> {
     const last = found.length < limit ? undefined : found.at(-1)?.id;
-    if (this.#tracking) for (const { id, version } of found) this.#see(`n:${id}`, version, read);
-    if (this.#nodes.size === 0) return { things: found.map(nodeFromStored), after: last };
-    const things = found.filter(({ id }) => !this.#nodes.has(id)).map(nodeFromStored);
-    const mine = (own?.between(after, last) ?? []).map((id) => this.#nodes.get(id)?.value);
-    return { things: merged(things, mine as NodeValue[], inIdOrder), after: last };
+    if (this.#tracking)
+      for (const { id, version } of found) this.#recordAccess(`n:${id}`, version, read);
+    if (this.#nodes.size === 0) return { items: found.map(nodeFromStored), after: last };
+    const items = found.filter(({ id }) => !this.#nodes.has(id)).map(nodeFromStored);
+    const written = (own?.between(after, last) ?? []).map((id) => this.#nodes.get(id)?.value);
+    return { items: merged(items, written as NodeValue[], inIdOrder), after: last };
   }
 
   #mergeEdges(
@@ -511,37 +519,38 @@ export class Draft {
     own: readonly EdgeValue[],
     inOrder: (one: EdgeValue, other: EdgeValue) => number,
   ): readonly EdgeValue[] {
-    if (this.#tracking) for (const { id, version } of found) this.#see(`e:${id}`, version, false);
+    if (this.#tracking)
+      for (const { id, version } of found) this.#recordAccess(`e:${id}`, version, false);
     if (this.#edges.size === 0) return found.map(edgeFromStored);
-    const things = found.filter(({ id }) => !this.#edges.has(id)).map(edgeFromStored);
-    return merged(things, own, inOrder);
+    const items = found.filter(({ id }) => !this.#edges.has(id)).map(edgeFromStored);
+    return merged(items, own, inOrder);
   }
 
   /**
    * Adds an entity to the read set. Written entities are added even beyond the limit, and are then
    * marked as read.
    */
-  #see(key: string, version: number, read: boolean, isWritten = false): void {
-    const known = this.#seen.get(key);
-    const isFull = this.#seen.size >= CYPHER_LIMITS.seenThingsMax;
+  #recordAccess(key: string, version: number, read: boolean, isWritten = false): void {
+    const known = this.#readSet.get(key);
+    const isFull = this.#readSet.size >= CYPHER_LIMITS.readSetMax;
     if (known !== undefined) known.read ||= read;
-    else if (!isFull || isWritten) this.#seen.set(key, { version, read: read || isFull });
-    else this.#seenOverflow = true;
+    else if (!isFull || isWritten) this.#readSet.set(key, { version, read: read || isFull });
+    else this.#readSetOverflow = true;
   }
 
-  #read(key: string): void {
-    const known = this.#seen.get(key);
+  #markRead(key: string): void {
+    const known = this.#readSet.get(key);
     if (known !== undefined) known.read = true;
   }
 }
 
-function change<K>(sets: Map<K, IdSet>, key: K, id: string, isThere: boolean): void {
+function updateIndex<K>(sets: Map<K, IdSet>, key: K, id: string, isPresent: boolean): void {
   let ids = sets.get(key);
   if (ids === undefined) {
     ids = new IdSet();
     sets.set(key, ids);
   }
-  if (isThere) ids.add(id);
+  if (isPresent) ids.add(id);
   else ids.delete(id);
 }
 
@@ -591,9 +600,9 @@ function merged<T>(
   if (left.length === 0) return right;
   const all: T[] = [];
   let at = 0;
-  for (const thing of left) {
-    while (at < right.length && inOrder(right[at] as T, thing) < 0) all.push(right[at++] as T);
-    all.push(thing);
+  for (const item of left) {
+    while (at < right.length && inOrder(right[at] as T, item) < 0) all.push(right[at++] as T);
+    all.push(item);
   }
   for (; at < right.length; at += 1) all.push(right[at] as T);
   return all;

@@ -12,7 +12,7 @@ export function findMatches(spec: MatchSpec): (row: Row, run: Running) => Rows {
 export function planOf(spec: MatchSpec, run: Running): readonly Step[] {
   let steps = run.plans.get(spec);
   if (steps === undefined) {
-    steps = planMatch(spec, run.draft);
+    steps = planMatch(spec, run.writeSet);
     run.plans.set(spec, steps);
   }
   return steps as readonly Step[];

@@ -19,7 +19,7 @@ export function* expandGroup(step: Expand, row: Row, run: Running, accepts: Test
   const group = edge.group as GroupSpec;
   const [near, far] = forward ? [edge.from, edge.to] : [edge.to, edge.from];
   const id = idOf(row[near] as Value);
-  const start = id === undefined ? undefined : run.draft.node(id);
+  const start = id === undefined ? undefined : run.writeSet.node(id);
   if (start === undefined) return;
   const target = into ? idOf(row[far] as Value) : undefined;
   for (const found of repeat(step, row, { end: start, edges: [], rounds: [] }, run)) {

@@ -1,4 +1,4 @@
-import type { Draft } from "../graph/draft.js";
+import type { WriteSet } from "../graph/draft.js";
 import { chooseRange, type RangePlan } from "./range.js";
 import type { Condition, EdgeSpec, MatchSpec, NodeSpec, Seek, Test } from "./spec.js";
 
@@ -68,8 +68,8 @@ type Move = Step extends infer S ? (S extends Step ? Omit<S, "tests" | "texts"> 
  * Chooses where a match begins and the order of its moves: from what is known, else by the narrowest
  * way in. The same graph and statistics give the same plan, and so the same order of rows.
  */
-export function planMatch(spec: MatchSpec, draft: Draft): readonly Step[] {
-  return new Planner(spec, draft).plan();
+export function planMatch(spec: MatchSpec, writeSet: WriteSet): readonly Step[] {
+  return new Planner(spec, writeSet).plan();
 }
 
 /** Whether the rows come as `spec.order` wants them. */
@@ -82,16 +82,16 @@ export function isPlannedInOrder({ order }: MatchSpec, steps: readonly Step[]): 
 
 class Planner {
   readonly #spec: MatchSpec;
-  readonly #draft: Draft;
+  readonly #draft: WriteSet;
   readonly #steps: Step[] = [];
   readonly #known = new Set<number>();
   readonly #found: number[] = [];
   #edges: readonly EdgeSpec[];
   #conditions: readonly Condition[];
 
-  constructor(spec: MatchSpec, draft: Draft) {
+  constructor(spec: MatchSpec, writeSet: WriteSet) {
     this.#spec = spec;
-    this.#draft = draft;
+    this.#draft = writeSet;
     this.#edges = spec.edges;
     this.#conditions = spec.conditions;
   }

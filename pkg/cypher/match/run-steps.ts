@@ -62,11 +62,11 @@ function runStep(step: Step, spec: MatchSpec, input: Rows, run: Running, accepts
       return filter(input, run, accepts);
     case "all-nodes":
       return scanNodes(step.node.slot, input, run, accepts, (after, limit) =>
-        run.draft.nodes(after, limit),
+        run.writeSet.nodes(after, limit),
       );
     case "label-scan":
       return scanNodes(step.node.slot, input, run, accepts, (after, limit) =>
-        run.draft.nodesByLabel(step.label, after, limit),
+        run.writeSet.nodesByLabel(step.label, after, limit),
       );
     case "index-seek":
       return seekNodes(step, input, run, accepts);
@@ -108,19 +108,19 @@ function* scanNodes<A = string>(
       yield null;
       continue;
     }
-    let limit: number = CYPHER_LIMITS.firstPageThings;
+    let limit: number = CYPHER_LIMITS.firstPageSize;
     let after: A | undefined;
     do {
       const page = fetch(after, limit);
       let next = row.slice();
-      for (const node of page.things) {
+      for (const node of page.items) {
         next[slot] = node;
         if (!accepts(next, run)) continue;
         yield next;
         next = row.slice();
       }
       after = page.after;
-      limit = CYPHER_LIMITS.pageThings;
+      limit = CYPHER_LIMITS.pageSize;
       if (after !== undefined) yield null;
     } while (after !== undefined);
   }
@@ -146,8 +146,8 @@ function* seekNodes(step: StepOf<"index-seek">, input: Rows, run: Running, accep
     for (const value of values) {
       if (!isStorable(value)) continue;
       const fetch: Fetch<NodeValue> = (after, limit) =>
-        run.draft.nodesByValue(label, seek.key, value, after, limit) ??
-        run.draft.nodesByLabel(label, after, limit);
+        run.writeSet.nodesByValue(label, seek.key, value, after, limit) ??
+        run.writeSet.nodesByLabel(label, after, limit);
       yield* scanNodes(node.slot, single(row), run, accepts, fetch);
     }
   }
@@ -193,7 +193,7 @@ function* scanRange(
     if (!keys.isInOrder) run.unordered.add(spec);
     const seek = { index, ...keys, isDescending: spec.order?.isDescending ?? false };
     const fetch: Fetch<NodeValue, RangeEntry> = (after, limit) =>
-      run.draft.nodesByRange(label, seek, after, limit);
+      run.writeSet.nodesByRange(label, seek, after, limit);
     yield* scanNodes(node.slot, single(row), run, accepts, fetch);
   }
 }
@@ -218,13 +218,13 @@ function* nodesById(step: StepOf<"node-by-id">, input: Rows, run: Running, accep
       continue;
     }
     for (const id of idsOf(seek, row, run)) {
-      const found = run.draft.node(id);
+      const found = run.writeSet.node(id);
       const next = row.slice();
       next[node.slot] = found ?? null;
       if (found !== undefined && accepts(next, run)) yield next;
       else if (seek.key.toLowerCase() === "id" && Number(id) >= HASHED_IDS) {
         yield* scanNodes(node.slot, single(row), run, accepts, (after, limit) =>
-          run.draft.nodes(after, limit),
+          run.writeSet.nodes(after, limit),
         );
       }
     }
@@ -249,20 +249,20 @@ function* scanEdges(step: StepOf<"edge-scan">, input: Rows, run: Running, accept
     }
     for (const type of types) {
       let after: string | undefined;
-      let limit: number = CYPHER_LIMITS.firstPageThings;
+      let limit: number = CYPHER_LIMITS.firstPageSize;
       do {
-        const page = run.draft.edges(type, after, limit);
-        for (const found of page.things) {
+        const page = run.writeSet.edges(type, after, limit);
+        for (const found of page.items) {
           for (const [from, to] of waysRound(edge, found)) {
             const next = row.slice();
             next[edge.slot] = found;
-            next[edge.from] = light[0] ? from : (run.draft.node(from) ?? null);
-            next[edge.to] = light[1] ? to : (run.draft.node(to) ?? null);
+            next[edge.from] = light[0] ? from : (run.writeSet.node(from) ?? null);
+            next[edge.to] = light[1] ? to : (run.writeSet.node(to) ?? null);
             if (accepts(next, run)) yield next;
           }
         }
         after = page.after;
-        limit = CYPHER_LIMITS.pageThings;
+        limit = CYPHER_LIMITS.pageSize;
         if (after !== undefined) yield null;
       } while (after !== undefined);
     }
@@ -303,7 +303,7 @@ function* expand(step: StepOf<"expand">, input: Rows, run: Running, accepts: Tes
       const filter = filters[at] as EdgeFilter;
       let after: SourceEdge | undefined;
       do {
-        const page = run.draft.edgesOf(start, filter, after, CYPHER_LIMITS.pageThings);
+        const page = run.writeSet.edgesOf(start, filter, after, CYPHER_LIMITS.pageSize);
         if (after === undefined && page.after !== undefined && filter.other === undefined) {
           const ends = direct && fewEnds(direct, row, run);
           if (ends !== undefined) {
@@ -311,14 +311,14 @@ function* expand(step: StepOf<"expand">, input: Rows, run: Running, accepts: Tes
             break;
           }
         }
-        for (const found of page.things) {
+        for (const found of page.items) {
           if (run.isDue()) yield null;
           if (others.length > 0 && isUsed(row, others, found)) continue;
           const next = row.slice();
           next[edge.slot] = found;
           if (!into) {
             const end = found.from === start ? found.to : found.from;
-            next[far] = light ? end : (run.draft.node(end) ?? null);
+            next[far] = light ? end : (run.writeSet.node(end) ?? null);
           }
           if (accepts(next, run)) yield next;
         }
@@ -336,13 +336,13 @@ function fewEnds({ seek, label }: EndSeek, row: Row, run: Running): readonly str
   }
   const wanted = seek.value(row, run);
   const values = seek.how === "one-of" && isList(wanted) ? distinct(wanted) : [wanted];
-  const limit = CYPHER_LIMITS.pageThings;
+  const limit = CYPHER_LIMITS.pageSize;
   const ends: string[] = [];
   for (const value of values) {
     if (!isStorable(value)) continue;
-    const page = run.draft.nodesByValue(label, seek.key, value, undefined, limit);
+    const page = run.writeSet.nodesByValue(label, seek.key, value, undefined, limit);
     if (page === undefined || page.after !== undefined) return undefined;
-    ends.push(...page.things.map(({ id }) => id));
+    ends.push(...page.items.map(({ id }) => id));
     if (ends.length > limit) return undefined;
   }
   return ends;
@@ -376,7 +376,7 @@ function* expandFar(step: StepOf<"expand">, input: Rows, run: Running, accepts: 
       if (step.isGiven && !isSameWay(given, way)) continue;
       const next = row.slice();
       next[edge.slot] = way;
-      if (!into) next[far] = light ? found.end : (run.draft.node(found.end) ?? null);
+      if (!into) next[far] = light ? found.end : (run.writeSet.node(found.end) ?? null);
       if (accepts(next, run)) yield next;
     }
   }
@@ -408,12 +408,12 @@ function* fromBoundEdge(
 
 function edgesById(seek: Seek, row: Row, run: Running): readonly (EdgeValue | undefined)[] {
   const ids = idsOf(seek, row, run);
-  if (!ids.some((id) => Number(id) >= HASHED_IDS)) return ids.map((id) => run.draft.edge(id));
+  if (!ids.some((id) => Number(id) >= HASHED_IDS)) return ids.map((id) => run.writeSet.edge(id));
   const all: EdgeValue[] = [];
   let after: string | undefined;
   do {
-    const page = run.draft.edges(undefined, after, CYPHER_LIMITS.pageThings);
-    all.push(...page.things);
+    const page = run.writeSet.edges(undefined, after, CYPHER_LIMITS.pageSize);
+    all.push(...page.items);
     after = page.after;
   } while (after !== undefined);
   return all;
@@ -428,7 +428,7 @@ function* aroundEdge(
 ): Rows {
   const { edge, others, knownEnds } = step;
   if (edge.types !== undefined && !edge.types.includes(found.type)) return;
-  if (run.draft.peekEdge(found) === undefined || isUsed(row, others, found)) return;
+  if (run.writeSet.peekEdge(found) === undefined || isUsed(row, others, found)) return;
   for (const ends of waysRound(edge, found)) {
     const next = row.slice();
     next[edge.slot] = found;
@@ -436,7 +436,7 @@ function* aroundEdge(
       const end = ends[at] as string;
       if (knownEnds[at]) return idOf(next[slot] as Value) === end;
       if (at === 1 && edge.from === edge.to) return ends[0] === end;
-      next[slot] = run.draft.node(end) ?? null;
+      next[slot] = run.writeSet.node(end) ?? null;
       return true;
     });
     if (fits && accepts(next, run)) yield next;
@@ -474,7 +474,7 @@ export function pathOf(path: PathSpec, row: Row, run: Running): PathValue {
 
 function nodeAt(value: Value, run: Running): NodeValue {
   if (value instanceof NodeValue) return value;
-  return run.draft.node(value as string) ?? new NodeValue(value as string, [], new Map());
+  return run.writeSet.node(value as string) ?? new NodeValue(value as string, [], new Map());
 }
 
 export function* single(row: Row): Rows {

@@ -63,8 +63,8 @@ export function* branches(
   for (const type of types ?? [undefined]) {
     let after: SourceEdge | undefined;
     do {
-      const page = run.draft.edgesOf(from, { direction, type }, after, CYPHER_LIMITS.pageThings);
-      for (const edge of page.things) {
+      const page = run.writeSet.edgesOf(from, { direction, type }, after, CYPHER_LIMITS.pageSize);
+      for (const edge of page.items) {
         yield { edge, end: edge.from === from ? edge.to : edge.from };
       }
       after = page.after;

@@ -156,7 +156,7 @@ export interface DynamicLabels extends Located {
 }
 
 /** The labels that SET adds to a node or REMOVE removes from it. */
-export type GivenLabels = readonly (string | DynamicLabels)[];
+export type LabelList = readonly (string | DynamicLabels)[];
 
 export type LabelExpression =
   | { readonly kind: "name"; readonly name: string; readonly at: number }
@@ -249,7 +249,7 @@ export type SetItem = Located &
         /** `+=`. */
         readonly merge: boolean;
       }
-    | { readonly kind: "labels"; readonly variable: string; readonly labels: GivenLabels }
+    | { readonly kind: "labels"; readonly variable: string; readonly labels: LabelList }
   );
 
 export type RemoveItem = Located &
@@ -260,7 +260,7 @@ export type RemoveItem = Located &
         readonly target: Expression;
         readonly key: Expression;
       }
-    | { readonly kind: "labels"; readonly variable: string; readonly labels: GivenLabels }
+    | { readonly kind: "labels"; readonly variable: string; readonly labels: LabelList }
   );
 
 export type Clause = Located &

@@ -98,8 +98,8 @@ export class Cursor {
    */
   protected attempt<T>(what: string, read: () => T | undefined): T | undefined {
     const start = this.#position;
-    const place = `${what} ${start}`;
-    if (this.#failed.has(place)) return undefined;
+    const memoKey = `${what} ${start}`;
+    if (this.#failed.has(memoKey)) return undefined;
     try {
       const result = read();
       if (result !== undefined) return result;
@@ -107,7 +107,7 @@ export class Cursor {
       if (!(error instanceof Error) || error.name !== "CypherError") throw error;
     }
     this.#position = start;
-    this.#failed.add(place);
+    this.#failed.add(memoKey);
     return undefined;
   }
 

@@ -12,7 +12,7 @@ import type {
   Query,
   TypeName,
 } from "./ast.js";
-import { PatternSyntax } from "./pattern-syntax.js";
+import { PatternParser } from "./pattern-syntax.js";
 
 const COMPARISONS: ReadonlySet<string> = new Set(["=", "<>", "<", ">", "<=", ">="]);
 /** Keywords that are infix or postfix operators. */
@@ -33,7 +33,7 @@ const INTEGER_MAX = 2n ** 63n - 1n;
  * Parses expressions by recursive descent, lowest precedence first: OR, XOR, AND, NOT, comparison,
  * predicates, + -, …
  */
-export abstract class ExpressionSyntax extends PatternSyntax {
+export abstract class ExpressionParser extends PatternParser {
   #depth = 0;
 
   protected abstract subquery(): Query;
@@ -213,7 +213,7 @@ export abstract class ExpressionSyntax extends PatternSyntax {
       if (this.acceptSymbol(".")) {
         target = { kind: "property", target, key: this.name("a property name"), at };
       } else if (this.isSymbol("[")) {
-        target = this.fresh(() => this.subscript(target));
+        target = this.nested(() => this.subscript(target));
       } else if (this.isSymbol(":") && this.isLabelTest(target)) {
         const labels = this.labels();
         if (labels !== undefined) target = { kind: "has-labels", target, labels, at };
@@ -263,7 +263,7 @@ export abstract class ExpressionSyntax extends PatternSyntax {
       case "symbol":
         if (text === "(") return this.parenthesis();
         if (text === "[") return this.bracket();
-        if (text === "{") return { kind: "map", entries: this.fresh(() => this.mapEntries()), at };
+        if (text === "{") return { kind: "map", entries: this.nested(() => this.mapEntries()), at };
     }
     throw this.unexpected("an expression");
   }
@@ -294,11 +294,11 @@ export abstract class ExpressionSyntax extends PatternSyntax {
       return { kind: "literal", value: literal.value, at };
     }
     if (upper === "CASE" && !this.isExpressionEnd(1))
-      return this.fresh(() => this.caseExpression());
+      return this.nested(() => this.caseExpression());
     if (this.isSymbol("{", 1) && (upper === "EXISTS" || upper === "COUNT" || upper === "COLLECT")) {
       this.next();
       this.expectSymbol("{");
-      const query = this.fresh(() => this.subquery());
+      const query = this.nested(() => this.subquery());
       this.expectSymbol("}");
       const form = upper.toLowerCase() as "exists" | "count" | "collect";
       return { kind: "subquery", form, query, at };
@@ -319,13 +319,13 @@ export abstract class ExpressionSyntax extends PatternSyntax {
 
   private wordWithBracket(upper: string, at: number): Expression {
     if (QUANTIFIERS.has(upper) && this.isName(2) && this.isWord("IN", 3)) {
-      return this.fresh(() => this.quantifierExpression(upper, at));
+      return this.nested(() => this.quantifierExpression(upper, at));
     }
-    if (upper === "REDUCE") return this.fresh(() => this.reduceExpression(at));
+    if (upper === "REDUCE") return this.nested(() => this.reduceExpression(at));
     if (upper === "SHORTESTPATH" || upper === "ALLSHORTESTPATHS") {
       return {
         kind: "pattern",
-        pattern: this.fresh(() => this.anonymousPath()),
+        pattern: this.nested(() => this.anonymousPath()),
         exists: false,
         at,
       };
@@ -345,7 +345,7 @@ export abstract class ExpressionSyntax extends PatternSyntax {
 
   /** A pattern with at least one relationship. */
   private relationshipChain(): PathPattern | undefined {
-    const pattern = this.fresh(() => this.chain());
+    const pattern = this.nested(() => this.chain());
     return pattern.edges.length === 0 ? undefined : pattern;
   }
 
@@ -357,7 +357,7 @@ export abstract class ExpressionSyntax extends PatternSyntax {
       if (pattern !== undefined) return { kind: "pattern", pattern, exists: false, at };
     }
     this.expectSymbol("(");
-    const inner = this.fresh(() => this.expression());
+    const inner = this.nested(() => this.expression());
     this.expectSymbol(")");
     return inner;
   }
@@ -381,7 +381,7 @@ export abstract class ExpressionSyntax extends PatternSyntax {
     this.expectSymbol("[");
     const items: Expression[] = [];
     if (!this.isSymbol("]")) {
-      this.fresh(() => {
+      this.nested(() => {
         do items.push(this.expression());
         while (this.acceptSymbol(","));
       });
@@ -398,7 +398,7 @@ export abstract class ExpressionSyntax extends PatternSyntax {
     const where = this.acceptWords("WHERE")
       ? this.withPipe(true, () => this.expression())
       : undefined;
-    const map = this.acceptSymbol("|") ? this.fresh(() => this.expression()) : undefined;
+    const map = this.acceptSymbol("|") ? this.nested(() => this.expression()) : undefined;
     if (where === undefined && map === undefined && this.isSymbol(",")) return undefined;
     this.expectSymbol("]");
     return { kind: "list-comprehension", variable, list, where, map, at };
@@ -412,7 +412,7 @@ export abstract class ExpressionSyntax extends PatternSyntax {
       ? this.withPipe(true, () => this.expression())
       : undefined;
     this.expectSymbol("|");
-    const map = this.fresh(() => this.expression());
+    const map = this.nested(() => this.expression());
     this.expectSymbol("]");
     return { kind: "pattern-comprehension", pattern, where, map, at };
   }
@@ -448,7 +448,7 @@ export abstract class ExpressionSyntax extends PatternSyntax {
     this.expectSymbol("{");
     const items: ProjectionEntry[] = [];
     if (!this.isSymbol("}")) {
-      this.fresh(() => {
+      this.nested(() => {
         do items.push(this.projectionEntry());
         while (this.acceptSymbol(","));
       });
@@ -543,7 +543,7 @@ export abstract class ExpressionSyntax extends PatternSyntax {
   private call(): Expression {
     const at = this.token.start;
     const name = this.dottedName("a function");
-    return this.fresh(() => {
+    return this.nested(() => {
       this.expectSymbol("(");
       if (this.isSymbol("*") && this.isSymbol(")", 1)) {
         this.next();

@@ -1,7 +1,7 @@
 import type { Value } from "../../values/index.js";
 import { CypherError, syntaxError } from "../errors.js";
 import type { Expression, SchemaCommand, Statement } from "./ast.js";
-import { QuerySyntax } from "./query-syntax.js";
+import { QueryParser } from "./query-syntax.js";
 
 /**
  * Parses one statement, with an optional trailing semicolon.
@@ -9,7 +9,7 @@ import { QuerySyntax } from "./query-syntax.js";
  */
 export function parse(source: string): Statement {
   try {
-    return new StatementSyntax(source).statement();
+    return new StatementParser(source).statement();
   } catch (error) {
     if (error instanceof CypherError) throw error.locate(source);
     if (error instanceof RangeError) throw tooDeep();
@@ -39,7 +39,7 @@ const INDEX_TYPES: Readonly<Record<string, IndexType>> = {
   VECTOR: "VECTOR",
 };
 
-class StatementSyntax extends QuerySyntax {
+class StatementParser extends QueryParser {
   statement(): Statement {
     this.options();
     const mode = this.acceptWords("EXPLAIN")

@@ -14,7 +14,7 @@ import { Cursor } from "./cursor.js";
 type EdgeDetail = Omit<EdgePattern, "direction" | "at">;
 
 /** Parses patterns such as `p = (a:Person {name: 'Ann'})-[:KNOWS*1..3]->(b)`. */
-export abstract class PatternSyntax extends Cursor {
+export abstract class PatternParser extends Cursor {
   /** Set where `|` ends an expression, as in `[x IN list WHERE x:A | x.name]`. */
   protected pipeEnds = false;
 
@@ -110,9 +110,9 @@ export abstract class PatternSyntax extends Cursor {
     const at = this.token.start;
     if (!this.acceptSymbol("(")) throw this.unexpected("a node in parentheses");
     const variable = this.elementVariable();
-    const labels = this.fresh(() => this.labels());
+    const labels = this.nested(() => this.labels());
     const properties = this.patternProperties();
-    const where = this.acceptWords("WHERE") ? this.fresh(() => this.expression()) : undefined;
+    const where = this.acceptWords("WHERE") ? this.nested(() => this.expression()) : undefined;
     this.expectSymbol(")");
     return { variable, labels, properties, where, at };
   }
@@ -128,11 +128,11 @@ export abstract class PatternSyntax extends Cursor {
 
   private patternProperties(): Expression | undefined {
     const isMap = this.isSymbol("{") || this.token.kind === "parameter";
-    return isMap ? this.fresh(() => this.expression()) : undefined;
+    return isMap ? this.nested(() => this.expression()) : undefined;
   }
 
   /** Parses inside brackets, where `|` no longer ends an expression. */
-  protected fresh<T>(read: () => T): T {
+  protected nested<T>(read: () => T): T {
     return this.withPipe(false, read);
   }
 
@@ -162,14 +162,14 @@ export abstract class PatternSyntax extends Cursor {
   private edgeDetail(): EdgeDetail {
     this.expectSymbol("[");
     const variable = this.elementVariable();
-    const types = this.fresh(() => this.labels());
+    const types = this.nested(() => this.labels());
     const range = this.acceptSymbol("*") ? this.length() : undefined;
     if (this.isSymbol("..")) {
       const hint = "A variable-length relationship needs an asterisk: [:TYPE*1..3]";
       throw syntaxError("InvalidRelationshipPattern", hint, this.token.start);
     }
     const properties = this.patternProperties();
-    const where = this.acceptWords("WHERE") ? this.fresh(() => this.expression()) : undefined;
+    const where = this.acceptWords("WHERE") ? this.nested(() => this.expression()) : undefined;
     this.expectSymbol("]");
     return { variable, types, range, properties, where };
   }
@@ -227,7 +227,7 @@ export abstract class PatternSyntax extends Cursor {
     if (this.acceptSymbol("!")) return { kind: "not", operand: this.labelTerm() };
     if (this.acceptSymbol("%")) return { kind: "any" };
     if (this.acceptSymbol("(")) {
-      const inner = this.fresh(() => this.labelAlternatives());
+      const inner = this.nested(() => this.labelAlternatives());
       this.expectSymbol(")");
       return inner;
     }
@@ -245,7 +245,7 @@ export abstract class PatternSyntax extends Cursor {
     }
     this.next();
     this.expectSymbol("(");
-    const value = this.fresh(() => this.expression());
+    const value = this.nested(() => this.expression());
     this.expectSymbol(")");
     return { kind: "dynamic", value, how: text === "any" ? "any" : "all", at };
   }

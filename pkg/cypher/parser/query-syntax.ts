@@ -18,7 +18,7 @@ import type {
   SubqueryClause,
   TransactionsOption,
 } from "./ast.js";
-import { ExpressionSyntax } from "./expression-syntax.js";
+import { ExpressionParser } from "./expression-syntax.js";
 
 const DATABASE = "neo4j";
 
@@ -47,14 +47,14 @@ const CLAUSES = [
 ];
 
 /** Unsupported Neo4j clauses, with the alternative to suggest. */
-const INSTEAD: Readonly<Record<string, string>> = {
+const UNSUPPORTED_CLAUSES: Readonly<Record<string, string>> = {
   USE: "the session chooses the database",
   USING: "write CALL { … } IN TRANSACTIONS OF 1000 ROWS",
   START: "write MATCH",
 };
 
 /** Parses clauses and queries. */
-export class QuerySyntax extends ExpressionSyntax {
+export class QueryParser extends ExpressionParser {
   protected query(): Query {
     const at = this.token.start;
     const parts = [this.singleQuery()];
@@ -180,7 +180,7 @@ export class QuerySyntax extends ExpressionSyntax {
 
   private unknownClause(): Error {
     const { kind, text, start } = this.token;
-    const instead = kind === "word" ? INSTEAD[text.toUpperCase()] : undefined;
+    const instead = kind === "word" ? UNSUPPORTED_CLAUSES[text.toUpperCase()] : undefined;
     if (instead !== undefined) {
       return syntaxError("UnexpectedSyntax", `${text} is not supported: ${instead}`, start);
     }
@@ -305,7 +305,7 @@ export class QuerySyntax extends ExpressionSyntax {
       const merge = this.next().text === "+=";
       return { kind: "properties", variable, merge, value: this.expression(), at };
     }
-    const target = this.place();
+    const target = this.propertyTarget();
     this.expectSymbol("=");
     return { ...target, value: this.expression() };
   }
@@ -322,7 +322,7 @@ export class QuerySyntax extends ExpressionSyntax {
   }
 
   /** Parses the target of SET or REMOVE: `n.name`, `(CASE … END).name` or `n[key]`. */
-  private place(): RemoveItem & { kind: "property" | "dynamic-property" } {
+  private propertyTarget(): RemoveItem & { kind: "property" | "dynamic-property" } {
     const at = this.token.start;
     const found = this.postfixExpression();
     if (found.kind === "property")
@@ -335,7 +335,7 @@ export class QuerySyntax extends ExpressionSyntax {
 
   private removeItems(): RemoveItem[] {
     const items: RemoveItem[] = [];
-    do items.push(this.labelItem() ?? this.place());
+    do items.push(this.labelItem() ?? this.propertyTarget());
     while (this.acceptSymbol(","));
     return items;
   }

@@ -1,9 +1,9 @@
 import type { Value, ValueMap } from "../../values/index.js";
-import type { Draft } from "../graph/draft.js";
+import type { WriteSet } from "../graph/draft.js";
 
 /** Everything a statement cannot know by itself. The same context and graph give the same result. */
 export interface QueryContext {
-  readonly draft: Draft;
+  readonly writeSet: WriteSet;
   readonly parameters: ValueMap;
   readonly clock: QueryClock;
   /** From a seed, 0 up to but not including 1. */

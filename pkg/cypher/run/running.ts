@@ -1,5 +1,5 @@
 import { float, type NodeValue, type Value } from "../../values/index.js";
-import type { Draft } from "../graph/draft.js";
+import type { WriteSet } from "../graph/draft.js";
 import { CYPHER_LIMITS } from "../limits.js";
 import type { Counters, QueryContext } from "./context.js";
 
@@ -14,7 +14,7 @@ export type CommitFailure = "retry" | Error;
 
 /** One execution of a statement. */
 export class Running {
-  readonly draft: Draft;
+  readonly writeSet: WriteSet;
   readonly counters: Counters = {
     nodesCreated: 0,
     nodesDeleted: 0,
@@ -46,7 +46,7 @@ export class Running {
     readonly context: QueryContext,
     isProfiled: boolean,
   ) {
-    this.draft = context.draft;
+    this.writeSet = context.writeSet;
     this.profile = isProfiled ? new Map() : undefined;
   }
 

@@ -13,21 +13,21 @@ import type { Running } from "./running.js";
 
 /** A node as it is now. @throws CypherError `EntityNotFound` after its deletion */
 export function livingNode(node: NodeValue, run: Running): NodeValue {
-  const current = run.draft.currentNode(node);
+  const current = run.writeSet.currentNode(node);
   if (current !== undefined) return current;
   const message = `Node ${node.id} was deleted ${deletedBy(run)}`;
   throw runtimeError("EntityNotFound", "DeletedEntityAccess", message);
 }
 
 export function livingEdge(edge: EdgeValue, run: Running): EdgeValue {
-  const current = run.draft.currentEdge(edge);
+  const current = run.writeSet.currentEdge(edge);
   if (current !== undefined) return current;
   const message = `Relationship ${edge.id} was deleted ${deletedBy(run)}`;
   throw runtimeError("EntityNotFound", "DeletedEntityAccess", message);
 }
 
-function deletedBy({ draft }: Running): string {
-  return draft.isBatched ? "by this query or a concurrent transaction" : "earlier in this query";
+function deletedBy({ writeSet }: Running): string {
+  return writeSet.isBatched ? "by this query or a concurrent transaction" : "earlier in this query";
 }
 
 const NOTHING: ValueMap = new Map();
@@ -36,11 +36,12 @@ const NOTHING: ValueMap = new Map();
 export function settled(value: Value, run: Running): Value {
   if (value === null || typeof value !== "object") return value;
   if (value instanceof NodeValue) {
-    return run.draft.currentNode(value) ?? new NodeValue(value.id, [], NOTHING);
+    return run.writeSet.currentNode(value) ?? new NodeValue(value.id, [], NOTHING);
   }
   if (value instanceof Edge) {
     return (
-      run.draft.currentEdge(value) ?? new Edge(value.id, value.type, value.from, value.to, NOTHING)
+      run.writeSet.currentEdge(value) ??
+      new Edge(value.id, value.type, value.from, value.to, NOTHING)
     );
   }
   if (isList(value)) return value.map((item) => settled(item, run));

@@ -33,8 +33,8 @@ function isScalar(value: Value): boolean {
 
 /** The map that SET or CREATE takes, without nulls. */
 export function checkedProperties(value: Value, at: number, run: Running): ValueMap {
-  if (value instanceof NodeValue) return run.draft.currentNode(value)?.properties ?? new Map();
-  if (value instanceof EdgeValue) return run.draft.currentEdge(value)?.properties ?? new Map();
+  if (value instanceof NodeValue) return run.writeSet.currentNode(value)?.properties ?? new Map();
+  if (value instanceof EdgeValue) return run.writeSet.currentEdge(value)?.properties ?? new Map();
   if (!isMap(value)) throw wrongType("Map, Node or Relationship", value, at);
   const checked = new Map<string, Value>();
   for (const [key, item] of value) checked.set(key, checkProperty(item, key, at));
@@ -58,7 +58,7 @@ export function createNode(
   run.counters.nodesCreated += 1;
   run.counters.labelsAdded += new Set(labels).size;
   run.counters.propertiesSet += present.size;
-  return run.draft.createNode(id ?? run.context.newId("node"), labels, present);
+  return run.writeSet.createNode(id ?? run.context.newId("node"), labels, present);
 }
 
 export function createEdge(
@@ -72,7 +72,7 @@ export function createEdge(
   const present = withoutNulls(properties);
   run.counters.relationshipsCreated += 1;
   run.counters.propertiesSet += present.size;
-  return run.draft.createEdge(id ?? run.context.newId("edge"), type, from.id, to.id, present);
+  return run.writeSet.createEdge(id ?? run.context.newId("edge"), type, from.id, to.id, present);
 }
 
 /** Writes properties of a node or relationship; null does nothing. */
@@ -82,13 +82,13 @@ export function patchThing(thing: Value, patch: ValueMap, at: number, run: Runni
     throw wrongType("Node or Relationship", thing, at);
   }
   const current =
-    thing instanceof NodeValue ? run.draft.peekNode(thing) : run.draft.peekEdge(thing);
+    thing instanceof NodeValue ? run.writeSet.peekNode(thing) : run.writeSet.peekEdge(thing);
   if (current === undefined) return;
   for (const [key, value] of patch) {
     if (value !== null || current.properties.has(key)) run.counters.propertiesSet += 1;
   }
-  if (thing instanceof NodeValue) run.draft.patchNode(thing, patch);
-  else run.draft.patchEdge(thing, patch);
+  if (thing instanceof NodeValue) run.writeSet.patchNode(thing, patch);
+  else run.writeSet.patchEdge(thing, patch);
 }
 
 /** `SET n = map`: what the map does not have goes. */
@@ -96,9 +96,9 @@ export function replaceProperties(thing: Value, map: ValueMap, at: number, run: 
   if (thing === null) return;
   const current =
     thing instanceof NodeValue
-      ? run.draft.peekNode(thing)
+      ? run.writeSet.peekNode(thing)
       : thing instanceof EdgeValue
-        ? run.draft.peekEdge(thing)
+        ? run.writeSet.peekEdge(thing)
         : undefined;
   const patch = new Map<string, Value>();
   for (const key of current?.properties.keys() ?? []) patch.set(key, null);
@@ -115,7 +115,7 @@ export function changeLabels(
 ): void {
   if (thing === null) return;
   if (!(thing instanceof NodeValue)) throw wrongType("Node", thing, at);
-  const current = run.draft.peekNode(thing);
+  const current = run.writeSet.peekNode(thing);
   if (current === undefined) return;
   const changed = [...new Set(labels)].filter(
     (label) => current.labels.includes(label) !== isAdded,
@@ -123,7 +123,7 @@ export function changeLabels(
   if (isAdded) run.counters.labelsAdded += changed.length;
   else run.counters.labelsRemoved += changed.length;
   const patch = new Map(labels.map((label) => [label, isAdded] as const));
-  run.draft.patchNode(thing, new Map(), patch);
+  run.writeSet.patchNode(thing, new Map(), patch);
 }
 
 /** Collects what DELETE names: paths stand for all that is in them. */
@@ -145,25 +145,30 @@ export function collectDeleted(
 }
 
 export function deleteEdge(edge: EdgeValue, run: Running): void {
-  if (run.draft.peekEdge(edge) === undefined) return;
+  if (run.writeSet.peekEdge(edge) === undefined) return;
   run.counters.relationshipsDeleted += 1;
-  run.draft.deleteEdge(edge);
+  run.writeSet.deleteEdge(edge);
 }
 
 export function deleteNode(node: NodeValue, detach: boolean, run: Running): void {
-  if (run.draft.peekNode(node) === undefined) return;
+  if (run.writeSet.peekNode(node) === undefined) return;
   if (detach) for (const edge of edgesOf(node, run)) deleteEdge(edge, run);
   else run.deletedNodes.set(node.id, node);
   run.counters.nodesDeleted += 1;
-  run.draft.deleteNode(node);
+  run.writeSet.deleteNode(node);
 }
 
 function edgesOf(node: NodeValue, run: Running): readonly EdgeValue[] {
   const found: EdgeValue[] = [];
   let after: SourceEdge | undefined;
   do {
-    const page = run.draft.edgesOf(node.id, { direction: "both" }, after, CYPHER_LIMITS.pageThings);
-    found.push(...page.things);
+    const page = run.writeSet.edgesOf(
+      node.id,
+      { direction: "both" },
+      after,
+      CYPHER_LIMITS.pageSize,
+    );
+    found.push(...page.items);
     after = page.after;
   } while (after !== undefined);
   return found;
@@ -175,7 +180,7 @@ function edgesOf(node: NodeValue, run: Running): readonly EdgeValue[] {
  */
 export function refuseDangling(run: Running): void {
   for (const node of run.deletedNodes.values()) {
-    const [left] = run.draft.edgesOf(node.id, { direction: "both" }, undefined, 1).things;
+    const [left] = run.writeSet.edgesOf(node.id, { direction: "both" }, undefined, 1).items;
     if (left === undefined) continue;
     const message = `Cannot delete node ${node.id}: it still has relationships such as ${left.id}. Delete them first or use DETACH DELETE`;
     throw runtimeError("ConstraintVerificationFailed", "DeleteConnectedNode", message);

@@ -8,7 +8,7 @@ import {
   settle,
 } from "../../../test/support/bolt/bare-connection.js";
 import type { BoltLimits } from "./limits.js";
-import { agree } from "./versions.js";
+import { negotiateVersion } from "./versions.js";
 
 async function signedIn(limits: Partial<BoltLimits> = {}) {
   const peer = openConnection(limits);
@@ -43,9 +43,9 @@ describe("handshake and framing", () => {
     ["000001ff 00080805 00020404 00000003", "000001ff0300020805000404050000040400"],
     ["00000001 00000003 00000006 00000000", "00000000"],
   ])("BO-13 for the proposals %s it negotiates %s", (proposals, answer) => {
-    expect(agree(Buffer.from(proposals.replaceAll(" ", ""), "hex")).answer.toString("hex")).toBe(
-      answer,
-    );
+    expect(
+      negotiateVersion(Buffer.from(proposals.replaceAll(" ", ""), "hex")).response.toString("hex"),
+    ).toBe(answer);
   });
 
   it("BO-13 closes a connection that does not speak Bolt", async () => {
@@ -126,7 +126,7 @@ describe("limits", () => {
   });
 
   it("BO-19 enforces the authentication, idle and send timeouts", async () => {
-    const late = openConnection({ signInTimeoutMs: 10 });
+    const late = openConnection({ authTimeoutMs: 10 });
     late.connection.check(10);
     expect(late.connection.isClosed).toBe(false);
     late.connection.check(11);
@@ -148,7 +148,7 @@ describe("limits", () => {
   });
 
   it("BO-21 sends keep-alives during a long request", async () => {
-    const { ask, connection, received, clock, session } = await signedIn({ signOfLifeMs: 10 });
+    const { ask, connection, received, clock, session } = await signedIn({ keepAliveMs: 10 });
     expect(await ask("endless")).toBe("");
     for (clock.nowMs = 1; clock.nowMs <= 25; clock.nowMs += 1) connection.check(clock.nowMs);
     await session.reset();

@@ -2,19 +2,25 @@ import type { Duplex } from "node:stream";
 import { BoundedQueue, type Deferred, deferred, InvariantViolation } from "../../base/index.js";
 import type { Clock, Logger, Timers } from "../../runtime/index.js";
 import type { ReplicationError } from "../../service/index.js";
-import { Conversation, type ConversationParts } from "./conversation.js";
+import { BoltProtocol, type BoltProtocolDeps } from "./conversation.js";
 import { Dechunker, TOO_LARGE } from "./dechunker.js";
 import { BoltError, toFailure } from "./failures.js";
 import { isReset, readRequest } from "./requests.js";
-import { agree, type BoltVersion, HELLO_BYTES, MAGIC, readChoice } from "./versions.js";
+import {
+  type BoltVersion,
+  HANDSHAKE_BYTES,
+  MAGIC,
+  negotiateVersion,
+  readManifestChoice,
+} from "./versions.js";
 
-export interface ConnectionParts extends Omit<ConversationParts, "flush" | "onRevoked"> {
+export interface ConnectionDeps extends Omit<BoltProtocolDeps, "flush" | "onRevoked"> {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly logger: Logger;
 }
 
-type Waiting = Buffer | typeof TOO_LARGE;
+type QueuedMessage = Buffer | typeof TOO_LARGE;
 
 /**
  * Headroom in the queue. The socket can only be paused between reads, and one 64 KiB read holds
@@ -23,9 +29,9 @@ type Waiting = Buffer | typeof TOO_LARGE;
 const MESSAGES_PER_READ = 16_384;
 
 /** Bolt's NOOP: an empty chunk between two messages. */
-const SIGN_OF_LIFE = Buffer.alloc(2);
+const NOOP_CHUNK = Buffer.alloc(2);
 
-const UNFORESEEN = "Neo.DatabaseError.General.UnknownError";
+const UNKNOWN_ERROR = "Neo.DatabaseError.General.UnknownError";
 
 /**
  * One Bolt connection: negotiates the version, reassembles messages, handles them in order, and
@@ -33,36 +39,36 @@ const UNFORESEEN = "Neo.DatabaseError.General.UnknownError";
  * messages.
  */
 export class BoltConnection {
-  readonly #parts: ConnectionParts;
+  readonly #deps: ConnectionDeps;
   readonly #stream: Duplex;
   readonly #dechunker = new Dechunker();
-  readonly #waiting: BoundedQueue<Waiting>;
-  #waitingBytes = 0;
+  readonly #queue: BoundedQueue<QueuedMessage>;
+  #queuedBytes = 0;
   /** Bytes received before the handshake completed. */
-  #greeting = Buffer.alloc(0);
-  #isChoosing = false;
-  #conversation: Conversation | undefined;
-  #isWorking = false;
+  #handshake = Buffer.alloc(0);
+  #awaitsManifestChoice = false;
+  #protocol: BoltProtocol | undefined;
+  #isProcessing = false;
   #hasFailed = false;
-  #resets = 0;
-  #heardMs: number;
-  #sentMs: number;
+  #pendingResets = 0;
+  #lastReceivedMs: number;
+  #lastSentMs: number;
   readonly #openedMs: number;
   /** When the send buffer filled up; undefined while the client keeps reading. */
-  #stalledMs: number | undefined;
+  #stalledSinceMs: number | undefined;
   #isClosed = false;
   #revoked: { readonly error: ReplicationError; readonly atMs: number } | undefined;
   #drain: Deferred | undefined;
 
-  constructor(stream: Duplex, parts: ConnectionParts) {
+  constructor(stream: Duplex, deps: ConnectionDeps) {
     this.#stream = stream;
-    this.#parts = parts;
-    this.#waiting = new BoundedQueue(parts.limits.waitingMessagesMax + MESSAGES_PER_READ);
-    this.#openedMs = parts.clock.monotonicMs();
-    this.#heardMs = this.#openedMs;
-    this.#sentMs = this.#openedMs;
+    this.#deps = deps;
+    this.#queue = new BoundedQueue(deps.limits.waitingMessagesMax + MESSAGES_PER_READ);
+    this.#openedMs = deps.clock.monotonicMs();
+    this.#lastReceivedMs = this.#openedMs;
+    this.#lastSentMs = this.#openedMs;
     stream.on("data", (bytes: Buffer) => this.#read(bytes));
-    stream.on("drain", () => this.#drained());
+    stream.on("drain", () => this.#onDrain());
     stream.on("error", () => this.stop());
     stream.on("end", () => this.stop());
     stream.on("close", () => this.stop());
@@ -70,7 +76,7 @@ export class BoltConnection {
 
   /** True if no request is in flight and no transaction or result is open. */
   get isIdle(): boolean {
-    return !this.#isWorking && (this.#conversation?.isIdle ?? true);
+    return !this.#isProcessing && (this.#protocol?.isIdle ?? true);
   }
 
   get isClosed(): boolean {
@@ -82,25 +88,31 @@ export class BoltConnection {
    * keep-alives.
    */
   check(nowMs: number): void {
-    const { signInTimeoutMs, idleTimeoutMs, stallTimeoutMs, signOfLifeMs } = this.#parts.limits;
-    const isSignedIn = this.#revoked !== undefined || this.#conversation?.isSignedIn === true;
-    const isLate = !isSignedIn && nowMs - this.#openedMs > signInTimeoutMs;
-    const isSilent = !this.#isWorking && nowMs - this.#heardMs > idleTimeoutMs;
-    const isStuck = this.#stalledMs !== undefined && nowMs - this.#stalledMs > stallTimeoutMs;
-    const isWaitingForClient = !this.#isWorking || this.#drain !== undefined;
+    const { authTimeoutMs, idleTimeoutMs, stallTimeoutMs, keepAliveMs } = this.#deps.limits;
+    const isAuthenticated = this.#revoked !== undefined || this.#protocol?.isAuthenticated === true;
+    const isAuthTimedOut = !isAuthenticated && nowMs - this.#openedMs > authTimeoutMs;
+    const isIdleTimedOut = !this.#isProcessing && nowMs - this.#lastReceivedMs > idleTimeoutMs;
+    const isSendTimedOut =
+      this.#stalledSinceMs !== undefined && nowMs - this.#stalledSinceMs > stallTimeoutMs;
+    const isWaitingForClient = !this.#isProcessing || this.#drain !== undefined;
     const isRevoked = this.#revoked !== undefined && nowMs - this.#revoked.atMs > REVOKED_MS;
-    if (isLate || isSilent || isStuck || (isRevoked && isWaitingForClient)) this.stop();
-    else if (this.#isWorking && this.#drain === undefined && nowMs - this.#sentMs > signOfLifeMs)
-      this.#hand(SIGN_OF_LIFE);
+    if (isAuthTimedOut || isIdleTimedOut || isSendTimedOut || (isRevoked && isWaitingForClient))
+      this.stop();
+    else if (
+      this.#isProcessing &&
+      this.#drain === undefined &&
+      nowMs - this.#lastSentMs > keepAliveMs
+    )
+      this.#writeBytes(NOOP_CHUNK);
   }
 
   /** Closes the connection and rolls back its open transaction. Idempotent. */
   stop(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    this.#drained();
+    this.#onDrain();
     this.#stream.destroy();
-    void this.#conversation?.close().catch((error: unknown) => this.#surprise(error));
+    void this.#protocol?.close().catch((error: unknown) => this.#handleUnexpected(error));
   }
 
   /**
@@ -108,162 +120,163 @@ export class BoltConnection {
    * as the response to its current or next request; an idle connection just closes.
    */
   #revoke(error: ReplicationError): void {
-    this.#revoked = { error, atMs: this.#parts.clock.monotonicMs() };
+    this.#revoked = { error, atMs: this.#deps.clock.monotonicMs() };
     if (this.isIdle) this.stop();
-    else void this.#conversation?.close().catch((cause: unknown) => this.#surprise(cause));
+    else void this.#protocol?.close().catch((cause: unknown) => this.#handleUnexpected(cause));
   }
 
   #read(bytes: Buffer): void {
     if (this.#isClosed || this.#stream.writableEnded) return;
-    this.#heardMs = this.#parts.clock.monotonicMs();
-    if (this.#conversation === undefined) this.#greet(bytes);
-    else this.#take(bytes, this.#conversation);
+    this.#lastReceivedMs = this.#deps.clock.monotonicMs();
+    if (this.#protocol === undefined) this.#readHandshake(bytes);
+    else this.#enqueue(bytes, this.#protocol);
   }
 
-  #greet(bytes: Buffer): void {
-    this.#greeting = Buffer.concat([this.#greeting, bytes]);
-    const magic = this.#greeting.subarray(0, MAGIC.length);
-    if (this.#isChoosing) this.#choose();
+  #readHandshake(bytes: Buffer): void {
+    this.#handshake = Buffer.concat([this.#handshake, bytes]);
+    const magic = this.#handshake.subarray(0, MAGIC.length);
+    if (this.#awaitsManifestChoice) this.#readManifestChoice();
     else if (!magic.equals(MAGIC.subarray(0, magic.length))) this.stop();
-    else if (this.#greeting.length >= HELLO_BYTES) this.#agree();
+    else if (this.#handshake.length >= HANDSHAKE_BYTES) this.#negotiate();
   }
 
-  #agree(): void {
-    const agreement = agree(this.#greeting.subarray(MAGIC.length, HELLO_BYTES));
-    this.#greeting = this.#greeting.subarray(HELLO_BYTES);
-    this.#stream.write(agreement.answer);
-    if (agreement.kind === "none") this.#finish();
-    else if (agreement.kind === "version") this.#start(agreement.version, this.#greeting);
+  #negotiate(): void {
+    const negotiation = negotiateVersion(this.#handshake.subarray(MAGIC.length, HANDSHAKE_BYTES));
+    this.#handshake = this.#handshake.subarray(HANDSHAKE_BYTES);
+    this.#stream.write(negotiation.response);
+    if (negotiation.kind === "none") this.#closeGracefully();
+    else if (negotiation.kind === "version") this.#start(negotiation.version, this.#handshake);
     else {
-      this.#isChoosing = true;
-      this.#choose();
+      this.#awaitsManifestChoice = true;
+      this.#readManifestChoice();
     }
   }
 
-  #choose(): void {
-    const choice = readChoice(this.#greeting);
+  #readManifestChoice(): void {
+    const choice = readManifestChoice(this.#handshake);
     if (choice === null) this.stop();
     else if (choice !== undefined)
-      this.#start(choice.version, this.#greeting.subarray(choice.size));
+      this.#start(choice.version, this.#handshake.subarray(choice.size));
   }
 
   #start(version: BoltVersion, rest: Buffer): void {
-    this.#greeting = Buffer.alloc(0);
-    this.#conversation = new Conversation(version, {
-      ...this.#parts,
+    this.#handshake = Buffer.alloc(0);
+    this.#protocol = new BoltProtocol(version, {
+      ...this.#deps,
       flush: () => this.#send(),
       onRevoked: (error) => this.#revoke(error),
     });
-    if (rest.length > 0) this.#take(rest, this.#conversation);
+    if (rest.length > 0) this.#enqueue(rest, this.#protocol);
   }
 
-  #take(bytes: Buffer, conversation: Conversation): void {
-    const { messageBytesMax, signInBytesMax } = this.#parts.limits;
-    const largest = conversation.isSignedIn ? messageBytesMax : signInBytesMax;
-    this.#dechunker.read(bytes, largest, (message) => {
-      if (!this.#waiting.push(message)) return this.stop();
+  #enqueue(bytes: Buffer, protocol: BoltProtocol): void {
+    const { messageBytesMax, preAuthBytesMax } = this.#deps.limits;
+    const sizeLimit = protocol.isAuthenticated ? messageBytesMax : preAuthBytesMax;
+    this.#dechunker.read(bytes, sizeLimit, (message) => {
+      if (!this.#queue.push(message)) return this.stop();
       if (message !== TOO_LARGE) {
-        this.#waitingBytes += message.length;
-        if (isReset(message)) this.#interrupt(conversation);
+        this.#queuedBytes += message.length;
+        if (isReset(message)) this.#interrupt(protocol);
       }
     });
     if (this.#isFull) this.#stream.pause();
-    if (!this.#isWorking) void this.#work(conversation);
+    if (!this.#isProcessing) void this.#processQueue(protocol);
   }
 
   get #isFull(): boolean {
-    const { waitingMessagesMax, waitingBytesMax } = this.#parts.limits;
-    return this.#waiting.length >= waitingMessagesMax || this.#waitingBytes >= waitingBytesMax;
+    const { waitingMessagesMax, waitingBytesMax } = this.#deps.limits;
+    return this.#queue.length >= waitingMessagesMax || this.#queuedBytes >= waitingBytesMax;
   }
 
   /** Cancels the request in flight. Requests queued before the RESET get IGNORED. */
-  #interrupt(conversation: Conversation): void {
-    this.#resets += 1;
-    if (this.#isWorking) void conversation.reset().catch((error: unknown) => this.#surprise(error));
+  #interrupt(protocol: BoltProtocol): void {
+    this.#pendingResets += 1;
+    if (this.#isProcessing)
+      void protocol.reset().catch((error: unknown) => this.#handleUnexpected(error));
   }
 
-  async #work(conversation: Conversation): Promise<void> {
-    this.#isWorking = true;
+  async #processQueue(protocol: BoltProtocol): Promise<void> {
+    this.#isProcessing = true;
     // Flush early responses so that they do not wait for a slow request later in the pipeline.
-    const cancel = this.#parts.timers.soon(() => this.#write());
+    const cancel = this.#deps.timers.soon(() => this.#write());
     for (;;) {
-      const message = this.#waiting.shift();
+      const message = this.#queue.shift();
       if (message === undefined || this.#isClosed) break;
-      if (message !== TOO_LARGE) this.#waitingBytes -= message.length;
-      await this.#answer(message, conversation);
-      const isLast = this.#waiting.length === 0;
-      if (isLast || conversation.writer.length >= this.#parts.limits.sendBytes) await this.#send();
+      if (message !== TOO_LARGE) this.#queuedBytes -= message.length;
+      await this.#handleMessage(message, protocol);
+      const isLast = this.#queue.length === 0;
+      if (isLast || protocol.writer.length >= this.#deps.limits.sendBytes) await this.#send();
       if (!this.#isFull && this.#stream.isPaused()) this.#stream.resume();
     }
     cancel();
-    this.#isWorking = false;
-    if (this.#revoked !== undefined && conversation.isIdle) this.#finish();
+    this.#isProcessing = false;
+    if (this.#revoked !== undefined && protocol.isIdle) this.#closeGracefully();
   }
 
-  async #answer(message: Waiting, conversation: Conversation): Promise<void> {
-    if (message !== TOO_LARGE && isReset(message)) return this.#reset(conversation);
-    if (this.#resets > 0) return conversation.ignored();
+  async #handleMessage(message: QueuedMessage, protocol: BoltProtocol): Promise<void> {
+    if (message !== TOO_LARGE && isReset(message)) return this.#reset(protocol);
+    if (this.#pendingResets > 0) return protocol.ignored();
     try {
-      if (message === TOO_LARGE) throw tooLarge(this.#parts.limits.messageBytesMax);
+      if (message === TOO_LARGE) throw tooLarge(this.#deps.limits.messageBytesMax);
       const request = readRequest(message);
       if (request.name === "GOODBYE") return this.stop();
-      if (this.#hasFailed) return conversation.ignored();
+      if (this.#hasFailed) return protocol.ignored();
       // Let PULL and DISCARD through: the result's own error says whether its statement committed.
-      const isOfResult = request.name === "PULL" || request.name === "DISCARD";
-      if (this.#revoked !== undefined && !isOfResult) throw this.#revoked.error;
-      await conversation.answer(request);
+      const isResultRequest = request.name === "PULL" || request.name === "DISCARD";
+      if (this.#revoked !== undefined && !isResultRequest) throw this.#revoked.error;
+      await protocol.handle(request);
     } catch (error) {
-      this.#fail(error, conversation);
+      this.#fail(error, protocol);
     }
   }
 
-  async #reset(conversation: Conversation): Promise<void> {
+  async #reset(protocol: BoltProtocol): Promise<void> {
     try {
-      await conversation.reset();
-      this.#resets -= 1;
+      await protocol.reset();
+      this.#pendingResets -= 1;
       this.#hasFailed = false;
-      conversation.success();
+      protocol.success();
     } catch (error) {
-      this.#resets -= 1;
-      this.#fail(error, conversation);
+      this.#pendingResets -= 1;
+      this.#fail(error, protocol);
     }
   }
 
-  #fail(error: unknown, conversation: Conversation): void {
+  #fail(error: unknown, protocol: BoltProtocol): void {
     this.#hasFailed = true;
     let failure = toFailure(error);
     if (this.#revoked !== undefined && failure !== undefined && ABORTED.test(failure.code)) {
       const message = `${this.#revoked.error.message}. ${failure.message}`;
       failure = { code: "Neo.ClientError.Security.Unauthorized", message };
     }
-    if (failure === undefined) this.#surprise(error);
-    conversation.failure(
+    if (failure === undefined) this.#handleUnexpected(error);
+    protocol.failure(
       failure ?? {
-        code: UNFORESEEN,
+        code: UNKNOWN_ERROR,
         message: "internal error; see the server log for the cause",
       },
     );
-    if (!conversation.isSignedIn) this.#finish();
+    if (!protocol.isAuthenticated) this.#closeGracefully();
   }
 
   /** Logs an unexpected error. An invariant violation also crashes the process. */
-  #surprise(error: unknown): void {
+  #handleUnexpected(error: unknown): void {
     if (error instanceof InvariantViolation)
-      this.#parts.timers.soon(() => {
+      this.#deps.timers.soon(() => {
         throw error;
       });
-    this.#parts.logger.log("error", "bolt_failed", "A Bolt request failed unexpectedly", {
+    this.#deps.logger.log("error", "bolt_failed", "A Bolt request failed unexpectedly", {
       reason: error instanceof Error ? (error.stack ?? error.message) : String(error),
     });
   }
 
   /** Flushes pending responses and closes the connection after a fatal error. */
-  #finish(): void {
+  #closeGracefully(): void {
     if (this.#isClosed || this.#stream.writableEnded) return;
-    const writer = this.#conversation?.writer;
+    const writer = this.#protocol?.writer;
     this.#stream.end(writer === undefined || writer.length === 0 ? undefined : writer.take());
     this.#stream.resume();
-    this.#parts.timers.after(FINISH_MS, () => this.stop());
+    this.#deps.timers.after(LINGER_MS, () => this.stop());
   }
 
   /** Flushes pending responses and waits for the socket to drain. */
@@ -273,20 +286,20 @@ export class BoltConnection {
   }
 
   #write(): void {
-    const writer = this.#conversation?.writer;
+    const writer = this.#protocol?.writer;
     if (writer === undefined || writer.length === 0 || this.#stream.writableEnded) return;
-    this.#hand(writer.take());
+    this.#writeBytes(writer.take());
   }
 
-  #hand(bytes: Buffer): void {
-    this.#sentMs = this.#parts.clock.monotonicMs();
+  #writeBytes(bytes: Buffer): void {
+    this.#lastSentMs = this.#deps.clock.monotonicMs();
     if (this.#stream.write(bytes) || this.#isClosed || this.#drain !== undefined) return;
-    this.#stalledMs = this.#sentMs;
+    this.#stalledSinceMs = this.#lastSentMs;
     this.#drain = deferred();
   }
 
-  #drained(): void {
-    this.#stalledMs = undefined;
+  #onDrain(): void {
+    this.#stalledSinceMs = undefined;
     this.#drain?.resolve();
     this.#drain = undefined;
   }
@@ -299,7 +312,7 @@ const REVOKED_MS = 2_000;
 const ABORTED = /\.Transaction(Terminated|NotFound)$/;
 
 /** Time the client gets to read the final response before the socket is destroyed. */
-const FINISH_MS = 1_000;
+const LINGER_MS = 1_000;
 
 function tooLarge(bytes: number): BoltError {
   return new BoltError(

@@ -8,15 +8,15 @@ import { NEO4J_VERSION } from "../../session/index.js";
 import { MessageWriter, type Value, type ValueMap } from "../../values/index.js";
 import { BoltError, type Failure, failureFields, invalidRequest } from "./failures.js";
 import type { BoltLimits } from "./limits.js";
-import { EVERY_NOTIFICATION, notificationFilter } from "./notifications.js";
+import { ALL_NOTIFICATIONS, notificationFilter } from "./notifications.js";
 import {
   type BoltRequest,
   checkRunInTransaction,
   checkTarget,
-  type Demand,
-  demandOf,
   mapField,
-  textField,
+  type PullRequest,
+  parsePullRequest,
+  stringField,
   transactionOptions,
 } from "./requests.js";
 import type {
@@ -45,7 +45,7 @@ const HINTS = new Map<string, Value>([
   ["connection.recv_timeout_seconds", 60],
 ]);
 
-export interface ConversationParts {
+export interface BoltProtocolDeps {
   readonly runner: QueryRunner;
   readonly authenticator: Authenticator;
   readonly limits: BoltLimits;
@@ -66,8 +66,8 @@ interface OpenResult {
  * The Bolt state machine of one connection, after the handshake. Validates each request against the
  * current state and writes its response. Handles one request at a time.
  */
-export class Conversation {
-  readonly #parts: ConversationParts;
+export class BoltProtocol {
+  readonly #deps: BoltProtocolDeps;
   readonly #version: BoltVersion;
   #writer: MessageWriter;
   #agent = "";
@@ -75,7 +75,7 @@ export class Conversation {
   #format: { readonly elementIds: boolean; readonly utc: boolean };
   #session: QuerySession | undefined;
   #unsubscribe = () => {};
-  #greeted = false;
+  #hasHello = false;
   #inTransaction = false;
   #mode: TransactionOptions["mode"] = "write";
   readonly #results = new Map<number, OpenResult>();
@@ -84,13 +84,13 @@ export class Conversation {
    * True if a RESET discarded an open result. A driver that closes its session may pipeline a PULL
    * behind the RESET and reuse the connection at once, so a FAILURE would reach the next session.
    */
-  #wasCut = false;
+  #resultWasReset = false;
   /** The notification filter of the connection, and that of the current transaction. */
-  #wanted = EVERY_NOTIFICATION;
-  #filter = EVERY_NOTIFICATION;
+  #connectionFilter = ALL_NOTIFICATIONS;
+  #transactionFilter = ALL_NOTIFICATIONS;
 
-  constructor(version: BoltVersion, parts: ConversationParts) {
-    this.#parts = parts;
+  constructor(version: BoltVersion, deps: BoltProtocolDeps) {
+    this.#deps = deps;
     this.#version = version;
     this.#format = formatOf(version, []);
     this.#writer = new MessageWriter(this.#format);
@@ -100,7 +100,7 @@ export class Conversation {
     return this.#writer;
   }
 
-  get isSignedIn(): boolean {
+  get isAuthenticated(): boolean {
     return this.#session !== undefined;
   }
 
@@ -113,7 +113,7 @@ export class Conversation {
    * @throws an error for `toFailure` to translate; only RECORD messages may have been written by
    * then
    */
-  async answer(request: BoltRequest): Promise<void> {
+  async handle(request: BoltRequest): Promise<void> {
     switch (request.name) {
       case "HELLO":
         return this.#hello(request);
@@ -130,9 +130,9 @@ export class Conversation {
       case "RUN":
         return this.#run(request);
       case "PULL":
-        return this.#wasCut ? this.success() : this.#pull(demandOf(request));
+        return this.#resultWasReset ? this.success() : this.#pull(parsePullRequest(request));
       case "DISCARD":
-        return this.#wasCut ? this.success() : this.#discard(demandOf(request));
+        return this.#resultWasReset ? this.success() : this.#discard(parsePullRequest(request));
       case "COMMIT":
         return this.#commit();
       case "ROLLBACK":
@@ -158,8 +158,8 @@ export class Conversation {
   /** Cancels the running request and rolls back. May be called while a request is being handled. */
   async reset(): Promise<void> {
     await this.#session?.reset();
-    this.#wasCut ||= this.#results.size > 0;
-    this.#forget();
+    this.#resultWasReset ||= this.#results.size > 0;
+    this.#clearTransaction();
   }
 
   async close(): Promise<void> {
@@ -169,27 +169,28 @@ export class Conversation {
     await session?.close();
   }
 
-  #forget(): void {
+  #clearTransaction(): void {
     this.#inTransaction = false;
     this.#results.clear();
   }
 
   #hello(request: BoltRequest): void {
-    if (this.#greeted) throw invalidRequest("HELLO was already sent");
+    if (this.#hasHello) throw invalidRequest("HELLO was already sent");
     const extra = mapField(request, 0);
-    const asked = extra.get("patch_bolt");
-    const patches = Array.isArray(asked) && asked.includes("utc") ? ["utc"] : [];
+    const requestedPatches = extra.get("patch_bolt");
+    const patches =
+      Array.isArray(requestedPatches) && requestedPatches.includes("utc") ? ["utc"] : [];
     const hasPatches = !isAtLeast(this.#version, 5, 0) && patches.length > 0;
     this.#format = formatOf(this.#version, patches);
     this.#writer = new MessageWriter(this.#format);
     this.#agent = String(extra.get("user_agent") ?? "unknown").slice(0, 200);
     this.#isRouted = extra.get("routing") instanceof Map;
-    if (!isAtLeast(this.#version, 5, 1)) this.#signIn(extra);
-    this.#greeted = true;
-    this.#wanted = notificationFilter(extra, EVERY_NOTIFICATION);
+    if (!isAtLeast(this.#version, 5, 1)) this.#openSession(extra);
+    this.#hasHello = true;
+    this.#connectionFilter = notificationFilter(extra, ALL_NOTIFICATIONS);
     const fields = new Map<string, Value>([
       ["server", SERVER_NAME],
-      ["connection_id", this.#parts.connectionId],
+      ["connection_id", this.#deps.connectionId],
       ["hints", HINTS],
     ]);
     if (hasPatches) fields.set("patch_bolt", patches);
@@ -199,22 +200,22 @@ export class Conversation {
   }
 
   #logon(request: BoltRequest): void {
-    if (!this.#greeted || !isAtLeast(this.#version, 5, 1))
+    if (!this.#hasHello || !isAtLeast(this.#version, 5, 1))
       throw invalidRequest("LOGON requires Bolt 5.1 or later and must follow HELLO");
     if (this.#session !== undefined)
       throw invalidRequest("already authenticated; send LOGOFF before LOGON");
-    this.#signIn(mapField(request, 0));
+    this.#openSession(mapField(request, 0));
     this.success();
   }
 
   async #logoff(): Promise<void> {
-    this.#ready("LOGOFF");
+    this.#requireReady("LOGOFF");
     await this.close();
     this.success();
   }
 
-  #signIn(extra: ValueMap): void {
-    const { authenticator, onRevoked, remote, runner } = this.#parts;
+  #openSession(extra: ValueMap): void {
+    const { authenticator, onRevoked, remote, runner } = this.#deps;
     const principal = this.#authenticate(extra);
     this.#session = runner.openSession({
       principal,
@@ -228,7 +229,7 @@ export class Conversation {
 
   /** Reports rate limiting as a client error, not as overload, so that drivers do not retry it. */
   #authenticate(extra: ValueMap): Principal {
-    const { authenticator, remote } = this.#parts;
+    const { authenticator, remote } = this.#deps;
     try {
       const principal = authenticator.authenticate(credentialsOf(extra), remote);
       authenticator.authorize(principal, "read");
@@ -242,28 +243,29 @@ export class Conversation {
   /**
    * Returns the session. Throws unless it is in Bolt's READY state: no open transaction or result.
    */
-  #ready(name: string): QuerySession {
-    const session = this.#signedIn(name);
+  #requireReady(name: string): QuerySession {
+    const session = this.#requireSession(name);
     if (this.#inTransaction) throw invalidRequest(`${name} is not allowed inside a transaction`);
     if (this.#results.size > 0)
       throw invalidRequest(`${name} is not allowed until the open result is consumed or discarded`);
     return session;
   }
 
-  #signedIn(name: string): QuerySession {
+  #requireSession(name: string): QuerySession {
     if (this.#session !== undefined) return this.#session;
     throw new BoltError("Neo.ClientError.Security.Unauthorized", `${name} requires authentication`);
   }
 
   async #route(request: BoltRequest): Promise<void> {
-    this.#ready("ROUTE");
+    this.#requireReady("ROUTE");
     const context = mapField(request, 0);
     const extra = request.fields[2];
     const target = extra instanceof Map ? (extra as ValueMap) : new Map<string, Value>();
     checkTarget(target);
-    const { writer, readers, routers = readers, ttlSeconds } = await this.#parts.runner.routes();
-    const used = context.get("address");
-    const own = readers.length === 0 && typeof used === "string" ? [used] : readers;
+    const { writer, readers, routers = readers, ttlSeconds } = await this.#deps.runner.routes();
+    const clientAddress = context.get("address");
+    const own =
+      readers.length === 0 && typeof clientAddress === "string" ? [clientAddress] : readers;
     // Drivers reject a routing table without readers or routers, but refetch one without a writer.
     const servers = [
       { role: "ROUTE", addresses: routers.length === 0 ? own : routers },
@@ -281,36 +283,36 @@ export class Conversation {
   }
 
   async #begin(request: BoltRequest): Promise<void> {
-    const session = this.#ready("BEGIN");
+    const session = this.#requireReady("BEGIN");
     const extra = mapField(request, 0);
     const options = transactionOptions(extra);
     await session.begin(options);
     this.#mode = options.mode;
-    this.#filter = notificationFilter(extra, this.#wanted);
+    this.#transactionFilter = notificationFilter(extra, this.#connectionFilter);
     this.#inTransaction = true;
     this.#lastResult = -1;
-    this.#wasCut = false;
+    this.#resultWasReset = false;
     this.success(this.#database(extra));
   }
 
   /** From Bolt 5.8, the response names the home database if the client did not select one. */
   #database(extra: ValueMap | null): Map<string, Value> {
-    const isTold = extra !== null && isAtLeast(this.#version, 5, 8) && !extra.get("db");
-    return new Map<string, Value>(isTold ? [["db", "neo4j"]] : []);
+    const reportsDatabase = extra !== null && isAtLeast(this.#version, 5, 8) && !extra.get("db");
+    return new Map<string, Value>(reportsDatabase ? [["db", "neo4j"]] : []);
   }
 
   async #run(request: BoltRequest): Promise<void> {
-    const session = this.#inTransaction ? this.#signedIn("RUN") : this.#ready("RUN");
+    const session = this.#inTransaction ? this.#requireSession("RUN") : this.#requireReady("RUN");
     const extra = this.#inTransaction ? null : mapField(request, 2);
-    if (this.#results.size >= this.#parts.limits.openResultsMax)
+    if (this.#results.size >= this.#deps.limits.openResultsMax)
       throw invalidRequest(`${this.#results.size} results are open; consume or discard some first`);
     if (extra === null) checkRunInTransaction(request, this.#mode);
     const options = extra && transactionOptions(extra);
-    if (extra !== null) this.#filter = notificationFilter(extra, this.#wanted);
-    const result = await session.run(textField(request, 0), mapField(request, 1), options);
+    if (extra !== null) this.#transactionFilter = notificationFilter(extra, this.#connectionFilter);
+    const result = await session.run(stringField(request, 0), mapField(request, 1), options);
     this.#lastResult = this.#inTransaction ? this.#lastResult + 1 : 0;
     this.#results.set(this.#lastResult, { result, rows: 0 });
-    this.#wasCut = false;
+    this.#resultWasReset = false;
     const fields = this.#database(extra);
     fields.set("fields", result.columns);
     fields.set("t_first", 0);
@@ -318,23 +320,23 @@ export class Conversation {
     this.success(fields);
   }
 
-  #open(demand: Demand): readonly [number, OpenResult] {
-    const id = demand.result ?? this.#lastResult;
+  #open(pull: PullRequest): readonly [number, OpenResult] {
+    const id = pull.result ?? this.#lastResult;
     const open = this.#results.get(id);
     if (open !== undefined) return [id, open];
     throw invalidRequest("no open result has this qid");
   }
 
-  async #pull(demand: Demand): Promise<void> {
-    const [id, open] = this.#open(demand);
-    let left = demand.rows;
-    while (left > 0) {
-      const batch = await open.result.next(Math.min(left, this.#parts.limits.rowsPerBatch));
+  async #pull(pull: PullRequest): Promise<void> {
+    const [id, open] = this.#open(pull);
+    let remaining = pull.rows;
+    while (remaining > 0) {
+      const batch = await open.result.next(Math.min(remaining, this.#deps.limits.rowsPerBatch));
       const count = this.#write(batch);
       open.rows += count;
-      left -= count;
+      remaining -= count;
       if (batch.summary !== undefined) return this.#end(id, open, batch.summary);
-      if (this.#writer.length >= this.#parts.limits.sendBytes) await this.#parts.flush();
+      if (this.#writer.length >= this.#deps.limits.sendBytes) await this.#deps.flush();
     }
     this.success(new Map([["has_more", true]]));
   }
@@ -351,15 +353,16 @@ export class Conversation {
     return rows.length;
   }
 
-  async #discard(demand: Demand): Promise<void> {
-    const [id, open] = this.#open(demand);
-    let left = demand.rows;
-    if (left === Number.POSITIVE_INFINITY) return this.#end(id, open, await open.result.discard());
-    while (left > 0) {
+  async #discard(pull: PullRequest): Promise<void> {
+    const [id, open] = this.#open(pull);
+    let remaining = pull.rows;
+    if (remaining === Number.POSITIVE_INFINITY)
+      return this.#end(id, open, await open.result.discard());
+    while (remaining > 0) {
       const { rows, summary } = await open.result.next(
-        Math.min(left, this.#parts.limits.rowsPerBatch),
+        Math.min(remaining, this.#deps.limits.rowsPerBatch),
       );
-      left -= "ends" in rows ? rows.ends.length : rows.length;
+      remaining -= "ends" in rows ? rows.ends.length : rows.length;
       if (summary !== undefined) return this.#end(id, open, summary);
     }
     this.success(new Map([["has_more", true]]));
@@ -373,27 +376,27 @@ export class Conversation {
         version: this.#version,
         hasColumns,
         isEmpty: rows === 0,
-        filter: this.#filter,
+        filter: this.#transactionFilter,
       }),
     );
   }
 
-  #transaction(name: string): QuerySession {
-    const session = this.#signedIn(name);
+  #requireTransaction(name: string): QuerySession {
+    const session = this.#requireSession(name);
     if (this.#inTransaction) return session;
     throw invalidRequest(`${name} requires an open transaction; send BEGIN first`);
   }
 
   async #commit(): Promise<void> {
-    const session = this.#transaction("COMMIT");
+    const session = this.#requireTransaction("COMMIT");
     const bookmark = await session.commit();
-    this.#forget();
+    this.#clearTransaction();
     this.success(new Map([["bookmark", bookmark]]));
   }
 
   async #rollback(): Promise<void> {
-    await this.#transaction("ROLLBACK").rollback();
-    this.#forget();
+    await this.#requireTransaction("ROLLBACK").rollback();
+    this.#clearTransaction();
     this.success();
   }
 }

@@ -6,9 +6,9 @@ export class Dechunker {
   #parts: Buffer[] = [];
   #size = 0;
   /** Bytes remaining in the current chunk. */
-  #left = 0;
+  #chunkRemaining = 0;
   /** The high byte of a chunk header whose low byte has not arrived yet. */
-  #half: number | undefined;
+  #headerHighByte: number | undefined;
   #isTooLarge = false;
 
   /** @param bytes retained without copying until the messages in it are complete */
@@ -19,25 +19,26 @@ export class Dechunker {
   ): void {
     let at = 0;
     while (at < bytes.length) {
-      if (this.#left > 0) {
-        const part = bytes.subarray(at, at + this.#left);
-        this.#keep(part, messageBytesMax);
-        this.#left -= part.length;
+      if (this.#chunkRemaining > 0) {
+        const part = bytes.subarray(at, at + this.#chunkRemaining);
+        this.#append(part, messageBytesMax);
+        this.#chunkRemaining -= part.length;
         at += part.length;
         continue;
       }
       const byte = bytes[at++] as number;
-      if (this.#half === undefined) {
-        this.#half = byte;
+      if (this.#headerHighByte === undefined) {
+        this.#headerHighByte = byte;
         continue;
       }
-      this.#left = this.#half * 256 + byte;
-      this.#half = undefined;
-      if (this.#left === 0 && (this.#size > 0 || this.#isTooLarge)) onMessage(this.#take());
+      this.#chunkRemaining = this.#headerHighByte * 256 + byte;
+      this.#headerHighByte = undefined;
+      if (this.#chunkRemaining === 0 && (this.#size > 0 || this.#isTooLarge))
+        onMessage(this.#take());
     }
   }
 
-  #keep(part: Buffer, messageBytesMax: number): void {
+  #append(part: Buffer, messageBytesMax: number): void {
     if (this.#isTooLarge) return;
     this.#size += part.length;
     this.#isTooLarge = this.#size > messageBytesMax;

@@ -11,7 +11,7 @@ import { type BoltVersion, isAtLeast } from "./versions.js";
  *
  * `COMMIT_UNKNOWN` must be in the last group, because a retry could apply the write twice.
  */
-const OF_REPLICATION: Readonly<Record<ErrorCode, string>> = {
+const REPLICATION_ERROR_CODES: Readonly<Record<ErrorCode, string>> = {
   INVALID: "Neo.ClientError.Statement.ArgumentError",
   UNAUTHENTICATED: "Neo.ClientError.Security.Unauthorized",
   FORBIDDEN: "Neo.ClientError.Security.Forbidden",
@@ -36,7 +36,7 @@ const OF_REPLICATION: Readonly<Record<ErrorCode, string>> = {
   COMMIT_UNKNOWN: "Neo.DatabaseError.Transaction.TransactionCommitFailed",
 };
 
-const OF_VALUE: Readonly<Record<ValueErrorCode, string>> = {
+const VALUE_ERROR_CODES: Readonly<Record<ValueErrorCode, string>> = {
   TYPE: "Neo.ClientError.Statement.TypeError",
   ARGUMENT: "Neo.ClientError.Statement.ArgumentError",
   ARITHMETIC: "Neo.ClientError.Statement.ArithmeticError",
@@ -116,11 +116,14 @@ export function toFailure(error: unknown): Failure | undefined {
     const { hint, field } = error.details;
     const isBookmark = error.code === "INVALID" && (field === "bookmarks" || field === "after");
     return {
-      code: isBookmark ? "Neo.ClientError.Transaction.InvalidBookmark" : OF_REPLICATION[error.code],
+      code: isBookmark
+        ? "Neo.ClientError.Transaction.InvalidBookmark"
+        : REPLICATION_ERROR_CODES[error.code],
       message: hint === undefined ? error.message : `${error.message}; ${hint}`,
     };
   }
-  if (error instanceof ValueError) return { code: OF_VALUE[error.code], message: error.message };
+  if (error instanceof ValueError)
+    return { code: VALUE_ERROR_CODES[error.code], message: error.message };
   const { code } = error as { readonly code?: unknown };
   return typeof code === "string" && code.startsWith("Neo.")
     ? { code, message: error.message }

@@ -13,15 +13,15 @@
  */
 
 export { BOLT_LIMITS, type BoltLimits } from "./limits.js";
-export { QuerySessions, type QuerySessionsParts } from "./query-sessions.js";
-export { BoltServer, type BoltServerParts } from "./server.js";
+export { QuerySessions, type QuerySessionsDeps } from "./query-sessions.js";
+export { BoltServer, type BoltServerDeps } from "./server.js";
 export type {
   PackedRows,
   QueryResult,
   QueryRunner,
   QuerySession,
   QuerySummary,
-  Routes,
+  RoutingTable,
   RowBatch,
   SessionClient,
   TransactionOptions,

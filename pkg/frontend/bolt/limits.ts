@@ -3,16 +3,16 @@ export interface BoltLimits {
   /** Maximum concurrent connections. Further ones are closed immediately. */
   readonly connectionsMax: number;
   /** Time allowed from connecting to successful authentication. */
-  readonly signInTimeoutMs: number;
+  readonly authTimeoutMs: number;
   /** Idle timeout of a connection. Drivers replace their connections after 1 hour. */
   readonly idleTimeoutMs: number;
   /** Send timeout for a client that has stopped reading. */
   readonly stallTimeoutMs: number;
   /** Interval of NOOP keep-alives during a long request. */
-  readonly signOfLifeMs: number;
+  readonly keepAliveMs: number;
   /** Maximum message size after and before authentication. */
   readonly messageBytesMax: number;
-  readonly signInBytesMax: number;
+  readonly preAuthBytesMax: number;
   /** Maximum WebSocket frame size. A message may span many frames. */
   readonly frameBytesMax: number;
   /** Maximum count and total size of pipelined messages in the queue. */
@@ -29,12 +29,12 @@ export interface BoltLimits {
 
 export const BOLT_LIMITS: BoltLimits = {
   connectionsMax: 10_000,
-  signInTimeoutMs: 30_000,
+  authTimeoutMs: 30_000,
   idleTimeoutMs: 7_200_000,
   stallTimeoutMs: 60_000,
-  signOfLifeMs: 10_000,
+  keepAliveMs: 10_000,
   messageBytesMax: 16_777_216,
-  signInBytesMax: 65_536,
+  preAuthBytesMax: 65_536,
   frameBytesMax: 1_048_576,
   waitingMessagesMax: 1_024,
   waitingBytesMax: 33_554_432,

@@ -8,7 +8,7 @@ export interface NotificationFilter {
   readonly disabled: readonly Value[];
 }
 
-export const EVERY_NOTIFICATION: NotificationFilter = { minimum: "INFORMATION", disabled: [] };
+export const ALL_NOTIFICATIONS: NotificationFilter = { minimum: "INFORMATION", disabled: [] };
 
 /** @param otherwise the defaults for fields that the client omits */
 export function notificationFilter(
@@ -26,7 +26,7 @@ export function notificationFilter(
   };
 }
 
-export function wantedNotifications(
+export function filterNotifications(
   notifications: readonly Notification[],
   { minimum, disabled }: NotificationFilter,
 ): readonly Notification[] {

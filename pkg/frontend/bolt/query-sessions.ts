@@ -19,44 +19,44 @@ import type {
   QueryRunner,
   QuerySession,
   QuerySummary,
-  Routes,
+  RoutingTable,
   SessionClient,
   TransactionOptions,
 } from "./session.js";
 
-export interface QuerySessionsParts {
+export interface QuerySessionsDeps {
   readonly queries: Queries;
-  readonly routes: () => Awaitable<Routes>;
+  readonly routes: () => Awaitable<RoutingTable>;
 }
 
 /** Implements Bolt sessions on the Cypher query layer that HTTP also uses. */
 export class QuerySessions implements QueryRunner {
-  readonly #parts: QuerySessionsParts;
+  readonly #deps: QuerySessionsDeps;
 
-  constructor(parts: QuerySessionsParts) {
-    this.#parts = parts;
+  constructor(deps: QuerySessionsDeps) {
+    this.#deps = deps;
   }
 
   openSession(client: SessionClient): QuerySession {
-    return new Session(this.#parts, client);
+    return new Session(this.#deps, client);
   }
 
-  routes(): Awaitable<Routes> {
-    return this.#parts.routes();
+  routes(): Awaitable<RoutingTable> {
+    return this.#deps.routes();
   }
 }
 
 class Session implements QuerySession {
-  readonly #parts: QuerySessionsParts;
+  readonly #deps: QuerySessionsDeps;
   readonly #client: SessionClient;
   #transaction: QueryTransaction | undefined;
   /** True if the transaction has a request id, which makes a retry idempotent. */
-  #isNamed = false;
+  #hasRequestId = false;
   /** Aborts the current transaction, including one that is still being opened. */
-  #control = new AbortController();
+  #abortController = new AbortController();
 
-  constructor(parts: QuerySessionsParts, client: SessionClient) {
-    this.#parts = parts;
+  constructor(deps: QuerySessionsDeps, client: SessionClient) {
+    this.#deps = deps;
     this.#client = client;
   }
 
@@ -72,27 +72,27 @@ class Session implements QuerySession {
     const stored = toStoredMap(parameters);
     const format = { kind: "packstream", ...this.#client.format } as const;
     if (options === null)
-      return toResult(await this.#orAtLeader(this.#current().run(text, stored, format)));
+      return toResult(await this.#redirectOnConflict(this.#current().run(text, stored, format)));
     this.#transaction = await this.#begin(options, true);
     const run = this.#transaction.runAlone(text, stored, format);
-    const { bookmark, ...result } = await this.#committed(run);
+    const { bookmark, ...result } = await this.#awaitCommit(run);
     return toResult(result, toBookmark(bookmark));
   }
 
   async commit(): Promise<string> {
-    return toBookmark(await this.#committed(this.#current().commit()));
+    return toBookmark(await this.#awaitCommit(this.#current().commit()));
   }
 
   /**
    * Reports an unknown commit outcome as retryable, but only if a request id makes the retry
    * idempotent.
    */
-  async #committed<T>(commit: Promise<T>): Promise<T> {
+  async #awaitCommit<T>(commit: Promise<T>): Promise<T> {
     try {
-      return await this.#orAtLeader(commit);
+      return await this.#redirectOnConflict(commit);
     } catch (error) {
       const isUnknown = error instanceof ReplicationError && error.code === "COMMIT_UNKNOWN";
-      if (!isUnknown || !this.#isNamed) throw error;
+      if (!isUnknown || !this.#hasRequestId) throw error;
       throw new BoltError(
         "Neo.TransientError.Transaction.Outdated",
         `${error.message}; retry the transaction`,
@@ -104,13 +104,13 @@ class Session implements QuerySession {
    * Contended writes keep failing validation on a follower, so redirect routing drivers to the
    * leader. All other writes are forwarded transparently.
    */
-  async #orAtLeader<T>(work: Promise<T>): Promise<T> {
+  async #redirectOnConflict<T>(work: Promise<T>): Promise<T> {
     try {
       return await work;
     } catch (error) {
-      const isAgain = error instanceof QueryError && error.isTransient;
-      if (!isAgain || !this.#client.isRouted) throw error;
-      const { writer, writesHere } = await this.#parts.routes();
+      const isRetryable = error instanceof QueryError && error.isTransient;
+      if (!isRetryable || !this.#client.isRouted) throw error;
+      const { writer, writesHere } = await this.#deps.routes();
       if (writer === null || writesHere !== false) throw error;
       throw new BoltError(
         "Neo.ClientError.Cluster.NotALeader",
@@ -125,8 +125,8 @@ class Session implements QuerySession {
   }
 
   reset(): Promise<void> {
-    this.#control.abort(terminated());
-    this.#control = new AbortController();
+    this.#abortController.abort(terminated());
+    this.#abortController = new AbortController();
     return this.rollback();
   }
 
@@ -140,19 +140,19 @@ class Session implements QuerySession {
   }
 
   #begin(options: TransactionOptions, isStatement: boolean): Promise<QueryTransaction> {
-    const { queries } = this.#parts;
+    const { queries } = this.#deps;
     const { timeoutMs, metadata, mode } = options;
     const given = metadata.get("requestId");
     const requestId = typeof given === "string" ? given : undefined;
-    this.#isNamed = requestId !== undefined;
+    this.#hasRequestId = requestId !== undefined;
     return queries.begin({
-      after: latest(options.bookmarks),
+      after: latestBookmark(options.bookmarks),
       timeoutMs: timeoutMs && Math.min(timeoutMs, SERVICE_LIMITS.timeoutMsMax),
       openMsMax: timeoutMs,
       requestId,
       readOnly: mode === "read" || this.#client.principal.role === "read",
       isStatement,
-      signal: this.#control.signal,
+      signal: this.#abortController.signal,
     });
   }
 }
@@ -175,7 +175,7 @@ function toResult(result: RunningResult, bookmark?: string): QueryResult {
 }
 
 /** Returns the latest bookmark. Compares terms first, because a restore can lower the index. */
-function latest(bookmarks: readonly string[]) {
+function latestBookmark(bookmarks: readonly string[]) {
   return bookmarks
     .map((text) => parseBookmark(text, "bookmarks"))
     .sort((a, b) => a.term - b.term || a.index - b.index)

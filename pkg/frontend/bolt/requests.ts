@@ -51,7 +51,7 @@ export function mapField({ name, fields }: BoltRequest, at: number): ValueMap {
   throw invalidRequest(`${name}: field ${at + 1} must be a map`);
 }
 
-export function textField({ name, fields }: BoltRequest, at: number): string {
+export function stringField({ name, fields }: BoltRequest, at: number): string {
   const field = fields[at];
   if (typeof field === "string") return field;
   throw invalidRequest(`${name}: field ${at + 1} must be a string`);
@@ -117,7 +117,7 @@ export function transactionOptions(extra: ValueMap): TransactionOptions {
   };
 }
 
-export interface Demand {
+export interface PullRequest {
   /** Number of rows requested; Infinity for all. */
   readonly rows: number;
   /** The `qid` of the result; undefined for the most recent one. */
@@ -125,7 +125,7 @@ export interface Demand {
 }
 
 /** Parses the arguments of PULL and DISCARD. */
-export function demandOf(request: BoltRequest): Demand {
+export function parsePullRequest(request: BoltRequest): PullRequest {
   const extra = mapField(request, 0);
   const rows = extra.get("n");
   const result = extra.get("qid") ?? -1;

@@ -12,14 +12,14 @@ import { MemoryRunner } from "../../../test/support/bolt/memory-runner.js";
 import { silentLogger } from "../../runtime/index.js";
 import { systemClock, systemTimers } from "../../runtime/node/index.js";
 import { Authenticator, parsePasswordPolicy, ReplicationError } from "../../service/index.js";
-import { BoltServer, type BoltServerParts } from "./index.js";
+import { BoltServer, type BoltServerDeps } from "./index.js";
 
 const opened: (() => Promise<unknown>)[] = [];
 afterEach(async () => {
   for (const close of opened.splice(0).reverse()) await close();
 });
 
-type More = Partial<BoltServerParts> & { readonly policy?: string };
+type More = Partial<BoltServerDeps> & { readonly policy?: string };
 
 async function serve({ policy = "none", ...more }: More = {}) {
   const runner = new MemoryRunner();

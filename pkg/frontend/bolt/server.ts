@@ -10,7 +10,7 @@ import { BOLT_LIMITS, type BoltLimits } from "./limits.js";
 import type { QueryRunner } from "./session.js";
 import { MAGIC } from "./versions.js";
 
-export interface BoltServerParts extends OriginPolicy {
+export interface BoltServerDeps extends OriginPolicy {
   readonly runner: QueryRunner;
   readonly authenticator: Authenticator;
   /** Port 0 picks a free one. */
@@ -32,33 +32,33 @@ const TLS_HANDSHAKE = 0x16;
 
 /** Bolt over TCP, TLS and WebSocket on one port. */
 export class BoltServer {
-  readonly #parts: BoltServerParts;
+  readonly #deps: BoltServerDeps;
   readonly #limits: BoltLimits;
   readonly #server: SocketServer;
   readonly #http: HttpServer;
   readonly #webSockets: WebSocketServer;
   readonly #connections = new Set<BoltConnection>();
   /** Cancels the handshake timeout of a socket, by its remote address and port. */
-  readonly #undecided = new Map<string, Cancel>();
+  readonly #handshakeTimeouts = new Map<string, Cancel>();
   #opened = 0;
 
-  constructor(parts: BoltServerParts) {
-    this.#parts = parts;
-    this.#limits = { ...BOLT_LIMITS, ...parts.limits };
+  constructor(deps: BoltServerDeps) {
+    this.#deps = deps;
+    this.#limits = { ...BOLT_LIMITS, ...deps.limits };
     this.#webSockets = new WebSocketServer({
       noServer: true,
       maxPayload: this.#limits.frameBytesMax,
     });
     this.#server = new SocketServer({
-      ...parts,
-      tls: parts.tls,
+      ...deps,
+      tls: deps.tls,
       ...this.#limits,
       failure: { event: "bolt_server_error", text: "The Bolt listener failed" },
       connections: () => this.#connections,
       accept: (socket, isSecure) => (isSecure ? this.#sniff(socket, true) : this.#accept(socket)),
       refuse: (socket) => socket.destroy(),
     });
-    const guard = new OriginGuard(parts, parts.address.host, parts.authenticator);
+    const guard = new OriginGuard(deps, deps.address.host, deps.authenticator);
     this.#http = createHttpServer((request, response) => {
       const rejection = guard.check(request.headers);
       if (rejection !== undefined) return forbid(request.socket, rejection);
@@ -75,7 +75,7 @@ export class BoltServer {
       const rejection = guard.check(request.headers);
       if (rejection !== undefined) return forbid(socket, rejection);
       this.#webSockets.handleUpgrade(request, socket, head, (webSocket) =>
-        this.#converse(createWebSocketStream(webSocket), request.socket),
+        this.#startConnection(createWebSocketStream(webSocket), request.socket),
       );
     });
   }
@@ -94,12 +94,12 @@ export class BoltServer {
   }
 
   #accept(socket: Socket): void {
-    const cancel = this.#parts.timers.after(this.#limits.signInTimeoutMs, () => socket.destroy());
-    const name = nameOf(socket);
-    this.#undecided.set(name, cancel);
+    const cancel = this.#deps.timers.after(this.#limits.authTimeoutMs, () => socket.destroy());
+    const name = socketKey(socket);
+    this.#handshakeTimeouts.set(name, cancel);
     socket.on("close", () => {
       cancel();
-      this.#undecided.delete(name);
+      this.#handshakeTimeouts.delete(name);
     });
     this.#sniff(socket, false);
   }
@@ -110,30 +110,30 @@ export class BoltServer {
       const bytes: Buffer | null = socket.read();
       if (bytes === null) return;
       socket.unshift(bytes);
-      if (bytes[0] === TLS_HANDSHAKE && this.#parts.tls !== undefined && !isSecure)
+      if (bytes[0] === TLS_HANDSHAKE && this.#deps.tls !== undefined && !isSecure)
         this.#server.secure(socket);
       else if (!isSecure && this.#isTlsRequired) this.#refusePlain(socket);
-      else if (bytes[0] === MAGIC[0]) this.#converse(socket, socket);
-      else if (isCapital(bytes[0] as number)) this.#http.emit("connection", socket);
+      else if (bytes[0] === MAGIC[0]) this.#startConnection(socket, socket);
+      else if (isUppercaseLetter(bytes[0] as number)) this.#http.emit("connection", socket);
       else socket.destroy();
     });
   }
 
   get #isTlsRequired(): boolean {
-    return this.#parts.tls !== undefined && this.#parts.tlsLevel !== "optional";
+    return this.#deps.tls !== undefined && this.#deps.tlsLevel !== "optional";
   }
 
   #refusePlain(socket: Socket): void {
     const message = "Refused a client without TLS; its URI must use bolt+s or neo4j+s";
-    this.#parts.logger.log("warn", "bolt_plain_refused", message, { peer: socket.remoteAddress });
+    this.#deps.logger.log("warn", "bolt_plain_refused", message, { peer: socket.remoteAddress });
     socket.destroy();
   }
 
-  #converse(stream: Duplex, socket: Socket): void {
+  #startConnection(stream: Duplex, socket: Socket): void {
     this.#opened += 1;
-    this.#undecided.get(nameOf(socket))?.();
+    this.#handshakeTimeouts.get(socketKey(socket))?.();
     const connection = new BoltConnection(stream, {
-      ...this.#parts,
+      ...this.#deps,
       limits: this.#limits,
       connectionId: `bolt-${this.#opened}`,
       remote: socket.remoteAddress ?? "",
@@ -153,7 +153,7 @@ function forbid(socket: Duplex, { message, details }: ReplicationError): void {
 }
 
 /** A key that is equal for a TCP socket and the TLS socket that wraps it. */
-const nameOf = ({ remoteAddress, remotePort }: Socket) => `${remoteAddress} ${remotePort}`;
+const socketKey = ({ remoteAddress, remotePort }: Socket) => `${remoteAddress} ${remotePort}`;
 
 /** An HTTP request starts with an uppercase method name. */
-const isCapital = (byte: number) => byte >= 0x41 && byte <= 0x5a;
+const isUppercaseLetter = (byte: number) => byte >= 0x41 && byte <= 0x5a;

@@ -11,7 +11,7 @@ export interface QueryRunner {
   /** Opens a session for an authenticated client. */
   openSession(client: SessionClient): QuerySession;
   /** Returns this node's current view of the routing table. */
-  routes(): Awaitable<Routes>;
+  routes(): Awaitable<RoutingTable>;
 }
 
 export interface SessionClient {
@@ -28,7 +28,7 @@ export interface SessionClient {
 }
 
 /** A routing table of advertised Bolt addresses (`host:port`). */
-export interface Routes {
+export interface RoutingTable {
   /** null while there is no leader. */
   readonly writer: string | null;
   /** False if the writer is another node. */

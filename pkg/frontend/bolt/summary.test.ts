@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { EVERY_NOTIFICATION } from "./notifications.js";
+import { ALL_NOTIFICATIONS } from "./notifications.js";
 import { summaryFields } from "./summary.js";
 
 const place = { offset: 7, line: 1, column: 8 };
@@ -13,7 +13,7 @@ it("BO-31 encodes notifications in the format of each Bolt version", () => {
         version: { major: 5, minor },
         hasColumns: true,
         isEmpty: true,
-        filter: EVERY_NOTIFICATION,
+        filter: ALL_NOTIFICATIONS,
       },
     );
   const [older] = fieldsIn(4).get("notifications") as Map<string, unknown>[];

@@ -2,10 +2,10 @@ import { toNotification } from "../../session/index.js";
 import type { Value, ValueMap } from "../../values/index.js";
 import { diagnosticRecord } from "./failures.js";
 import {
+  filterNotifications,
   type NotificationFilter,
   notificationFields,
   notificationStatus,
-  wantedNotifications,
 } from "./notifications.js";
 import type { QuerySummary } from "./session.js";
 import { type BoltVersion, isAtLeast } from "./versions.js";
@@ -30,7 +30,7 @@ export function summaryFields(
   if (bookmark !== undefined) fields.set("bookmark", bookmark);
   if (plan !== undefined) fields.set("plan", plan);
   if (profile !== undefined) fields.set("profile", profile);
-  const wanted = wantedNotifications(notices.map(toNotification), result.filter);
+  const wanted = filterNotifications(notices.map(toNotification), result.filter);
   if (isAtLeast(result.version, 5, 5))
     fields.set("statuses", [statusOf(result), ...wanted.map(notificationStatus)]);
   else if (wanted.length > 0) fields.set("notifications", wanted.map(notificationFields));

@@ -19,36 +19,37 @@ export const VERSION_RANGES: readonly (BoltVersion & { readonly back: number })[
 export const MAGIC = Buffer.from("6060b017", "hex");
 const PROPOSALS = 4;
 /** Handshake length: the magic number and four 4-byte version proposals. */
-export const HELLO_BYTES = MAGIC.length + PROPOSALS * 4;
+export const HANDSHAKE_BYTES = MAGIC.length + PROPOSALS * 4;
 const MANIFEST = 0x0000_01ff;
 
 export const isAtLeast = (version: BoltVersion, major: number, minor: number) =>
   version.major > major || (version.major === major && version.minor >= minor);
 
-function isSpoken({ major, minor }: BoltVersion): boolean {
+function isSupported({ major, minor }: BoltVersion): boolean {
   return VERSION_RANGES.some(
     (range) => range.major === major && minor <= range.minor && minor >= range.minor - range.back,
   );
 }
 
-export type Agreement =
-  | { readonly kind: "version"; readonly version: BoltVersion; readonly answer: Buffer }
+export type Negotiation =
+  | { readonly kind: "version"; readonly version: BoltVersion; readonly response: Buffer }
   /** The response lists the supported versions, and the client picks one. */
-  | { readonly kind: "manifest"; readonly answer: Buffer }
-  | { readonly kind: "none"; readonly answer: Buffer };
+  | { readonly kind: "manifest"; readonly response: Buffer }
+  | { readonly kind: "none"; readonly response: Buffer };
 
 /** @param proposals the 16 bytes after the magic number */
-export function agree(proposals: Buffer): Agreement {
+export function negotiateVersion(proposals: Buffer): Negotiation {
   const words = [0, 4, 8, 12].map((at) => proposals.readUInt32BE(at));
-  if (words.includes(MANIFEST)) return { kind: "manifest", answer: manifest() };
+  if (words.includes(MANIFEST)) return { kind: "manifest", response: manifest() };
   for (const word of words) {
     const [back, minor, major] = [(word >> 16) & 0xff, (word >> 8) & 0xff, word & 0xff];
     for (let below = 0; below <= Math.min(back, minor); below += 1) {
       const version = { major, minor: minor - below };
-      if (isSpoken(version)) return { kind: "version", version, answer: versionBytes(version) };
+      if (isSupported(version))
+        return { kind: "version", version, response: versionBytes(version) };
     }
   }
-  return { kind: "none", answer: Buffer.alloc(4) };
+  return { kind: "none", response: Buffer.alloc(4) };
 }
 
 function versionBytes({ major, minor }: BoltVersion): Buffer {
@@ -71,7 +72,7 @@ const CHOICE_BYTES_MAX = 14;
  * Parses the client's response to the manifest.
  * @returns undefined if it is incomplete, null if it selects a version that was not offered
  */
-export function readChoice(
+export function readManifestChoice(
   bytes: Buffer,
 ): { readonly version: BoltVersion; readonly size: number } | null | undefined {
   let size = 5;
@@ -79,7 +80,7 @@ export function readChoice(
   if (size > CHOICE_BYTES_MAX) return null;
   if (size > bytes.length) return undefined;
   const version = { major: bytes[3] as number, minor: bytes[2] as number };
-  return bytes[0] === 0 && bytes[1] === 0 && isSpoken(version) ? { version, size } : null;
+  return bytes[0] === 0 && bytes[1] === 0 && isSupported(version) ? { version, size } : null;
 }
 
 /** @param patches the `patch_bolt` list that a Bolt 4.4 client sent in HELLO */

@@ -5,15 +5,15 @@ import { sendJson } from "./answer.js";
 import type { HttpContext } from "./context.js";
 import { clusterStatus, members, raftState, replicationLag } from "./health-body.js";
 import { revocationOf } from "./principal.js";
-import { text } from "./query.js";
+import { stringParam } from "./query.js";
 import { idempotencyKey } from "./request-options.js";
 import { addRoute, type Route } from "./route.js";
 import { ANY, object, type Schema, WRITE_HEADERS } from "./schemas.js";
-import { SlowStream } from "./slow-stream.js";
-import { bodyMap, onlyFields } from "./write-answer.js";
+import { ResponseStream } from "./slow-stream.js";
+import { objectBody, rejectUnknownFields } from "./write-answer.js";
 
 const string: Schema = { type: "string" };
-const reading = { method: "GET", need: "read", answers: { 200: ANY } } as const;
+const READ_ROUTE = { method: "GET", need: "read", answers: { 200: ANY } } as const;
 
 /**
  * Registers the operator routes: cluster status, WAL position, verification, snapshots and admin
@@ -21,10 +21,10 @@ const reading = { method: "GET", need: "read", answers: { 200: ANY } } as const;
  */
 export function addAdminRoutes(app: FastifyInstance, context: HttpContext): void {
   const { service } = context;
-  const tell = (url: string, summary: string, body: () => Promise<unknown>) =>
+  const addStatusRoute = (url: string, summary: string, body: () => Promise<unknown>) =>
     addRoute(app, context, {
-      ...reading,
-      need: "monitor",
+      ...READ_ROUTE,
+      role: "monitor",
       tag: url.startsWith("/admin") ? "admin" : "cluster",
       url,
       summary,
@@ -33,16 +33,18 @@ export function addAdminRoutes(app: FastifyInstance, context: HttpContext): void
   const health = () => service.health();
   const cluster = () => service.clusterHealth();
   const status = async () => clusterStatus(await cluster());
-  tell("/cluster/status", "Leader, members, term, commit index", status);
-  tell("/admin/cluster/status", "Leader, members, term, commit index", status);
-  tell("/cluster/nodes", "All members", async () => ({ members: members(await cluster()) }));
-  tell("/admin/raft/state", "Term, role and indexes of this node", async () =>
+  addStatusRoute("/cluster/status", "Leader, members, term, commit index", status);
+  addStatusRoute("/admin/cluster/status", "Leader, members, term, commit index", status);
+  addStatusRoute("/cluster/nodes", "All members", async () => ({
+    members: members(await cluster()),
+  }));
+  addStatusRoute("/admin/raft/state", "Term, role and indexes of this node", async () =>
     raftState(await health()),
   );
-  tell("/admin/replication/lag", "Replication lag of this node and its peers", async () =>
+  addStatusRoute("/admin/replication/lag", "Replication lag of this node and its peers", async () =>
     replicationLag(await health(), await cluster()),
   );
-  tell(
+  addStatusRoute(
     "/admin/wal/position",
     "First, last, durable, committed and applied WAL positions",
     async () => {
@@ -60,70 +62,75 @@ export function addAdminRoutes(app: FastifyInstance, context: HttpContext): void
   );
   const history =
     "Role, leader and state events since startup, and the persistent failover history";
-  tell("/admin/history", history, async () => ({
+  addStatusRoute("/admin/history", history, async () => ({
     failovers: await service.failovers(),
     events: service.history().map(({ sequence, event }) => ({ sequence, ...event })),
   }));
-  const accounts =
+  const diagnosticsSummary =
     "Diagnostics per member: health, role changes, and write and fsync latency history";
-  tell("/admin/accounts", accounts, async () => {
-    const told = (await service.administer("accounts", {})) as { readonly [id: string]: object };
+  addStatusRoute("/admin/accounts", diagnosticsSummary, async () => {
+    const diagnostics = (await service.administer("accounts", {})) as {
+      readonly [id: string]: object;
+    };
     return Object.fromEntries(
-      Object.entries(told).map(([id, account]) => [id, { ...account, http: context.httpOf(id) }]),
+      Object.entries(diagnostics).map(([id, account]) => [
+        id,
+        { ...account, http: context.httpOf(id) },
+      ]),
     );
   });
   addRoute(app, context, {
-    ...reading,
-    need: "monitor",
+    ...READ_ROUTE,
+    role: "monitor",
     tag: "cluster",
     url: "/cluster/health",
     summary: "Health of all members; 503 if one is unhealthy or there is no leader",
-    answers: { 200: ANY, 503: ANY },
+    responses: { 200: ANY, 503: ANY },
     handle: async ({ reply }) => {
-      const picture = await cluster();
-      const all = members(picture);
-      const healthy = picture.leaderId !== null && all.every((member) => member.healthy);
+      const clusterHealth = await cluster();
+      const all = members(clusterHealth);
+      const healthy = clusterHealth.leaderId !== null && all.every((member) => member.healthy);
       sendJson(reply, healthy ? 200 : 503, { healthy, members: all });
     },
   });
-  addVerification(app, context);
-  addActions(app, context);
-  addTexts(app, context);
+  addVerifyAndSnapshotRoutes(app, context);
+  addAdminCommandRoutes(app, context);
+  addMetricsRoute(app, context);
 }
 
-function addVerification(app: FastifyInstance, context: HttpContext): void {
+function addVerifyAndSnapshotRoutes(app: FastifyInstance, context: HttpContext): void {
   addRoute(app, context, {
     method: "POST",
     tag: "admin",
-    need: "admin",
+    role: "admin",
     url: "/admin/verify",
     summary: "Compare the incremental digest with one recomputed from every row",
     problems: [409],
-    answers: { 200: ANY },
+    responses: { 200: ANY },
     handle: async ({ reply }) => sendJson(reply, 200, await context.service.verify()),
   });
   addRoute(app, context, {
-    ...reading,
-    need: "monitor",
+    ...READ_ROUTE,
+    role: "monitor",
     tag: "admin",
     url: "/admin/verify",
     summary: "Progress of the running verification, or the result of the last one",
     handle: async ({ reply }) => sendJson(reply, 200, await context.service.verification()),
   });
   addRoute(app, context, {
-    ...reading,
-    need: "admin",
+    ...READ_ROUTE,
+    role: "admin",
     tag: "admin",
     url: "/admin/snapshot",
     summary: "Download a consistent snapshot for `restore`",
-    answers: { 200: { type: "string", format: "binary" } },
-    answerTypes: ["application/octet-stream"],
+    responses: { 200: { type: "string", format: "binary" } },
+    responseTypes: ["application/octet-stream"],
     problems: [409],
     handle: async ({ request, reply }) => {
       const snapshot = await context.service.snapshot();
       reply.hijack();
       const { streamStallMs: stallMs, streamHeartbeatMs: heartbeatMs } = context.limits;
-      const out = new SlowStream(reply.raw, context.timers, {
+      const out = new ResponseStream(reply.raw, context.timers, {
         stallMs,
         heartbeatMs,
         heartbeat: "",
@@ -165,7 +172,7 @@ interface ActionRoute {
   readonly fields?: Readonly<Record<string, Schema>>;
   readonly query?: Readonly<Record<string, Schema>>;
   /** Accepts an `Idempotency-Key`, so it is safe to retry. */
-  readonly repeatable?: boolean;
+  readonly isIdempotent?: boolean;
 }
 
 const REGION = { region: string };
@@ -252,7 +259,7 @@ const ACTIONS: readonly ActionRoute[] = [
       seq: { type: "integer", minimum: 1 },
       value: {},
     },
-    repeatable: true,
+    isIdempotent: true,
   },
   { method: "GET", url: "/admin/salvage", action: "list salvage" },
   {
@@ -272,27 +279,29 @@ const ACTIONS: readonly ActionRoute[] = [
   { method: "POST", url: "/admin/salvage/:id/discard", action: "discard salvage" },
 ];
 
-function addActions(app: FastifyInstance, context: HttpContext): void {
-  for (const { method, url, action, fields = {}, query, repeatable } of ACTIONS) {
+function addAdminCommandRoutes(app: FastifyInstance, context: HttpContext): void {
+  for (const { method, url, action, fields = {}, query, isIdempotent } of ACTIONS) {
     addRoute(app, context, {
       method,
       url,
       tag: "admin",
-      need: "admin",
+      role: "admin",
       summary: `${action[0]!.toUpperCase()}${action.slice(1)}; 409 if the replication mode does not support it`,
       ...(method === "GET" ? {} : { body: object(fields) }),
       ...(query === undefined ? {} : { query }),
-      ...(repeatable ? { headers: WRITE_HEADERS } : {}),
+      ...(isIdempotent ? { headers: WRITE_HEADERS } : {}),
       problems: [404, 409],
-      answers: { 200: ANY },
-      handle: async ({ request, reply, query: asked }) => {
-        const body = method === "GET" ? {} : bodyMap(request, true);
-        onlyFields(body, Object.keys(fields));
+      responses: { 200: ANY },
+      handle: async ({ request, reply, query: parameters }) => {
+        const body = method === "GET" ? {} : objectBody(request, true);
+        rejectUnknownFields(body, Object.keys(fields));
         const params = request.params as Record<string, string>;
-        const requestId = repeatable ? idempotencyKey(request) : undefined;
+        const requestId = isIdempotent ? idempotencyKey(request) : undefined;
         const args = {
           ...(body as Record<string, JsonValue>),
-          ...Object.fromEntries(Object.keys(asked).map((name) => [name, text(asked, name)!])),
+          ...Object.fromEntries(
+            Object.keys(parameters).map((name) => [name, stringParam(parameters, name)!]),
+          ),
           ...params,
           ...(requestId === undefined ? {} : { requestId }),
         };
@@ -302,15 +311,15 @@ function addActions(app: FastifyInstance, context: HttpContext): void {
   }
 }
 
-function addTexts(app: FastifyInstance, context: HttpContext): void {
+function addMetricsRoute(app: FastifyInstance, context: HttpContext): void {
   addRoute(app, context, {
-    ...reading,
-    need: "monitor",
+    ...READ_ROUTE,
+    role: "monitor",
     tag: "health",
     url: "/metrics",
     summary: "Metrics in the Prometheus text format",
-    answers: { 200: { type: "string" } },
-    answerTypes: ["text/plain"],
+    responses: { 200: { type: "string" } },
+    responseTypes: ["text/plain"],
     handle: async ({ reply }) => {
       await context.service.refreshMetrics();
       const text = await context.metricsText();

@@ -1,11 +1,11 @@
 import type { FastifyReply, FastifyRequest } from "fastify";
 import { InvariantViolation, withCanonicalIntegers } from "../../base/index.js";
-import { type ReadAnswer, type Receipt, ReplicationError } from "../../service/index.js";
-import type { JsonFace } from "../../values/index.js";
-import { ClientGone } from "./connection-signals.js";
+import { type ReadResult, type Receipt, ReplicationError } from "../../service/index.js";
+import type { JsonFormat } from "../../values/index.js";
+import { ClientDisconnected } from "./connection-signals.js";
 import type { HttpContext } from "./context.js";
-import { answerText } from "./plain-data.js";
-import { HttpRefusal, retryAfterSeconds, toProblem, toReplicationError } from "./problem.js";
+import { serializeResponse } from "./plain-data.js";
+import { HttpError, retryAfterSeconds, toProblem, toReplicationError } from "./problem.js";
 
 const JSON_TYPE = "application/json; charset=utf-8";
 
@@ -13,10 +13,10 @@ const JSON_TYPE = "application/json; charset=utf-8";
  * Caches may store a response but must revalidate it. Without the header they may cache
  * heuristically.
  */
-export const CACHING = "no-cache";
+export const CACHE_CONTROL = "no-cache";
 
 /** Sends a body that is already serialized as JSON. */
-export function sendText(
+export function sendJsonText(
   reply: FastifyReply,
   status: number,
   text: string,
@@ -25,24 +25,27 @@ export function sendText(
   reply
     .code(status)
     .header("content-type", type)
-    .header("cache-control", CACHING)
+    .header("cache-control", CACHE_CONTROL)
     .send(withCanonicalIntegers(text));
 }
 
 export function sendJson(reply: FastifyReply, status: number, value: unknown): void {
-  sendText(reply, status, JSON.stringify(value));
+  sendJsonText(reply, status, JSON.stringify(value));
 }
 
 export function sendRead<T>(
   context: HttpContext,
   reply: FastifyReply,
-  answer: ReadAnswer<T>,
-  { body = answer.value, face = "readable" }: { body?: unknown; face?: JsonFace } = {},
+  result: ReadResult<T>,
+  {
+    body = result.value,
+    jsonFormat = "readable",
+  }: { body?: unknown; jsonFormat?: JsonFormat } = {},
 ): void {
   reply
-    .header("nornic-bookmark", answer.bookmark)
+    .header("nornic-bookmark", result.bookmark)
     .header("nornic-served-by", context.service.nodeId);
-  sendText(reply, 200, answerText(body, face));
+  sendJsonText(reply, 200, serializeResponse(body, jsonFormat));
 }
 
 /** Serializes the public fields of a receipt. The operation results are sent separately. */
@@ -67,8 +70,8 @@ export function sendProblem(
     });
   }
   const error = toReplicationError(thrown, wrote);
-  const isForeseen = error === thrown || thrown instanceof ClientGone;
-  if (!isForeseen && error.cause !== undefined) {
+  const isExpected = error === thrown || thrown instanceof ClientDisconnected;
+  if (!isExpected && error.cause !== undefined) {
     context.logger.log("error", "http_unexpected", "An HTTP request failed unexpectedly", {
       method: request.method,
       reason: thrown instanceof Error ? (thrown.stack ?? thrown.message) : String(thrown),
@@ -79,7 +82,7 @@ export function sendProblem(
   const retryAfter = retryAfterSeconds(problem);
   if (retryAfter !== undefined) reply.header("retry-after", String(retryAfter));
   if (error.code === "UNAUTHENTICATED") reply.header("www-authenticate", 'Basic realm="nornic"');
-  if (error instanceof HttpRefusal && error.allow !== undefined) reply.header("allow", error.allow);
+  if (error instanceof HttpError && error.allow !== undefined) reply.header("allow", error.allow);
   // Keep the connection open and discard the rest of the body. Closing it while data is still
   // arriving would give the client a TCP reset instead of this response.
   if (error.code === "TOO_LARGE") reply.removeHeader("connection");
@@ -88,7 +91,7 @@ export function sendProblem(
     .code(problem.status)
     .header("nornic-served-by", context.service.nodeId)
     .header("content-type", "application/problem+json; charset=utf-8")
-    .header("cache-control", CACHING)
+    .header("cache-control", CACHE_CONTROL)
     .send(JSON.stringify(problem));
 }
 
@@ -103,8 +106,8 @@ export async function redirectFromFollower(
 ): Promise<boolean> {
   if (request.headers.authorization !== undefined) return false;
   const { isLeader, leaderId } = await context.service.health();
-  const isElsewhere = !isLeader && leaderId !== null && leaderId !== context.service.nodeId;
-  const http = isElsewhere ? await context.findHttp(leaderId) : undefined;
+  const isOtherLeader = !isLeader && leaderId !== null && leaderId !== context.service.nodeId;
+  const http = isOtherLeader ? await context.findHttp(leaderId) : undefined;
   if (http === undefined) return false;
   redirect(request, reply, http);
   return true;

@@ -8,29 +8,29 @@ import {
   withCanonicalIntegers,
 } from "../../base/index.js";
 import { type Change, parseBookmark, toBookmark } from "../../service/index.js";
-import type { JsonFace } from "../../values/index.js";
+import type { JsonFormat } from "../../values/index.js";
 import type { HttpContext } from "./context.js";
-import { answerText } from "./plain-data.js";
+import { serializeResponse } from "./plain-data.js";
 import { revocationOf } from "./principal.js";
 import { toProblem, toReplicationError } from "./problem.js";
-import { face, flag, invalid, text } from "./query.js";
-import { single } from "./request-options.js";
-import { addRoute, type Call } from "./route.js";
+import { booleanParam, invalid, jsonFormatParam, stringParam } from "./query.js";
+import { singleHeader } from "./request-options.js";
+import { addRoute, type RouteCall } from "./route.js";
 import { ANY, TYPES_QUERY } from "./schemas.js";
-import { SlowStream } from "./slow-stream.js";
+import { ResponseStream } from "./slow-stream.js";
 
 /** How a stream format encodes a change, an error and a heartbeat. */
 interface Framing {
   readonly type: string;
-  readonly change: (change: Change, face: JsonFace) => string;
+  readonly change: (change: Change, jsonFormat: JsonFormat) => string;
   readonly error: (problem: string) => string;
   readonly heartbeat: string;
 }
 
-function toText(change: Change, face: JsonFace): string {
+function serializeChange(change: Change, jsonFormat: JsonFormat): string {
   const { index, requestId, effects } = change;
-  const answer = { index, bookmark: toBookmark(change), requestId, effects };
-  return withCanonicalIntegers(answerText(answer, face));
+  const body = { index, bookmark: toBookmark(change), requestId, effects };
+  return withCanonicalIntegers(serializeResponse(body, jsonFormat));
 }
 
 /**
@@ -41,16 +41,16 @@ function toEventId(change: Change): string {
   return isTermOfNewHistory(change.term) ? toBookmark(change) : String(change.index);
 }
 
-const LINES: Framing = {
+const NDJSON: Framing = {
   type: "application/x-ndjson; charset=utf-8",
-  change: (change, face) => `${toText(change, face)}\n`,
+  change: (change, jsonFormat) => `${serializeChange(change, jsonFormat)}\n`,
   error: (problem) => `{"error":${problem}}\n`,
   heartbeat: "",
 };
-const EVENTS: Framing = {
+const SERVER_SENT_EVENTS: Framing = {
   type: "text/event-stream; charset=utf-8",
-  change: (change, face) =>
-    `id: ${toEventId(change)}\nevent: change\ndata: ${toText(change, face)}\n\n`,
+  change: (change, jsonFormat) =>
+    `id: ${toEventId(change)}\nevent: change\ndata: ${serializeChange(change, jsonFormat)}\n\n`,
   // `EventSource` also fires `error` for a lost connection, so send a distinct `problem` event
   // first.
   error: (problem) => `event: problem\ndata: ${problem}\n\nevent: error\ndata: ${problem}\n\n`,
@@ -62,7 +62,7 @@ export function addChangeRoutes(app: FastifyInstance, context: HttpContext): voi
     method: "GET",
     url: "/changes",
     tag: "changes",
-    need: "read",
+    role: "read",
     summary: "Stream the changes after a log position, in order and without duplicates",
     description:
       "Returns newline-delimited JSON, or server-sent events with Accept: text/event-stream. " +
@@ -84,20 +84,20 @@ export function addChangeRoutes(app: FastifyInstance, context: HttpContext): voi
     },
     headers: { "Last-Event-ID": { type: "string" } },
     problems: [410],
-    answers: { 200: ANY },
-    answerTypes: ["application/x-ndjson", "text/event-stream"],
+    responses: { 200: ANY },
+    responseTypes: ["application/x-ndjson", "text/event-stream"],
     handle: async ({ request, reply, query }) => {
-      const lastEventId = single(request, "last-event-id");
+      const lastEventId = singleHeader(request, "last-event-id");
       const after =
         lastEventId === undefined
-          ? toPosition(text(query, "after") ?? "0", "after")
+          ? toPosition(stringParam(query, "after") ?? "0", "after")
           : toPosition(lastEventId, "last-event-id");
-      const follow = flag(query, "follow") ?? true;
-      const shown = face(query);
+      const follow = booleanParam(query, "follow") ?? true;
+      const jsonFormat = jsonFormatParam(query);
       const { closing, signals, service } = context;
       const signal = AbortSignal.any([closing, signals.of(request)]);
       const batches = await service.changes({ after, follow, signal });
-      await stream(context, { request, reply }, batches, shown);
+      await stream(context, { request, reply }, batches, jsonFormat);
     },
   });
 }
@@ -110,11 +110,13 @@ function toPosition(given: string, field: string): LogIndex | Position {
 
 async function stream(
   context: HttpContext,
-  { request, reply }: Pick<Call, "request" | "reply">,
+  { request, reply }: Pick<RouteCall, "request" | "reply">,
   batches: AsyncIterable<readonly Change[]>,
-  shown: JsonFace,
+  jsonFormat: JsonFormat,
 ): Promise<void> {
-  const framing = request.raw.headers.accept?.includes("text/event-stream") ? EVENTS : LINES;
+  const framing = request.raw.headers.accept?.includes("text/event-stream")
+    ? SERVER_SENT_EVENTS
+    : NDJSON;
   if (request.method === "HEAD") {
     await batches[Symbol.asyncIterator]().return?.();
     reply.header("content-type", framing.type).send();
@@ -123,7 +125,7 @@ async function stream(
   reply.hijack();
   const { streamStallMs: stallMs, streamHeartbeatMs: heartbeatMs } = context.limits;
   const { heartbeat } = framing;
-  const out = new SlowStream(reply.raw, context.timers, { stallMs, heartbeatMs, heartbeat });
+  const out = new ResponseStream(reply.raw, context.timers, { stallMs, heartbeatMs, heartbeat });
   reply.raw.writeHead(200, {
     ...(reply.getHeaders() as OutgoingHttpHeaders),
     "content-type": framing.type,
@@ -140,7 +142,7 @@ async function stream(
     for await (const batch of batches) {
       for (const change of batch) {
         checkAccess();
-        if (!(await out.write(framing.change(change, shown)))) return;
+        if (!(await out.write(framing.change(change, jsonFormat)))) return;
       }
     }
     checkAccess();

@@ -5,7 +5,7 @@ import type { Authenticator, Principal } from "../../service/index.js";
 import { principalOf } from "./principal.js";
 
 /** The abort reason of a request whose client has disconnected. */
-export class ClientGone extends Error {
+export class ClientDisconnected extends Error {
   constructor() {
     super("the client disconnected");
   }
@@ -32,7 +32,7 @@ export class ConnectionSignals {
 
   of(request: FastifyRequest): AbortSignal {
     const { socket } = request.raw;
-    if (socket.destroyed) return AbortSignal.abort(new ClientGone());
+    if (socket.destroyed) return AbortSignal.abort(new ClientDisconnected());
     const { controllers, unsubscribes } = this.#connections.get(socket) ?? this.#track(socket);
     const principal = principalOf(request);
     const known = controllers.get(principal);
@@ -61,7 +61,8 @@ export class ConnectionSignals {
     socket.once("close", () => {
       this.#connections.delete(socket);
       for (const unsubscribe of connection.unsubscribes) unsubscribe();
-      for (const controller of connection.controllers.values()) controller.abort(new ClientGone());
+      for (const controller of connection.controllers.values())
+        controller.abort(new ClientDisconnected());
     });
     return connection;
   }

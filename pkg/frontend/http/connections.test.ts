@@ -10,7 +10,7 @@ import type { Logger } from "../../runtime/index.js";
 import { systemClock, systemRandom, systemTimers } from "../../runtime/node/index.js";
 import type { Service } from "../../service/index.js";
 import { createTestService, type DirectReplicator } from "../../service/testing.js";
-import { createHttpServer, type HttpServer, type HttpServerParts } from "./server.js";
+import { createHttpServer, type HttpServer, type HttpServerDeps } from "./server.js";
 
 let server: HttpServer;
 let replicator: DirectReplicator;
@@ -19,7 +19,7 @@ let port: number;
 let lines: string[];
 
 async function serve(
-  parts: Pick<Partial<HttpServerParts>, "limits" | "tls">,
+  parts: Pick<Partial<HttpServerDeps>, "limits" | "tls">,
   storage?: Parameters<typeof createTestService>[1],
 ) {
   const world = createTestService({ clock: systemClock, timers: systemTimers }, storage);
@@ -151,7 +151,7 @@ it("HT-10 disconnects a stalled listener at eventBytesMax without affecting othe
   const reason = "x".repeat(256 * 1024);
   let told = 0;
   for (; told < 400; told += 1) {
-    replicator.tell({ kind: "state", state: "ready", reason, at: told });
+    replicator.emit({ kind: "state", state: "ready", reason, at: told });
     while (heard === told) await once(quick, "message");
   }
   expect(told).toBe(400);
@@ -207,7 +207,7 @@ it("HT-15 unused plaintext and TLS connections do not delay shutdown", async () 
 });
 
 it("HT-15 a stalled TLS handshake is closed at the end of the drain", async () => {
-  await serve({ tls: await certificate("x"), limits: { drainMs: 10, cutMs: 10 } });
+  await serve({ tls: await certificate("x"), limits: { drainMs: 10, forceCloseMs: 10 } });
   const socket = await open();
   const ended = rest(socket);
   await server.close();

@@ -4,7 +4,7 @@ import type { Service } from "../../service/index.js";
 import type { OriginGuard } from "../socket/index.js";
 import type { ClientAddressOf } from "./client-address.js";
 import type { ConnectionSignals } from "./connection-signals.js";
-import type { CrossOrigin } from "./cross-origin.js";
+import type { Cors } from "./cross-origin.js";
 import type { HttpLimits } from "./limits.js";
 import type { PathTable } from "./path-table.js";
 
@@ -20,7 +20,7 @@ export interface HttpContext {
   readonly closing: AbortSignal;
   readonly paths: PathTable;
   readonly guard: OriginGuard;
-  readonly crossOrigin: CrossOrigin;
+  readonly cors: Cors;
   /** Resolves the client address, for rate limiting of failed authentication. */
   readonly addressOf: ClientAddressOf;
   readonly metricsText: () => Awaitable<string>;

@@ -5,7 +5,7 @@ const EXPOSED = "ETag, Location, Nornic-Bookmark, Nornic-Served-By, Retry-After"
 const PREFLIGHT_SECONDS = "600";
 
 /** Adds CORS headers for the configured origins. */
-export class CrossOrigin {
+export class Cors {
   readonly #guard: OriginGuard;
 
   constructor(guard: OriginGuard) {
@@ -13,7 +13,7 @@ export class CrossOrigin {
   }
 
   /** Adds the CORS headers common to all responses, including preflight responses. */
-  mark(request: FastifyRequest, reply: FastifyReply): void {
+  addHeaders(request: FastifyRequest, reply: FastifyReply): void {
     const { origin } = request.raw.headers;
     reply.header("vary", "Origin");
     if (origin === undefined || !this.#guard.isConfiguredOrigin(origin)) return;
@@ -23,13 +23,18 @@ export class CrossOrigin {
   }
 
   /** Adds the headers specific to a preflight response. */
-  answerPreflight(request: FastifyRequest, reply: FastifyReply, methods: readonly string[]): void {
+  addPreflightHeaders(
+    request: FastifyRequest,
+    reply: FastifyReply,
+    methods: readonly string[],
+  ): void {
     const { headers } = request.raw;
-    const asked = headers["access-control-request-headers"];
+    const requestedHeaders = headers["access-control-request-headers"];
     if (headers.origin === undefined || !this.#guard.isConfiguredOrigin(headers.origin)) return;
     reply
       .header("access-control-allow-methods", methods.join(", "))
       .header("access-control-max-age", PREFLIGHT_SECONDS);
-    if (asked !== undefined) reply.header("access-control-allow-headers", asked);
+    if (requestedHeaders !== undefined)
+      reply.header("access-control-allow-headers", requestedHeaders);
   }
 }

@@ -3,22 +3,22 @@ import type { FastifyInstance, FastifyReply } from "fastify";
 import { withCanonicalIntegers } from "../../base/index.js";
 import { toBookmark } from "../../service/index.js";
 import type { CommittedResult, Queries } from "../../session/index.js";
-import { sendText } from "./answer.js";
+import { sendJsonText } from "./answer.js";
 import type { HttpContext } from "./context.js";
 import { orRevocation } from "./principal.js";
 import { toProblem, toReplicationError } from "./problem.js";
-import { face } from "./query.js";
-import { addRoute, type Call } from "./route.js";
+import { jsonFormatParam } from "./query.js";
+import { addRoute, type RouteCall } from "./route.js";
 import { listOf, object, TYPES_QUERY } from "./schemas.js";
-import { SlowStream } from "./slow-stream.js";
+import { ResponseStream } from "./slow-stream.js";
 import {
   allRows,
-  patiently,
+  parseStatementRequest,
   rowTexts,
   STATEMENT,
-  toAsked,
   toHttpError,
   transactionOptions,
+  withoutSocketTimeout,
 } from "./statements.js";
 
 export function addCypherRoutes(
@@ -30,7 +30,7 @@ export function addCypherRoutes(
     method: "POST",
     url: "/query",
     tag: "graph",
-    need: "read",
+    role: "read",
     summary: "Run an openCypher query",
     description:
       "Each row is an array in the order of `columns`. With Accept: application/x-ndjson the response " +
@@ -46,71 +46,73 @@ export function addCypherRoutes(
     body: object({ ...STATEMENT, mode: { enum: ["read", "write"], default: "write" } }, [
       "statement",
     ]),
-    answers: { 200: object({ columns: listOf({ type: "string" }), rows: listOf({}) }) },
+    responses: { 200: object({ columns: listOf({ type: "string" }), rows: listOf({}) }) },
     problems: [409, 413, 504],
     handle: (call) =>
-      patiently(call, context, () => answerQuery(context, queries, call)).catch((error) => {
-        throw toHttpError(error);
-      }),
+      withoutSocketTimeout(call, context, () => handleQuery(context, queries, call)).catch(
+        (error) => {
+          throw toHttpError(error);
+        },
+      ),
   });
 }
 
-async function answerQuery(context: HttpContext, queries: Queries, call: Call): Promise<void> {
+async function handleQuery(context: HttpContext, queries: Queries, call: RouteCall): Promise<void> {
   const { request, reply, query } = call;
-  const shown = face(query);
-  const asked = toAsked(request, shown);
-  const format = { kind: "json", face: shown } as const;
-  const options = transactionOptions(context, call, asked);
-  const answer = await queries.run(asked.statement, asked.parameters, format, options);
+  const jsonFormat = jsonFormatParam(query);
+  const parsed = parseStatementRequest(request, jsonFormat);
+  const format = { kind: "json", face: jsonFormat } as const;
+  const options = transactionOptions(context, call, parsed);
+  const result = await queries.run(parsed.statement, parsed.parameters, format, options);
   reply
-    .header("nornic-bookmark", toBookmark(answer.bookmark))
+    .header("nornic-bookmark", toBookmark(result.bookmark))
     .header("nornic-served-by", context.service.nodeId);
   if (request.raw.headers.accept?.includes("application/x-ndjson")) {
-    await stream(context, reply, answer);
+    await stream(context, reply, result);
     return;
   }
-  const { rows, summary } = await allRows(answer, context).catch((error: unknown) => {
-    throw answer.withOutcome(error);
+  const { rows, summary } = await allRows(result, context).catch((error: unknown) => {
+    throw result.withOutcome(error);
   });
-  sendText(
+  sendJsonText(
     reply,
     200,
-    `{"columns":${JSON.stringify(answer.columns)},"rows":[${rows.join(",")}],"summary":${JSON.stringify(summary)}}`,
+    `{"columns":${JSON.stringify(result.columns)},"rows":[${rows.join(",")}],"summary":${JSON.stringify(summary)}}`,
   );
 }
 
 async function stream(
   context: HttpContext,
   reply: FastifyReply,
-  answer: CommittedResult,
+  result: CommittedResult,
 ): Promise<void> {
   reply.hijack();
   const { streamStallMs: stallMs, streamHeartbeatMs: heartbeatMs } = context.limits;
   const options = { stallMs, heartbeatMs, heartbeat: "" };
-  const out = new SlowStream(reply.raw, context.timers, options);
+  const out = new ResponseStream(reply.raw, context.timers, options);
   reply.raw.writeHead(200, {
     ...(reply.getHeaders() as OutgoingHttpHeaders),
     "content-type": "application/x-ndjson; charset=utf-8",
     "cache-control": "no-store",
   });
-  let text = `{"columns":${JSON.stringify(answer.columns)}}\n`;
+  let text = `{"columns":${JSON.stringify(result.columns)}}\n`;
   try {
     for (;;) {
-      const batch = await answer.fetch(-1);
+      const batch = await result.fetch(-1);
       text += rowTexts(batch)
         .map((row) => `${row}\n`)
         .join("");
       if (batch.summary !== undefined) text += `{"summary":${JSON.stringify(batch.summary)}}\n`;
-      const isTaken = await out.write(withCanonicalIntegers(text));
+      const isConnected = await out.write(withCanonicalIntegers(text));
       text = "";
       if (batch.summary !== undefined) break;
-      if (!isTaken) {
-        await answer.discard();
+      if (!isConnected) {
+        await result.discard();
         return;
       }
     }
   } catch (error) {
-    const cause = orRevocation(context, reply.request, toHttpError(answer.withOutcome(error)));
+    const cause = orRevocation(context, reply.request, toHttpError(result.withOutcome(error)));
     const problem = toProblem(toReplicationError(cause, false), context.httpOf);
     await out.write(`{"error":${JSON.stringify(problem)}}\n`);
   }

@@ -3,27 +3,37 @@ import {
   type GraphEdge,
   type GraphNode,
   OPERATION_FIELDS,
-  type ReadAnswer,
+  type ReadResult,
   ReplicationError,
 } from "../../service/index.js";
 import { plainName } from "../../values/index.js";
-import { CACHING, sendRead } from "./answer.js";
+import { CACHE_CONTROL, sendRead } from "./answer.js";
 import type { HttpContext } from "./context.js";
-import { conditions, face, flag, invalid, oneOf, order, ranges, text, whole } from "./query.js";
-import { idempotencyKey, isKnown, readOptions, toETag } from "./request-options.js";
-import { addRoute, type Call } from "./route.js";
 import {
-  GUARD_HEADERS,
+  booleanParam,
+  conditions,
+  enumParam,
+  integerParam,
+  invalid,
+  jsonFormatParam,
+  order,
+  ranges,
+  stringParam,
+} from "./query.js";
+import { idempotencyKey, isNotModified, readOptions, toETag } from "./request-options.js";
+import { addRoute, type RouteCall } from "./route.js";
+import {
   listOf,
   object,
   PAGE_QUERY,
+  PRECONDITION_HEADERS,
   READ_QUERY,
   ref,
   TYPES_QUERY,
   WRITE_HEADERS,
   WRITE_QUERY,
 } from "./schemas.js";
-import { bodyMap, onlyFields, writeBatch, writeOne } from "./write-answer.js";
+import { objectBody, rejectUnknownFields, writeBatch, writeOne } from "./write-answer.js";
 
 const BOUND = { type: "string", description: "KEY is a property name." } as const;
 /** Filter and ordering parameters of `GET /nodes`. */
@@ -53,22 +63,22 @@ const DIRECTIONS = ["out", "in", "both"] as const;
  * Metadata fields of a GET response. A body may contain them, so that an entity can be written back
  * as it was read.
  */
-const SHOWN = ["id", "version"];
+const METADATA_FIELDS = ["id", "version"];
 const PATCH_DESCRIPTION =
   "Each given property replaces the old value entirely. Nested maps are " + "not merged.";
 const PUT_DESCRIPTION =
   "The ETag identifies the stored entity as a GET returns it: with id and version, and with its keys " +
   "possibly reordered.";
 const graph = { tag: "graph" } as const;
-const reading = { ...graph, method: "GET", need: "read", problems: [410] } as const;
-const writing = {
+const READ_ROUTE = { ...graph, method: "GET", need: "read", problems: [410] } as const;
+const WRITE_ROUTE = {
   ...graph,
   need: "write",
   query: WRITE_QUERY,
-  headers: { ...WRITE_HEADERS, ...GUARD_HEADERS },
+  headers: { ...WRITE_HEADERS, ...PRECONDITION_HEADERS },
   problems: [404, 409, 412, 413, 422, 423, 504],
 } as const;
-const writingData = { ...writing, query: { ...WRITE_QUERY, ...TYPES_QUERY } } as const;
+const WRITE_DATA_ROUTE = { ...WRITE_ROUTE, query: { ...WRITE_QUERY, ...TYPES_QUERY } } as const;
 
 /** Registers the routes for nodes, edges, increments, batches, counts and indexes. */
 export function addGraphRoutes(app: FastifyInstance, context: HttpContext): void {
@@ -82,35 +92,35 @@ export function addGraphRoutes(app: FastifyInstance, context: HttpContext): void
 
 function addNodeRoutes(app: FastifyInstance, context: HttpContext): void {
   addRoute(app, context, {
-    ...writingData,
+    ...WRITE_DATA_ROUTE,
     method: "PUT",
     url: "/nodes/:id",
     summary: "Create or replace a node",
     description: PUT_DESCRIPTION,
     body: ref("NodeBody"),
-    answers: { 200: ref("Written"), 201: ref("Written") },
-    handle: (call) => writeOne(context, call, fromBody(call.request, "put_node")),
+    responses: { 200: ref("Written"), 201: ref("Written") },
+    handle: (call) => writeOne(context, call, operationFromBody(call.request, "put_node")),
   });
   addRoute(app, context, {
-    ...writingData,
+    ...WRITE_DATA_ROUTE,
     method: "PATCH",
     url: "/nodes/:id",
     summary: "Update properties, and labels if given; null removes a property",
     description: PATCH_DESCRIPTION,
     body: ref("NodeBody"),
-    answers: { 200: ref("Written") },
-    handle: (call) => writeOne(context, call, fromBody(call.request, "patch_node")),
+    responses: { 200: ref("Written") },
+    handle: (call) => writeOne(context, call, operationFromBody(call.request, "patch_node")),
   });
   addRoute(app, context, {
-    ...writing,
+    ...WRITE_ROUTE,
     method: "DELETE",
     url: "/nodes/:id",
     summary: "Delete a node; if it has edges, requires ?detach=true, which also deletes them",
     query: { ...WRITE_QUERY, detach: { type: "boolean" } },
-    answers: { 200: ref("Written") },
+    responses: { 200: ref("Written") },
     handle: (call) => {
       const { request, query } = call;
-      const detach = flag(query, "detach");
+      const detach = booleanParam(query, "detach");
       return writeOne(context, call, {
         op: "delete_node",
         id: idOf(request),
@@ -119,7 +129,7 @@ function addNodeRoutes(app: FastifyInstance, context: HttpContext): void {
     },
   });
   addRoute(app, context, {
-    ...reading,
+    ...READ_ROUTE,
     url: "/nodes/:id",
     summary: "Read a node",
     description:
@@ -127,55 +137,55 @@ function addNodeRoutes(app: FastifyInstance, context: HttpContext): void {
       "POST /query with elementId(n), and write them through POST /commands.",
     query: { ...READ_QUERY, ...TYPES_QUERY },
     problems: [404],
-    answers: { 200: ref("Node") },
+    responses: { 200: ref("Node") },
     handle: async (call) => {
       const id = idOf(call.request);
       const options = readOptions(context, call.request, call.query);
-      sendOne(context, call, await context.service.getNode(id, options), `node "${id}"`);
+      sendEntity(context, call, await context.service.getNode(id, options), `node "${id}"`);
     },
   });
 }
 
 function addEdgeRoutes(app: FastifyInstance, context: HttpContext): void {
   addRoute(app, context, {
-    ...writingData,
+    ...WRITE_DATA_ROUTE,
     method: "PUT",
     url: "/edges/:id",
     summary: "Create or replace an edge; both endpoints must exist",
     description: PUT_DESCRIPTION,
     body: ref("EdgeBody"),
-    answers: { 200: ref("Written"), 201: ref("Written") },
-    handle: (call) => writeOne(context, call, fromBody(call.request, "put_edge")),
+    responses: { 200: ref("Written"), 201: ref("Written") },
+    handle: (call) => writeOne(context, call, operationFromBody(call.request, "put_edge")),
   });
   addRoute(app, context, {
-    ...writingData,
+    ...WRITE_DATA_ROUTE,
     method: "PATCH",
     url: "/edges/:id",
     summary: "Update properties of an edge; null removes a property",
     description: PATCH_DESCRIPTION,
     body: ref("EdgePatch"),
-    answers: { 200: ref("Written") },
-    handle: (call) => writeOne(context, call, fromBody(call.request, "patch_edge")),
+    responses: { 200: ref("Written") },
+    handle: (call) => writeOne(context, call, operationFromBody(call.request, "patch_edge")),
   });
   addRoute(app, context, {
-    ...writing,
+    ...WRITE_ROUTE,
     method: "DELETE",
     url: "/edges/:id",
     summary: "Delete an edge",
-    answers: { 200: ref("Written") },
+    responses: { 200: ref("Written") },
     handle: (call) => writeOne(context, call, { op: "delete_edge", id: idOf(call.request) }),
   });
   addRoute(app, context, {
-    ...reading,
+    ...READ_ROUTE,
     url: "/edges/:id",
     summary: "Read an edge",
     query: { ...READ_QUERY, ...TYPES_QUERY },
     problems: [404],
-    answers: { 200: ref("Edge") },
+    responses: { 200: ref("Edge") },
     handle: async (call) => {
       const id = idOf(call.request);
       const options = readOptions(context, call.request, call.query);
-      sendOne(context, call, await context.service.getEdge(id, options), `edge "${id}"`);
+      sendEntity(context, call, await context.service.getEdge(id, options), `edge "${id}"`);
     },
   });
 }
@@ -183,14 +193,15 @@ function addEdgeRoutes(app: FastifyInstance, context: HttpContext): void {
 function addIncrementRoutes(app: FastifyInstance, context: HttpContext): void {
   for (const what of ["node", "edge"] as const) {
     addRoute(app, context, {
-      ...writing,
+      ...WRITE_ROUTE,
       method: "POST",
       url: `/${what}s/:id/increment`,
       summary: `Add an integer to a property of the ${what}; a missing property counts as 0`,
       description: "Concurrent increments from several regions add up.",
       body: ref("Increment"),
-      answers: { 200: ref("Written") },
-      handle: (call) => writeOne(context, call, fromBody(call.request, `increment_${what}`, [])),
+      responses: { 200: ref("Written") },
+      handle: (call) =>
+        writeOne(context, call, operationFromBody(call.request, `increment_${what}`, [])),
     });
   }
 }
@@ -198,7 +209,7 @@ function addIncrementRoutes(app: FastifyInstance, context: HttpContext): void {
 function addPageRoutes(app: FastifyInstance, context: HttpContext): void {
   const { service } = context;
   addRoute(app, context, {
-    ...reading,
+    ...READ_ROUTE,
     url: "/nodes",
     summary: "Find nodes by id, label and properties",
     description:
@@ -211,7 +222,7 @@ function addPageRoutes(app: FastifyInstance, context: HttpContext): void {
       ...READ_QUERY,
       ...TYPES_QUERY,
     },
-    answers: {
+    responses: {
       200: object({
         items: listOf(ref("Node")),
         total: { type: "integer" },
@@ -220,21 +231,21 @@ function addPageRoutes(app: FastifyInstance, context: HttpContext): void {
     },
     handle: async ({ request, reply, query }) => {
       const { conditionsMax } = context.limits;
-      const asked = {
+      const nodeQuery = {
         ids: query.id === undefined ? undefined : [query.id].flat(),
-        label: text(query, "label"),
+        label: stringParam(query, "label"),
         where: conditions(query, conditionsMax),
         ranges: ranges(query, conditionsMax),
         orderBy: order(query),
-        count: flag(query, "count"),
+        count: booleanParam(query, "count"),
         ...page(context, query),
       };
-      const found = await service.findNodes(asked, readOptions(context, request, query));
-      sendRead(context, reply, found, { face: face(query) });
+      const found = await service.findNodes(nodeQuery, readOptions(context, request, query));
+      sendRead(context, reply, found, { jsonFormat: jsonFormatParam(query) });
     },
   });
   addRoute(app, context, {
-    ...reading,
+    ...READ_ROUTE,
     url: "/nodes/:id/edges",
     summary: "List the edges of a node, ordered by id",
     query: {
@@ -245,19 +256,19 @@ function addPageRoutes(app: FastifyInstance, context: HttpContext): void {
       ...TYPES_QUERY,
     },
     problems: [404],
-    answers: { 200: object({ items: listOf(ref("Edge")), cursor: { type: "string" } }) },
+    responses: { 200: object({ items: listOf(ref("Edge")), cursor: { type: "string" } }) },
     handle: async ({ request, reply, query }) => {
       const nodeId = idOf(request);
       const options = readOptions(context, request, query);
-      const direction = oneOf(query, "direction", DIRECTIONS) ?? "both";
-      const type = text(query, "type");
+      const direction = enumParam(query, "direction", DIRECTIONS) ?? "both";
+      const type = stringParam(query, "type");
       const edges = { nodeId, direction, type, ...page(context, query) };
       const found = await service.findEdges(edges, options);
       if (found.value.items.length === 0 && query.cursor === undefined) {
         const node = await service.getNode(nodeId, options);
-        if (node.value === undefined) throw missing(`node "${nodeId}"`);
+        if (node.value === undefined) throw notFound(`node "${nodeId}"`);
       }
-      sendRead(context, reply, found, { face: face(query) });
+      sendRead(context, reply, found, { jsonFormat: jsonFormatParam(query) });
     },
   });
 }
@@ -265,21 +276,21 @@ function addPageRoutes(app: FastifyInstance, context: HttpContext): void {
 function addSummaryRoutes(app: FastifyInstance, context: HttpContext): void {
   const { service } = context;
   addRoute(app, context, {
-    ...reading,
+    ...READ_ROUTE,
     url: "/counts",
     summary: "Count nodes and edges",
     query: READ_QUERY,
-    answers: { 200: object({ nodes: { type: "integer" }, edges: { type: "integer" } }) },
+    responses: { 200: object({ nodes: { type: "integer" }, edges: { type: "integer" } }) },
     handle: async ({ request, reply, query }) =>
       sendRead(context, reply, await service.counts(readOptions(context, request, query))),
   });
   const index = object({ label: { type: "string" }, property: { type: "string" } });
   addRoute(app, context, {
-    ...reading,
+    ...READ_ROUTE,
     url: "/indexes",
     summary: "List indexes; change them with create_index and drop_index in /commands",
     query: READ_QUERY,
-    answers: { 200: object({ items: listOf(index) }) },
+    responses: { 200: object({ items: listOf(index) }) },
     handle: async ({ request, reply, query }) => {
       const found = await service.indexes(readOptions(context, request, query));
       const items = found.value.map((one) => ({ ...one, property: plainName(one.property) }));
@@ -290,7 +301,7 @@ function addSummaryRoutes(app: FastifyInstance, context: HttpContext): void {
 
 function addBatchRoutes(app: FastifyInstance, context: HttpContext): void {
   addRoute(app, context, {
-    ...writingData,
+    ...WRITE_DATA_ROUTE,
     method: "POST",
     url: "/commands",
     summary: "Apply a batch of writes atomically",
@@ -298,12 +309,12 @@ function addBatchRoutes(app: FastifyInstance, context: HttpContext): void {
     body: object({ requestId: { type: "string" }, commands: listOf(ref("Operation")) }, [
       "commands",
     ]),
-    answers: {
+    responses: {
       200: object({ results: listOf(ref("OperationResult")), receipt: ref("Receipt") }),
     },
     handle: (call) => {
-      const body = bodyMap(call.request);
-      onlyFields(body, ["requestId", "commands"]);
+      const body = objectBody(call.request);
+      rejectUnknownFields(body, ["requestId", "commands"]);
       const { requestId } = body;
       if (requestId !== undefined && typeof requestId !== "string") {
         throw invalid("requestId", "must be a string");
@@ -321,14 +332,18 @@ function addBatchRoutes(app: FastifyInstance, context: HttpContext): void {
  * Builds an operation from the body. The body may contain `id` and `version` as they were read, but
  * only `If-Match` enforces a version.
  */
-function fromBody(request: FastifyRequest, op: keyof typeof OPERATION_FIELDS, shown = SHOWN) {
-  const body = bodyMap(request);
+function operationFromBody(
+  request: FastifyRequest,
+  op: keyof typeof OPERATION_FIELDS,
+  metadataFields = METADATA_FIELDS,
+) {
+  const body = objectBody(request);
   const id = idOf(request);
   const { needs, may } = OPERATION_FIELDS[op];
   const isContent = (name: string) =>
     name !== "id" && name !== "if" && (needs.includes(name) || may.includes(name));
   if (!Object.keys(body).every(isContent)) {
-    onlyFields(body, [...[...needs, ...may].filter(isContent), ...shown]);
+    rejectUnknownFields(body, [...[...needs, ...may].filter(isContent), ...metadataFields]);
   }
   if (body.id !== undefined && body.id !== id)
     throw invalid("id", "differs from the id in the path");
@@ -340,37 +355,37 @@ function idOf(request: FastifyRequest): string {
   return (request.params as { readonly id: string }).id;
 }
 
-function page(context: HttpContext, query: Call["query"]) {
+function page(context: HttpContext, query: RouteCall["query"]) {
   const { pageItemsMax, pageItemsDefault } = context.limits;
   return {
-    limit: whole(query, "limit", { min: 1, max: pageItemsMax }) ?? pageItemsDefault,
-    cursor: text(query, "cursor"),
+    limit: integerParam(query, "limit", { min: 1, max: pageItemsMax }) ?? pageItemsDefault,
+    cursor: stringParam(query, "cursor"),
   };
 }
 
-function missing(what: string): ReplicationError {
+function notFound(what: string): ReplicationError {
   return new ReplicationError("NOT_FOUND", `${what} does not exist`);
 }
 
-function sendOne(
+function sendEntity(
   context: HttpContext,
-  { request, reply, query }: Call,
-  answer: ReadAnswer<GraphNode | GraphEdge | undefined>,
+  { request, reply, query }: RouteCall,
+  result: ReadResult<GraphNode | GraphEdge | undefined>,
   what: string,
 ): void {
-  if (answer.value === undefined) {
-    reply.header("nornic-bookmark", answer.bookmark);
-    throw missing(what);
+  if (result.value === undefined) {
+    reply.header("nornic-bookmark", result.bookmark);
+    throw notFound(what);
   }
-  const etag = toETag(answer.value.version);
+  const etag = toETag(result.value.version);
   reply.header("etag", etag);
-  if (isKnown(request, answer.value.version)) {
+  if (isNotModified(request, result.value.version)) {
     reply
-      .header("nornic-bookmark", answer.bookmark)
-      .header("cache-control", CACHING)
+      .header("nornic-bookmark", result.bookmark)
+      .header("cache-control", CACHE_CONTROL)
       .code(304)
       .send();
     return;
   }
-  sendRead(context, reply, answer, { face: face(query) });
+  sendRead(context, reply, result, { jsonFormat: jsonFormatParam(query) });
 }

@@ -9,17 +9,17 @@ import {
 import { sendJson } from "./answer.js";
 import type { HttpContext } from "./context.js";
 import { replicationHealth } from "./health-body.js";
-import { flag, whole } from "./query.js";
-import { addRoute, type Call } from "./route.js";
+import { booleanParam, integerParam } from "./query.js";
+import { addRoute, type RouteCall } from "./route.js";
 import { ANY, type Schema } from "./schemas.js";
 
-const both = { 200: ANY, 503: ANY };
+const HEALTH_RESPONSES = { 200: ANY, 503: ANY };
 const open = {
   method: "GET",
   tag: "health",
   need: "open",
   anyQuery: true,
-  answers: both,
+  answers: HEALTH_RESPONSES,
 } as const;
 const verbose: Readonly<Record<string, Schema>> = { verbose: { type: "boolean" } };
 
@@ -33,9 +33,9 @@ export function addHealthRoutes(app: FastifyInstance, context: HttpContext): voi
     summary: "Health and replication status of this node",
     handle: async ({ reply }) => {
       const health = await context.service.health();
-      const well = health.healthy && !context.closing.aborted;
-      sendJson(reply, well ? 200 : 503, {
-        status: well ? "ok" : "unhealthy",
+      const isHealthy = health.healthy && !context.closing.aborted;
+      sendJson(reply, isHealthy ? 200 : 503, {
+        status: isHealthy ? "ok" : "unhealthy",
         replication: replicationHealth(health),
       });
     },
@@ -45,7 +45,7 @@ export function addHealthRoutes(app: FastifyInstance, context: HttpContext): voi
     url: "/livez",
     summary: "Liveness probe: the event loop responds. Restart the process if it fails",
     query: verbose,
-    handle: (call) => answerChecks(context, call, ["loop"]),
+    handle: (call) => sendChecks(context, call, ["loop"]),
   });
   addRoute(app, context, {
     ...open,
@@ -59,7 +59,7 @@ export function addHealthRoutes(app: FastifyInstance, context: HttpContext): voi
       const given = call.query.exclude ?? [];
       const excluded = (typeof given === "string" ? [given] : given).map(toCheckName);
       const names = CHECK_NAMES.filter((name) => !excluded.includes(name));
-      return answerChecks(context, call, names, context.closing.aborted);
+      return sendChecks(context, call, names, context.closing.aborted);
     },
   });
   addRoute(app, context, {
@@ -69,7 +69,7 @@ export function addHealthRoutes(app: FastifyInstance, context: HttpContext): voi
     query: verbose,
     handle: (call) => {
       const { check } = call.request.params as { readonly check: string };
-      return answerChecks(context, call, [toCheckName(check)]);
+      return sendChecks(context, call, [toCheckName(check)]);
     },
   });
   addRoute(app, context, {
@@ -91,7 +91,7 @@ function addBalancerRoutes(app: FastifyInstance, context: HttpContext): void {
     readonly url: string;
     readonly summary: string;
     readonly query?: Readonly<Record<string, Schema>>;
-    readonly holds: (health: Health, call: Call) => boolean;
+    readonly matches: (health: Health, call: RouteCall) => boolean;
   }[] = [
     ...["/primary", "/leader"].map((url) => ({
       url,
@@ -102,20 +102,20 @@ function addBalancerRoutes(app: FastifyInstance, context: HttpContext): void {
       url: "/replica",
       summary: "200 on a replica that lags by at most ?lag= entries",
       query: { lag: { type: "integer", minimum: 0 } },
-      holds: (health, { query }) => {
-        const lagMax = whole(query, "lag", { min: 0, max: Number.MAX_SAFE_INTEGER });
+      matches: (health, { query }) => {
+        const lagMax = integerParam(query, "lag", { min: 0, max: Number.MAX_SAFE_INTEGER });
         const follows = !health.isLeader && serves(health) && health.leaderId !== null;
         return follows && health.lagEntries <= (lagMax ?? Infinity);
       },
     },
-    { url: "/read-only", summary: "200 on a node that serves reads", holds: serves },
+    { url: "/read-only", summary: "200 on a node that serves reads", matches: serves },
     {
       url: "/sync",
       summary: "200 on a standby that has every acknowledged write",
-      holds: (health) => serves(health) && !health.isLeader && health.inSync === true,
+      matches: (health) => serves(health) && !health.isLeader && health.inSync === true,
     },
   ];
-  for (const { url, summary, query, holds } of roles) {
+  for (const { url, summary, query, matches } of roles) {
     addRoute(app, context, {
       ...open,
       url,
@@ -123,23 +123,23 @@ function addBalancerRoutes(app: FastifyInstance, context: HttpContext): void {
       ...(query ? { query } : {}),
       handle: async (call) => {
         const health = await context.service.health();
-        const yes = holds(health, call) && !context.closing.aborted;
+        const isMatch = matches(health, call) && !context.closing.aborted;
         const { role, state, lagEntries } = health;
-        sendJson(call.reply, yes ? 200 : 503, { role, state, lag_entries: lagEntries });
+        sendJson(call.reply, isMatch ? 200 : 503, { role, state, lag_entries: lagEntries });
       },
     });
   }
 }
 
-async function answerChecks(
+async function sendChecks(
   context: HttpContext,
-  { reply, query }: Call,
+  { reply, query }: RouteCall,
   names: readonly CheckName[],
   closing = false,
 ): Promise<void> {
   const results = await context.service.checks(names);
   const ok = !closing && results.every((result) => result.ok);
-  if (flag(query, "verbose")) {
+  if (booleanParam(query, "verbose")) {
     reply.code(ok ? 200 : 503).header("content-type", "text/plain; charset=utf-8");
     reply.send(`${results.map(line).join("\n")}\n${closing ? "the node is shutting down\n" : ""}`);
     return;

@@ -18,6 +18,6 @@ export { toCredentials } from "./route.js";
 export {
   createHttpServer,
   type HttpServer,
-  type HttpServerParts,
+  type HttpServerDeps,
   type HttpTls,
 } from "./server.js";

@@ -5,13 +5,13 @@ import { brotliDecompress, gunzip, inflate } from "node:zlib";
 import { endOfJsonString, findRoundedInteger } from "../../base/index.js";
 import { ReplicationError } from "../../service/index.js";
 import type { HttpLimits } from "./limits.js";
-import { HttpRefusal } from "./problem.js";
+import { HttpError } from "./problem.js";
 
 const QUOTE = 0x22;
 const BOM = "\ufeff";
-const UTF_16_MARKS = [Buffer.from([0xff, 0xfe]), Buffer.from([0xfe, 0xff])];
+const UTF_16_BOMS = [Buffer.from([0xff, 0xfe]), Buffer.from([0xfe, 0xff])];
 
-const UNPACK = {
+const DECOMPRESSORS = {
   gzip: promisify(gunzip),
   "x-gzip": promisify(gunzip),
   deflate: promisify(inflate),
@@ -33,24 +33,24 @@ export function readJsonBody(
   const coding = headers["content-encoding"]?.trim().toLowerCase() ?? "identity";
   const charset = charsetOf(headers["content-type"]);
   if (coding === "identity" || bytes.length === 0) return parseBytes(bytes, charset, limits);
-  if (Object.hasOwn(UNPACK, coding)) {
-    return unpacked(bytes, coding as keyof typeof UNPACK, limits).then((plain) =>
+  if (Object.hasOwn(DECOMPRESSORS, coding)) {
+    return decompress(bytes, coding as keyof typeof DECOMPRESSORS, limits).then((plain) =>
       parseBytes(plain, charset, limits),
     );
   }
-  throw new HttpRefusal(415, "INVALID", "Content-Encoding: must be one of gzip, deflate and br", {
+  throw new HttpError(415, "INVALID", "Content-Encoding: must be one of gzip, deflate and br", {
     field: "content-encoding",
     hint: "send the body uncompressed, or as gzip",
   });
 }
 
-async function unpacked(
+async function decompress(
   bytes: Buffer,
-  coding: keyof typeof UNPACK,
+  coding: keyof typeof DECOMPRESSORS,
   { bodyBytesMax }: BodyLimits,
 ): Promise<Buffer> {
   try {
-    return await UNPACK[coding](bytes, { maxOutputLength: bodyBytesMax });
+    return await DECOMPRESSORS[coding](bytes, { maxOutputLength: bodyBytesMax });
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "ERR_BUFFER_TOO_LARGE") {
       throw new ReplicationError(
@@ -72,12 +72,12 @@ async function unpacked(
 function parseBytes(bytes: Buffer, charset: string, limits: BodyLimits): unknown {
   const isPlain = charset === "utf-8" || charset === "utf8" || isAscii(bytes);
   if (!isPlain || !isUtf8(bytes)) {
-    const isWide = UTF_16_MARKS.some((mark) => bytes.subarray(0, 2).equals(mark));
-    const found = isWide ? "UTF-16" : isPlain ? undefined : charset.slice(0, 32);
+    const isUtf16 = UTF_16_BOMS.some((mark) => bytes.subarray(0, 2).equals(mark));
+    const found = isUtf16 ? "UTF-16" : isPlain ? undefined : charset.slice(0, 32);
     const named = found === undefined ? "" : `, not ${found}`;
     throw new ReplicationError("INVALID", `body: must be encoded as UTF-8${named}`, {
       field: "body",
-      hint: `convert it first: iconv -f ${isWide ? "UTF-16" : "ISO-8859-1"} -t UTF-8`,
+      hint: `convert it first: iconv -f ${isUtf16 ? "UTF-16" : "ISO-8859-1"} -t UTF-8`,
     });
   }
   const read = bytes.toString("utf8");
@@ -94,7 +94,7 @@ function charsetOf(type: string | undefined): string {
  * Checks the nesting depth before parsing. Keys such as `__proto__` become ordinary own properties.
  */
 function parseJson(text: string, depthMax: number): unknown {
-  if (deeperThan(text, depthMax)) throw bad(`nested deeper than ${depthMax} levels`);
+  if (deeperThan(text, depthMax)) throw invalidBody(`nested deeper than ${depthMax} levels`);
   const rounded = findRoundedInteger(text)?.slice(0, 64);
   if (rounded !== undefined) {
     throw new ReplicationError("INVALID", `body: the number ${rounded} would be rounded`, {
@@ -105,7 +105,7 @@ function parseJson(text: string, depthMax: number): unknown {
   try {
     return JSON.parse(text);
   } catch (error) {
-    throw bad(`not JSON: ${(error as Error).message.slice(0, 120)}`);
+    throw invalidBody(`not JSON: ${(error as Error).message.slice(0, 120)}`);
   }
 }
 
@@ -126,6 +126,6 @@ function deeperThan(text: string, depthMax: number): boolean {
   return false;
 }
 
-function bad(what: string): ReplicationError {
+function invalidBody(what: string): ReplicationError {
   return new ReplicationError("INVALID", `body: ${what}`, { field: "body" });
 }

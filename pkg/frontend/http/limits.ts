@@ -31,7 +31,7 @@ export interface HttpLimits {
   /** Grace period that `close` gives requests in flight. Writes then fail with `COMMIT_UNKNOWN`. */
   readonly drainMs: number;
   /** Further delay after `drainMs` before the remaining sockets are destroyed. */
-  readonly cutMs: number;
+  readonly forceCloseMs: number;
 }
 
 export const HTTP_LIMITS: HttpLimits = {
@@ -51,5 +51,5 @@ export const HTTP_LIMITS: HttpLimits = {
   streamHeartbeatMs: 15_000,
   eventBytesMax: 1024 * 1024,
   drainMs: 5000,
-  cutMs: 1000,
+  forceCloseMs: 1000,
 };

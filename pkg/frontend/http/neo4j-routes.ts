@@ -9,22 +9,22 @@ import {
   type QueryTransaction,
   toNotification,
 } from "../../session/index.js";
-import { sendText } from "./answer.js";
+import { sendJsonText } from "./answer.js";
 import type { HttpContext } from "./context.js";
 import { neo4jRow } from "./neo4j-json.js";
-import { AFFINITY, type Body, SharedTransactions } from "./neo4j-transactions.js";
-import { TYPED, toTyped } from "./neo4j-typed.js";
+import { AFFINITY, type Body, ExplicitTransactions } from "./neo4j-transactions.js";
+import { TYPED_JSON, toTyped } from "./neo4j-typed.js";
 import { orRevocation } from "./principal.js";
-import { addRoute, type Call, type Route } from "./route.js";
+import { addRoute, type Route, type RouteCall } from "./route.js";
 import { ANY, object } from "./schemas.js";
 import {
-  type Asked,
   allRows,
-  patiently,
+  parseStatementRequest,
   STATEMENT,
-  toAsked,
+  type StatementRequest,
   toHttpError,
   transactionOptions,
+  withoutSocketTimeout,
 } from "./statements.js";
 
 const BODY = object({
@@ -38,59 +38,60 @@ const URL = "/db/:name/query/v2";
 
 /** Registers Neo4j's Query API: autocommit statements and explicit transactions. */
 export function addNeo4jRoutes(app: FastifyInstance, context: HttpContext, queries: Queries): void {
-  const transactions = new SharedTransactions(context, queries);
+  const transactions = new ExplicitTransactions(context, queries);
   const add = (
     method: Route["method"],
     path: string,
     summary: string,
-    answer: (call: Call, asked: Asked) => Promise<Body>,
+    handler: (call: RouteCall, parsed: StatementRequest) => Promise<Body>,
   ) =>
     addRoute(app, context, {
       method,
       url: URL + path,
       tag: "graph",
-      need: "read",
+      role: "read",
       summary,
       ...(method === "POST" ? { body: BODY } : {}),
       ...(path === "" ? {} : { headers: { [AFFINITY]: { type: "string" } } }),
-      answers: { [method === "POST" ? 202 : 200]: ANY },
-      handle: (call) => patiently(call, context, () => told(context, call, path !== "", answer)),
+      responses: { [method === "POST" ? 202 : 200]: ANY },
+      handle: (call) =>
+        withoutSocketTimeout(call, context, () => respond(context, call, path !== "", handler)),
     });
-  const run = async (transaction: QueryTransaction, call: Call, asked: Asked) => {
-    if (asked.statement === "") return {};
-    const result = await transaction.run(asked.statement, asked.parameters, ROWS);
+  const run = async (transaction: QueryTransaction, call: RouteCall, parsed: StatementRequest) => {
+    if (parsed.statement === "") return {};
+    const result = await transaction.run(parsed.statement, parsed.parameters, ROWS);
     // A read request within a write transaction. The error rolls the transaction back.
-    if (asked.readOnly && result.type !== "r") {
+    if (parsed.readOnly && result.type !== "r") {
       const message = "Writing is not allowed in read access mode; the transaction was rolled back";
       throw new QueryError("Neo.ClientError.Statement.AccessMode", message);
     }
     return dataOf(context, call, result);
   };
 
-  add("POST", "", "Run a statement, as in Neo4j's Query API", async (call, asked) => {
-    const options = transactionOptions(context, call, asked);
-    const answer = await queries.run(asked.statement, asked.parameters, ROWS, options);
-    const data = await dataOf(context, call, answer).catch((error: unknown) => {
-      throw answer.withOutcome(error);
+  add("POST", "", "Run a statement, as in Neo4j's Query API", async (call, parsed) => {
+    const options = transactionOptions(context, call, parsed);
+    const handler = await queries.run(parsed.statement, parsed.parameters, ROWS, options);
+    const data = await dataOf(context, call, handler).catch((error: unknown) => {
+      throw handler.withOutcome(error);
     });
-    return { ...data, bookmarks: [toBookmark(answer.bookmark)] };
+    return { ...data, bookmarks: [toBookmark(handler.bookmark)] };
   });
-  add("POST", "/tx", "Begin an explicit transaction", (call, asked) =>
-    transactions.begin(call, asked, (transaction) => run(transaction, call, asked)),
+  add("POST", "/tx", "Begin an explicit transaction", (call, parsed) =>
+    transactions.begin(call, parsed, (transaction) => run(transaction, call, parsed)),
   );
   add(
     "POST",
     "/tx/:id",
     "Run a statement in the transaction, or reset its idle timeout",
-    (call, asked) => transactions.use(call, (transaction) => run(transaction, call, asked)),
+    (call, parsed) => transactions.use(call, (transaction) => run(transaction, call, parsed)),
   );
   add(
     "POST",
     "/tx/:id/commit",
     "Commit the transaction, after an optional final statement",
-    (call, asked) =>
+    (call, parsed) =>
       transactions.use(call, async (transaction) => {
-        const data = await run(transaction, call, asked);
+        const data = await run(transaction, call, parsed);
         return { ...data, bookmarks: [toBookmark(await transaction.commit())] };
       }),
   );
@@ -108,35 +109,35 @@ const DATABASES = new Set(["neo4j", "nornic"]);
  * Runs a handler and sends its response. Query errors use Neo4j's format; cluster errors remain
  * problem documents.
  */
-async function told(
+async function respond(
   context: HttpContext,
-  call: Call,
+  call: RouteCall,
   isOptional: boolean,
-  answer: (call: Call, asked: Asked) => Promise<Body>,
+  handler: (call: RouteCall, parsed: StatementRequest) => Promise<Body>,
 ): Promise<void> {
   const { request, reply } = call;
   const { name } = request.params as { readonly name: string };
-  const type = request.raw.headers.accept?.includes(TYPED) === true ? TYPED : undefined;
+  const type = request.raw.headers.accept?.includes(TYPED_JSON) === true ? TYPED_JSON : undefined;
   try {
     if (!DATABASES.has(name)) {
       const message = `Database "${name}" does not exist; the only database is neo4j`;
       throw new QueryError("Neo.ClientError.Database.DatabaseNotFound", message);
     }
-    const isTyped = request.raw.headers["content-type"]?.startsWith(TYPED) === true;
-    const asked = toAsked(request, isTyped ? "typed" : "readable", isOptional);
-    const body = await answer(call, asked);
-    sendText(reply, request.method === "DELETE" ? 200 : 202, JSON.stringify(body), type);
+    const isTyped = request.raw.headers["content-type"]?.startsWith(TYPED_JSON) === true;
+    const parsed = parseStatementRequest(request, isTyped ? "typed" : "readable", isOptional);
+    const body = await handler(call, parsed);
+    sendJsonText(reply, request.method === "DELETE" ? 200 : 202, JSON.stringify(body), type);
   } catch (thrown) {
     const error = orRevocation(context, request, toHttpError(thrown));
     if (error instanceof ReplicationError && error.details.field === "impersonatedUser") {
       const errors = [{ code: "Neo.ClientError.Security.Forbidden", message: error.message }];
-      sendText(reply, 403, JSON.stringify({ errors }));
+      sendJsonText(reply, 403, JSON.stringify({ errors }));
       return;
     }
     if (!(error instanceof ReplicationError && error.details.field === "statement")) throw error;
     const { hint: code } = error.details;
     const status = code === "Neo.ClientError.Request.Invalid" ? 404 : 400;
-    sendText(reply, status, JSON.stringify({ errors: [{ code, message: error.message }] }));
+    sendJsonText(reply, status, JSON.stringify({ errors: [{ code, message: error.message }] }));
   }
 }
 
@@ -145,15 +146,15 @@ function notificationOf(notice: Notice) {
   return { ...notification, gqlStatus };
 }
 
-async function dataOf(context: HttpContext, { request }: Call, answer: QueryResult) {
-  const { rows, summary } = await allRows(answer, context);
-  const isTyped = request.raw.headers.accept?.includes(TYPED) === true;
+async function dataOf(context: HttpContext, { request }: RouteCall, handler: QueryResult) {
+  const { rows, summary } = await allRows(handler, context);
+  const isTyped = request.raw.headers.accept?.includes(TYPED_JSON) === true;
   const values = rows.map((row) =>
     isTyped ? (JSON.parse(row) as JsonValue[]).map(toTyped) : neo4jRow(JSON.parse(row)),
   );
   const { includeCounters } = request.body as { readonly includeCounters?: unknown };
   return {
-    data: { fields: answer.columns, values },
+    data: { fields: handler.columns, values },
     ...(includeCounters === true ? { counters: summary.counters } : {}),
     ...(summary.notices.length > 0 ? { notifications: summary.notices.map(notificationOf) } : {}),
   };

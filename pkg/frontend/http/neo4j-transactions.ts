@@ -7,9 +7,9 @@ import {
 } from "../../session/index.js";
 import type { HttpContext } from "./context.js";
 import { principalOf } from "./principal.js";
-import { single } from "./request-options.js";
-import type { Call } from "./route.js";
-import { type Asked, transactionOptions } from "./statements.js";
+import { singleHeader } from "./request-options.js";
+import type { RouteCall } from "./route.js";
+import { type StatementRequest, transactionOptions } from "./statements.js";
 
 /**
  * The header that names the node holding a transaction. Clients echo it in each request of the
@@ -17,7 +17,7 @@ import { type Asked, transactionOptions } from "./statements.js";
  */
 export const AFFINITY = "neo4j-cluster-affinity";
 
-interface Shared {
+interface OpenTransaction {
   readonly transaction: QueryTransaction;
   /** Aborts the transaction if the client disconnects during a request. */
   readonly control: AbortController;
@@ -34,23 +34,23 @@ type Work = (transaction: QueryTransaction) => Promise<Body>;
  * Explicit transactions that stay open across HTTP requests. Each is rolled back after its idle
  * timeout.
  */
-export class SharedTransactions {
+export class ExplicitTransactions {
   readonly #context: HttpContext;
   readonly #queries: Queries;
-  readonly #open = new Map<string, Shared>();
+  readonly #open = new Map<string, OpenTransaction>();
 
   constructor(context: HttpContext, queries: Queries) {
     this.#context = context;
     this.#queries = queries;
   }
 
-  async begin(call: Call, asked: Asked, work: Work): Promise<Body> {
+  async begin(call: RouteCall, parsed: StatementRequest, work: Work): Promise<Body> {
     const id = Buffer.from(this.#context.random.bytes(16)).toString("base64url");
     const control = new AbortController();
     const owner = principalOf(call.request) as Principal;
     let unsubscribe = () => {};
     const transaction = await this.#queries.begin({
-      ...transactionOptions(this.#context, call, asked),
+      ...transactionOptions(this.#context, call, parsed),
       signal: control.signal,
       onEnd: () => {
         this.#open.delete(id);
@@ -63,26 +63,26 @@ export class SharedTransactions {
     return this.#work(call, id, work);
   }
 
-  use(call: Call, work: Work): Promise<Body> {
+  use(call: RouteCall, work: Work): Promise<Body> {
     return this.#work(call, (call.request.params as { readonly id: string }).id, work);
   }
 
   /**
    * @returns the body from `work`, plus the transaction's id and expiry time if it is still open
    */
-  async #work(call: Call, id: string, work: Work): Promise<Body> {
+  async #work(call: RouteCall, id: string, work: Work): Promise<Body> {
     const { request, reply } = call;
     const { nodeId } = this.#context.service;
     reply.header(AFFINITY, Buffer.from(nodeId).toString("base64"));
-    const shared = this.#open.get(id);
-    if (shared === undefined || !mayContinue(principalOf(request), shared.owner))
+    const entry = this.#open.get(id);
+    if (entry === undefined || !mayContinue(principalOf(request), entry.owner))
       throw this.#notFound(call, id);
-    if (shared.isBusy) throw busy();
-    const { transaction, control } = shared;
-    const gone = this.#context.signals.of(request);
+    if (entry.isBusy) throw busy();
+    const { transaction, control } = entry;
+    const disconnected = this.#context.signals.of(request);
     const end = () => control.abort();
-    gone.addEventListener("abort", end, { once: true });
-    shared.isBusy = true;
+    disconnected.addEventListener("abort", end, { once: true });
+    entry.isBusy = true;
     try {
       const done = await work(transaction);
       if (!this.#open.has(id)) return done;
@@ -93,14 +93,14 @@ export class SharedTransactions {
       transaction.rollback();
       throw error;
     } finally {
-      shared.isBusy = false;
-      gone.removeEventListener("abort", end);
+      entry.isBusy = false;
+      disconnected.removeEventListener("abort", end);
     }
   }
 
-  #notFound({ request }: Call, id: string): QueryError {
+  #notFound({ request }: RouteCall, id: string): QueryError {
     const { service, httpOf } = this.#context;
-    const holder = Buffer.from(single(request, AFFINITY) ?? "", "base64").toString("utf8");
+    const holder = Buffer.from(singleHeader(request, AFFINITY) ?? "", "base64").toString("utf8");
     const address = holder === service.nodeId ? undefined : httpOf(holder);
     const reason =
       address === undefined

@@ -10,7 +10,7 @@ import {
 } from "../../values/index.js";
 
 /** The media type of Neo4j's typed JSON, in which every value carries its type. */
-export const TYPED = "application/vnd.neo4j.query";
+export const TYPED_JSON = "application/vnd.neo4j.query";
 
 /** Builds a typed value, such as `{"$type": "Integer", "_value": "1"}`. */
 const typed = (type: string, value: JsonValue): JsonObject => ({ $type: type, _value: value });

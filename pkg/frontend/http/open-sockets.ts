@@ -11,12 +11,12 @@ export class OpenSockets {
   readonly #readable = new Set<Socket>();
 
   constructor(server: Server | TlsServer) {
-    keep(this.#all, server, "connection");
-    keep(this.#readable, server, "setSecureContext" in server ? "secureConnection" : "connection");
+    track(this.#all, server, "connection");
+    track(this.#readable, server, "setSecureContext" in server ? "secureConnection" : "connection");
   }
 
   /** Closes the connections that have never sent a byte. */
-  closeSilent(): void {
+  closeUnused(): void {
     for (const socket of this.#readable) if (socket.bytesRead === 0) socket.destroy();
   }
 
@@ -24,19 +24,19 @@ export class OpenSockets {
    * Returns the TCP socket under a TLS socket whose handshake failed, so that a plaintext error can
    * be sent.
    */
-  below(socket: Socket): Socket {
+  underlying(socket: Socket): Socket {
     const { remoteAddress, remotePort } = socket;
-    const isIt = (one: Socket) =>
+    const isSamePeer = (one: Socket) =>
       one.remotePort === remotePort && one.remoteAddress === remoteAddress;
-    return [...this.#all].find(isIt) ?? socket;
+    return [...this.#all].find(isSamePeer) ?? socket;
   }
 
-  cutAll(): void {
+  destroyAll(): void {
     for (const socket of this.#all) socket.destroy();
   }
 }
 
-function keep(sockets: Set<Socket>, server: Server | TlsServer, event: string): void {
+function track(sockets: Set<Socket>, server: Server | TlsServer, event: string): void {
   server.on(event, (socket: Socket) => {
     sockets.add(socket);
     socket.once("close", () => sockets.delete(socket));

@@ -3,7 +3,7 @@ import { ReplicationError } from "../../service/index.js";
 import {
   fromJson,
   fromStored,
-  type JsonFace,
+  type JsonFormat,
   setOwn,
   storedName,
   toJson,
@@ -20,11 +20,11 @@ export type Fields = Readonly<Record<string, unknown>>;
  * unescaped on read. With `exact`, the client sends the tags and escapes itself.
  * @throws ReplicationError `INVALID` for an unknown tag or an invalid tagged value
  */
-export function toStoredData(operations: unknown, face: JsonFace): unknown {
+export function toStoredData(operations: unknown, jsonFormat: JsonFormat): unknown {
   if (!Array.isArray(operations)) return operations;
-  const convert = face === "exact" ? typed : escaped;
+  const convert = jsonFormat === "exact" ? typed : escaped;
   return operations.map((given: unknown, at) => {
-    const operation = withStoredNames(given, face === "exact");
+    const operation = withStoredNames(given, jsonFormat === "exact");
     if (!isMap(operation) || !hasDollarKey(operation.properties)) return operation;
     return { ...operation, properties: convert(operation.properties, `ops[${at}].properties`) };
   });
@@ -63,9 +63,9 @@ export function withTypesOf(before: JsonObject, properties: Fields): JsonObject 
 }
 
 /** Serializes a response whose properties are in stored form. */
-export function answerText(answer: unknown, face: JsonFace): string {
-  const text = JSON.stringify(answer);
-  if (face === "exact" || !text.includes('"$')) return text;
+export function serializeResponse(response: unknown, jsonFormat: JsonFormat): string {
+  const text = JSON.stringify(response);
+  if (jsonFormat === "exact" || !text.includes('"$')) return text;
   return JSON.stringify(toJson(fromStored(JSON.parse(text) as JsonValue), "readable"));
 }
 
@@ -79,11 +79,11 @@ const hasDollarKey = (value: unknown) => hasKey(value, (key) => key.startsWith("
 export const hasTag = (stored: unknown) =>
   hasKey(stored, (key) => key.startsWith("$") && !key.startsWith("$$"));
 
-function hasKey(value: unknown, isMeant: (key: string) => boolean): boolean {
+function hasKey(value: unknown, matches: (key: string) => boolean): boolean {
   if (typeof value !== "object" || value === null) return false;
-  if (Array.isArray(value)) return value.some((item) => hasKey(item, isMeant));
+  if (Array.isArray(value)) return value.some((item) => hasKey(item, matches));
   const map = value as Fields;
-  for (const key in map) if (isMeant(key) || hasKey(map[key], isMeant)) return true;
+  for (const key in map) if (matches(key) || hasKey(map[key], matches)) return true;
   return false;
 }
 

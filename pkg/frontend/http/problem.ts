@@ -32,7 +32,7 @@ export const PROBLEMS: Readonly<Record<ErrorCode, { status: number; title: strin
 };
 
 /** An HTTP-level error whose status overrides the default status of its error code. */
-export class HttpRefusal extends ReplicationError {
+export class HttpError extends ReplicationError {
   constructor(
     readonly status: 405 | 408 | 415 | 431,
     code: ErrorCode,
@@ -55,7 +55,7 @@ const HINTS: Readonly<Partial<Record<ErrorCode, string>>> = {
   STORAGE_FAILED: "run nornicctl doctor on this node's host",
 };
 
-const OWN_TITLES: Readonly<Record<HttpRefusal["status"], string>> = {
+const HTTP_ERROR_TITLES: Readonly<Record<HttpError["status"], string>> = {
   405: "Method not allowed",
   408: "Request timeout",
   415: "Unsupported media type",
@@ -93,8 +93,8 @@ export function toProblem(
   httpOf: (nodeId: string) => string | undefined,
 ): Problem {
   const { status, title } =
-    error instanceof HttpRefusal
-      ? { status: error.status, title: OWN_TITLES[error.status] }
+    error instanceof HttpError
+      ? { status: error.status, title: HTTP_ERROR_TITLES[error.status] }
       : PROBLEMS[error.code];
   const { field, retryAfterMs, committed, leader, replayed } = error.details;
   const hint = error.details.hint ?? HINTS[error.code];
@@ -138,7 +138,7 @@ function fromFramework(error: unknown): ReplicationError | undefined {
     case "FST_ERR_CTP_BODY_TOO_LARGE":
       return new ReplicationError("TOO_LARGE", "the body is too large");
     case "FST_ERR_CTP_INVALID_MEDIA_TYPE":
-      return new HttpRefusal(415, "INVALID", "Content-Type: must be application/json", {
+      return new HttpError(415, "INVALID", "Content-Type: must be application/json", {
         field: "content-type",
         hint: "send the header content-type: application/json",
       });

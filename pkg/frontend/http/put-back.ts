@@ -2,14 +2,14 @@ import type { JsonObject } from "../../base/index.js";
 import type { Service } from "../../service/index.js";
 import { type Fields, hasTag, isMap, toStoredData, withTypesOf } from "./plain-data.js";
 
-interface PutBack {
+interface WriteBack {
   readonly id: string;
   readonly properties: Fields;
   /** The version of the entity that the client read. */
   readonly version: unknown;
 }
 
-interface Stored {
+interface StoredOperations {
   readonly operations: unknown;
   /** True if the operations depend on the stored data, so a retry may encode them differently. */
   readonly depends: boolean;
@@ -20,9 +20,12 @@ interface Stored {
  * read-modify-write, so unchanged values keep their stored type: a date that was read as a string
  * stays a date.
  */
-export function storedOperations(service: Service, operations: unknown): Stored | Promise<Stored> {
+export function storedOperations(
+  service: Service,
+  operations: unknown,
+): StoredOperations | Promise<StoredOperations> {
   const plain = toStoredData(operations, "readable");
-  if (!Array.isArray(operations) || !operations.some(isPutBack)) {
+  if (!Array.isArray(operations) || !operations.some(asWriteBack)) {
     return { operations: plain, depends: false };
   }
   return withStoredTypes(service, operations, [...(plain as unknown[])]);
@@ -32,10 +35,10 @@ async function withStoredTypes(
   service: Service,
   operations: readonly Fields[],
   stored: unknown[],
-): Promise<Stored> {
+): Promise<StoredOperations> {
   let depends = false;
   for (const [at, operation] of operations.entries()) {
-    const put = isPutBack(operation);
+    const put = asWriteBack(operation);
     const before = put && (await propertiesOf(service, operation, put));
     if (!put || !before || !hasTag(before)) continue;
     stored[at] = { ...operation, properties: withTypesOf(before, put.properties) };
@@ -44,7 +47,7 @@ async function withStoredTypes(
   return { operations: stored, depends };
 }
 
-function isPutBack(operation: unknown): PutBack | undefined {
+function asWriteBack(operation: unknown): WriteBack | undefined {
   if (!isMap(operation) || !/^(put|patch)_/.test(String(operation.op))) return undefined;
   const { id, properties, if: guard } = operation;
   const version = isMap(guard) ? guard.version : operation.version;
@@ -58,11 +61,11 @@ function isPutBack(operation: unknown): PutBack | undefined {
 async function propertiesOf(
   service: Service,
   { op }: Fields,
-  { id, version }: PutBack,
+  { id, version }: WriteBack,
 ): Promise<JsonObject | undefined> {
   const read = op === "put_edge" || op === "patch_edge" ? "getEdge" : "getNode";
-  const here = await service[read](id, { level: "ONE", maxLagEntries: Number.MAX_SAFE_INTEGER });
+  const local = await service[read](id, { level: "ONE", maxLagEntries: Number.MAX_SAFE_INTEGER });
   const seen =
-    here.value?.version === version ? here : await service[read](id, { level: "QUORUM" });
+    local.value?.version === version ? local : await service[read](id, { level: "QUORUM" });
   return seen.value?.properties as JsonObject | undefined;
 }

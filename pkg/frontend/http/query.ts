@@ -4,12 +4,12 @@ import {
   type NodeQuery,
   type PropertyRange,
   type PropertyValue,
+  parseTimeoutMs,
   READ_LEVELS,
   type ReadLevel,
   ReplicationError,
-  toWaitMs,
 } from "../../service/index.js";
-import { type JsonFace, storedName } from "../../values/index.js";
+import { type JsonFormat, storedName } from "../../values/index.js";
 
 /** Runs of percent-encoded bytes. A lone `%` is a literal. */
 const ENCODED = /(?:%[0-9a-f]{2})+/gi;
@@ -56,18 +56,18 @@ function unknownParameter(key: string, known: readonly string[]): ReplicationErr
 }
 
 /** @throws ReplicationError `INVALID` if the parameter is repeated */
-export function text(query: Query, name: string): string | undefined {
+export function stringParam(query: Query, name: string): string | undefined {
   const value = query[name];
   if (value === undefined || typeof value === "string") return value;
   throw invalid(name, "must not be repeated");
 }
 
-export function whole(
+export function integerParam(
   query: Query,
   name: string,
   range: { readonly min: number; readonly max: number },
 ): number | undefined {
-  const value = text(query, name);
+  const value = stringParam(query, name);
   if (value === undefined) return undefined;
   const number = /^\d{1,16}$/.test(value) ? Number(value) : Number.NaN;
   if (number >= range.min && number <= range.max) return number;
@@ -75,20 +75,20 @@ export function whole(
 }
 
 /** Parses a boolean parameter, case-insensitively. A bare `?flag` is true. */
-export function flag(query: Query, name: string): boolean | undefined {
-  const value = text(query, name)?.toLowerCase();
+export function booleanParam(query: Query, name: string): boolean | undefined {
+  const value = stringParam(query, name)?.toLowerCase();
   if (value === undefined) return undefined;
   if (value === "" || value === "true" || value === "1") return true;
   if (value === "false" || value === "0") return false;
   throw invalid(name, "must be true or false");
 }
 
-export function oneOf<T extends string>(
+export function enumParam<T extends string>(
   query: Query,
   name: string,
   allowed: readonly T[],
 ): T | undefined {
-  const value = text(query, name);
+  const value = stringParam(query, name);
   if (value === undefined) return undefined;
   const found = allowed.find((one) => one === value);
   if (found !== undefined) return found;
@@ -96,20 +96,20 @@ export function oneOf<T extends string>(
 }
 
 /** Parses `?types=`, which selects plain or tagged JSON for values that JSON cannot represent. */
-export function face(query: Query): JsonFace {
-  return oneOf(query, "types", ["readable", "exact"] as const) ?? "readable";
+export function jsonFormatParam(query: Query): JsonFormat {
+  return enumParam(query, "types", ["readable", "exact"] as const) ?? "readable";
 }
 
 export function timeout(query: Query, maxMs: number): number | undefined {
-  const value = text(query, "timeout");
-  return value === undefined ? undefined : toWaitMs(value, { field: "timeout", maxMs });
+  const value = stringParam(query, "timeout");
+  return value === undefined ? undefined : parseTimeoutMs(value, { field: "timeout", maxMs });
 }
 
 /** Parses `?consistency=`, case-insensitively. */
 export function consistency(query: Query): ReadLevel | undefined {
-  const value = text(query, "consistency");
+  const value = stringParam(query, "consistency");
   if (value === undefined) return undefined;
-  return oneOf({ consistency: value.toUpperCase() }, "consistency", READ_LEVELS);
+  return enumParam({ consistency: value.toUpperCase() }, "consistency", READ_LEVELS);
 }
 
 /** One `where.KEY=VALUE` filter. `or` is VALUE as a string, if that should match too. */
@@ -150,7 +150,7 @@ export function ranges(query: Query, max: number): readonly PropertyRange[] {
     const bound = BOUNDS.find((name) => key.startsWith(`${name}.`));
     if (bound === undefined) continue;
     const property = storedName(key.slice(bound.length + 1));
-    found.push({ property, isUntyped: true, [bound]: text(query, key) });
+    found.push({ property, isUntyped: true, [bound]: stringParam(query, key) });
   }
   if (found.length > max) throw invalid("gte", `at most ${max} bounds are accepted`);
   return found;
@@ -158,8 +158,8 @@ export function ranges(query: Query, max: number): readonly PropertyRange[] {
 
 /** Parses `orderBy=KEY` and `descending`. */
 export function order(query: Query): NodeQuery["orderBy"] {
-  const property = text(query, "orderBy");
-  const descending = flag(query, "descending");
+  const property = stringParam(query, "orderBy");
+  const descending = booleanParam(query, "descending");
   if (property !== undefined) return { property: storedName(property), descending };
   if (descending) throw invalid("descending", "requires orderBy");
   return undefined;

@@ -1,7 +1,15 @@
 import type { FastifyRequest } from "fastify";
 import { DURABILITIES, type ReadOptions, type WriteOptions } from "../../service/index.js";
 import type { HttpContext } from "./context.js";
-import { consistency, invalid, oneOf, type Query, text, timeout, whole } from "./query.js";
+import {
+  consistency,
+  enumParam,
+  integerParam,
+  invalid,
+  type Query,
+  stringParam,
+  timeout,
+} from "./query.js";
 
 export function writeOptions(
   context: HttpContext,
@@ -12,7 +20,7 @@ export function writeOptions(
   return {
     requestId,
     timeoutMs: timeout(query, context.service.limits.timeoutMsMax),
-    durability: oneOf(query, "durability", DURABILITIES),
+    durability: enumParam(query, "durability", DURABILITIES),
     signal: context.signals.of(request),
   };
 }
@@ -24,15 +32,15 @@ export function readOptions(
 ): ReadOptions {
   return {
     level: consistency(query),
-    after: text(query, "after"),
-    maxLagEntries: whole(query, "maxLag", { min: 0, max: Number.MAX_SAFE_INTEGER }),
+    after: stringParam(query, "after"),
+    maxLagEntries: integerParam(query, "maxLag", { min: 0, max: Number.MAX_SAFE_INTEGER }),
     timeoutMs: timeout(query, context.service.limits.timeoutMsMax),
     signal: context.signals.of(request),
   };
 }
 
 /** @throws ReplicationError `INVALID` if the header is repeated */
-export function single(request: FastifyRequest, name: string): string | undefined {
+export function singleHeader(request: FastifyRequest, name: string): string | undefined {
   const value = request.raw.headers[name];
   if (value === undefined || typeof value === "string") return value;
   throw invalid(name, "must not be repeated");
@@ -43,7 +51,7 @@ export function single(request: FastifyRequest, name: string): string | undefine
  * same key as `requestId` in a body.
  */
 export function idempotencyKey(request: FastifyRequest): string | undefined {
-  const given = single(request, "idempotency-key")?.trim();
+  const given = singleHeader(request, "idempotency-key")?.trim();
   const quoted = /^"((?:[^"\\]|\\["\\])*)"$/.exec(given ?? "");
   return quoted === null ? given : quoted[1]!.replace(/\\(.)/g, "$1");
 }
@@ -56,7 +64,7 @@ export type ETags = "any" | readonly number[];
  * `If-Match: *` requires that the entity exists, and `If-None-Match: *` that it does not. Weak
  * ETags (`W/"12"`) from a compressing proxy are accepted, because they still name the version.
  */
-export function expectation(
+export function parsePrecondition(
   request: FastifyRequest,
 ): { readonly exists: boolean } | { readonly versions: readonly number[] } | undefined {
   const match = etags(request, "if-match");
@@ -75,7 +83,7 @@ export function expectation(
 }
 
 /** Whether `If-None-Match` lists this version. */
-export function isKnown(request: FastifyRequest, version: number): boolean {
+export function isNotModified(request: FastifyRequest, version: number): boolean {
   const known = etags(request, "if-none-match");
   return known === "any" || known?.includes(version) === true;
 }

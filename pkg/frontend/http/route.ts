@@ -6,7 +6,7 @@ import { orRevocation, revocationOf, setPrincipal } from "./principal.js";
 import { checkEncoding, checkQuery, type Query } from "./query.js";
 import { PROBLEM_REF, type Schema } from "./schemas.js";
 
-export interface Call {
+export interface RouteCall {
   readonly request: FastifyRequest;
   readonly reply: FastifyReply;
   readonly query: Query;
@@ -20,19 +20,19 @@ export interface Route {
   readonly summary: string;
   readonly description?: string;
   /** The minimum role. `open` requires no authentication. */
-  readonly need: Role | "open";
+  readonly role: Role | "open";
   readonly query?: Readonly<Record<string, Schema>>;
   /** Ignore unknown query parameters. Some monitors add one to bypass caches. */
   readonly anyQuery?: boolean;
   readonly headers?: Readonly<Record<string, Schema>>;
   readonly body?: Schema;
-  readonly answers: Readonly<Record<number, Schema>>;
+  readonly responses: Readonly<Record<number, Schema>>;
   /** Media types of the responses. Defaults to `application/json`. */
-  readonly answerTypes?: readonly string[];
+  readonly responseTypes?: readonly string[];
   /** Error statuses in addition to those common to all routes. */
   readonly problems?: readonly number[];
   /** Thrown errors and rejections are sent as problem documents. */
-  readonly handle: (call: Call) => void | Promise<void>;
+  readonly handle: (call: RouteCall) => void | Promise<void>;
 }
 
 const NO_QUERY: Query = {};
@@ -54,7 +54,7 @@ export function addRoute(app: FastifyInstance, context: HttpContext, route: Rout
     ...(app.hasDecorator("swagger") ? { schema: toSchema(route) } : {}),
     onRequest: (request, reply, done) => {
       try {
-        admit(context, route.need, request, reply);
+        admit(context, route.role, request, reply);
       } catch (error) {
         fail(request, reply, error);
         return;
@@ -84,19 +84,19 @@ export function addRoute(app: FastifyInstance, context: HttpContext, route: Rout
 
 function admit(
   context: HttpContext,
-  need: Role | "open",
+  role: Role | "open",
   request: FastifyRequest,
   reply: FastifyReply,
 ): void {
   const { service, limits, closing } = context;
   if (closing.aborted) {
-    if (need === "open") return;
+    if (role === "open") return;
     throw new ReplicationError("SHUTTING_DOWN", "this node is shutting down", {
       retryAfterMs: 1000,
     });
   }
   const headers = request.raw.headers;
-  if (need !== "open") {
+  if (role !== "open") {
     const { authenticator } = service;
     const principal = authenticator.required
       ? authenticator.authenticate(
@@ -104,7 +104,7 @@ function admit(
           context.addressOf(request.raw),
         )
       : authenticator.authenticate(NO_CREDENTIALS, "");
-    authenticator.authorize(principal, need);
+    authenticator.authorize(principal, role);
     setPrincipal(request, principal);
   }
   if (headers["transfer-encoding"] !== undefined) {
@@ -155,7 +155,7 @@ export function toCredentials(header: string | undefined): Credentials {
   );
 }
 
-const answered = (types: readonly string[], schema: Schema) => ({
+const responseSchema = (types: readonly string[], schema: Schema) => ({
   description: "The answer",
   content: Object.fromEntries(types.map((type) => [type, { schema }])),
 });
@@ -173,7 +173,7 @@ const REDIRECT = {
 function toSchema(route: Route): FastifySchema {
   const params = [...route.url.matchAll(/:([a-zA-Z]+)/g)].map(([, name]) => name!);
   const problems = [...COMMON_PROBLEMS, ...(route.problems ?? [])];
-  if (route.need !== "open") problems.push(401, 403);
+  if (route.role !== "open") problems.push(401, 403);
   if (route.body) problems.push(...BODY_PROBLEMS);
   const schema: Record<string, unknown> = {
     tags: [route.tag],
@@ -181,16 +181,16 @@ function toSchema(route: Route): FastifySchema {
     response: {
       ...Object.fromEntries(problems.map((status) => [status, PROBLEM])),
       ...Object.fromEntries(
-        Object.entries(route.answers).map(([status, answer]) => [
+        Object.entries(route.responses).map(([status, response]) => [
           status,
-          answered(route.answerTypes ?? ["application/json"], answer),
+          responseSchema(route.responseTypes ?? ["application/json"], response),
         ]),
       ),
       ...(route.query?.redirect ? { 307: REDIRECT } : {}),
     },
   };
   if (route.description !== undefined) schema.description = route.description;
-  if (route.need === "open") schema.security = [];
+  if (route.role === "open") schema.security = [];
   if (route.body) schema.body = route.body;
   if (route.query) schema.querystring = { type: "object", properties: route.query };
   if (route.headers) schema.headers = { type: "object", properties: route.headers };

@@ -4,7 +4,7 @@ import { DEFINITION_TYPES, DURABILITIES, OPERATION_FIELDS } from "../../service/
 export type Schema = Readonly<Record<string, unknown>>;
 
 const string = { type: "string" };
-const whole = { type: "integer", minimum: 0 };
+const nonNegativeInteger = { type: "integer", minimum: 0 };
 const properties = {
   type: "object",
   description: "A map from property names to any JSON values.",
@@ -23,7 +23,10 @@ export const ANY: Schema = { type: "object", additionalProperties: true };
 export const PROBLEM_REF = ref("Problem");
 
 const precondition = {
-  oneOf: [object({ version: whole }, ["version"]), object({ exists: { type: "boolean" } })],
+  oneOf: [
+    object({ version: nonNegativeInteger }, ["version"]),
+    object({ exists: { type: "boolean" } }),
+  ],
 };
 const value = { type: "integer", description: "The property's value after an increment." };
 const edge = { from: string, to: string, type: string, properties };
@@ -48,7 +51,12 @@ const OWN_FIELDS: { readonly [op in Op]?: Schema } = {
  * Internal operations that queries emit to detect write conflicts. Omitted from the API
  * description.
  */
-const OF_QUERIES: readonly string[] = ["touch_node", "touch_edge", "check", "note"] satisfies Op[];
+const INTERNAL_OPERATIONS: readonly string[] = [
+  "touch_node",
+  "touch_edge",
+  "check",
+  "note",
+] satisfies Op[];
 
 /** @param without - fields that come from the path or a header */
 function schemaOf(op: Op, own: Schema, without: readonly string[] = []): Schema {
@@ -61,7 +69,7 @@ function schemaOf(op: Op, own: Schema, without: readonly string[] = []): Schema 
 }
 
 const operationSchemas = (Object.keys(OPERATION_FIELDS) as Op[])
-  .filter((op) => !OF_QUERIES.includes(op))
+  .filter((op) => !INTERNAL_OPERATIONS.includes(op))
   .map((op) => schemaOf(op, { op: { const: op } }));
 
 /**
@@ -73,17 +81,17 @@ const bodyOf = (op: Op) => schemaOf(op, {}, ["id", "if"]);
 /** Schemas shared by several routes, listed under `components/schemas`. */
 export const SHARED_SCHEMAS: readonly Schema[] = [
   { $id: "NodeBody", ...bodyOf("put_node") },
-  { $id: "Node", ...object({ id: string, labels, properties, version: whole }) },
+  { $id: "Node", ...object({ id: string, labels, properties, version: nonNegativeInteger }) },
   { $id: "EdgeBody", ...bodyOf("put_edge") },
   { $id: "EdgePatch", ...bodyOf("patch_edge") },
-  { $id: "Edge", ...object({ id: string, ...edge, version: whole }) },
+  { $id: "Edge", ...object({ id: string, ...edge, version: nonNegativeInteger }) },
   { $id: "Increment", ...bodyOf("increment_node") },
   { $id: "Operation", oneOf: operationSchemas },
   {
     $id: "Receipt",
     ...object({
-      index: whole,
-      term: whole,
+      index: nonNegativeInteger,
+      term: nonNegativeInteger,
       durability: { enum: DURABILITIES },
       replayed: {
         type: "boolean",
@@ -97,7 +105,7 @@ export const SHARED_SCHEMAS: readonly Schema[] = [
       op: string,
       id: string,
       outcome: { enum: ["created", "updated", "deleted", "unchanged"] },
-      version: whole,
+      version: nonNegativeInteger,
       value,
     }),
   },
@@ -106,7 +114,7 @@ export const SHARED_SCHEMAS: readonly Schema[] = [
     ...object({
       id: string,
       outcome: { enum: ["created", "updated", "deleted", "unchanged"] },
-      version: { ...whole, description: "0 after a deletion" },
+      version: { ...nonNegativeInteger, description: "0 after a deletion" },
       value,
       receipt: ref("Receipt"),
     }),
@@ -117,13 +125,13 @@ export const SHARED_SCHEMAS: readonly Schema[] = [
       {
         type: string,
         title: string,
-        status: whole,
+        status: nonNegativeInteger,
         detail: string,
         code: { ...string, description: "Stable error code; docs/errors.md lists them all." },
         outcome: { enum: ["not_applied", "unknown", "applied", "partial"] },
         field: string,
         hint: string,
-        retryAfterMs: whole,
+        retryAfterMs: nonNegativeInteger,
         leader: object({ id: string, http: string }),
       },
       ["type", "title", "status", "detail", "code", "outcome"],
@@ -158,7 +166,7 @@ export const WRITE_HEADERS: Readonly<Record<string, Schema>> = {
     description: "The request id. Requests with the same id are applied only once.",
   },
 };
-export const GUARD_HEADERS: Readonly<Record<string, Schema>> = {
+export const PRECONDITION_HEADERS: Readonly<Record<string, Schema>> = {
   "If-Match": { ...string, description: 'An ETag ("12"), or * for "it exists".' },
   "If-None-Match": { ...string, description: "* to require that the entity does not exist." },
 };
@@ -166,7 +174,10 @@ export const READ_QUERY: Readonly<Record<string, Schema>> = {
   consistency: { enum: ["ONE", "LEADER", "QUORUM", "LOCAL_ONE", "LOCAL_QUORUM", "ALL"] },
   after: { ...string, description: "A bookmark. The read is served at or after its position." },
   timeout: { ...string, description: "Timeout as a Go duration: 250ms, 1.5s, 1m." },
-  maxLag: { ...whole, description: "Maximum lag of this node in log entries, for level ONE." },
+  maxLag: {
+    ...nonNegativeInteger,
+    description: "Maximum lag of this node in log entries, for level ONE.",
+  },
 };
 export const PAGE_QUERY: Readonly<Record<string, Schema>> = {
   limit: { type: "integer", minimum: 1, maximum: 10_000, default: 100 },

@@ -7,7 +7,7 @@ import { silentLogger } from "../../runtime/index.js";
 import { systemClock, systemRandom, systemTimers } from "../../runtime/node/index.js";
 import { parsePasswordPolicy, ReplicationError, type Service } from "../../service/index.js";
 import { createTestService, type DirectReplicator } from "../../service/testing.js";
-import { createHttpServer, type HttpServer, type HttpServerParts } from "./server.js";
+import { createHttpServer, type HttpServer, type HttpServerDeps } from "./server.js";
 
 let server: HttpServer;
 let service: Service;
@@ -19,8 +19,8 @@ async function serve(
   options: {
     authentication?: string;
     service?: Parameters<typeof createTestService>[0]["limits"];
-    http?: HttpServerParts["limits"];
-    parts?: Pick<HttpServerParts, "corsOrigins" | "trustedProxies">;
+    http?: HttpServerDeps["limits"];
+    parts?: Pick<HttpServerDeps, "corsOrigins" | "trustedProxies">;
   } = {},
 ) {
   await server?.close();
@@ -317,28 +317,28 @@ describe("bad requests", () => {
     expect(redirected.status).toBe(307);
     expect(redirected.headers.get("location")).toBe("http://n2.example:7474/nodes/a");
     replicator.refuse = undefined;
-    replicator.picture = { isLeader: false, leaderId: "n2" as never };
+    replicator.healthOverride = { isLeader: false, leaderId: "n2" as never };
     expect((await ask("PUT", "/nodes/a?redirect=true", {})).status).toBe(307);
     const credentials = { authorization: "Bearer x" };
     expect((await ask("PUT", "/nodes/c?redirect=true", {}, credentials)).status).toBe(201);
     expect((await ask("PUT", "/nodes/a", {})).status).toBe(201);
-    replicator.picture = { isLeader: false, leaderId: "n3" as never };
+    replicator.healthOverride = { isLeader: false, leaderId: "n3" as never };
     expect((await ask("PUT", "/nodes/b?redirect=true", {})).status).toBe(201);
-    replicator.picture = {};
+    replicator.healthOverride = {};
     replicator.refuse = new ReplicationError("COMMIT_UNKNOWN", "nobody knows");
     const unknown = await ask("PUT", "/nodes/a", {});
     expect(unknown).toMatchObject({ status: 504, body: { outcome: "unknown" } });
   });
 
   it("HT-8 redirects at most once, and never to the node itself (FC-151)", async () => {
-    replicator.picture = { isLeader: false, leaderId: "n2" as never };
+    replicator.healthOverride = { isLeader: false, leaderId: "n2" as never };
     const { status, headers } = await ask("PUT", "/nodes/a%20b?redirect=true&timeout=2s", {});
     expect(status).toBe(307);
     const location = headers.get("location") as string;
     expect(location).toBe("http://n2.example:7474/nodes/a%20b?timeout=2s");
     const there = await ask("PUT", location.slice("http://n2.example:7474".length), {});
     expect(there).toMatchObject({ status: 201, body: { id: "a b" } });
-    replicator.picture = { isLeader: false, leaderId: "n1" as never };
+    replicator.healthOverride = { isLeader: false, leaderId: "n1" as never };
     expect((await ask("PUT", "/nodes/c?redirect=true", {})).status).toBe(201);
   });
 });
@@ -610,7 +610,7 @@ describe("streams", () => {
     const client = new WebSocket(`ws://127.0.0.1:${port}/events`);
     const [hello] = (await once(client, "message")) as [Buffer];
     expect(JSON.parse(hello.toString())).toMatchObject({ kind: "state_now" });
-    replicator.tell({ kind: "leader", leaderId: null, term: 2 as never, at: 5 });
+    replicator.emit({ kind: "leader", leaderId: null, term: 2 as never, at: 5 });
     const [event] = (await once(client, "message")) as [Buffer];
     expect(JSON.parse(event.toString())).toEqual({
       kind: "leader",
@@ -637,21 +637,21 @@ describe("health and operations", () => {
     const all = ["/health", "/livez", "/readyz", "/startupz", "/primary", "/leader", "/read-only"];
     expect(await statuses(...all)).toEqual(all.map(() => 200));
     expect(await statuses("/replica", "/sync")).toEqual([503, 503]);
-    replicator.picture = { state: "read_only", reason: "the disk is full" };
+    replicator.healthOverride = { state: "read_only", reason: "the disk is full" };
     expect(await statuses("/readyz", "/readyz/disk", "/readyz?exclude=disk")).toEqual([
       503, 503, 200,
     ]);
     expect(await statuses("/primary", "/read-only", "/livez")).toEqual([503, 200, 200]);
     const text = (await ask("GET", "/readyz?verbose")).body.text;
     expect(text).toContain("[-] disk failed: the disk is full");
-    replicator.picture = { isLeader: false, role: "standby", inSync: true, lagEntries: 5 };
+    replicator.healthOverride = { isLeader: false, role: "standby", inSync: true, lagEntries: 5 };
     expect(await statuses("/replica?lag=5", "/replica?lag=4", "/sync")).toEqual([200, 503, 200]);
     expect((await ask("GET", "/health")).body).toMatchObject({
       status: "ok",
       replication: { mode: "standalone", node_id: "n1", lag_entries: 5, peers: [] },
     });
     expect((await ask("GET", "/metrics")).body.text).toContain("nornicdb_raft_term");
-    replicator.picture = { isLeader: false, leaderId: null, role: "follower" };
+    replicator.healthOverride = { isLeader: false, leaderId: null, role: "follower" };
     expect(await statuses("/replica", "/read-only", "/readyz/leader")).toEqual([503, 200, 503]);
   });
 
@@ -661,7 +661,7 @@ describe("health and operations", () => {
       { ...follower, id: "n2", address: "h:2", role: "follower", lag: 0 },
       { ...follower, id: "n3", address: "h:3", role: "learner", lag: null, healthy: false },
     ];
-    replicator.picture = { peers, address: "h:1", leaderAddr: "h:1", role: "leader" };
+    replicator.healthOverride = { peers, address: "h:1", leaderAddr: "h:1", role: "leader" };
     await ask("PUT", "/nodes/a", {});
     const status = await ask("GET", "/cluster/status");
     expect(status.body).toMatchObject({
@@ -680,7 +680,7 @@ describe("health and operations", () => {
       lag_entries: 0,
       peers: [{ lag_entries: 0 }, { lag_entries: null }],
     });
-    replicator.picture = { leaderId: null };
+    replicator.healthOverride = { leaderId: null };
     expect((await ask("GET", "/cluster/status")).body).toMatchObject({
       leader: null,
       write_outage: true,
@@ -778,7 +778,7 @@ describe("shutdown", () => {
   });
 
   it("HT-15 writes still pending after the drain fail with an unknown outcome (FC-156, FC-192)", async () => {
-    await serve({ http: { drainMs: 1, cutMs: 10_000 } });
+    await serve({ http: { drainMs: 1, forceCloseMs: 10_000 } });
     replicator.hold();
     const write = ask("PUT", "/nodes/a", {});
     while (service.admission.requests === 0) await new Promise(setImmediate);

@@ -11,15 +11,15 @@ import { sendJson, sendProblem } from "./answer.js";
 import { clientAddresses } from "./client-address.js";
 import { ConnectionSignals } from "./connection-signals.js";
 import type { HttpContext } from "./context.js";
-import { CrossOrigin } from "./cross-origin.js";
+import { Cors } from "./cross-origin.js";
 import { EventSockets } from "./events.js";
 import { readJsonBody } from "./json-body.js";
 import { HTTP_LIMITS, type HttpLimits } from "./limits.js";
-import { TYPED } from "./neo4j-typed.js";
+import { TYPED_JSON } from "./neo4j-typed.js";
 import { OpenSockets } from "./open-sockets.js";
 import { PathTable } from "./path-table.js";
 import { declarePrincipal } from "./principal.js";
-import { HttpRefusal, toProblem, toReplicationError } from "./problem.js";
+import { HttpError, toProblem, toReplicationError } from "./problem.js";
 import { addRoutes, NO_SCHEMAS } from "./routes.js";
 
 /** PEM-encoded TLS material. With `ca`, clients must present a certificate signed by it. */
@@ -30,7 +30,7 @@ export interface HttpTls {
   readonly minVersion?: "TLSv1.2" | "TLSv1.3" | undefined;
 }
 
-export interface HttpServerParts extends OriginPolicy {
+export interface HttpServerDeps extends OriginPolicy {
   readonly service: Service;
   /** Enables the Cypher routes, such as `/query`. */
   readonly queries?: Queries | undefined;
@@ -75,7 +75,7 @@ const NOT_ENCRYPTED = "ERR_SSL_HTTP_REQUEST";
 const LARGE_BODY_BYTES = 1024 * 1024;
 
 /** The discovery document served at `/`. */
-const WELCOME = {
+const DISCOVERY = {
   name: "nornic-replication",
   routes: "/openapi.json",
   health: "/health",
@@ -86,14 +86,14 @@ const WELCOME = {
   neo4j_edition: "community",
 };
 
-export async function createHttpServer(parts: HttpServerParts): Promise<HttpServer> {
-  const server = new FastifyHttpServer(parts);
+export async function createHttpServer(deps: HttpServerDeps): Promise<HttpServer> {
+  const server = new FastifyHttpServer(deps);
   await server.prepare();
   return server;
 }
 
 class FastifyHttpServer implements HttpServer {
-  readonly #parts: HttpServerParts;
+  readonly #deps: HttpServerDeps;
   readonly #context: HttpContext;
   readonly #closing = new AbortController();
   readonly #server: Server | TlsServer;
@@ -102,11 +102,11 @@ class FastifyHttpServer implements HttpServer {
   readonly #events: EventSockets;
   #closed: Promise<void> | undefined;
 
-  constructor(parts: HttpServerParts) {
-    const { service, timers, random, logger, metricsText } = parts;
-    const limits = { ...HTTP_LIMITS, ...parts.limits };
-    const guard = new OriginGuard(parts, parts.address.host, service.authenticator);
-    this.#parts = parts;
+  constructor(deps: HttpServerDeps) {
+    const { service, timers, random, logger, metricsText } = deps;
+    const limits = { ...HTTP_LIMITS, ...deps.limits };
+    const guard = new OriginGuard(deps, deps.address.host, service.authenticator);
+    this.#deps = deps;
     this.#context = {
       service,
       timers,
@@ -118,18 +118,14 @@ class FastifyHttpServer implements HttpServer {
       closing: this.#closing.signal,
       paths: new PathTable(),
       guard,
-      crossOrigin: new CrossOrigin(guard),
-      addressOf: clientAddresses(parts.trustedProxies ?? []),
-      httpOf: parts.httpOf ?? (() => undefined),
-      findHttp: parts.findHttp ?? parts.httpOf ?? (() => undefined),
+      cors: new Cors(guard),
+      addressOf: clientAddresses(deps.trustedProxies ?? []),
+      httpOf: deps.httpOf ?? (() => undefined),
+      findHttp: deps.findHttp ?? deps.httpOf ?? (() => undefined),
     };
     this.#events = new EventSockets(this.#context);
     let listener: RequestListener = () => {};
-    this.#server = makeServer(
-      (request, response) => listener(request, response),
-      limits,
-      parts.tls,
-    );
+    this.#server = makeServer((request, response) => listener(request, response), limits, deps.tls);
     this.#sockets = new OpenSockets(this.#server);
     this.#app = fastify({
       logger: false,
@@ -144,10 +140,10 @@ class FastifyHttpServer implements HttpServer {
       frameworkErrors: (error, request, reply) =>
         sendProblem(this.#context, request, reply as FastifyReply, error, false),
       clientErrorHandler: (error, socket) =>
-        refuseUnreadable(
+        handleClientError(
           this.#context,
           error,
-          String(error.code) === NOT_ENCRYPTED ? this.#sockets.below(socket) : socket,
+          String(error.code) === NOT_ENCRYPTED ? this.#sockets.underlying(socket) : socket,
         ),
       serverFactory: (handler) => {
         listener = handler;
@@ -164,17 +160,17 @@ class FastifyHttpServer implements HttpServer {
     const app = this.#app;
     const context = this.#context;
     app.removeAllContentTypeParsers();
-    const turns = new BodyTurns(context.timers);
-    for (const type of ["application/json", TYPED, /^application\/[\w.-]+\+json(;|$)/i]) {
+    const scheduler = new BodyScheduler(context.timers);
+    for (const type of ["application/json", TYPED_JSON, /^application\/[\w.-]+\+json(;|$)/i]) {
       app.addContentTypeParser(type, { parseAs: "buffer" }, (request, body, done) => {
         const read = () => readBody(context, request, body as Buffer, done);
-        if (body.length < LARGE_BODY_BYTES) turns.together(read);
-        else turns.alone(read);
+        if (body.length < LARGE_BODY_BYTES) scheduler.batch(read);
+        else scheduler.runExclusive(read);
       });
     }
     declarePrincipal(app);
     app.addHook("onRequest", (request, reply, done) => {
-      if (context.guard.hasOrigins) context.crossOrigin.mark(request, reply);
+      if (context.guard.hasOrigins) context.cors.addHeaders(request, reply);
       const rejection = context.guard.check(request.raw.headers);
       if (rejection === undefined) done();
       else sendProblem(context, request, reply, rejection, false);
@@ -182,13 +178,13 @@ class FastifyHttpServer implements HttpServer {
     app.setErrorHandler((error, request, reply) =>
       sendProblem(context, request, reply, error, false),
     );
-    app.setNotFoundHandler((request, reply) => answerOtherwise(context, request, reply));
-    const { queries } = this.#parts;
+    app.setNotFoundHandler((request, reply) => handleUnmatched(context, request, reply));
+    const { queries } = this.#deps;
     addRoutes(app, context, queries);
-    const { boltUrl: bolt = null, sqlUrl: sql = null } = this.#parts;
+    const { boltUrl: bolt = null, sqlUrl: sql = null } = this.#deps;
     app.get("/", ({ protocol, host }, reply) => {
       const query = `${protocol}://${host}/db/{databaseName}/query/v2`;
-      sendJson(reply, 200, { ...WELCOME, query, bolt, sql });
+      sendJson(reply, 200, { ...DISCOVERY, query, bolt, sql });
     });
     context.paths.add("GET", "/openapi.json");
     let description: Promise<unknown> | undefined;
@@ -203,7 +199,7 @@ class FastifyHttpServer implements HttpServer {
   }
 
   async listen(): Promise<Address> {
-    const { host, port } = this.#parts.address;
+    const { host, port } = this.#deps.address;
     const listening = deferred();
     this.#server.once("error", listening.reject);
     this.#server.listen({ host, port }, () => listening.resolve());
@@ -239,9 +235,9 @@ class FastifyHttpServer implements HttpServer {
         timers.after(limits.drainMs, () =>
           signals.abortAll(new Error("the node is shutting down")),
         ),
-        timers.after(limits.drainMs + limits.cutMs, () => {
+        timers.after(limits.drainMs + limits.forceCloseMs, () => {
           this.#events.terminate();
-          this.#sockets.cutAll();
+          this.#sockets.destroyAll();
         }),
         this.#closeIdle(),
       ];
@@ -257,7 +253,7 @@ class FastifyHttpServer implements HttpServer {
     let cancel = () => {};
     const step = () => {
       this.#server.closeIdleConnections();
-      this.#sockets.closeSilent();
+      this.#sockets.closeUnused();
       cancel = timers.after(DRAIN_STEP_MS, step);
     };
     step();
@@ -308,7 +304,7 @@ function readBody(
 }
 
 /** Schedules the parsing and handling of received request bodies on the event loop. */
-class BodyTurns {
+class BodyScheduler {
   readonly #timers: Timers;
   readonly #small: (() => void)[] = [];
   #last: Promise<void> = Promise.resolve();
@@ -321,7 +317,7 @@ class BodyTurns {
    * Batches small bodies until the end of this event loop iteration, in order. Handling many
    * requests with no system call in between saves about 10 % of this thread's time.
    */
-  together(read: () => void): void {
+  batch(read: () => void): void {
     if (this.#small.push(read) > 1) return;
     this.#timers.soon(() => {
       for (const next of this.#small.splice(0)) next();
@@ -332,28 +328,28 @@ class BodyTurns {
    * Parses at most one large body per event loop iteration, so that health checks and small
    * requests are not starved.
    */
-  alone(read: () => void): void {
+  runExclusive(read: () => void): void {
     const next = () => new Promise<void>((go) => this.#timers.soon(go));
     this.#last = this.#last.then(read).then(next, next);
   }
 }
 
 /** Handles requests that match no route: 405, 404 and `OPTIONS`. */
-function answerOtherwise(context: HttpContext, request: FastifyRequest, reply: FastifyReply): void {
+function handleUnmatched(context: HttpContext, request: FastifyRequest, reply: FastifyReply): void {
   const path = (request.raw.url ?? "/").split("?", 1)[0]!;
   const isRoot = path === "/" || path === "*";
   const methods = isRoot ? ["GET", "HEAD", "OPTIONS"] : context.paths.methodsOf(path);
   const allow = methods.join(", ");
   if (request.method === "OPTIONS" && methods.length > 0) {
-    context.crossOrigin.answerPreflight(request, reply, methods);
+    context.cors.addPreflightHeaders(request, reply, methods);
     reply.code(204).header("allow", allow).send();
     return;
   }
-  const takes = `use ${methods.filter((one) => one !== "HEAD" && one !== "OPTIONS").join(", ")}`;
+  const allowedHint = `use ${methods.filter((one) => one !== "HEAD" && one !== "OPTIONS").join(", ")}`;
   const what = `${request.method} ${path.slice(0, 200)}`;
   const error =
     methods.length > 0 && !isRoot
-      ? new HttpRefusal(405, "NOT_FOUND", `${what}: method not allowed`, { hint: takes }, allow)
+      ? new HttpError(405, "NOT_FOUND", `${what}: method not allowed`, { hint: allowedHint }, allow)
       : new ReplicationError("NOT_FOUND", `${what}: no such route`, {
           hint: "GET /openapi.json lists all routes",
         });
@@ -361,7 +357,7 @@ function answerOtherwise(context: HttpContext, request: FastifyRequest, reply: F
 }
 
 /** Responds to errors from Node's HTTP parser: bad syntax, oversized headers and timeouts. */
-function refuseUnreadable(
+function handleClientError(
   context: HttpContext,
   error: NodeJS.ErrnoException,
   socket: Duplex,
@@ -370,7 +366,7 @@ function refuseUnreadable(
     socket.destroy();
     return;
   }
-  const cause = unreadable(error.code);
+  const cause = toClientError(error.code);
   const problem = toProblem(toReplicationError(cause, false), context.httpOf);
   const body = JSON.stringify(problem);
   socket.end(
@@ -379,12 +375,12 @@ function refuseUnreadable(
   );
 }
 
-function unreadable(code: string | undefined): ReplicationError {
+function toClientError(code: string | undefined): ReplicationError {
   switch (code) {
     case "HPE_HEADER_OVERFLOW":
-      return new HttpRefusal(431, "TOO_LARGE", "the headers are too large");
+      return new HttpError(431, "TOO_LARGE", "the headers are too large");
     case "ERR_HTTP_REQUEST_TIMEOUT":
-      return new HttpRefusal(408, "INVALID", "the request did not arrive in time");
+      return new HttpError(408, "INVALID", "the request did not arrive in time");
     case NOT_ENCRYPTED:
       return new ReplicationError("INVALID", "this port requires TLS", {
         hint: "use an https:// URL",

@@ -3,7 +3,7 @@ import { createServer, type ServerResponse } from "node:http";
 import { type AddressInfo, connect } from "node:net";
 import { expect, it } from "vitest";
 import { VirtualTime } from "../../../test/support/index.js";
-import { SlowStream } from "./slow-stream.js";
+import { ResponseStream } from "./slow-stream.js";
 
 it("HT-9 disconnects a client that stalls for streamStallMs, and buffers little for it", async () => {
   const server = createServer().listen(0, "127.0.0.1");
@@ -13,7 +13,7 @@ it("HT-9 disconnects a client that stalls for streamStallMs, and buffers little 
   client.write("GET / HTTP/1.1\r\nhost: x\r\n\r\n");
   const [, response] = (await once(server, "request")) as [unknown, ServerResponse];
   const time = new VirtualTime();
-  const out = new SlowStream(response, time, { stallMs: 1000, heartbeatMs: 10, heartbeat: "" });
+  const out = new ResponseStream(response, time, { stallMs: 1000, heartbeatMs: 10, heartbeat: "" });
   const chunk = Buffer.alloc(1024 * 1024);
   let open = true;
   for (let chunks = 0; open && chunks < 100; chunks += 1) {

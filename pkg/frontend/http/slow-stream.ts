@@ -6,7 +6,7 @@ import type { Cancel, Timers } from "../../runtime/index.js";
  * A streaming response with backpressure. `write` waits for the socket to drain, and a client that
  * reads nothing for `stallMs` is disconnected.
  */
-export class SlowStream {
+export class ResponseStream {
   readonly #response: ServerResponse;
   readonly #timers: Timers;
   readonly #stallMs: number;
@@ -25,7 +25,7 @@ export class SlowStream {
     response.on("timeout", () => {});
     response.once("close", () => this.#stop());
     response.on("error", () => this.#stop());
-    if (options.heartbeat !== "") this.#beat(options.heartbeatMs, options.heartbeat);
+    if (options.heartbeat !== "") this.#scheduleHeartbeat(options.heartbeatMs, options.heartbeat);
   }
 
   /** @returns false if the client disconnected or stalled for too long */
@@ -55,11 +55,11 @@ export class SlowStream {
     this.#cancelHeartbeat();
   }
 
-  #beat(everyMs: number, text: string): void {
+  #scheduleHeartbeat(everyMs: number, text: string): void {
     this.#cancelHeartbeat = this.#timers.after(everyMs, () => {
       if (!this.#open) return;
       if (this.#response.writableLength === 0) this.#response.write(text);
-      this.#beat(everyMs, text);
+      this.#scheduleHeartbeat(everyMs, text);
     });
   }
 }

@@ -2,17 +2,17 @@ import type { FastifyRequest } from "fastify";
 import type { JsonObject, JsonValue } from "../../base/index.js";
 import { isReadOnlyRequest, parseBookmark, ReplicationError } from "../../service/index.js";
 import { QueryError, type QueryResult, type TransactionOptions } from "../../session/index.js";
-import { fromJson, type JsonFace, toStoredMap, type ValueMap } from "../../values/index.js";
+import { fromJson, type JsonFormat, toStoredMap, type ValueMap } from "../../values/index.js";
 import type { HttpContext } from "./context.js";
 import { fromTypedMap } from "./neo4j-typed.js";
 import { principalOf } from "./principal.js";
 import { invalid } from "./query.js";
 import { readOptions, writeOptions } from "./request-options.js";
-import type { Call } from "./route.js";
+import type { RouteCall } from "./route.js";
 import { ANY } from "./schemas.js";
 
 /** A Cypher request, parsed from the body of `/query` or of Neo4j's Query API. */
-export interface Asked {
+export interface StatementRequest {
   /** Empty if the request only begins, keeps alive or ends a transaction. */
   readonly statement: string;
   readonly parameters: JsonObject;
@@ -27,11 +27,11 @@ export const STATEMENT = {
   parameters: ANY,
 };
 
-export function toAsked(
+export function parseStatementRequest(
   { body, headers }: FastifyRequest,
-  face: JsonFace | "typed",
+  jsonFormat: JsonFormat | "typed",
   isOptional = false,
-): Asked {
+): StatementRequest {
   const given = (body ?? {}) as Readonly<Record<string, JsonValue | undefined>>;
   const { statement = isOptional ? "" : undefined, bookmarks = [] } = given;
   const { parameters = {}, maxExecutionTime: seconds = null } = given;
@@ -45,7 +45,9 @@ export function toAsked(
   // Clients of Neo4j's HTTP API send the access mode as a header.
   const isReadHeader = isReadOnlyRequest({ "Access-Mode": headers["access-mode"] });
   const values =
-    face === "typed" ? fromTypedMap(parameters) : (fromJson(parameters ?? {}, face) as ValueMap);
+    jsonFormat === "typed"
+      ? fromTypedMap(parameters)
+      : (fromJson(parameters ?? {}, jsonFormat) as ValueMap);
   return {
     statement,
     parameters: toStoredMap(values),
@@ -61,32 +63,32 @@ export function toAsked(
  */
 export function transactionOptions(
   context: HttpContext,
-  { request, query }: Call,
-  asked: Asked,
+  { request, query }: RouteCall,
+  parsed: StatementRequest,
 ): TransactionOptions {
   const { level, timeoutMs, signal, after } = readOptions(context, request, query);
   const { requestId } = writeOptions(context, request, query);
-  const places = [...(after === undefined ? [] : [after]), ...asked.bookmarks];
+  const allBookmarks = [...(after === undefined ? [] : [after]), ...parsed.bookmarks];
   // Compare terms first, because a restore can lower the index.
-  const latest = places
+  const latest = allBookmarks
     .map((text) => parseBookmark(text))
     .sort((a, b) => a.term - b.term || a.index - b.index)
     .at(-1);
-  const readOnly = asked.readOnly || principalOf(request)?.role === "read";
-  const openMsMax = asked.openMsMax ?? timeoutMs;
+  const readOnly = parsed.readOnly || principalOf(request)?.role === "read";
+  const openMsMax = parsed.openMsMax ?? timeoutMs;
   return { level, timeoutMs, openMsMax, signal, after: latest, requestId, readOnly };
 }
 
 /** Suspends the socket's inactivity timeout while a query runs, since a query may take longer. */
-export async function patiently(
-  { request }: Call,
+export async function withoutSocketTimeout(
+  { request }: RouteCall,
   { limits }: HttpContext,
-  answer: () => Promise<void>,
+  source: () => Promise<void>,
 ): Promise<void> {
   const { socket } = request.raw;
   socket.setTimeout(0);
   try {
-    await answer();
+    await source();
   } finally {
     socket.setTimeout(limits.connectionTimeoutMs);
   }
@@ -107,16 +109,16 @@ export function toHttpError(error: unknown): unknown {
   return new ReplicationError(code, error.message, details);
 }
 
-export async function allRows(answer: QueryResult, { limits }: HttpContext) {
+export async function allRows(source: QueryResult, { limits }: HttpContext) {
   const rows: string[] = [];
   let size = 0;
   for (;;) {
-    const batch = await answer.fetch(-1);
+    const batch = await source.fetch(-1);
     rows.push(...rowTexts(batch));
     size += batch.rows.length;
     if (batch.summary !== undefined) return { rows, summary: batch.summary };
     if (size > limits.bodyBytesMax) {
-      await answer.discard();
+      await source.discard();
       const message = `the result is larger than ${limits.bodyBytesMax} bytes`;
       const hint = "stream it with Accept: application/x-ndjson, or return fewer rows";
       throw new ReplicationError("TOO_LARGE", message, { hint });

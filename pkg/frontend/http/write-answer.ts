@@ -1,38 +1,38 @@
 import type { FastifyReply, FastifyRequest } from "fastify";
-import { type Precondition, ReplicationError, type WriteAnswer } from "../../service/index.js";
-import { receiptText, redirectFromFollower, redirectToLeader, sendText } from "./answer.js";
+import { type Precondition, ReplicationError, type WriteResult } from "../../service/index.js";
+import { receiptText, redirectFromFollower, redirectToLeader, sendJsonText } from "./answer.js";
 import type { HttpContext } from "./context.js";
 import { toStoredData } from "./plain-data.js";
 import { storedOperations } from "./put-back.js";
-import { face, flag, invalid } from "./query.js";
-import { expectation, toETag, writeOptions } from "./request-options.js";
-import type { Call } from "./route.js";
+import { booleanParam, invalid, jsonFormatParam } from "./query.js";
+import { parsePrecondition, toETag, writeOptions } from "./request-options.js";
+import type { RouteCall } from "./route.js";
 
 /** Applies one operation with the request's preconditions and sends the response. */
 export async function writeOne(
   context: HttpContext,
-  call: Call,
+  call: RouteCall,
   operation: Readonly<Record<string, unknown>>,
 ): Promise<void> {
   const { request, reply } = call;
-  const expected = expectation(request);
+  const expected = parsePrecondition(request);
   const guarded =
     expected === undefined
       ? operation
       : { ...operation, if: await precondition(context, operation, expected) };
-  const answer = await write(
+  const written = await write(
     context,
     call,
     [guarded],
     (field) => field.replace(/^ops\[0\]\.?/, "") || "body",
   );
-  if (!answer) return;
-  const [result] = answer.results;
+  if (!written) return;
+  const [result] = written.results;
   const { id, outcome, version, value } = result!;
-  markWritten(context, reply, answer);
+  setWriteHeaders(context, reply, written);
   if (outcome !== "deleted") reply.header("etag", toETag(version));
-  const text = `{"id":${JSON.stringify(id)},"outcome":"${outcome}","version":${version}${value === undefined ? "" : `,"value":${value}`},"receipt":${receiptText(answer.receipt)}}`;
-  sendText(reply, outcome === "created" && request.method !== "PATCH" ? 201 : 200, text);
+  const text = `{"id":${JSON.stringify(id)},"outcome":"${outcome}","version":${version}${value === undefined ? "" : `,"value":${value}`},"receipt":${receiptText(written.receipt)}}`;
+  sendJsonText(reply, outcome === "created" && request.method !== "PATCH" ? 201 : 200, text);
 }
 
 /**
@@ -42,46 +42,46 @@ export async function writeOne(
 async function precondition(
   { service }: HttpContext,
   { op, id }: Readonly<Record<string, unknown>>,
-  expected: NonNullable<ReturnType<typeof expectation>>,
+  expected: NonNullable<ReturnType<typeof parsePrecondition>>,
 ): Promise<Precondition> {
   if ("exists" in expected) return expected;
   const [first = 0, ...others] = expected.versions;
   if (others.length === 0) return { version: first };
-  const thing = String(op).endsWith("_edge")
+  const entity = String(op).endsWith("_edge")
     ? await service.getEdge(String(id), { level: "QUORUM" })
     : await service.getNode(String(id), { level: "QUORUM" });
-  return { version: expected.versions.find((one) => one === thing.value?.version) ?? first };
+  return { version: expected.versions.find((one) => one === entity.value?.version) ?? first };
 }
 
 /** Applies a batch of operations and responds with all results. */
 export async function writeBatch(
   context: HttpContext,
-  call: Call,
+  call: RouteCall,
   batch: { readonly operations: unknown; readonly requestId?: string | undefined },
 ): Promise<void> {
   const rename = (field: string) => field.replace(/^ops/, "commands");
-  const answer = await write(context, call, batch.operations, rename, batch.requestId);
-  if (!answer) return;
-  markWritten(context, call.reply, answer);
-  const results = JSON.stringify(answer.results);
-  sendText(call.reply, 200, `{"results":${results},"receipt":${receiptText(answer.receipt)}}`);
+  const written = await write(context, call, batch.operations, rename, batch.requestId);
+  if (!written) return;
+  setWriteHeaders(context, call.reply, written);
+  const results = JSON.stringify(written.results);
+  sendJsonText(call.reply, 200, `{"results":${results},"receipt":${receiptText(written.receipt)}}`);
 }
 
 /** @returns undefined if the client was redirected to the leader */
 async function write(
   context: HttpContext,
-  call: Call,
+  call: RouteCall,
   operations: unknown,
   rename: (field: string) => string,
   requestId?: string,
-): Promise<WriteAnswer | undefined> {
+): Promise<WriteResult | undefined> {
   const { request, reply, query } = call;
   const options = writeOptions(context, request, query, requestId);
-  const redirect = flag(query, "redirect");
+  const redirect = booleanParam(query, "redirect");
   if (redirect && (await redirectFromFollower(context, request, reply))) return undefined;
   try {
     const found =
-      face(query) === "exact"
+      jsonFormatParam(query) === "exact"
         ? { operations: toStoredData(operations, "exact"), depends: false }
         : storedOperations(context.service, operations);
     const { operations: stored, depends } = found instanceof Promise ? await found : found;
@@ -103,14 +103,14 @@ function renamed(error: unknown, rename: (field: string) => string): unknown {
   return new ReplicationError(error.code, message, { ...error.details, field: name });
 }
 
-function markWritten(context: HttpContext, reply: FastifyReply, answer: WriteAnswer): void {
+function setWriteHeaders(context: HttpContext, reply: FastifyReply, written: WriteResult): void {
   reply
-    .header("nornic-bookmark", answer.bookmark)
+    .header("nornic-bookmark", written.bookmark)
     .header("nornic-served-by", context.service.nodeId);
 }
 
 /** @returns the body as an object; `{}` if it is absent and `optional` is set */
-export function bodyMap(
+export function objectBody(
   request: FastifyRequest,
   optional = false,
 ): Readonly<Record<string, unknown>> {
@@ -123,7 +123,7 @@ export function bodyMap(
 }
 
 /** Rejects unknown fields, so that none is silently ignored. */
-export function onlyFields(
+export function rejectUnknownFields(
   body: Readonly<Record<string, unknown>>,
   known: readonly string[],
 ): void {

@@ -9,7 +9,7 @@ import {
   signIn,
 } from "../../../test/support/sql/bare-connection.js";
 import { openSqlRoom, type SqlRoom } from "../../../test/support/sql/sql-room.js";
-import { readGreeting } from "./greeting.js";
+import { readFirstPacket } from "./greeting.js";
 import type { PostgresLimits } from "./limits.js";
 
 let room: SqlRoom;
@@ -48,8 +48,8 @@ describe("startup and framing", () => {
 
   it("PW-6 rejects plaintext sent directly after an SSLRequest (FC-169)", () => {
     const question = Buffer.from("0000000804d2162f", "hex");
-    expect(readGreeting(question)).toEqual({ kind: "ask-tls" });
-    expect(readGreeting(Buffer.concat([question, STARTUP]))).toEqual({ kind: "damaged" });
+    expect(readFirstPacket(question)).toEqual({ kind: "ask-tls" });
+    expect(readFirstPacket(Buffer.concat([question, STARTUP]))).toEqual({ kind: "damaged" });
   });
 
   it("PW-12 negotiates the protocol version with a newer client", async () => {

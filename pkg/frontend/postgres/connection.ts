@@ -11,19 +11,19 @@ import {
   type SqlResult,
   type SqlSession,
 } from "../../session/index.js";
-import { converse } from "./conversation.js";
-import { type Frame, Frames } from "./frames.js";
+import { runProtocol } from "./conversation.js";
+import { type Frame, FrameDecoder } from "./frames.js";
 import type { PostgresLimits } from "./limits.js";
 import { errorResponse } from "./messages.js";
-import type { SignedIn, Step, Welcome } from "./steps.js";
+import type { AuthenticatedClient, Effect, StartupInfo } from "./steps.js";
 
-export interface ConnectionParts {
+export interface ConnectionDeps {
   readonly sql: Sql;
   readonly authenticator: Authenticator;
   /** Whether another node is the leader. */
   readonly isReplica: () => Promise<boolean>;
   /** Whether this node currently believes it is the leader. */
-  readonly leads: () => boolean;
+  readonly isLeader: () => boolean;
   readonly version: string;
   readonly clock: Clock;
   readonly timers: Timers;
@@ -34,48 +34,48 @@ export interface ConnectionParts {
   readonly processId: number;
   readonly remote: string;
   /** Called once the client has authenticated. */
-  readonly signedIn: () => void;
+  readonly onAuthenticated: () => void;
 }
 
 const NONCE_BYTES = 18;
 /** Time the client gets to read the final response before the socket is destroyed. */
-const FINISH_MS = 1_000;
+const LINGER_MS = 1_000;
 
 /**
  * One PostgreSQL connection. Drives the protocol generator and performs its effects: socket I/O,
  * timers and calls to the SQL session.
  */
 export class PostgresConnection {
-  readonly #parts: ConnectionParts;
+  readonly #deps: ConnectionDeps;
   readonly #stream: Duplex;
-  readonly #frames = new Frames();
+  readonly #frames = new FrameDecoder();
   readonly #session: SqlSession;
   readonly #listener: NoticeListener;
   readonly #results = new Map<number, Pick<SqlResult, "next" | "close">>();
   readonly secret: number;
   #lastResult = 0;
-  #asker: SqlAsker | undefined;
+  #client: SqlAsker | undefined;
   #principal: Principal | undefined;
   /** Output buffered until the next flush. */
-  #unsent: Uint8Array[] = [];
-  #unsentBytes = 0;
-  #arrival: Deferred | undefined;
+  #output: Uint8Array[] = [];
+  #outputBytes = 0;
+  #wakeup: Deferred | undefined;
   #drain: Deferred | undefined;
-  #stalledMs: number | undefined;
-  #cancelLimit: Cancel = () => {};
+  #stalledSinceMs: number | undefined;
+  #cancelStatementTimeout: Cancel = () => {};
   #unsubscribe: Cancel = () => {};
   #isInTransaction = false;
-  #isAtRest = true;
+  #isReadyForQuery = true;
   #isClosed = false;
 
-  constructor(stream: Duplex, parts: ConnectionParts) {
+  constructor(stream: Duplex, deps: ConnectionDeps) {
     this.#stream = stream;
-    this.#parts = parts;
-    this.#session = parts.sql.openSession();
-    this.#listener = parts.sql.notices.listener(() => this.#heard());
-    this.secret = Buffer.from(parts.random.bytes(4)).readInt32BE();
-    stream.on("data", (bytes: Buffer) => this.#arrived(bytes));
-    stream.on("drain", () => this.#drained());
+    this.#deps = deps;
+    this.#session = deps.sql.openSession();
+    this.#listener = deps.sql.notices.listener(() => this.#onNotification());
+    this.secret = Buffer.from(deps.random.bytes(4)).readInt32BE();
+    stream.on("data", (bytes: Buffer) => this.#onData(bytes));
+    stream.on("drain", () => this.#onDrain());
     for (const event of ["error", "end", "close"]) stream.on(event, () => this.close());
     void this.#run();
   }
@@ -86,18 +86,19 @@ export class PostgresConnection {
 
   /** True if no request is in flight and no transaction is open. */
   get isIdle(): boolean {
-    return this.#isAtRest && !this.#isInTransaction;
+    return this.#isReadyForQuery && !this.#isInTransaction;
   }
 
   /** Cancels the running statement. The connection stays open. */
   cancel(): void {
-    if (!this.#isAtRest) this.#session.cancel("user");
+    if (!this.#isReadyForQuery) this.#session.cancel("user");
   }
 
   /** Called periodically. Enforces the send timeout. */
   check(nowMs: number): void {
-    const { stallTimeoutMs } = this.#parts.limits;
-    if (this.#stalledMs !== undefined && nowMs - this.#stalledMs > stallTimeoutMs) this.close();
+    const { stallTimeoutMs } = this.#deps.limits;
+    if (this.#stalledSinceMs !== undefined && nowMs - this.#stalledSinceMs > stallTimeoutMs)
+      this.close();
   }
 
   /** Sends a FATAL error and closes the connection. */
@@ -110,40 +111,40 @@ export class PostgresConnection {
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    this.#cancelLimit();
+    this.#cancelStatementTimeout();
     this.#unsubscribe();
     this.#session.close();
     this.#listener.close();
-    this.#drained();
-    this.#arrival?.resolve();
+    this.#onDrain();
+    this.#wakeup?.resolve();
     this.#stream.end();
-    this.#parts.timers.after(FINISH_MS, () => this.#stream.destroy());
+    this.#deps.timers.after(LINGER_MS, () => this.#stream.destroy());
   }
 
-  #arrived(bytes: Buffer): void {
+  #onData(bytes: Buffer): void {
     this.#frames.push(bytes);
-    if (this.#frames.size >= this.#parts.limits.waitingBytesMax) this.#stream.pause();
-    this.#arrival?.resolve();
+    if (this.#frames.size >= this.#deps.limits.waitingBytesMax) this.#stream.pause();
+    this.#wakeup?.resolve();
   }
 
   async #run(): Promise<void> {
     try {
-      const conversation = converse(this.#parts.limits);
-      let next = conversation.next();
+      const protocol = runProtocol(this.#deps.limits);
+      let next = protocol.next();
       while (!next.done && !this.#isClosed) {
-        let answer: unknown;
+        let result: unknown;
         try {
-          answer = this.#take(next.value);
+          result = this.#perform(next.value);
           // Await only promises, so that synchronous effects add no latency.
-          if (answer instanceof Promise) answer = await answer;
+          if (result instanceof Promise) result = await result;
         } catch (error) {
-          next = conversation.throw(error);
+          next = protocol.throw(error);
           continue;
         }
-        next = conversation.next(answer);
+        next = protocol.next(result);
       }
     } catch (error) {
-      this.#surprise(error);
+      this.#handleUnexpected(error);
     }
     this.close();
   }
@@ -152,145 +153,151 @@ export class PostgresConnection {
    * Logs an unexpected error and sends it as FATAL. An invariant violation also crashes the
    * process.
    */
-  #surprise(error: unknown): void {
+  #handleUnexpected(error: unknown): void {
     if (this.#isClosed) return;
     if (error instanceof InvariantViolation)
-      this.#parts.timers.soon(() => {
+      this.#deps.timers.soon(() => {
         throw error;
       });
     const reason = error instanceof Error ? (error.stack ?? error.message) : String(error);
-    this.#parts.logger.log("error", "postgres_failed", "An SQL request failed unexpectedly", {
+    this.#deps.logger.log("error", "postgres_failed", "An SQL request failed unexpectedly", {
       reason,
     });
     const message = "internal error; see the server log for the cause";
     this.#stream.write(errorResponse({ code: "XX000", message }, "FATAL"));
   }
 
-  #take(step: Step): unknown {
-    const { authenticator, random, remote } = this.#parts;
-    switch (step.kind) {
+  #perform(effect: Effect): unknown {
+    const { authenticator, random, remote } = this.#deps;
+    switch (effect.kind) {
       case "read":
-        return this.#read(step.isFirst, step.bytesMax);
+        return this.#read(effect.isFirst, effect.bytesMax);
       case "send":
-        return this.#send(step.bytes);
+        return this.#send(effect.bytes);
       case "end":
         return this.#flush();
       case "challenge":
-        return authenticator.required ? (authenticator.challenge(step.user) ?? "password") : "none";
+        return authenticator.required
+          ? (authenticator.challenge(effect.user) ?? "password")
+          : "none";
       case "authenticate":
-        return authenticator.authenticate(step.credentials, remote);
+        return authenticator.authenticate(effect.credentials, remote);
       case "prove":
-        return step.challenge.prove(step.message, step.proof, remote);
+        return effect.challenge.prove(effect.message, effect.proof, remote);
       case "nonce":
         return Buffer.from(random.bytes(NONCE_BYTES)).toString("base64");
       case "signed-in":
-        return this.#welcome(step.who);
+        return this.#completeStartup(effect.client);
       case "limit":
-        return this.#limit(step.ms);
+        return this.#setStatementTimeout(effect.ms);
       case "rest":
-        this.#isInTransaction = step.isInTransaction;
-        this.#isAtRest = true;
+        this.#isInTransaction = effect.isInTransaction;
+        this.#isReadyForQuery = true;
         return this.#session.rest();
       default:
-        return this.#ask(step);
+        return this.#performOnSession(effect);
     }
   }
 
-  #ask(step: Exclude<Step, { readonly kind: "read" | "send" | "end" }>): unknown {
-    switch (step.kind) {
+  #performOnSession(effect: Exclude<Effect, { readonly kind: "read" | "send" | "end" }>): unknown {
+    switch (effect.kind) {
       case "parse":
-        return this.#session.parse(step.text);
+        return this.#session.parse(effect.text);
       case "describe":
-        return this.#session.describe(step.statement, step.types, this.#asking(step.settings));
+        return this.#session.describe(
+          effect.statement,
+          effect.types,
+          this.#clientContext(effect.settings),
+        );
       case "open":
-        return this.#open(step);
+        return this.#open(effect);
       case "next":
-        return (this.#results.get(step.result) as Pick<SqlResult, "next">).next(step.rowsMax);
+        return (this.#results.get(effect.result) as Pick<SqlResult, "next">).next(effect.rowsMax);
       case "close":
-        this.#results.get(step.result)?.close();
-        return this.#results.delete(step.result);
+        this.#results.get(effect.result)?.close();
+        return this.#results.delete(effect.result);
       case "begin":
         return this.#session.begin();
       case "keep-snapshot":
         return this.#session.keepSnapshot();
       case "finish":
-        return step.isCommit ? this.#session.commit() : this.#session.rollBack();
+        return effect.isCommit ? this.#session.commit() : this.#session.rollBack();
       case "listen":
-        return this.#listener.listen(step.channels);
+        return this.#listener.listen(effect.channels);
       case "notices":
-        return step.until === "own" ? this.#ownNotices() : this.#awaitNotices();
+        return effect.until === "own" ? this.#ownNotifications() : this.#awaitNotifications();
       case "savepoint":
         return this.#session.savepoint();
       case "release":
-        return this.#session.releaseSavepoint(step.savepoint);
+        return this.#session.releaseSavepoint(effect.savepoint);
       case "roll-back-to":
-        return this.#session.rollBackTo(step.savepoint);
+        return this.#session.rollBackTo(effect.savepoint);
       case "leads":
-        return this.#parts.leads();
+        return this.#deps.isLeader();
       case "write":
-        return this.#write(step);
+        return this.#write(effect);
       default:
         return undefined;
     }
   }
 
-  #asking(settings: string): SqlAsker {
-    return { ...(this.#asker as SqlAsker), settings, channels: this.#listener.channels };
+  #clientContext(settings: string): SqlAsker {
+    return { ...(this.#client as SqlAsker), settings, channels: this.#listener.channels };
   }
 
-  async #write({ statement, given, settings }: Extract<Step, { readonly kind: "write" }>) {
-    const { authenticator } = this.#parts;
+  async #write({ statement, given, settings }: Extract<Effect, { readonly kind: "write" }>) {
+    const { authenticator } = this.#deps;
     if (this.#principal !== undefined) authenticator.authorize(this.#principal, "write");
-    const result = await this.#session.write(statement, given, this.#asking(settings));
+    const result = await this.#session.write(statement, given, this.#clientContext(settings));
     this.#lastResult += 1;
     this.#results.set(this.#lastResult, result);
     return { result: this.#lastResult, columns: result.columns, tag: result.tag };
   }
 
-  async #open({ statement, given, settings }: Extract<Step, { readonly kind: "open" }>) {
-    const result = await this.#session.open(statement, given, this.#asking(settings));
+  async #open({ statement, given, settings }: Extract<Effect, { readonly kind: "open" }>) {
+    const result = await this.#session.open(statement, given, this.#clientContext(settings));
     this.#lastResult += 1;
     this.#results.set(this.#lastResult, result);
     const { columns, head, settingChanges } = result;
     return { result: this.#lastResult, columns, head, settingChanges };
   }
 
-  async #welcome({ principal, user, database }: SignedIn): Promise<Welcome> {
-    const { authenticator, isReplica, processId, signedIn, startedMs, version } = this.#parts;
+  async #completeStartup({ principal, user, database }: AuthenticatedClient): Promise<StartupInfo> {
+    const { authenticator, isReplica, processId, onAuthenticated, startedMs, version } = this.#deps;
     authenticator.authorize(principal, "read");
-    signedIn();
+    onAuthenticated();
     this.#principal = principal;
     this.#unsubscribe = authenticator
       .grantOf(principal)
       .onRevoked(({ message }) => this.stop(`terminating connection: ${message}`));
-    const isBehind = await isReplica();
-    this.#asker = { user, database, processId, isReplica: isBehind, startedMs, settings: "[]" };
+    const isStandby = await isReplica();
+    this.#client = { user, database, processId, isReplica: isStandby, startedMs, settings: "[]" };
     const [major = "0"] = version.split(".");
     const settings = new Map([
       ["server_version", version],
       ["server_version_num", String(Number(major) * 10_000)],
-      ["in_hot_standby", isBehind ? "on" : "off"],
-      ["default_transaction_read_only", isBehind ? "on" : "off"],
-      ["transaction_read_only", isBehind ? "on" : "off"],
+      ["in_hot_standby", isStandby ? "on" : "off"],
+      ["default_transaction_read_only", isStandby ? "on" : "off"],
+      ["transaction_read_only", isStandby ? "on" : "off"],
       ["session_authorization", user],
     ]);
     return { processId, secret: this.secret, settings };
   }
 
-  #limit(ms: number): void {
-    this.#cancelLimit();
-    this.#cancelLimit =
-      ms === 0 ? () => {} : this.#parts.timers.after(ms, () => this.#session.cancel("timeout"));
+  #setStatementTimeout(ms: number): void {
+    this.#cancelStatementTimeout();
+    this.#cancelStatementTimeout =
+      ms === 0 ? () => {} : this.#deps.timers.after(ms, () => this.#session.cancel("timeout"));
   }
 
   #read(isFirst: boolean, bytesMax: number): Frame | Promise<Frame> {
     const frame = this.#frames.take(isFirst, bytesMax);
     if (frame === undefined) return this.#awaitFrame(isFirst, bytesMax);
-    const isAnswered = this.#isAtRest;
-    this.#isAtRest = false;
+    const isResponseComplete = this.#isReadyForQuery;
+    this.#isReadyForQuery = false;
     if (this.#stream.isPaused()) this.#stream.resume();
     // Flush the completed response first, because the next request may block on a lock.
-    return isAnswered && this.#unsent.length > 0 ? this.#flush().then(() => frame) : frame;
+    return isResponseComplete && this.#output.length > 0 ? this.#flush().then(() => frame) : frame;
   }
 
   async #awaitFrame(isFirst: boolean, bytesMax: number): Promise<Frame> {
@@ -300,76 +307,77 @@ export class PostgresConnection {
       // The message may have arrived during the flush.
       const frame = this.#frames.take(isFirst, bytesMax);
       if (frame !== undefined) {
-        this.#isAtRest = false;
+        this.#isReadyForQuery = false;
         return frame;
       }
-      await this.#arrive();
+      await this.#awaitWakeup();
     }
   }
 
-  #heard(): void {
+  #onNotification(): void {
     const { lost } = this.#listener;
     // Disconnecting is the only way to tell a client that it missed notifications.
     if (lost !== undefined) this.stop(`terminating connection: notifications were missed: ${lost}`);
-    this.#arrival?.resolve();
+    this.#wakeup?.resolve();
   }
 
   /**
    * Returns the pending notifications. Waits briefly for this session's own NOTIFY to be applied
    * locally, so that it is included.
    */
-  async #ownNotices(): Promise<readonly SqlNotice[]> {
+  async #ownNotifications(): Promise<readonly SqlNotice[]> {
     const index = this.#session.notified?.index ?? 0;
-    let isLate = false;
-    const cancel = this.#parts.timers.after(SQL_LIMITS.ownNoticesMs, () => {
-      isLate = true;
-      this.#arrival?.resolve();
+    let isTimedOut = false;
+    const cancel = this.#deps.timers.after(SQL_LIMITS.ownNoticesMs, () => {
+      isTimedOut = true;
+      this.#wakeup?.resolve();
     });
-    while (this.#listener.reached < index && !isLate && !this.#isClosed) await this.#arrive();
+    while (this.#listener.reached < index && !isTimedOut && !this.#isClosed)
+      await this.#awaitWakeup();
     cancel();
     return this.#listener.take();
   }
 
-  async #awaitNotices(): Promise<readonly SqlNotice[]> {
+  async #awaitNotifications(): Promise<readonly SqlNotice[]> {
     if (this.#frames.size === 0) await this.#flush();
     for (;;) {
       if (this.#isClosed || this.#frames.size > 0) return [];
       const notices = this.#listener.take();
       if (notices.length > 0) return notices;
-      await this.#arrive();
+      await this.#awaitWakeup();
     }
   }
 
   /** Waits until the client sends data or a notification arrives. */
-  async #arrive(): Promise<void> {
-    this.#arrival = deferred();
+  async #awaitWakeup(): Promise<void> {
+    this.#wakeup = deferred();
     if (this.#stream.isPaused()) this.#stream.resume();
-    await this.#arrival.promise;
-    this.#arrival = undefined;
+    await this.#wakeup.promise;
+    this.#wakeup = undefined;
   }
 
   #send(bytes: Uint8Array): undefined | Promise<void> {
-    this.#unsent.push(bytes);
-    this.#unsentBytes += bytes.length;
-    return this.#unsentBytes < this.#parts.limits.sendBytes ? undefined : this.#flush();
+    this.#output.push(bytes);
+    this.#outputBytes += bytes.length;
+    return this.#outputBytes < this.#deps.limits.sendBytes ? undefined : this.#flush();
   }
 
   /** Flushes buffered output and waits for the socket to drain. */
   async #flush(): Promise<void> {
-    if (this.#unsent.length > 0 && !this.#isClosed) {
-      const bytes = Buffer.concat(this.#unsent);
-      this.#unsent = [];
-      this.#unsentBytes = 0;
+    if (this.#output.length > 0 && !this.#isClosed) {
+      const bytes = Buffer.concat(this.#output);
+      this.#output = [];
+      this.#outputBytes = 0;
       if (!this.#stream.write(bytes)) {
         this.#drain ??= deferred();
-        this.#stalledMs = this.#parts.clock.monotonicMs();
+        this.#stalledSinceMs = this.#deps.clock.monotonicMs();
       }
     }
     await this.#drain?.promise;
   }
 
-  #drained(): void {
-    this.#stalledMs = undefined;
+  #onDrain(): void {
+    this.#stalledSinceMs = undefined;
     this.#drain?.resolve();
     this.#drain = undefined;
   }

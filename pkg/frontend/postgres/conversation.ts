@@ -31,30 +31,30 @@ import {
 } from "./messages.js";
 import { type Request, readRequest } from "./requests.js";
 import type { Settings, SettingsState } from "./settings.js";
-import { signIn } from "./sign-in.js";
-import { type Opened, send, type Talk, take } from "./steps.js";
+import { startup } from "./sign-in.js";
+import { type OpenResult, perform, type Routine, send } from "./steps.js";
 
 /**
  * Runs the PostgreSQL wire protocol for one connection. Performs no I/O itself: it yields effects
  * for the caller to execute.
  */
-export function* converse(limits: PostgresLimits): Talk {
+export function* runProtocol(limits: PostgresLimits): Routine {
   try {
-    const settings = yield* signIn(limits);
-    yield* new Conversation(limits, settings).talk();
+    const settings = yield* startup(limits);
+    yield* new PostgresProtocol(limits, settings).run();
   } catch (error) {
     const failure = toFailure(error);
     if (failure === undefined) throw error;
     yield* send(errorResponse(failure, "FATAL"));
   }
-  yield* take({ kind: "end" });
+  yield* perform({ kind: "end" });
 }
 
 /** A portal: a statement with bound parameters and a read position. */
 interface Portal {
   readonly statement: SqlStatement | null;
   readonly given: SqlArguments;
-  opened: Opened | undefined;
+  opened: OpenResult | undefined;
   isAtEnd: boolean;
   /** The command tag, set once a write statement has executed. */
   tag?: string;
@@ -62,16 +62,16 @@ interface Portal {
   isCommitted?: boolean;
 }
 
-const NOTHING_GIVEN: SqlArguments = { values: [], formats: [], resultFormats: [] };
+const NO_ARGUMENTS: SqlArguments = { values: [], formats: [], resultFormats: [] };
 
 /** Statements allowed in an aborted transaction. */
-const ENDS: readonly SqlAction["kind"][] = ["commit", "rollback", "rollback-to"];
+const ALLOWED_WHEN_ABORTED: readonly SqlAction["kind"][] = ["commit", "rollback", "rollback-to"];
 
 /** Statements that take a snapshot, after which the isolation level is fixed. */
-const QUERIES: readonly SqlAction["kind"][] = ["select", "write", "copy", "declare"];
+const TAKES_SNAPSHOT: readonly SqlAction["kind"][] = ["select", "write", "copy", "declare"];
 
 /** Statements whose effects an error later in the same message must undo. */
-const CHANGES: readonly SqlAction["kind"][] = ["write", "listen", "unlisten"];
+const NEEDS_TRANSACTION: readonly SqlAction["kind"][] = ["write", "listen", "unlisten"];
 
 /**
  * Always uses SQLSTATE 08007, whatever the cause, so that clients do not retry a committed
@@ -82,15 +82,15 @@ function failedAfterCommit(tag: string, cause: Error): PostgresError {
   return new PostgresError("08007", message, { hint: "do not run the statement again" });
 }
 
-/** @param isWanted - true if the client itself requested a read-only transaction */
-function readOnly(isWanted: boolean): PostgresError {
-  if (isWanted) return new PostgresError("25006", "cannot write in a read-only transaction");
+/** @param isRequested - true if the client itself requested a read-only transaction */
+function readOnly(isRequested: boolean): PostgresError {
+  if (isRequested) return new PostgresError("25006", "cannot write in a read-only transaction");
   return new PostgresError("25006", "cannot write on a node that is not the leader", {
     hint: "connect with target_session_attrs=read-write, or SET default_transaction_read_only = off to forward writes to the leader",
   });
 }
 
-class Conversation {
+class PostgresProtocol {
   readonly #limits: PostgresLimits;
   readonly #settings: Settings;
   readonly #statements = new Map<string, SqlStatement | null>();
@@ -99,16 +99,16 @@ class Conversation {
   #savepoints: {
     readonly name: string;
     readonly number: number;
-    readonly wanted: ReadonlySet<string>;
+    readonly pendingChannels: ReadonlySet<string>;
     readonly settings: SettingsState;
   }[] = [];
   /** The channels listened on now, and the set that takes effect if the transaction commits. */
   #listening: ReadonlySet<string> = new Set();
-  #wanted = this.#listening;
+  #pendingChannels = this.#listening;
   /** A message that was read ahead to decide whether a write can autocommit. */
-  #ahead: Frame | undefined;
+  #lookahead: Frame | undefined;
   /** True in an implicit transaction: statements sent together without BEGIN commit atomically. */
-  #isTogether = false;
+  #isImplicitTransaction = false;
   /** The current Query message has several statements, which form an implicit transaction block. */
   #isInImplicitBlock = false;
   /** Whether the open transaction has written, and whether a write was committed since the last ReadyForQuery. */
@@ -127,43 +127,43 @@ class Conversation {
   }
 
   /** Handles messages until the client sends Terminate. */
-  *talk(): Talk {
-    yield* this.#ready();
+  *run(): Routine {
+    yield* this.#readyForQuery();
     for (;;) {
       const { type, content } = yield* this.#read();
       if (type === "X") return;
       try {
-        yield* this.#answer(readRequest(type, content, this.#settings.encoding));
+        yield* this.#handle(readRequest(type, content, this.#settings.encoding));
       } catch (error) {
         yield* this.#fail(error);
         // After an error in the extended query protocol, discard messages until Sync.
         if (type !== "Q" && !(yield* this.#skipToSync())) return;
-        yield* this.#ready();
+        yield* this.#readyForQuery();
       }
     }
   }
 
-  *#read(): Talk<Frame> {
-    const ahead = this.#ahead;
-    this.#ahead = undefined;
+  *#read(): Routine<Frame> {
+    const ahead = this.#lookahead;
+    this.#lookahead = undefined;
     if (ahead !== undefined) return ahead;
     const bytesMax = this.#limits.messageBytesMax;
-    return yield* take({ kind: "read", isFirst: false, bytesMax });
+    return yield* perform({ kind: "read", isFirst: false, bytesMax });
   }
 
   /** @returns false if the client sent Terminate */
-  *#skipToSync(): Talk<boolean> {
+  *#skipToSync(): Routine<boolean> {
     for (;;) {
       const { type } = yield* this.#read();
       if (type === "S" || type === "X") return type === "S";
     }
   }
 
-  *#fail(error: unknown): Talk {
+  *#fail(error: unknown): Routine {
     const failure = toFailure(error);
     if (failure === undefined) throw error;
-    yield* take({ kind: "limit", ms: 0 });
-    if (this.#isTogether) yield* this.#endTogether(false);
+    yield* perform({ kind: "limit", ms: 0 });
+    if (this.#isImplicitTransaction) yield* this.#endTransaction(false);
     if (this.#state === "I") this.#settings.end(false);
     const committed = "A write earlier in this request was committed and is not rolled back.";
     const detail = this.#hasCommitted
@@ -177,26 +177,26 @@ class Conversation {
    * Sends ReadyForQuery. Outside a transaction block, first closes all portals and ends local
    * settings.
    */
-  *#ready(): Talk {
+  *#readyForQuery(): Routine {
     const isListening = this.#state === "I" && this.#listening.size > 0;
     if (this.#state === "I") yield* this.#closePortals();
     if (this.#state === "I") this.#settings.end(true);
     this.#isInImplicitBlock = false;
     this.#hasCommitted = false;
-    yield* this.#report();
-    if (isListening) yield* this.#tell("own");
-    yield* take({ kind: "rest", isInTransaction: this.#state !== "I" });
+    yield* this.#reportSettings();
+    if (isListening) yield* this.#sendNotifications("own");
+    yield* perform({ kind: "rest", isInTransaction: this.#state !== "I" });
     yield* send(readyForQuery(this.#state));
-    while (isListening && (yield* this.#tell("any")));
+    while (isListening && (yield* this.#sendNotifications("any")));
   }
 
   /**
    * Sends any warning caused by a settings change, and ParameterStatus for each changed reported
    * setting.
    */
-  *#report(): Talk {
-    const caveat = this.#settings.takeWarning();
-    if (caveat !== undefined) yield* this.#warn(caveat);
+  *#reportSettings(): Routine {
+    const settingWarning = this.#settings.takeWarning();
+    if (settingWarning !== undefined) yield* this.#warn(settingWarning);
     if (this.#settings.text === this.#reported.text) return;
     const { text, reported, encoding } = this.#settings;
     for (const [name, value] of reported)
@@ -205,7 +205,7 @@ class Conversation {
     this.#reported = { text, values: new Map(reported) };
   }
 
-  *#warn(failure: Failure): Talk {
+  *#warn(failure: Failure): Routine {
     if (this.#settings.wantsWarnings) yield* send(warning(failure, this.#settings.encoding));
   }
 
@@ -225,16 +225,16 @@ class Conversation {
    * Delivers notifications, which happens only between transactions.
    * @returns whether any were sent
    */
-  *#tell(until: "own" | "any"): Talk<boolean> {
-    const notices = yield* take({ kind: "notices", until });
+  *#sendNotifications(until: "own" | "any"): Routine<boolean> {
+    const notices = yield* perform({ kind: "notices", until });
     if (notices.length > 0) yield* send(...notices.map((notice) => this.#notification(notice)));
     return notices.length > 0;
   }
 
-  *#listen(channels: ReadonlySet<string>): Talk {
-    this.#wanted = channels;
+  *#listen(channels: ReadonlySet<string>): Routine {
+    this.#pendingChannels = channels;
     if (channels === this.#listening) return;
-    yield* take({ kind: "listen", channels });
+    yield* perform({ kind: "listen", channels });
     this.#listening = channels;
   }
 
@@ -242,13 +242,13 @@ class Conversation {
    * Ends the transaction. LISTEN takes effect before the commit, so that a transaction receives its
    * own NOTIFY.
    */
-  *#end(isCommit: boolean): Talk {
+  *#end(isCommit: boolean): Routine {
     const before = this.#listening;
     const hasWritten = this.#hasWritten;
     this.#hasWritten = false;
-    yield* this.#listen(isCommit ? this.#wanted : before);
+    yield* this.#listen(isCommit ? this.#pendingChannels : before);
     try {
-      yield* take({ kind: "finish", isCommit });
+      yield* perform({ kind: "finish", isCommit });
       this.#hasCommitted ||= isCommit && hasWritten;
     } catch (error) {
       yield* this.#listen(before);
@@ -256,7 +256,7 @@ class Conversation {
     }
   }
 
-  *#answer(request: Request): Talk {
+  *#handle(request: Request): Routine {
     switch (request.kind) {
       case "query":
         return yield* this.#query(request.text);
@@ -273,8 +273,8 @@ class Conversation {
         else yield* this.#closePortal(request.name);
         return yield* send(closeComplete());
       case "sync":
-        if (this.#isTogether) yield* this.#endTogether(true);
-        return yield* this.#ready();
+        if (this.#isImplicitTransaction) yield* this.#endTransaction(true);
+        return yield* this.#readyForQuery();
       case "function-call":
         throw new PostgresError("0A000", "the FunctionCall message is not supported");
       default:
@@ -282,17 +282,19 @@ class Conversation {
     }
   }
 
-  *#query(text: string): Talk {
-    yield* take({ kind: "limit", ms: this.#settings.statementTimeoutMs });
-    const statements = yield* take({ kind: "parse", text });
+  *#query(text: string): Routine {
+    yield* perform({ kind: "limit", ms: this.#settings.statementTimeoutMs });
+    const statements = yield* perform({ kind: "parse", text });
     if (statements.length === 0) yield* send(emptyQuery());
     this.#isInImplicitBlock = statements.length > 1;
-    const lastChange = statements.findLastIndex(({ action }) => CHANGES.includes(action.kind));
+    const lastChange = statements.findLastIndex(({ action }) =>
+      NEEDS_TRANSACTION.includes(action.kind),
+    );
     for (const [at, statement] of statements.entries()) {
       // A COMMIT or ROLLBACK in the message ends the implicit transaction, so begin a new one.
-      if (this.#isInImplicitBlock && at <= lastChange) yield* this.#beginTogether();
+      if (this.#isInImplicitBlock && at <= lastChange) yield* this.#beginImplicit();
       this.#checkState(statement);
-      const portal = yield* this.#open(statement, NOTHING_GIVEN);
+      const portal = yield* this.#open(statement, NO_ARGUMENTS);
       const columns = this.#columnsOf(portal);
       if (columns !== null && statement.action.kind !== "copy")
         yield* send(rowDescription(columns, this.#settings.encoding));
@@ -302,44 +304,44 @@ class Conversation {
           yield* send(rowDescription(portal.opened.columns, this.#settings.encoding));
       }
       yield* this.#run(portal, 0);
-      if (portal.opened !== undefined && !this.#isKept(portal))
-        yield* take({ kind: "close", result: portal.opened.result });
+      if (portal.opened !== undefined && !this.#isRegistered(portal))
+        yield* perform({ kind: "close", result: portal.opened.result });
     }
-    yield* take({ kind: "limit", ms: 0 });
-    if (this.#isTogether) yield* this.#endTogether(true);
-    yield* this.#ready();
+    yield* perform({ kind: "limit", ms: 0 });
+    if (this.#isImplicitTransaction) yield* this.#endTransaction(true);
+    yield* this.#readyForQuery();
   }
 
-  *#beginTogether(): Talk {
-    if (this.#state !== "I" || this.#isTogether) return;
-    this.#isTogether = true;
-    yield* take({ kind: "begin" });
+  *#beginImplicit(): Routine {
+    if (this.#state !== "I" || this.#isImplicitTransaction) return;
+    this.#isImplicitTransaction = true;
+    yield* perform({ kind: "begin" });
   }
 
   /** The first query of a transaction, explicit or implicit, puts its isolation level into effect. */
-  *#startQuery({ action }: SqlStatement): Talk {
-    if (!QUERIES.includes(action.kind) || !this.#settings.startQuery()) return;
-    yield* this.#beginTogether();
-    yield* take({ kind: "keep-snapshot" });
+  *#startQuery({ action }: SqlStatement): Routine {
+    if (!TAKES_SNAPSHOT.includes(action.kind) || !this.#settings.startQuery()) return;
+    yield* this.#beginImplicit();
+    yield* perform({ kind: "keep-snapshot" });
   }
 
-  *#endTogether(isCommit: boolean): Talk {
-    this.#isTogether = false;
+  *#endTransaction(isCommit: boolean): Routine {
+    this.#isImplicitTransaction = false;
     yield* this.#end(isCommit);
   }
 
-  #isKept(portal: Portal): boolean {
+  #isRegistered(portal: Portal): boolean {
     return [...this.#portals.values()].includes(portal);
   }
 
   #checkState({ action }: SqlStatement): void {
-    if (this.#state !== "E" || ENDS.includes(action.kind)) return;
+    if (this.#state !== "E" || ALLOWED_WHEN_ABORTED.includes(action.kind)) return;
     const message =
       "current transaction is aborted, commands ignored until end of transaction block";
     throw new PostgresError("25P02", message);
   }
 
-  *#parse({ name, text, types }: Extract<Request, { readonly kind: "parse" }>): Talk {
+  *#parse({ name, text, types }: Extract<Request, { readonly kind: "parse" }>): Routine {
     if (name !== "" && this.#statements.has(name))
       throw new PostgresError("42P05", `prepared statement "${name}" already exists`);
     if (this.#statements.size >= this.#limits.statementsMax)
@@ -347,7 +349,7 @@ class Conversation {
         "53000",
         `more than ${this.#limits.statementsMax} prepared statements`,
       );
-    const parsed = yield* take({ kind: "parse", text });
+    const parsed = yield* perform({ kind: "parse", text });
     const [statement, ...others] = parsed;
     if (others.length > 0)
       throw new PostgresError("42601", "cannot insert multiple commands into a prepared statement");
@@ -356,7 +358,7 @@ class Conversation {
       this.#checkState(statement);
       yield* this.#startQuery(statement);
       const settings = this.#settings.text;
-      const described = yield* take({ kind: "describe", statement, types, settings });
+      const described = yield* perform({ kind: "describe", statement, types, settings });
       this.#statements.set(name, described);
     }
     yield* send(parseComplete());
@@ -378,7 +380,7 @@ class Conversation {
     portal: name,
     statement: of,
     given,
-  }: Extract<Request, { readonly kind: "bind" }>): Talk {
+  }: Extract<Request, { readonly kind: "bind" }>): Routine {
     const statement = this.#statementNamed(of);
     if (name !== "" && this.#portals.has(name))
       throw new PostgresError("42P03", `cursor "${name}" already exists`);
@@ -386,13 +388,13 @@ class Conversation {
       throw new PostgresError("53000", `more than ${this.#limits.statementsMax} portals`);
     yield* this.#closePortal(name);
     if (statement !== null) this.#checkState(statement);
-    yield* take({ kind: "limit", ms: this.#settings.statementTimeoutMs });
+    yield* perform({ kind: "limit", ms: this.#settings.statementTimeoutMs });
     this.#portals.set(name, yield* this.#open(statement, given));
-    yield* take({ kind: "limit", ms: 0 });
+    yield* perform({ kind: "limit", ms: 0 });
     yield* send(bindComplete());
   }
 
-  *#open(statement: SqlStatement | null, given: SqlArguments): Talk<Portal> {
+  *#open(statement: SqlStatement | null, given: SqlArguments): Routine<Portal> {
     const kind = statement?.action.kind;
     if (kind === "fetch" && given.resultFormats.includes(1))
       throw new PostgresError("0A000", "FETCH in the binary format: not supported");
@@ -403,12 +405,17 @@ class Conversation {
     return { statement, given, opened, isAtEnd: false };
   }
 
-  *#openRows(statement: SqlStatement, given: SqlArguments): Talk<Opened> {
-    const opened = yield* take({ kind: "open", statement, given, settings: this.#settings.text });
+  *#openRows(statement: SqlStatement, given: SqlArguments): Routine<OpenResult> {
+    const opened = yield* perform({
+      kind: "open",
+      statement,
+      given,
+      settings: this.#settings.text,
+    });
     try {
       for (const { name, value, isLocal } of opened.settingChanges) this.#set(name, value, isLocal);
     } catch (error) {
-      yield* take({ kind: "close", result: opened.result });
+      yield* perform({ kind: "close", result: opened.result });
       throw error;
     }
     return opened;
@@ -426,7 +433,7 @@ class Conversation {
     return opened?.columns ?? null;
   }
 
-  *#describe({ what, name }: Extract<Request, { readonly kind: "describe" | "close" }>): Talk {
+  *#describe({ what, name }: Extract<Request, { readonly kind: "describe" | "close" }>): Routine {
     if (what === "P") {
       const portal = this.#portalNamed(name);
       const columns = this.#columnsOf(portal);
@@ -440,7 +447,7 @@ class Conversation {
     const statement = this.#statementNamed(name);
     const isFetch = statement?.action.kind === "fetch";
     const columns = isFetch
-      ? this.#columnsOf({ statement, given: NOTHING_GIVEN } as Portal)
+      ? this.#columnsOf({ statement, given: NO_ARGUMENTS } as Portal)
       : statement?.action.kind === "copy" || statement?.action.kind === "declare"
         ? null
         : statement?.columns;
@@ -450,54 +457,57 @@ class Conversation {
     );
   }
 
-  *#execute({ portal: name, rowsMax }: Extract<Request, { readonly kind: "execute" }>): Talk {
+  *#execute({ portal: name, rowsMax }: Extract<Request, { readonly kind: "execute" }>): Routine {
     const portal = this.#portalNamed(name);
     if (portal.statement === null) return yield* send(emptyQuery());
     this.#checkState(portal.statement);
-    yield* take({ kind: "limit", ms: this.#settings.statementTimeoutMs });
+    yield* perform({ kind: "limit", ms: this.#settings.statementTimeoutMs });
     if (portal.statement.action.kind === "write" && portal.tag === undefined) {
       const isCopy = portal.statement.action.what === "copy-in";
-      if (this.#state === "I" && !this.#isTogether && !isCopy) yield* this.#lookAhead();
+      if (this.#state === "I" && !this.#isImplicitTransaction && !isCopy) yield* this.#lookAhead();
       yield* this.#write(portal);
     }
     yield* this.#run(portal, rowsMax);
-    yield* take({ kind: "limit", ms: 0 });
+    yield* perform({ kind: "limit", ms: 0 });
   }
 
   /**
    * Reads the next message. Unless it is Sync, more statements follow, so an implicit transaction
    * begins.
    */
-  *#lookAhead(): Talk {
-    this.#ahead = yield* this.#read();
-    if (this.#ahead.type !== "S") yield* this.#beginTogether();
+  *#lookAhead(): Routine {
+    this.#lookahead = yield* this.#read();
+    if (this.#lookahead.type !== "S") yield* this.#beginImplicit();
   }
 
-  *#write(portal: Portal): Talk {
+  *#write(portal: Portal): Routine {
     const statement = portal.statement as SqlStatement;
     const { isReadOnly } = this.#settings;
     const { action } = statement;
     // NOTIFY and calls do not depend on rows read, so any node may run them.
-    const isFree = action.kind === "write" && (action.what === "notify" || action.what === "call");
+    const runsOnAnyNode =
+      action.kind === "write" && (action.what === "notify" || action.what === "call");
     if (isReadOnly === true && action.kind === "write" && action.needsWriteAccess)
       throw readOnly(true);
-    if (!isFree && (isReadOnly ?? !(yield* take({ kind: "leads" }))))
+    if (!runsOnAnyNode && (isReadOnly ?? !(yield* perform({ kind: "leads" }))))
       throw readOnly(isReadOnly !== undefined);
     const settings = this.#settings.text;
     const isCopy = action.kind === "write" && action.what === "copy-in";
-    const given = isCopy ? { ...NOTHING_GIVEN, values: [yield* this.#copied()] } : portal.given;
-    const written = yield* take({ kind: "write", statement, given, settings });
+    const given = isCopy
+      ? { ...NO_ARGUMENTS, values: [yield* this.#receiveCopyData()] }
+      : portal.given;
+    const written = yield* perform({ kind: "write", statement, given, settings });
     const { result, columns, tag } = written;
     portal.tag = tag;
-    portal.isCommitted = this.#state === "I" && !this.#isTogether;
+    portal.isCommitted = this.#state === "I" && !this.#isImplicitTransaction;
     if (portal.isCommitted) this.#hasCommitted = true;
     else this.#hasWritten = true;
-    if (columns === null) yield* take({ kind: "close", result });
+    if (columns === null) yield* perform({ kind: "close", result });
     else portal.opened = { result, columns, head: undefined };
   }
 
   /** Receives the data of `COPY … FROM STDIN`. */
-  *#copied(): Talk<Buffer> {
+  *#receiveCopyData(): Routine<Buffer> {
     yield* send(copyIn());
     const parts: Buffer[] = [];
     let size = 0;
@@ -526,11 +536,11 @@ class Conversation {
   }
 
   /** @param rowsMax - 0 for no limit */
-  *#run(portal: Portal, rowsMax: number): Talk {
+  *#run(portal: Portal, rowsMax: number): Routine {
     const action = portal.statement?.action as SqlAction;
     const { tag } = portal;
     if (tag !== undefined && portal.opened === undefined) return yield* send(commandComplete(tag));
-    if (portal.opened === undefined) return yield* this.#do(action, portal);
+    if (portal.opened === undefined) return yield* this.#runUtility(action, portal);
     if (action.kind === "copy") {
       yield* send(copyOut(portal.opened.columns.length));
       if (portal.opened.head !== undefined) yield* send(portal.opened.head);
@@ -543,37 +553,37 @@ class Conversation {
   }
 
   /**
-   * @param isSilent - skip the rows instead of sending them, for MOVE
+   * @param isSkipping - skip the rows instead of sending them, for MOVE
    * @returns the number of rows sent or skipped
    */
-  *#rows(portal: Portal, rowsMax: number, isSilent = false): Talk<number> {
+  *#rows(portal: Portal, rowsMax: number, isSkipping = false): Routine<number> {
     let sent = 0;
     while (!portal.isAtEnd && (rowsMax === 0 || sent < rowsMax)) {
       const left = rowsMax === 0 ? 0 : rowsMax - sent;
       const { bytes, rows, isLast } = yield* this.#nextBatch(portal, left);
-      if (bytes.length > 0 && !isSilent) yield* send(bytes);
+      if (bytes.length > 0 && !isSkipping) yield* send(bytes);
       sent += rows;
       portal.isAtEnd = isLast;
     }
     return sent;
   }
 
-  *#nextBatch({ opened, tag = "", isCommitted }: Portal, rowsMax: number): Talk<SqlBatch> {
+  *#nextBatch({ opened, tag = "", isCommitted }: Portal, rowsMax: number): Routine<SqlBatch> {
     try {
-      return yield* take({ kind: "next", result: (opened as Opened).result, rowsMax });
+      return yield* perform({ kind: "next", result: (opened as OpenResult).result, rowsMax });
     } catch (error) {
       throw isCommitted && error instanceof Error ? failedAfterCommit(tag, error) : error;
     }
   }
 
   /** Executes a utility statement: transaction control, settings and cursors. */
-  *#do(action: SqlAction, portal: Portal): Talk {
+  *#runUtility(action: SqlAction, portal: Portal): Routine {
     switch (action.kind) {
       case "begin":
         return yield* this.#begin(action);
       case "commit":
       case "rollback":
-        return yield* this.#finish(action);
+        return yield* this.#commitOrRollback(action);
       case "savepoint":
       case "release":
       case "rollback-to":
@@ -581,13 +591,13 @@ class Conversation {
       case "set":
         if (action.isLocal) yield* this.#warnOutsideBlock("SET LOCAL");
         this.#set(action.setting, action.value, action.isLocal);
-        yield* this.#report();
+        yield* this.#reportSettings();
         return yield* send(commandComplete(action.value === null ? "RESET" : "SET"));
       case "set-transaction":
         if (!action.isDefault) yield* this.#warnOutsideBlock("SET TRANSACTION");
         for (const [name, value] of action.modes)
           this.#set(action.isDefault ? `default_${name}` : name, value, action.isLocal);
-        yield* this.#report();
+        yield* this.#reportSettings();
         return yield* send(commandComplete("SET"));
       case "declare":
         return yield* this.#declare(action, portal);
@@ -595,11 +605,11 @@ class Conversation {
       case "move":
         return yield* this.#fetch(action);
       default:
-        return yield* this.#forget(action);
+        return yield* this.#runSessionCommand(action);
     }
   }
 
-  *#warnOutsideBlock(command: string): Talk {
+  *#warnOutsideBlock(command: string): Routine {
     if (this.#state !== "I" || this.#isInImplicitBlock) return;
     yield* this.#warn({
       code: "25P01",
@@ -607,14 +617,14 @@ class Conversation {
     });
   }
 
-  *#forget(action: SqlAction): Talk {
+  *#runSessionCommand(action: SqlAction): Routine {
     switch (action.kind) {
       case "reset-all":
         this.#settings.resetAll();
         return yield* send(commandComplete("RESET"));
       case "listen":
       case "unlisten":
-        return yield* this.#choose(action);
+        return yield* this.#changeChannels(action);
       case "deallocate":
         if (action.name === null) this.#statements.clear();
         else if (this.#statementNamed(action.name) !== undefined)
@@ -638,28 +648,34 @@ class Conversation {
     }
   }
 
-  *#choose({ kind, channel }: Extract<SqlAction, { readonly kind: "listen" | "unlisten" }>): Talk {
-    const channels = new Set(channel === null ? [] : this.#wanted);
+  *#changeChannels({
+    kind,
+    channel,
+  }: Extract<SqlAction, { readonly kind: "listen" | "unlisten" }>): Routine {
+    const channels = new Set(channel === null ? [] : this.#pendingChannels);
     if (kind === "listen") channels.add(channel);
     else if (channel !== null) channels.delete(channel);
-    if (this.#state === "I" && !this.#isTogether) yield* this.#listen(channels);
-    else this.#wanted = channels;
+    if (this.#state === "I" && !this.#isImplicitTransaction) yield* this.#listen(channels);
+    else this.#pendingChannels = channels;
     yield* send(commandComplete(kind.toUpperCase()));
   }
 
   /** Earlier statements of an implicit transaction become part of the block. */
-  *#begin({ modes }: Extract<SqlAction, { readonly kind: "begin" }>): Talk {
+  *#begin({ modes }: Extract<SqlAction, { readonly kind: "begin" }>): Routine {
     if (this.#state !== "I")
       yield* this.#warn({ code: "25001", message: "there is already a transaction in progress" });
     for (const [name, value] of modes) this.#set(name, value);
-    yield* this.#beginTogether();
-    this.#isTogether = false;
+    yield* this.#beginImplicit();
+    this.#isImplicitTransaction = false;
     this.#state = "T";
-    yield* this.#report();
+    yield* this.#reportSettings();
     yield* send(commandComplete("BEGIN"));
   }
 
-  *#finish({ kind, chain }: Extract<SqlAction, { readonly kind: "commit" | "rollback" }>): Talk {
+  *#commitOrRollback({
+    kind,
+    chain,
+  }: Extract<SqlAction, { readonly kind: "commit" | "rollback" }>): Routine {
     const isCommit = kind === "commit" && this.#state !== "E";
     const tag = isCommit ? "COMMIT" : "ROLLBACK";
     const isBlock = this.#state !== "I";
@@ -670,12 +686,12 @@ class Conversation {
     const inherited = chain ? this.#settings.characteristics : undefined;
     this.#savepoints = [];
     this.#state = "I";
-    if (isBlock || this.#isTogether) yield* this.#endTogether(isCommit);
+    if (isBlock || this.#isImplicitTransaction) yield* this.#endTransaction(isCommit);
     this.#settings.end(isCommit, inherited);
     yield* send(commandComplete(tag));
     if (!chain) return;
     this.#state = "T";
-    yield* take({ kind: "begin" });
+    yield* perform({ kind: "begin" });
   }
 
   /**
@@ -684,24 +700,29 @@ class Conversation {
   *#savepoint({
     kind,
     name,
-  }: Extract<SqlAction, { readonly kind: "savepoint" | "release" | "rollback-to" }>): Talk {
+  }: Extract<SqlAction, { readonly kind: "savepoint" | "release" | "rollback-to" }>): Routine {
     const tag = { savepoint: "SAVEPOINT", release: "RELEASE", "rollback-to": "ROLLBACK" }[kind];
     if (this.#state === "I")
       throw new PostgresError("25P01", `${tag} can only be used in transaction blocks`);
     if (kind === "savepoint") {
       if (this.#savepoints.length >= this.#limits.statementsMax)
         throw new PostgresError("53000", `more than ${this.#limits.statementsMax} savepoints`);
-      const number = yield* take({ kind: "savepoint" });
-      this.#savepoints.push({ name, number, wanted: this.#wanted, settings: this.#settings.state });
+      const number = yield* perform({ kind: "savepoint" });
+      this.#savepoints.push({
+        name,
+        number,
+        pendingChannels: this.#pendingChannels,
+        settings: this.#settings.state,
+      });
       return yield* send(commandComplete(tag));
     }
     const at = this.#savepoints.findLastIndex((one) => one.name === name);
     const found = this.#savepoints[at];
     if (found === undefined) throw new PostgresError("3B001", `savepoint "${name}" does not exist`);
-    const step = kind === "release" ? "release" : "roll-back-to";
-    yield* take({ kind: step, savepoint: found.number });
+    const effect = kind === "release" ? "release" : "roll-back-to";
+    yield* perform({ kind: effect, savepoint: found.number });
     if (kind === "rollback-to") {
-      this.#wanted = found.wanted;
+      this.#pendingChannels = found.pendingChannels;
       this.#settings.restore(found.settings);
     } else this.#settings.release(found.settings);
     this.#savepoints.length = kind === "release" ? at : at + 1;
@@ -712,7 +733,7 @@ class Conversation {
   *#declare(
     { name, isHeld }: Extract<SqlAction, { readonly kind: "declare" }>,
     { statement, given }: Portal,
-  ): Talk {
+  ): Routine {
     if (isHeld) throw new PostgresError("0A000", "DECLARE … WITH HOLD: not supported");
     if (this.#state === "I")
       throw new PostgresError("25P01", "DECLARE CURSOR can only be used in transaction blocks");
@@ -724,19 +745,19 @@ class Conversation {
     yield* send(commandComplete("DECLARE CURSOR"));
   }
 
-  *#fetch({ kind, name, rows }: Extract<SqlAction, { readonly kind: "fetch" | "move" }>): Talk {
+  *#fetch({ kind, name, rows }: Extract<SqlAction, { readonly kind: "fetch" | "move" }>): Routine {
     const portal = this.#portalNamed(name);
     const sent = rows === 0 ? 0 : yield* this.#rows(portal, rows ?? 0, kind === "move");
     yield* send(commandComplete(`${kind.toUpperCase()} ${sent}`));
   }
 
-  *#closePortal(name: string): Talk {
+  *#closePortal(name: string): Routine {
     const result = this.#portals.get(name)?.opened?.result;
     this.#portals.delete(name);
-    if (result !== undefined) yield* take({ kind: "close", result });
+    if (result !== undefined) yield* perform({ kind: "close", result });
   }
 
-  *#closePortals(): Talk {
+  *#closePortals(): Routine {
     for (const name of [...this.#portals.keys()]) yield* this.#closePortal(name);
   }
 }

@@ -1,7 +1,7 @@
 import { type ErrorCode, ReplicationError } from "../../service/index.js";
 
 /** The SQLSTATE of each error code. Classes 40, 53 and 57 are safe to retry. */
-const OF_REPLICATION: Readonly<Record<ErrorCode, string>> = {
+const REPLICATION_ERROR_CODES: Readonly<Record<ErrorCode, string>> = {
   INVALID: "22023",
   UNAUTHENTICATED: "28P01",
   FORBIDDEN: "42501",
@@ -59,7 +59,7 @@ export function toFailure(error: unknown): Failure | undefined {
   if (!(error instanceof Error)) return undefined;
   if (error instanceof ReplicationError) {
     const { hint } = error.details;
-    return { code: OF_REPLICATION[error.code], message: error.message, hint };
+    return { code: REPLICATION_ERROR_CODES[error.code], message: error.message, hint };
   }
   const { code, details } = error as { readonly code?: unknown; readonly details?: object };
   if (typeof code !== "string" || !SQLSTATE.test(code)) return undefined;

@@ -7,7 +7,7 @@ export interface Frame {
 }
 
 /** Reassembles length-prefixed messages from a byte stream. */
-export class Frames {
+export class FrameDecoder {
   #parts: Buffer[] = [];
   #size = 0;
 
@@ -28,13 +28,13 @@ export class Frames {
   take(isFirst: boolean, bytesMax: number): Frame | undefined {
     const head = isFirst ? 4 : 5;
     if (this.#size < head) return undefined;
-    const start = this.#joined(head);
+    const start = this.#contiguous(head);
     const length = start.readInt32BE(head - 4);
     if (length < 4 || length > bytesMax)
       throw protocolViolation(`invalid message length: ${length}; the limit is ${bytesMax}`);
     const size = head - 4 + length;
     if (this.#size < size) return undefined;
-    const all = this.#joined(size);
+    const all = this.#contiguous(size);
     this.#parts[0] = all.subarray(size);
     this.#size -= size;
     if (all.length === size) this.#parts.shift();
@@ -46,7 +46,7 @@ export class Frames {
    * Returns a contiguous buffer of at least `bytes` bytes. A large message is concatenated only
    * once.
    */
-  #joined(bytes: number): Buffer {
+  #contiguous(bytes: number): Buffer {
     const [first] = this.#parts;
     if (first !== undefined && first.length >= bytes) return first;
     const all = Buffer.concat(this.#parts);

@@ -1,28 +1,28 @@
 /** The kind of the first packet on a connection. */
-export type Greeting =
+export type FirstPacket =
   /** More bytes are needed to decide. */
   | { readonly kind: "unknown" }
   | { readonly kind: "tls" | "ask-tls" | "ask-gss" | "start" | "damaged" }
   | { readonly kind: "cancel"; readonly processId: number; readonly secret: number };
 
 const TLS_HANDSHAKE = 0x16;
-const ASK_TLS = 80_877_103;
-const ASK_GSS = 80_877_104;
-const CANCEL = 80_877_102;
-const ASK_BYTES = 8;
+const SSL_REQUEST = 80_877_103;
+const GSSENC_REQUEST = 80_877_104;
+const CANCEL_REQUEST = 80_877_102;
+const ENCRYPTION_REQUEST_BYTES = 8;
 const CANCEL_BYTES = 16;
 
-export function readGreeting(bytes: Buffer): Greeting {
+export function readFirstPacket(bytes: Buffer): FirstPacket {
   if (bytes[0] === TLS_HANDSHAKE) return { kind: "tls" };
-  if (bytes.length < ASK_BYTES) return { kind: "unknown" };
+  if (bytes.length < ENCRYPTION_REQUEST_BYTES) return { kind: "unknown" };
   const code = bytes.readInt32BE(4);
-  if (code === ASK_TLS || code === ASK_GSS) {
+  if (code === SSL_REQUEST || code === GSSENC_REQUEST) {
     // Data sent ahead of the response could be injected into the TLS session, so reject it
     // (FC-169).
-    if (bytes.length > ASK_BYTES) return { kind: "damaged" };
-    return { kind: code === ASK_TLS ? "ask-tls" : "ask-gss" };
+    if (bytes.length > ENCRYPTION_REQUEST_BYTES) return { kind: "damaged" };
+    return { kind: code === SSL_REQUEST ? "ask-tls" : "ask-gss" };
   }
-  if (code !== CANCEL) return { kind: "start" };
+  if (code !== CANCEL_REQUEST) return { kind: "start" };
   if (bytes.length < CANCEL_BYTES) return { kind: "unknown" };
   return { kind: "cancel", processId: bytes.readInt32BE(8), secret: bytes.readInt32BE(12) };
 }

@@ -14,4 +14,4 @@
  */
 
 export { POSTGRES_LIMITS, type PostgresLimits } from "./limits.js";
-export { PostgresServer, type PostgresServerParts } from "./server.js";
+export { PostgresServer, type PostgresServerDeps } from "./server.js";

@@ -3,12 +3,12 @@ export interface PostgresLimits {
   /** Maximum concurrent connections. Further ones are refused. */
   readonly connectionsMax: number;
   /** Time allowed from connecting to successful authentication. */
-  readonly signInTimeoutMs: number;
+  readonly authTimeoutMs: number;
   /** Send timeout for a client that has stopped reading. */
   readonly stallTimeoutMs: number;
   /** Maximum message size after and before authentication. */
   readonly messageBytesMax: number;
-  readonly signInBytesMax: number;
+  readonly preAuthBytesMax: number;
   /** Buffered input at which the socket is paused. Also the maximum size of COPY data. */
   readonly waitingBytesMax: number;
   /** Maximum prepared statements, portals and savepoints per connection, each. */
@@ -21,10 +21,10 @@ export interface PostgresLimits {
 
 export const POSTGRES_LIMITS: PostgresLimits = {
   connectionsMax: 1_000,
-  signInTimeoutMs: 30_000,
+  authTimeoutMs: 30_000,
   stallTimeoutMs: 60_000,
   messageBytesMax: 16_777_216,
-  signInBytesMax: 10_000,
+  preAuthBytesMax: 10_000,
   waitingBytesMax: 33_554_432,
   statementsMax: 10_000,
   sendBytes: 65_536,

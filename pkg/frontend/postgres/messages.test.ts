@@ -13,8 +13,8 @@ const failure = { code: "23505", message: LONG, hint: "h", position: 7, constrai
 it("node-postgres decodes every response, also when all were built before any is sent", () => {
   const cases: readonly (readonly [Buffer, object])[] = [
     [messages.authenticationOk(), { name: "authenticationOk" }],
-    [messages.askPassword(), { name: "authenticationCleartextPassword" }],
-    [messages.askSasl("A", "B"), { mechanisms: ["A", "B"] }],
+    [messages.authenticationCleartextPassword(), { name: "authenticationCleartextPassword" }],
+    [messages.authenticationSasl("A", "B"), { mechanisms: ["A", "B"] }],
     [messages.saslContinue("r=1"), { name: "authenticationSASLContinue", data: "r=1" }],
     [messages.saslFinal("v=1"), { name: "authenticationSASLFinal", data: "v=1" }],
     [messages.parameterStatus("a", LONG), { parameterName: "a", parameterValue: LONG }],

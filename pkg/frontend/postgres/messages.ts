@@ -22,8 +22,9 @@ const flush = (type: string): Buffer => writer.flush(type.charCodeAt(0));
 const label = (text: string, encoding: Encoding): Buffer => encoding.encode(`${text}\0`, "?");
 
 export const authenticationOk = () => message("R", 0);
-export const askPassword = () => message("R", 3);
-export const askSasl = (...mechanisms: readonly string[]) => message("R", 10, ...mechanisms, "");
+export const authenticationCleartextPassword = () => message("R", 3);
+export const authenticationSasl = (...mechanisms: readonly string[]) =>
+  message("R", 10, ...mechanisms, "");
 export const saslContinue = (text: string) => message("R", 11, Buffer.from(text));
 export const saslFinal = (text: string) => message("R", 12, Buffer.from(text));
 

@@ -22,7 +22,7 @@ export type Request =
   | { readonly kind: "sync" | "flush" | "terminate" | "ignored" | "function-call" };
 
 /** Reads the fields of a message. Adds what `BufferReader` lacks: bounds checks, and strict decoding in the client's encoding. */
-export class Fields {
+export class FieldReader {
   readonly #reader = new BufferReader();
   readonly #bytes: Buffer;
   readonly #encoding: Encoding;
@@ -99,13 +99,13 @@ const EMPTY: Readonly<Record<string, Request["kind"]>> = {
 export function readRequest(type: string, content: Buffer, encoding: Encoding): Request {
   const known = EMPTY[type];
   if (known !== undefined) return { kind: known } as Request;
-  const fields = new Fields(content, encoding);
+  const fields = new FieldReader(content, encoding);
   const request = readFields(type, fields);
   fields.end();
   return request;
 }
 
-function readFields(type: string, fields: Fields): Request {
+function readFields(type: string, fields: FieldReader): Request {
   switch (type) {
     case "Q":
       return { kind: "query", text: fields.text() };
@@ -128,7 +128,7 @@ function readFields(type: string, fields: Fields): Request {
   }
 }
 
-function readBind(fields: Fields): Request {
+function readBind(fields: FieldReader): Request {
   const [portal, statement] = [fields.text(), fields.text()];
   const format = () => {
     const code = fields.int16();

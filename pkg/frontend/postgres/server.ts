@@ -4,16 +4,16 @@ import type { Authenticator } from "../../service/index.js";
 import type { Sql } from "../../session/index.js";
 import { type ServerTls, SocketServer } from "../socket/index.js";
 import { PostgresConnection } from "./connection.js";
-import { type Greeting, readGreeting } from "./greeting.js";
+import { type FirstPacket, readFirstPacket } from "./greeting.js";
 import { POSTGRES_LIMITS, type PostgresLimits } from "./limits.js";
 import { errorResponse } from "./messages.js";
 
-export interface PostgresServerParts {
+export interface PostgresServerDeps {
   readonly sql: Sql;
   readonly authenticator: Authenticator;
   /** Whether another node is the leader, so that reads here may be stale. */
   readonly isReplica: () => Promise<boolean>;
-  readonly leads: () => boolean;
+  readonly isLeader: () => boolean;
   /** The PostgreSQL version reported to clients. */
   readonly version: string;
   /** Port 0 picks a free one. */
@@ -29,25 +29,25 @@ export interface PostgresServerParts {
 
 /** Serves the PostgreSQL wire protocol on one port, with or without TLS. */
 export class PostgresServer {
-  readonly #parts: PostgresServerParts;
+  readonly #deps: PostgresServerDeps;
   readonly #limits: PostgresLimits;
   readonly #server: SocketServer;
   /** By process ID, which a CancelRequest names. */
   readonly #connections = new Map<number, PostgresConnection>();
   readonly #startedMs: number;
 
-  constructor(parts: PostgresServerParts) {
-    this.#parts = parts;
-    this.#limits = { ...POSTGRES_LIMITS, ...parts.limits };
-    this.#startedMs = parts.clock.wallMs();
+  constructor(deps: PostgresServerDeps) {
+    this.#deps = deps;
+    this.#limits = { ...POSTGRES_LIMITS, ...deps.limits };
+    this.#startedMs = deps.clock.wallMs();
     this.#server = new SocketServer({
-      ...parts,
-      tls: parts.tls,
+      ...deps,
+      tls: deps.tls,
       ...this.#limits,
       failure: { event: "postgres_server_error", text: "The SQL listener failed" },
       protocols: ["postgresql"],
       connections: () => this.#connections.values(),
-      accept: (socket, isSecure) => this.#greet(socket, isSecure),
+      accept: (socket, isSecure) => this.#negotiateEncryption(socket, isSecure),
       refuse: (socket) => this.#refuse(socket, "53300", "sorry, too many clients already"),
     });
   }
@@ -74,40 +74,40 @@ export class PostgresServer {
    * Handles SSLRequest and GSSENCRequest, then pushes the first real packet back onto the socket
    * for its handler.
    */
-  #greet(socket: Socket, isSecure: boolean): void {
-    const cancel = this.#parts.timers.after(this.#limits.signInTimeoutMs, () => socket.destroy());
+  #negotiateEncryption(socket: Socket, isSecure: boolean): void {
+    const cancel = this.#deps.timers.after(this.#limits.authTimeoutMs, () => socket.destroy());
     socket.once("close", cancel);
     let bytes = Buffer.alloc(0);
-    const look = () => {
+    const onReadable = () => {
       const more: Buffer | null = socket.read();
       if (more === null) return;
       bytes = Buffer.concat([bytes, more]);
-      const greeting = readGreeting(bytes);
-      const hasTls = this.#parts.tls !== undefined && !isSecure;
-      if (greeting.kind === "unknown") return;
-      if (greeting.kind === "ask-gss" || (greeting.kind === "ask-tls" && !hasTls)) {
+      const packet = readFirstPacket(bytes);
+      const hasTls = this.#deps.tls !== undefined && !isSecure;
+      if (packet.kind === "unknown") return;
+      if (packet.kind === "ask-gss" || (packet.kind === "ask-tls" && !hasTls)) {
         bytes = Buffer.alloc(0);
         socket.write("N");
         return;
       }
-      socket.off("readable", look);
-      if (greeting.kind !== "ask-tls") socket.unshift(bytes);
-      this.#go(greeting, socket, hasTls, cancel);
+      socket.off("readable", onReadable);
+      if (packet.kind !== "ask-tls") socket.unshift(bytes);
+      this.#dispatch(packet, socket, hasTls, cancel);
     };
-    socket.on("readable", look);
+    socket.on("readable", onReadable);
   }
 
-  #go(greeting: Greeting, socket: Socket, hasTls: boolean, cancel: Cancel): void {
-    if (greeting.kind === "cancel") {
+  #dispatch(packet: FirstPacket, socket: Socket, hasTls: boolean, cancel: Cancel): void {
+    if (packet.kind === "cancel") {
       // A wrong secret key gets no error response (FC-152).
-      const connection = this.#connections.get(greeting.processId);
-      if (connection?.secret === greeting.secret) connection.cancel();
+      const connection = this.#connections.get(packet.processId);
+      if (connection?.secret === packet.secret) connection.cancel();
       socket.end();
-    } else if (greeting.kind === "start") {
+    } else if (packet.kind === "start") {
       if (hasTls) this.#refusePlain(socket);
-      else this.#converse(socket, cancel);
-    } else if (hasTls && greeting.kind !== "damaged") {
-      if (greeting.kind === "ask-tls") socket.write("S");
+      else this.#startConnection(socket, cancel);
+    } else if (hasTls && packet.kind !== "damaged") {
+      if (packet.kind === "ask-tls") socket.write("S");
       this.#server.secure(socket);
       cancel();
     } else socket.destroy();
@@ -116,7 +116,7 @@ export class PostgresServer {
   #refusePlain(socket: Socket): void {
     const peer = socket.remoteAddress;
     const message = "Refused a client without TLS";
-    this.#parts.logger.log("warn", "postgres_plain_refused", message, { peer });
+    this.#deps.logger.log("warn", "postgres_plain_refused", message, { peer });
     this.#refuse(socket, "28000", "TLS is required: connect with sslmode=require");
   }
 
@@ -126,20 +126,20 @@ export class PostgresServer {
    */
   #newProcessId(): number {
     for (;;) {
-      const number = Buffer.from(this.#parts.random.bytes(4)).readUInt32BE() >>> 1;
+      const number = Buffer.from(this.#deps.random.bytes(4)).readUInt32BE() >>> 1;
       if (number > 0 && !this.#connections.has(number)) return number;
     }
   }
 
-  #converse(socket: Socket, cancel: Cancel): void {
+  #startConnection(socket: Socket, cancel: Cancel): void {
     const processId = this.#newProcessId();
     const connection = new PostgresConnection(socket, {
-      ...this.#parts,
+      ...this.#deps,
       limits: this.#limits,
       startedMs: this.#startedMs,
       processId,
       remote: socket.remoteAddress ?? "",
-      signedIn: cancel,
+      onAuthenticated: cancel,
     });
     this.#connections.set(processId, connection);
     socket.on("close", () => this.#connections.delete(processId));

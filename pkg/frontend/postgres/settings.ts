@@ -33,7 +33,7 @@ const fixed = (text: string): Setting => {
   return { name, value, allowed: new RegExp(`^${value.replace(/[.]/g, "\\.")}$`, "i") };
 };
 
-function parseSwitch(value: string): string | undefined {
+function parseBoolean(value: string): string | undefined {
   if (/^(on|t|true|y|yes|1)$/i.test(value)) return "on";
   return /^(off|f|false|n|no|0)$/i.test(value) ? "off" : undefined;
 }
@@ -62,8 +62,8 @@ const SETTINGS: readonly Setting[] = [
     isReported: true,
     hint: "times are shown in UTC; AT TIME ZONE converts them",
   },
-  { name: READ_ONLY_DEFAULT, value: "off", parse: parseSwitch, isReported: true },
-  { name: READ_ONLY, value: "off", parse: parseSwitch },
+  { name: READ_ONLY_DEFAULT, value: "off", parse: parseBoolean, isReported: true },
+  { name: READ_ONLY, value: "off", parse: parseBoolean },
   { name: ISOLATION, ...LEVEL },
   { name: ISOLATION_DEFAULT, ...LEVEL },
   { name: "statement_timeout", value: "0", allowed: NUMBER },
@@ -149,19 +149,19 @@ export class Settings {
   }
 
   /** @returns undefined if the client has not set the parameter */
-  #chosen(key: string): string | undefined {
+  #clientValue(key: string): string | undefined {
     const { session, local } = this.#state;
     const value = local.get(key) ?? session.get(key);
     if (value !== undefined) return value;
     if (key === ISOLATION) return this.#committed.get(ISOLATION_DEFAULT);
     if (key !== READ_ONLY) return undefined;
     // Forwarding writes to the leader can be enabled in the transaction that needs it.
-    const isForwarding = this.#chosen(READ_ONLY_DEFAULT) === "off";
+    const isForwarding = this.#clientValue(READ_ONLY_DEFAULT) === "off";
     return this.#committed.get(READ_ONLY_DEFAULT) ?? (isForwarding ? "off" : undefined);
   }
 
   #get(key: string): string {
-    return this.#chosen(key) ?? this.#defaults.get(key) ?? "";
+    return this.#clientValue(key) ?? this.#defaults.get(key) ?? "";
   }
 
   /** All settings, serialized as `SqlEnvironment` expects them. */
@@ -173,7 +173,7 @@ export class Settings {
   /** Sent as ParameterStatus at startup and after each change. */
   get reported(): readonly (readonly [name: string, value: string])[] {
     const own = SETTINGS.filter(({ isReported }) => isReported).map(({ name }) => name);
-    return [...own, ...TOLD].map((name) => [name, this.#get(name.toLowerCase())]);
+    return [...own, ...REPORTED_READ_ONLY].map((name) => [name, this.#get(name.toLowerCase())]);
   }
 
   get statementTimeoutMs(): number {
@@ -183,13 +183,13 @@ export class Settings {
   }
 
   get encoding(): Encoding {
-    const name = this.#chosen("client_encoding");
+    const name = this.#clientValue("client_encoding");
     return name === undefined ? UTF8 : (encodingNamed(name) as Encoding);
   }
 
   /** The client's read-only setting. If undefined, the node's role decides. */
   get isReadOnly(): boolean | undefined {
-    const value = this.#chosen(READ_ONLY);
+    const value = this.#clientValue(READ_ONLY);
     return value === undefined ? undefined : value === "on";
   }
 
@@ -201,7 +201,7 @@ export class Settings {
   get characteristics(): Values {
     return new Map(
       [ISOLATION, READ_ONLY].flatMap((key) => {
-        const value = this.#chosen(key);
+        const value = this.#clientValue(key);
         return value === undefined ? [] : [[key, value] as const];
       }),
     );
@@ -261,19 +261,19 @@ export class Settings {
       this.set(`default_${key}`, value);
       return;
     }
-    const wanted = this.#validated(name, value) ?? this.#startup?.get(key);
-    if (isCharacteristic) this.#checkChange(key, wanted, hasSavepoint);
+    const newValue = this.#validated(name, value) ?? this.#startup?.get(key);
+    if (isCharacteristic) this.#checkChange(key, newValue, hasSavepoint);
     if (!this.#defaults.has(key)) this.#defaults.set(key, "");
     const { session, local } = this.#state;
-    if (isCharacteristic) this.restore({ session, local: changed(local, key, wanted) });
+    if (isCharacteristic) this.restore({ session, local: changed(local, key, newValue) });
     else if (isLocal)
-      this.restore({ session, local: changed(local, key, wanted ?? this.#defaults.get(key)) });
+      this.restore({ session, local: changed(local, key, newValue ?? this.#defaults.get(key)) });
     else
       this.restore({
-        session: changed(session, key, wanted),
+        session: changed(session, key, newValue),
         local: changed(local, key, undefined),
       });
-    if (key.endsWith(ISOLATION) && wanted === "serializable") this.#warning = SNAPSHOT_ONLY;
+    if (key.endsWith(ISOLATION) && newValue === "serializable") this.#warning = SNAPSHOT_ONLY;
   }
 
   #validated(name: string, value: string | null): string | null {
@@ -300,10 +300,10 @@ export class Settings {
     return allowed === ANY || allowed === NUMBER ? value : known.value;
   }
 
-  /** @param wanted - undefined: the session's default */
-  #checkChange(key: string, wanted: string | undefined, hasSavepoint: boolean): void {
+  /** @param newValue - undefined: the session's default */
+  #checkChange(key: string, newValue: string | undefined, hasSavepoint: boolean): void {
     if (!this.#hasQueried && !hasSavepoint) return;
-    const value = wanted ?? this.#committed.get(`default_${key}`) ?? this.#defaults.get(key);
+    const value = newValue ?? this.#committed.get(`default_${key}`) ?? this.#defaults.get(key);
     const isAllowed =
       key === ISOLATION ? value === this.#get(key) : value === "on" || this.isReadOnly !== true;
     if (isAllowed) return;
@@ -331,7 +331,7 @@ export class Settings {
 }
 
 /** Read-only parameters that are also reported in ParameterStatus. */
-const TOLD = ["server_version", "in_hot_standby", "session_authorization"];
+const REPORTED_READ_ONLY = ["server_version", "in_hot_standby", "session_authorization"];
 const UNITS_MS: Readonly<Record<string, number>> = {
   us: 0.001,
   ms: 1,

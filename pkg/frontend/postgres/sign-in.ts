@@ -2,18 +2,18 @@ import type { Principal, ScramChallenge } from "../../service/index.js";
 import { PostgresError, protocolViolation } from "./failures.js";
 import type { PostgresLimits } from "./limits.js";
 import {
-  askPassword,
-  askSasl,
+  authenticationCleartextPassword,
   authenticationOk,
+  authenticationSasl,
   backendKey,
   negotiateVersion,
   parameterStatus,
   saslContinue,
   saslFinal,
 } from "./messages.js";
-import { Fields } from "./requests.js";
+import { FieldReader } from "./requests.js";
 import { Settings } from "./settings.js";
-import { type SignedIn, send, type Talk, take } from "./steps.js";
+import { type AuthenticatedClient, perform, type Routine, send } from "./steps.js";
 
 const MAJOR = 3;
 const MECHANISM = "SCRAM-SHA-256";
@@ -22,9 +22,9 @@ const MECHANISM = "SCRAM-SHA-256";
  * Handles the startup message and authentication.
  * @throws PostgresError, which is fatal to the connection
  */
-export function* signIn({ signInBytesMax }: PostgresLimits): Talk<Settings> {
-  const { content } = yield* take({ kind: "read", isFirst: true, bytesMax: signInBytesMax });
-  const fields = new Fields(content);
+export function* startup({ preAuthBytesMax }: PostgresLimits): Routine<Settings> {
+  const { content } = yield* perform({ kind: "read", isFirst: true, bytesMax: preAuthBytesMax });
+  const fields = new FieldReader(content);
   const version = fields.int32();
   if (version >>> 16 !== MAJOR)
     throw new PostgresError(
@@ -39,12 +39,12 @@ export function* signIn({ signInBytesMax }: PostgresLimits): Talk<Settings> {
     throw new PostgresError("28000", "no PostgreSQL user name specified in startup packet");
   if (options.has("replication") && !/^(false|off|no|0)$/.test(options.get("replication") ?? ""))
     throw new PostgresError("0A000", "Replication connections: not supported");
-  const principal = yield* authenticated(user, signInBytesMax);
+  const principal = yield* authenticate(user, preAuthBytesMax);
   const database = options.get("database") || user;
-  return yield* welcomed({ principal, user, database }, options);
+  return yield* completeStartup({ principal, user, database }, options);
 }
 
-function readOptions(fields: Fields): ReadonlyMap<string, string> {
+function readOptions(fields: FieldReader): ReadonlyMap<string, string> {
   const options = new Map<string, string>();
   for (;;) {
     const name = fields.text();
@@ -53,27 +53,27 @@ function readOptions(fields: Fields): ReadonlyMap<string, string> {
   }
 }
 
-function* authenticated(user: string, bytesMax: number): Talk<Principal> {
-  const challenge = yield* take({ kind: "challenge", user });
+function* authenticate(user: string, bytesMax: number): Routine<Principal> {
+  const challenge = yield* perform({ kind: "challenge", user });
   if (challenge === "none")
-    return yield* take({ kind: "authenticate", credentials: { kind: "none" } });
-  if (challenge !== "password") return yield* proven(challenge, bytesMax);
-  yield* send(askPassword());
-  const fields = yield* answered(bytesMax);
+    return yield* perform({ kind: "authenticate", credentials: { kind: "none" } });
+  if (challenge !== "password") return yield* authenticateScram(challenge, bytesMax);
+  yield* send(authenticationCleartextPassword());
+  const fields = yield* readPasswordMessage(bytesMax);
   const credentials = { kind: "basic", user, password: fields.text() } as const;
-  return yield* take({ kind: "authenticate", credentials });
+  return yield* perform({ kind: "authenticate", credentials });
 }
 
-function* answered(bytesMax: number): Talk<Fields> {
-  const { type, content } = yield* take({ kind: "read", isFirst: false, bytesMax });
-  if (type === "p") return new Fields(content);
+function* readPasswordMessage(bytesMax: number): Routine<FieldReader> {
+  const { type, content } = yield* perform({ kind: "read", isFirst: false, bytesMax });
+  if (type === "p") return new FieldReader(content);
   throw protocolViolation(`expected password response, got message type ${type.charCodeAt(0)}`);
 }
 
 /** SCRAM (RFC 5802, 7677), without channel binding. */
-function* proven(challenge: ScramChallenge, bytesMax: number): Talk<Principal> {
-  yield* send(askSasl(MECHANISM));
-  const initial = yield* answered(bytesMax);
+function* authenticateScram(challenge: ScramChallenge, bytesMax: number): Routine<Principal> {
+  yield* send(authenticationSasl(MECHANISM));
+  const initial = yield* readPasswordMessage(bytesMax);
   const mechanism = initial.text();
   if (mechanism !== MECHANISM)
     throw protocolViolation("client selected an invalid SASL authentication mechanism");
@@ -81,18 +81,18 @@ function* proven(challenge: ScramChallenge, bytesMax: number): Talk<Principal> {
   const [, binding, bare, clientNonce] = /^([ny],[^,]*,)(n=[^,]*,r=([!-+\--~]+))/.exec(first) ?? [];
   if (binding === undefined || bare === undefined)
     throw protocolViolation("malformed SCRAM message");
-  const nonce = clientNonce + (yield* take({ kind: "nonce" }));
+  const nonce = clientNonce + (yield* perform({ kind: "nonce" }));
   const { salt, iterations } = challenge;
-  const told = `r=${nonce},s=${salt.toString("base64")},i=${iterations}`;
-  yield* send(saslContinue(told));
-  const last = (yield* answered(bytesMax)).rest().toString();
+  const response = `r=${nonce},s=${salt.toString("base64")},i=${iterations}`;
+  yield* send(saslContinue(response));
+  const last = (yield* readPasswordMessage(bytesMax)).rest().toString();
   const [, without, given, proof] = /^(c=([^,]+),r=[^,]+)(?:,.*)?,p=([^,]+)$/.exec(last) ?? [];
   const isSame =
     without === `c=${given},r=${nonce}` &&
     Buffer.from(given ?? "", "base64").toString() === binding;
   if (!isSame || proof === undefined) throw protocolViolation("malformed SCRAM message");
-  const message = `${bare},${told},${without}`;
-  const { principal, signature } = yield* take({
+  const message = `${bare},${response},${without}`;
+  const { principal, signature } = yield* perform({
     kind: "prove",
     challenge,
     message,
@@ -102,20 +102,23 @@ function* proven(challenge: ScramChallenge, bytesMax: number): Talk<Principal> {
   return principal;
 }
 
-const NO_SETTINGS = new Set(["user", "database", "replication", "options"]);
+const CONNECTION_PARAMETERS = new Set(["user", "database", "replication", "options"]);
 
-function* welcomed(who: SignedIn, options: ReadonlyMap<string, string>): Talk<Settings> {
-  const { processId, secret, settings: given } = yield* take({ kind: "signed-in", who });
+function* completeStartup(
+  client: AuthenticatedClient,
+  options: ReadonlyMap<string, string>,
+): Routine<Settings> {
+  const { processId, secret, settings: given } = yield* perform({ kind: "signed-in", who: client });
   const settings = new Settings(given);
   const wanted = [...options].filter(
-    ([name]) => !NO_SETTINGS.has(name) && !name.startsWith("_pq_."),
+    ([name]) => !CONNECTION_PARAMETERS.has(name) && !name.startsWith("_pq_."),
   );
   // Drivers send defaults such as their local time zone. Ignore unsupported values: ParameterStatus
   // reports the actual ones.
   for (const [name, value] of wanted) setIfPossible(settings, name, value);
   for (const [name, value] of commandLine(options.get("options") ?? "")) settings.set(name, value);
-  const told = settings.reported.map(([name, value]) => parameterStatus(name, value));
-  yield* send(authenticationOk(), ...told, backendKey(processId, secret));
+  const response = settings.reported.map(([name, value]) => parameterStatus(name, value));
+  yield* send(authenticationOk(), ...response, backendKey(processId, secret));
   return settings;
 }
 

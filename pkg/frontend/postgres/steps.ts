@@ -13,7 +13,7 @@ import type { Frame } from "./frames.js";
  * An effect that the protocol generator yields. The connection performs it and resumes the
  * generator with the result, or throws the error into it.
  */
-export type Step =
+export type Effect =
   | { readonly kind: "read"; readonly isFirst: boolean; readonly bytesMax: number }
   | { readonly kind: "send"; readonly bytes: Uint8Array }
   /** Flushes the output before the connection closes. */
@@ -27,7 +27,7 @@ export type Step =
       readonly proof: Buffer;
     }
   | { readonly kind: "nonce" }
-  | { readonly kind: "signed-in"; readonly who: SignedIn }
+  | { readonly kind: "signed-in"; readonly client: AuthenticatedClient }
   /** Starts the statement timeout; 0 cancels it. */
   | { readonly kind: "limit"; readonly ms: number }
   /** The request is complete, and the connection is idle until the next one. */
@@ -70,28 +70,28 @@ export type Step =
       readonly settings: string;
     };
 
-export interface SignedIn {
+export interface AuthenticatedClient {
   readonly principal: Principal;
   readonly user: string;
   readonly database: string;
 }
 
 /** BackendKeyData and the server-provided settings, sent after authentication. */
-export interface Welcome {
+export interface StartupInfo {
   readonly processId: number;
   readonly secret: number;
   readonly settings: ReadonlyMap<string, string>;
 }
 
 /** An open result, with the handle by which its rows are fetched. */
-export interface Opened {
+export interface OpenResult {
   readonly result: number;
   readonly columns: readonly SqlColumn[];
   readonly head: Uint8Array | undefined;
 }
 
 /** The result of a write statement, with the handle of its RETURNING rows. */
-export interface Written {
+export interface WriteResult {
   readonly result: number;
   /** null if the statement returns no rows. */
   readonly columns: readonly SqlColumn[] | null;
@@ -99,35 +99,37 @@ export interface Written {
 }
 
 /** The result type of each kind of effect. */
-interface Answers {
+interface EffectResults {
   readonly read: Frame;
   readonly challenge: ScramChallenge | "password" | "none";
   readonly authenticate: Principal;
   readonly prove: { readonly principal: Principal; readonly signature: Buffer };
   readonly nonce: string;
-  readonly "signed-in": Welcome;
+  readonly "signed-in": StartupInfo;
   readonly parse: readonly SqlStatement[];
   readonly describe: SqlStatement;
-  readonly open: Opened & { readonly settingChanges: readonly SettingChange[] };
+  readonly open: OpenResult & { readonly settingChanges: readonly SettingChange[] };
   readonly next: SqlBatch;
   readonly notices: readonly SqlNotice[];
   readonly savepoint: number;
   readonly leads: boolean;
-  readonly write: Written;
+  readonly write: WriteResult;
 }
 
-type AnswerOf<K extends Step["kind"]> = K extends keyof Answers ? Answers[K] : undefined;
+type ResultOf<K extends Effect["kind"]> = K extends keyof EffectResults
+  ? EffectResults[K]
+  : undefined;
 
 /** A protocol routine: a generator that yields effects and returns `T`. */
-export type Talk<T = void> = Generator<Step, T, unknown>;
+export type Routine<T = void> = Generator<Effect, T, unknown>;
 
 /** Yields one effect and returns its typed result. */
-export function* take<S extends Step>(step: S): Talk<AnswerOf<S["kind"]>> {
-  return (yield step) as AnswerOf<S["kind"]>;
+export function* perform<S extends Effect>(effect: S): Routine<ResultOf<S["kind"]>> {
+  return (yield effect) as ResultOf<S["kind"]>;
 }
 
-export const send = (...parts: readonly Uint8Array[]): Talk =>
-  take({
+export const send = (...parts: readonly Uint8Array[]): Routine =>
+  perform({
     kind: "send",
     bytes: parts.length === 1 ? (parts[0] as Uint8Array) : Buffer.concat(parts),
   });

@@ -27,7 +27,7 @@ export interface ClientConnection {
   stop(): void;
 }
 
-export interface SocketServerParts {
+export interface SocketServerDeps {
   /** Port 0 picks a free one. */
   readonly address: Address;
   readonly clock: Clock;
@@ -56,18 +56,18 @@ const DRAIN_STEP_MS = 20;
  * shutdown.
  */
 export class SocketServer {
-  readonly #parts: SocketServerParts;
+  readonly #deps: SocketServerDeps;
   readonly #server: Server;
   readonly #tls: TlsServer | undefined;
   readonly #sockets = new Set<Socket>();
   #cancelCheck: Cancel = () => {};
   #closed: Promise<void> | undefined;
 
-  constructor(parts: SocketServerParts) {
-    this.#parts = parts;
+  constructor(deps: SocketServerDeps) {
+    this.#deps = deps;
     this.#server = createServer((socket) => this.#accept(socket));
-    if (parts.tls === undefined) return;
-    const { tls, protocols, accept } = parts;
+    if (deps.tls === undefined) return;
+    const { tls, protocols, accept } = deps;
     const options = { ...tlsOptions(tls), ...(protocols && { ALPNProtocols: protocols }) };
     this.#tls = createTlsServer(options, (socket) => {
       socket.on("error", () => socket.destroy());
@@ -78,7 +78,7 @@ export class SocketServer {
 
   /** @throws the operating system's error, such as `EADDRINUSE` */
   async listen(): Promise<Address> {
-    const { address, logger, failure } = this.#parts;
+    const { address, logger, failure } = this.#deps;
     const { host, port } = address;
     const listening = deferred();
     this.#server.once("error", listening.reject);
@@ -114,7 +114,7 @@ export class SocketServer {
   }
 
   async #close(): Promise<void> {
-    const { clock, timers, drainMs, connections } = this.#parts;
+    const { clock, timers, drainMs, connections } = this.#deps;
     const stopped = deferred();
     this.#server.close(() => stopped.resolve());
     const endMs = clock.monotonicMs() + drainMs;
@@ -129,7 +129,7 @@ export class SocketServer {
   }
 
   #check(): void {
-    const { clock, timers, connections } = this.#parts;
+    const { clock, timers, connections } = this.#deps;
     const nowMs = clock.monotonicMs();
     for (const connection of connections()) connection.check(nowMs);
     this.#cancelCheck = timers.after(CHECK_MS, () => this.#check());
@@ -137,15 +137,15 @@ export class SocketServer {
 
   #accept(socket: Socket): void {
     socket.on("error", () => socket.destroy());
-    if (this.#sockets.size >= this.#parts.connectionsMax) {
-      this.#parts.refuse(socket);
+    if (this.#sockets.size >= this.#deps.connectionsMax) {
+      this.#deps.refuse(socket);
       return;
     }
     this.#sockets.add(socket);
     socket.on("close", () => this.#sockets.delete(socket));
     socket.setNoDelay(true);
     socket.setKeepAlive(true);
-    this.#parts.accept(socket, false);
+    this.#deps.accept(socket, false);
   }
 }
 

@@ -27,9 +27,9 @@ export interface PackStreamFormat {
   readonly utc: boolean;
 }
 
-const FIRST_BYTES = 1024;
+const INITIAL_BYTES = 1024;
 const NEXT_BYTES_MAX = 128 * 1024;
-const SHORT_TEXT = 24;
+const SHORT_STRING_MAX = 24;
 
 /**
  * Encodes PackStream into a growable buffer. `bytes` is a view that is overwritten after `clear`;
@@ -37,7 +37,7 @@ const SHORT_TEXT = 24;
  */
 export class Packer {
   readonly #format: PackStreamFormat;
-  #buffer = Buffer.allocUnsafe(FIRST_BYTES);
+  #buffer = Buffer.allocUnsafe(INITIAL_BYTES);
   #at = 0;
 
   constructor(format: PackStreamFormat) {
@@ -60,33 +60,33 @@ export class Packer {
   /** Returns the output and starts a new buffer of about the same size. */
   take(): Buffer {
     const bytes = this.bytes;
-    this.#buffer = Buffer.allocUnsafe(Math.min(Math.max(FIRST_BYTES, this.#at), NEXT_BYTES_MAX));
+    this.#buffer = Buffer.allocUnsafe(Math.min(Math.max(INITIAL_BYTES, this.#at), NEXT_BYTES_MAX));
     this.#at = 0;
     return bytes;
   }
 
   /** Writes a structure header. The caller then packs its `fields` values. */
   structure(tag: number, fields: number): void {
-    this.#room(2);
+    this.#ensureCapacity(2);
     this.#buffer[this.#at++] = 0xb0 | fields;
     this.#buffer[this.#at++] = tag;
   }
 
   /** Writes a list header. The caller then packs its `size` values. */
   list(size: number): void {
-    this.#head(0x90, 0xd4, size);
+    this.#header(0x90, 0xd4, size);
   }
 
   /** Appends a raw big-endian 16-bit integer, or overwrites one at offset `at`. */
   uint16(value: number, at?: number): void {
-    if (at === undefined) this.#room(2);
+    if (at === undefined) this.#ensureCapacity(2);
     this.#buffer.writeUInt16BE(value, at ?? this.#at);
     if (at === undefined) this.#at += 2;
   }
 
   /** Appends bytes that are already encoded. */
   raw(bytes: Uint8Array): void {
-    this.#room(bytes.length);
+    this.#ensureCapacity(bytes.length);
     this.#buffer.set(bytes, this.#at);
     this.#at += bytes.length;
   }
@@ -94,7 +94,7 @@ export class Packer {
   pack(value: Value) {
     switch (typeof value) {
       case "string":
-        return this.#text(value);
+        return this.#string(value);
       case "number":
         return Number.isSafeInteger(value) ? this.#integer(value) : this.#float(value);
       case "boolean":
@@ -148,7 +148,7 @@ export class Packer {
     this.#integer(numericId(node.id));
     this.pack(node.labels);
     this.#map(node.properties);
-    if (elementIds) this.#text(node.id);
+    if (elementIds) this.#string(node.id);
   }
 
   #edge(edge: EdgeValue): void {
@@ -157,12 +157,12 @@ export class Packer {
     this.#integer(numericId(edge.id));
     this.#integer(numericId(edge.from));
     this.#integer(numericId(edge.to));
-    this.#text(edge.type);
+    this.#string(edge.type);
     this.#map(edge.properties);
     if (!elementIds) return;
-    this.#text(edge.id);
-    this.#text(edge.from);
-    this.#text(edge.to);
+    this.#string(edge.id);
+    this.#string(edge.from);
+    this.#string(edge.to);
   }
 
   /**
@@ -193,9 +193,9 @@ export class Packer {
     const { elementIds } = this.#format;
     this.structure(TAGS.unboundRelationship, elementIds ? 4 : 3);
     this.#integer(numericId(edge.id));
-    this.#text(edge.type);
+    this.#string(edge.type);
     this.#map(edge.properties);
-    if (elementIds) this.#text(edge.id);
+    if (elementIds) this.#string(edge.id);
   }
 
   #dateTime(value: DateTimeValue): void {
@@ -224,26 +224,26 @@ export class Packer {
   }
 
   #map(map: ValueMap): void {
-    this.#head(0xa0, 0xd8, map.size);
+    this.#header(0xa0, 0xd8, map.size);
     for (const [key, item] of map) {
-      this.#text(key);
+      this.#string(key);
       this.pack(item);
     }
   }
 
-  #text(text: string): void {
-    if (text.length <= SHORT_TEXT && this.#shortAscii(text)) return;
+  #string(text: string): void {
+    if (text.length <= SHORT_STRING_MAX && this.#shortAscii(text)) return;
     const size = Buffer.byteLength(text);
-    this.#room(5 + size);
-    this.#head(0x80, 0xd0, size);
+    this.#ensureCapacity(5 + size);
+    this.#header(0x80, 0xd0, size);
     this.#at += this.#buffer.write(text, this.#at, "utf8");
   }
 
   /** Fast path for short ASCII strings, the common case: a loop is cheaper than a native call. */
   #shortAscii(text: string): boolean {
-    this.#room(2 + SHORT_TEXT);
+    this.#ensureCapacity(2 + SHORT_STRING_MAX);
     const start = this.#at;
-    this.#head(0x80, 0xd0, text.length);
+    this.#header(0x80, 0xd0, text.length);
     for (let at = 0; at < text.length; at += 1) {
       const unit = text.charCodeAt(at);
       if (unit > 0x7f) {
@@ -256,20 +256,20 @@ export class Packer {
   }
 
   #bytes(bytes: Uint8Array): void {
-    this.#room(5 + bytes.length);
+    this.#ensureCapacity(5 + bytes.length);
     this.#sized(0xcc, bytes.length);
     this.#buffer.set(bytes, this.#at);
     this.#at += bytes.length;
   }
 
   /** A size below 16 goes in the marker's low bits. A larger one follows the marker. */
-  #head(small: number, marker: number, size: number): void {
+  #header(small: number, marker: number, size: number): void {
     if (size < 16) this.#byte(small | size);
     else this.#sized(marker, size);
   }
 
   #sized(marker: number, size: number): void {
-    this.#room(5);
+    this.#ensureCapacity(5);
     if (size < 0x100) {
       this.#buffer[this.#at++] = marker;
       this.#buffer[this.#at++] = size;
@@ -283,12 +283,12 @@ export class Packer {
   }
 
   #byte(byte: number): void {
-    this.#room(1);
+    this.#ensureCapacity(1);
     this.#buffer[this.#at++] = byte;
   }
 
   #integer(value: number): void {
-    this.#room(9);
+    this.#ensureCapacity(9);
     if (value >= -16 && value < 128) this.#buffer[this.#at++] = value & 0xff;
     else if (value >= -0x80 && value < 0x80) {
       this.#buffer[this.#at++] = 0xc8;
@@ -303,18 +303,18 @@ export class Packer {
   }
 
   #int64(value: bigint): void {
-    this.#room(9);
+    this.#ensureCapacity(9);
     this.#buffer[this.#at++] = 0xcb;
     this.#at = this.#buffer.writeBigInt64BE(value, this.#at);
   }
 
   #float(value: number): void {
-    this.#room(9);
+    this.#ensureCapacity(9);
     this.#buffer[this.#at++] = 0xc1;
     this.#at = this.#buffer.writeDoubleBE(value, this.#at);
   }
 
-  #room(bytes: number): void {
+  #ensureCapacity(bytes: number): void {
     const needed = this.#at + bytes;
     if (needed <= this.#buffer.length) return;
     if (needed > PACKED_BYTES_MAX)

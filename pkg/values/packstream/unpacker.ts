@@ -50,7 +50,7 @@ export class Unpacker {
     if (marker >= 0xf0) return marker - 0x100;
     switch (marker >> 4) {
       case 0x8:
-        return this.#text(marker & 0xf);
+        return this.#string(marker & 0xf);
       case 0x9:
         return this.#list(marker & 0xf);
       case 0xa:
@@ -86,7 +86,7 @@ export class Unpacker {
       case 0xd0:
       case 0xd1:
       case 0xd2:
-        return this.#text(this.#size(marker - 0xd0));
+        return this.#string(this.#size(marker - 0xd0));
       case 0xd4:
       case 0xd5:
       case 0xd6:
@@ -119,7 +119,7 @@ export class Unpacker {
       : this.#bytes.readUInt32BE(this.#skip(4));
   }
 
-  #text(size: number): string {
+  #string(size: number): string {
     const start = this.#skip(size);
     return this.#bytes.toString("utf8", start, start + size);
   }
@@ -167,17 +167,17 @@ export class Unpacker {
   }
 }
 
-const isWhole = (field: Value | undefined): field is Integer =>
+const isInteger = (field: Value | undefined): field is Integer =>
   typeof field === "bigint" || Number.isSafeInteger(field);
 
-function wholes(fields: readonly Value[], count: number): readonly Integer[] {
-  if (fields.length !== count || !fields.every(isWhole))
+function integerFields(fields: readonly Value[], count: number): readonly Integer[] {
+  if (fields.length !== count || !fields.every(isInteger))
     throw malformed(`expected ${count} integer fields in a structure`);
   return fields;
 }
 
-function safe(fields: readonly Value[], count: number): readonly number[] {
-  return wholes(fields, count).map((field) => {
+function safeIntegerFields(fields: readonly Value[], count: number): readonly number[] {
+  return integerFields(fields, count).map((field) => {
     if (typeof field === "bigint") throw new ValueError("ARGUMENT", `${field} is out of range`);
     return field;
   });
@@ -186,15 +186,15 @@ function safe(fields: readonly Value[], count: number): readonly number[] {
 function valueFrom(tag: number, fields: readonly Value[]): Value {
   switch (tag) {
     case TAGS.date:
-      return new DateValue(safe(fields, 1)[0] as number);
+      return new DateValue(safeIntegerFields(fields, 1)[0] as number);
     case TAGS.time: {
-      const [nanos, offset] = safe(fields, 2) as [number, number];
+      const [nanos, offset] = safeIntegerFields(fields, 2) as [number, number];
       return new TimeValue(nanos, offset);
     }
     case TAGS.localTime:
-      return new LocalTimeValue(safe(fields, 1)[0] as number);
+      return new LocalTimeValue(safeIntegerFields(fields, 1)[0] as number);
     case TAGS.localDateTime: {
-      const { days, nanos } = split(wholes(fields, 2));
+      const { days, nanos } = split(integerFields(fields, 2));
       return new LocalDateTimeValue(days, nanos);
     }
     case TAGS.dateTime:
@@ -203,7 +203,7 @@ function valueFrom(tag: number, fields: readonly Value[]): Value {
     case TAGS.legacyDateTimeWithZone:
       return dateTimeOf(tag, fields);
     case TAGS.duration: {
-      const [months, days, seconds, nanoseconds] = wholes(fields, 4).map(BigInt) as bigint[];
+      const [months, days, seconds, nanoseconds] = integerFields(fields, 4).map(BigInt) as bigint[];
       return durationOf({ months, days, seconds, nanoseconds } as Record<string, bigint>);
     }
     case TAGS.point2d:
@@ -234,14 +234,14 @@ function split([seconds, nanos]: readonly Integer[]): { days: number; nanos: num
 
 function dateTimeOf(tag: number, fields: readonly Value[]): Value {
   const zone = fields[2];
-  const { days, nanos } = split(wholes(fields.slice(0, 2), 2));
+  const { days, nanos } = split(integerFields(fields.slice(0, 2), 2));
   const isUtc = tag === TAGS.dateTime || tag === TAGS.dateTimeWithZone;
   if (tag === TAGS.dateTimeWithZone || tag === TAGS.legacyDateTimeWithZone) {
     if (typeof zone !== "string" || fields.length !== 3)
       throw malformed("a time zone is not a string");
     return isUtc ? inZone(days, nanos, zone) : atZone(days, nanos, zone);
   }
-  const offset = safe(fields.slice(2), 1)[0] as number;
+  const offset = safeIntegerFields(fields.slice(2), 1)[0] as number;
   if (!isUtc) return new DateTimeValue(days, nanos, offset);
   const perDay = SECONDS_PER_DAY * NANOS_PER_SECOND;
   const local = nanos + offset * NANOS_PER_SECOND;

@@ -16,7 +16,7 @@ import {
   clockFromFields,
   DATE_FIELDS,
   dateFromFields,
-  wholeField,
+  integerField,
 } from "./fields.js";
 import {
   DateTimeValue,
@@ -41,13 +41,13 @@ import { atZone, inZone, normalised, utcOf, zoneText } from "./zoned.js";
  * The date, time of day and zone of a temporal value, each undefined if the type lacks it. The zone
  * is an offset or a name.
  */
-export interface Parts {
+export interface TemporalComponents {
   readonly days: number | undefined;
   readonly nanos: number | undefined;
   readonly zone: string | undefined;
 }
 
-export function partsOf(value: Instant): Parts {
+export function partsOf(value: Instant): TemporalComponents {
   return {
     days: "epochDays" in value ? value.epochDays : undefined,
     nanos: "nanoOfDay" in value ? value.nanoOfDay : undefined,
@@ -226,9 +226,9 @@ function partOf(value: Instant, part: "days" | "nanos"): number {
 
 function epochSource(fields: ValueMap): DateTimeValue | undefined {
   const limit = Number.MAX_SAFE_INTEGER;
-  const seconds = wholeField(fields, "epochSeconds", -limit, limit);
+  const seconds = integerField(fields, "epochSeconds", -limit, limit);
   if (seconds !== undefined) return datetimeOfEpoch(seconds);
-  const millis = wholeField(fields, "epochMillis", -limit, limit);
+  const millis = integerField(fields, "epochMillis", -limit, limit);
   if (millis === undefined) return undefined;
   const whole = Math.floor(millis / 1000);
   return datetimeOfEpoch(whole, (millis - whole * 1000) * 1_000_000);

@@ -38,7 +38,7 @@ export const CLOCK_FIELDS = [
  * @returns undefined if the field is absent
  * @throws ValueError unless it is an integer in the range
  */
-export function wholeField(
+export function integerField(
   fields: ValueMap,
   name: string,
   min: number,
@@ -54,15 +54,17 @@ export function wholeField(
 }
 
 /** The four mutually exclusive ways to specify a day within a year. */
-const WAYS: readonly (readonly [unit: string | null, day: string])[] = [
+const DATE_FORMS: readonly (readonly [unit: string | null, day: string])[] = [
   ["month", "day"],
   ["week", "dayOfWeek"],
   ["quarter", "dayOfQuarter"],
   [null, "ordinalDay"],
 ];
 
-function checkWay(fields: ValueMap, hasBase: boolean): void {
-  const used = WAYS.filter(([unit, day]) => (unit !== null && fields.has(unit)) || fields.has(day));
+function checkDateForm(fields: ValueMap, hasBase: boolean): void {
+  const used = DATE_FORMS.filter(
+    ([unit, day]) => (unit !== null && fields.has(unit)) || fields.has(day),
+  );
   if (used.length > 1) {
     const names = used.flat().filter((name) => name !== null && fields.has(name));
     throw new ValueError("ARGUMENT", `a date cannot have ${names.join(" and ")} at once`);
@@ -78,15 +80,15 @@ function checkWay(fields: ValueMap, hasBase: boolean): void {
  * @param base supplies the omitted fields; without it they default to 1
  */
 export function dateFromFields(fields: ValueMap, base?: number): number {
-  checkWay(fields, base !== undefined);
-  const year = wholeField(fields, "year", -YEAR_MAX, YEAR_MAX);
+  checkDateForm(fields, base !== undefined);
+  const year = integerField(fields, "year", -YEAR_MAX, YEAR_MAX);
   let days = base ?? 0;
   if (year !== undefined) days = withYear(days, year, fields.has("week"), base === undefined);
-  const quarter = wholeField(fields, "quarter", 1, 4);
+  const quarter = integerField(fields, "quarter", 1, 4);
   if (quarter !== undefined) days = plusMonths(days, (quarter - quarterOf(days)) * 3);
-  const month = wholeField(fields, "month", 1, 12);
+  const month = integerField(fields, "month", 1, 12);
   if (month !== undefined) days = plusMonths(days, month - civilOf(days).month);
-  const week = wholeField(fields, "week", 1, 53);
+  const week = integerField(fields, "week", 1, 53);
   if (week !== undefined) days = withWeek(days, week);
   return withDay(fields, days);
 }
@@ -114,14 +116,14 @@ function withWeek(days: number, week: number): number {
 
 function withDay(fields: ValueMap, days: number): number {
   const { year, month, day: from } = civilOf(days);
-  const ordinal = wholeField(fields, "ordinalDay", 1, isLeapYear(year) ? 366 : 365);
+  const ordinal = integerField(fields, "ordinalDay", 1, isLeapYear(year) ? 366 : 365);
   if (ordinal !== undefined) return daysOf(year, 1, 1) + ordinal - 1;
   const start = quarterStart(days);
-  const ofQuarter = wholeField(fields, "dayOfQuarter", 1, plusMonths(start, 3) - start);
+  const ofQuarter = integerField(fields, "dayOfQuarter", 1, plusMonths(start, 3) - start);
   if (ofQuarter !== undefined) return start + ofQuarter - 1;
-  const ofWeek = wholeField(fields, "dayOfWeek", 1, 7);
+  const ofWeek = integerField(fields, "dayOfWeek", 1, 7);
   if (ofWeek !== undefined) return days + ofWeek - dayOfWeek(days);
-  const day = wholeField(fields, "day", 1, daysInMonth(year, month));
+  const day = integerField(fields, "day", 1, daysInMonth(year, month));
   return day === undefined ? days : days + day - from;
 }
 
@@ -129,9 +131,9 @@ function withDay(fields: ValueMap, days: number): number {
 export function clockFromFields(fields: ValueMap, base?: number): number {
   if (base === undefined) checkClock(fields);
   const from = Math.floor((base ?? 0) / NANOS_PER_SECOND);
-  const hour = wholeField(fields, "hour", 0, 23) ?? Math.floor(from / 3600);
-  const minute = wholeField(fields, "minute", 0, 59) ?? Math.floor(from / 60) % 60;
-  const second = wholeField(fields, "second", 0, 59) ?? from % 60;
+  const hour = integerField(fields, "hour", 0, 23) ?? Math.floor(from / 3600);
+  const minute = integerField(fields, "minute", 0, 59) ?? Math.floor(from / 60) % 60;
+  const second = integerField(fields, "second", 0, 59) ?? from % 60;
   const nanos = nanosFromFields(fields) ?? (base ?? 0) % NANOS_PER_SECOND;
   return (hour * 3600 + minute * 60 + second) * NANOS_PER_SECOND + nanos;
 }
@@ -150,10 +152,10 @@ function checkClock(fields: ValueMap): void {
  * 456 µs, 789 ns.
  */
 function nanosFromFields(fields: ValueMap): number | undefined {
-  const millis = wholeField(fields, "millisecond", 0, 999);
-  const micros = wholeField(fields, "microsecond", 0, millis === undefined ? 999_999 : 999);
+  const millis = integerField(fields, "millisecond", 0, 999);
+  const micros = integerField(fields, "microsecond", 0, millis === undefined ? 999_999 : 999);
   const left = micros !== undefined ? 999 : millis !== undefined ? 999_999 : 999_999_999;
-  const nanos = wholeField(fields, "nanosecond", 0, left);
+  const nanos = integerField(fields, "nanosecond", 0, left);
   if (millis === undefined && micros === undefined && nanos === undefined) return undefined;
   return (millis ?? 0) * 1_000_000 + (micros ?? 0) * 1000 + (nanos ?? 0);
 }

@@ -18,7 +18,7 @@ import {
 import { parseOffset } from "./zone.js";
 import { atZone } from "./zoned.js";
 
-function wrong(type: string, text: string, example: string): ValueError {
+function parseError(type: string, text: string, example: string): ValueError {
   return new ValueError(
     "DATA",
     `'${text.slice(0, 100)}' is not a valid ${type}; an example is '${example}'`,
@@ -66,13 +66,13 @@ function readClock(text: string): number | undefined {
 
 export function parseDate(text: string): DateValue {
   const days = readDate(text);
-  if (days === undefined) throw wrong("date", text, "2015-07-21");
+  if (days === undefined) throw parseError("date", text, "2015-07-21");
   return new DateValue(days);
 }
 
 export function parseLocalTime(text: string): LocalTimeValue {
   const nanos = readClock(text);
-  if (nanos === undefined) throw wrong("local time", text, "21:40:32.142");
+  if (nanos === undefined) throw parseError("local time", text, "21:40:32.142");
   return new LocalTimeValue(nanos);
 }
 
@@ -84,7 +84,8 @@ export function parseTime(text: string, offsetSeconds = 0): TimeValue {
   const [, clock = "", offset = ""] = CLOCK_AND_OFFSET.exec(text) ?? [];
   const nanos = readClock(clock);
   const seconds = offset === "" ? offsetSeconds : parseOffset(offset);
-  if (nanos === undefined || seconds === undefined) throw wrong("time", text, "21:40:32.142+01:00");
+  if (nanos === undefined || seconds === undefined)
+    throw parseError("time", text, "21:40:32.142+01:00");
   return new TimeValue(nanos, seconds);
 }
 
@@ -93,7 +94,7 @@ export function parseLocalDateTime(text: string): LocalDateTimeValue {
   const days = readDate(at === -1 ? text : text.slice(0, at));
   const nanos = at === -1 ? 0 : readClock(text.slice(at + 1));
   if (days === undefined || nanos === undefined)
-    throw wrong("local datetime", text, "2015-07-21T21:40:32.142");
+    throw parseError("local datetime", text, "2015-07-21T21:40:32.142");
   return new LocalDateTimeValue(days, nanos);
 }
 
@@ -112,7 +113,7 @@ function readDateTime(text: string): DateTimeParts {
   const nanos = readClock(clock);
   const offsetSeconds = offset === "" ? undefined : parseOffset(offset);
   if (days === undefined || nanos === undefined || (offset !== "" && offsetSeconds === undefined))
-    throw wrong("datetime", text, "2015-07-21T21:40:32.142+02:00[Europe/Stockholm]");
+    throw parseError("datetime", text, "2015-07-21T21:40:32.142+02:00[Europe/Stockholm]");
   return { days, nanos, offsetSeconds, zone };
 }
 
@@ -133,7 +134,7 @@ export function parseDateTime(text: string, defaultZone = "Z"): DateTimeValue {
 /** Uses the stored offset as it is, regardless of this machine's time zone database. */
 export function parseStoredDateTime(text: string): DateTimeValue {
   const { days, nanos, offsetSeconds, zone } = readDateTime(text);
-  if (offsetSeconds === undefined) throw wrong("stored datetime", text, "2015-07-21T21:40Z");
+  if (offsetSeconds === undefined) throw parseError("stored datetime", text, "2015-07-21T21:40Z");
   return new DateTimeValue(days, nanos, offsetSeconds, zone ?? null);
 }
 
@@ -166,7 +167,8 @@ export function parseDuration(text: string): DurationValue {
   const parts = DURATION.exec(text);
   const [, sign, years, months, weeks, days, clock, hours, minutes, seconds] = parts ?? [];
   const empty = [years, months, weeks, days, hours, minutes, seconds].every((p) => p === undefined);
-  if (parts === null || empty || clock === "T") throw wrong("duration", text, "P1Y2M10DT2H30M");
+  if (parts === null || empty || clock === "T")
+    throw parseError("duration", text, "P1Y2M10DT2H30M");
   const by = sign === "-" ? -1n : 1n;
   return durationOf(
     {

@@ -30,7 +30,7 @@ export function offsetText(offsetSeconds: number): string {
 /** The UTC offsets of one named zone. They are cached, because each lookup costs microseconds. */
 class Zone {
   readonly #format: Intl.DateTimeFormat;
-  readonly #known = new Map<number, number>();
+  readonly #cache = new Map<number, number>();
 
   constructor(name: string) {
     this.#format = new Intl.DateTimeFormat("en-US", {
@@ -42,11 +42,11 @@ class Zone {
 
   offsetAt(epochSeconds: number): number {
     const at = epochSeconds < WHOLE_MINUTES ? epochSeconds : epochSeconds - (epochSeconds % 60);
-    const known = this.#known.get(at);
+    const known = this.#cache.get(at);
     if (known !== undefined) return known;
     const offset = this.#read(at);
-    if (this.#known.size >= MOMENTS_KEPT) this.#known.clear();
-    this.#known.set(at, offset);
+    if (this.#cache.size >= OFFSET_CACHE_MAX) this.#cache.clear();
+    this.#cache.set(at, offset);
     return offset;
   }
 
@@ -58,8 +58,8 @@ class Zone {
 
 /** From 1973 on, every offset transition falls on a whole minute. */
 const WHOLE_MINUTES = 94_694_400;
-const MOMENTS_KEPT = 4096;
-const ZONES_KEPT = 1024;
+const OFFSET_CACHE_MAX = 4096;
+const ZONE_CACHE_MAX = 1024;
 const SECONDS_PER_ERA = 146_097 * SECONDS_PER_DAY;
 const DATE_SECONDS_MAX = 8.64e12;
 
@@ -101,7 +101,7 @@ function zoneOf(name: string): Zone {
       `unknown time zone '${name.slice(0, 100)}': use a name such as 'Europe/Stockholm' or an offset such as '+01:00'`,
     );
   }
-  if (zones.size >= ZONES_KEPT) zones.clear();
+  if (zones.size >= ZONE_CACHE_MAX) zones.clear();
   zones.set(name, zone);
   return zone;
 }

@@ -1,11 +1,11 @@
 import { type LogIndex, toLogIndex, toTerm } from "../../../pkg/base/index.js";
-import { CypherEngine, Draft, type Execution } from "../../../pkg/cypher/index.js";
+import { CypherEngine, type Execution, WriteSet } from "../../../pkg/cypher/index.js";
 import type {
   QueryResult,
   QueryRunner,
   QuerySession,
   QuerySummary,
-  Routes,
+  RoutingTable,
   RowBatch,
   SessionClient,
   TransactionOptions,
@@ -26,7 +26,7 @@ export class MemoryRunner implements QueryRunner {
   readonly seen: TransactionOptions[] = [];
   readonly clients: SessionClient[] = [];
   open = 0;
-  table: Routes = { writer: null, readers: [], ttlSeconds: 10 };
+  table: RoutingTable = { writer: null, readers: [], ttlSeconds: 10 };
   /** If set, the next commit fails with this error. */
   refusal: Error | undefined;
   #commits = 0;
@@ -38,13 +38,13 @@ export class MemoryRunner implements QueryRunner {
     return new MemorySession(this, client);
   }
 
-  routes(): Routes {
+  routes(): RoutingTable {
     return this.table;
   }
 
   newId = () => String(this.#ids++);
 
-  commit(draft: Draft): string {
+  commit(draft: WriteSet): string {
     const { refusal } = this;
     this.refusal = undefined;
     if (refusal !== undefined) throw refusal;
@@ -61,7 +61,7 @@ export class MemoryRunner implements QueryRunner {
 class MemorySession implements QuerySession {
   readonly #runner: MemoryRunner;
   readonly #client: SessionClient;
-  #draft: Draft | undefined;
+  #draft: WriteSet | undefined;
   #resets = 0;
 
   constructor(runner: MemoryRunner, client: SessionClient) {
@@ -72,7 +72,7 @@ class MemorySession implements QuerySession {
   async begin(options: TransactionOptions): Promise<void> {
     for (const bookmark of options.bookmarks) parseBookmark(bookmark, "bookmarks");
     this.#runner.seen.push(options);
-    this.#draft = new Draft(this.#runner.graph);
+    this.#draft = new WriteSet(this.#runner.graph);
   }
 
   async run(
@@ -81,11 +81,11 @@ class MemorySession implements QuerySession {
     options: TransactionOptions | null,
   ): Promise<QueryResult> {
     if (options !== null) await this.begin(options);
-    const draft = this.#draft as Draft;
+    const draft = this.#draft as WriteSet;
     const query = this.#runner.engine.prepare(text);
     let seed = 1;
     const execution = query.start({
-      draft,
+      writeSet: draft,
       parameters,
       clock: { statement: 0n, transaction: 0n },
       random: () => {
@@ -136,7 +136,7 @@ class MemorySession implements QuerySession {
   }
 
   async commit(): Promise<string> {
-    const draft = this.#draft as Draft;
+    const draft = this.#draft as WriteSet;
     this.#draft = undefined;
     return this.#runner.commit(draft);
   }

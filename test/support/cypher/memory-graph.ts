@@ -1,5 +1,5 @@
 import { compareUtf8 } from "../../../pkg/base/index.js";
-import type { Draft } from "../../../pkg/cypher/index.js";
+import type { WriteSet } from "../../../pkg/cypher/index.js";
 import type {
   EdgeFilter,
   EdgePageRequest,
@@ -126,7 +126,7 @@ export class MemoryGraph implements GraphSource {
   }
 
   /** Applies a transaction's changes under one new version. */
-  commit(draft: Draft): void {
+  commit(draft: WriteSet): void {
     this.#version += 1;
     const { nodes, edges } = draft.changes();
     for (const id of edges.deleted) this.#dropEdge(this.#edges.things.get(id) as SourceEdge);

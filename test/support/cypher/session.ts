@@ -1,9 +1,9 @@
 import {
   type CypherEngine,
-  Draft,
   type Execution,
   type Procedure,
   type QueryContext,
+  WriteSet,
 } from "../../../pkg/cypher/index.js";
 import type { Value, ValueMap } from "../../../pkg/values/index.js";
 import { MemoryGraph } from "./memory-graph.js";
@@ -31,9 +31,9 @@ export class Session {
     } = {},
   ) {}
 
-  context(parameters: ValueMap, draft = new Draft(this.graph)): QueryContext {
+  context(parameters: ValueMap, draft = new WriteSet(this.graph)): QueryContext {
     return {
-      draft,
+      writeSet: draft,
       parameters,
       clock: { statement: NOW, transaction: NOW },
       random: () => {
@@ -50,7 +50,7 @@ export class Session {
 
   run(text: string, parameters: ValueMap = new Map()): QueryResult {
     const context = this.context(parameters);
-    const { draft } = context;
+    const { writeSet: draft } = context;
     const query = this.engine.prepare(text);
     const execution = query.start(context);
     const rows: (readonly Value[])[] = [];

@@ -1,7 +1,7 @@
 import {
   EdgeValue,
   Float,
-  floatText,
+  formatFloat,
   isList,
   isMap,
   NodeValue,
@@ -18,8 +18,8 @@ import {
 export function canonical(value: Value, sortLists = false): string {
   if (value === null) return "null";
   if (typeof value === "string") return JSON.stringify(value);
-  if (value instanceof Float) return floatText(value.value + 0);
-  if (typeof value === "number" && !Number.isSafeInteger(value)) return floatText(value);
+  if (value instanceof Float) return formatFloat(value.value + 0);
+  if (typeof value === "number" && !Number.isSafeInteger(value)) return formatFloat(value);
   if (isList(value)) {
     const items = value.map((item) => canonical(item, sortLists));
     return `[${(sortLists ? items.sort() : items).join(", ")}]`;

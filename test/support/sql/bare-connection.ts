@@ -120,7 +120,7 @@ export function openBareConnection(
     sql: sqlOf(room, waits, hasTables),
     authenticator: new Authenticator(policy, clock),
     isReplica: async () => !leads,
-    leads: () => leads,
+    isLeader: () => leads,
     version: "15.0",
     clock,
     timers: { after: () => () => {}, soon: systemTimers.soon },
@@ -130,7 +130,7 @@ export function openBareConnection(
     startedMs: 0,
     processId: 1,
     remote: "127.0.0.1",
-    signedIn: () => {},
+    onAuthenticated: () => {},
   });
   return {
     connection,
