@@ -19,7 +19,7 @@ async function open(options: Partial<SimNodeOptions> & { syncDelayMs?: number } 
   return { time, disk, node };
 }
 
-/** Settles without throwing: the code of the error, or `ok`. */
+/** Resolves with the error code, or `ok`. */
 const fate = (write: Promise<unknown>) =>
   write.then(
     () => "ok",
@@ -28,7 +28,7 @@ const fate = (write: Promise<unknown>) =>
 
 const put = (id: string) => [{ op: "put_node", id } as const];
 
-/** A state machine that can be told to have no room, falling back as SQLite does. */
+/** Wraps a state machine so that it throws `STORAGE_FULL` on demand. */
 function fullOnDemand(inner: StateMachine) {
   const control = { full: false, calls: [] as number[] };
   const machine: StateMachine = {
@@ -48,14 +48,14 @@ function fullOnDemand(inner: StateMachine) {
   return { machine, control };
 }
 
-/** Takes two batches at once and a millisecond for each; refuses one on demand, as SQLite's writer does. */
+/** Pipelines two batches at 1 ms each, and refuses one on demand as SQLite's writer does. */
 class AheadMachine implements StateMachine {
   readonly applyAheadMax = 2;
   readonly #inner: StateMachine;
   readonly #clock: ReturnType<VirtualTime["clock"]>;
   #underWay = 0;
   underWayMost = 0;
-  /** First index of the batch that finds no room, once. */
+  /** First index of the batch that is refused once. */
   refuseAt = 0;
   readonly refused: number[] = [];
 
@@ -89,7 +89,7 @@ class AheadMachine implements StateMachine {
 }
 
 describe("driver and node", () => {
-  it("DR-1 CL-1 writes of one turn are logged in the order of the calls, then answered", async () => {
+  it("DR-1 CL-1 logs the writes of one turn in call order, then acknowledges them", async () => {
     const { time, node } = await open({ syncDelayMs: 2 });
     const writes = Promise.all(["a", "b", "c"].map((id) => node.write(put(id))));
     const receipts = await time.run(writes, LIMIT);
@@ -98,7 +98,7 @@ describe("driver and node", () => {
     expect(await node.node("c")).toMatchObject({ id: "c", version: 3 });
   });
 
-  it("DR-1 nothing is answered while the sync is under way (FC-007, FC-047)", async () => {
+  it("DR-1 acknowledges nothing before the sync completes (FC-007, FC-047)", async () => {
     const { time, disk, node } = await open();
     disk.stall();
     const answers: string[] = [];
@@ -111,7 +111,7 @@ describe("driver and node", () => {
     expect(answers).toEqual(["ok"]);
   });
 
-  it("DR-2 writes that come during a sync share the next one", async () => {
+  it("DR-2 writes that arrive during a sync share the next one", async () => {
     const { time, node } = await open({ syncDelayMs: 10 });
     const writes: Promise<unknown>[] = [];
     for (let write = 0; write < 50; write += 1) {
@@ -123,7 +123,7 @@ describe("driver and node", () => {
     expect(time.monotonicMs() - before).toBeLessThan(50);
   });
 
-  it("DR-3 CL-5 a failed sync ends the node: unknown, then refused (FC-035, FC-043)", async () => {
+  it("DR-3 CL-5 a failed sync fails the node: pending writes are unknown, later ones refused (FC-035, FC-043)", async () => {
     const { time, disk, node } = await open({ syncDelayMs: 5 });
     disk.failNextSync("EIO");
     const first = fate(node.write(put("a")));
@@ -137,7 +137,7 @@ describe("driver and node", () => {
     expect(node.client.isLeader()).toBe(false);
   });
 
-  it("DR-4 a refused command is an answer: the code of the state machine, outcome not_applied", async () => {
+  it("DR-4 a rejected command returns the state machine's code with outcome not_applied", async () => {
     const { time, node } = await open();
     const refused = node.write([{ op: "delete_node", id: "nobody" }]);
     await expect(time.run(refused, LIMIT)).rejects.toMatchObject({
@@ -150,7 +150,7 @@ describe("driver and node", () => {
     });
   });
 
-  it("DR-4 the same request id is applied once, also after a restart (FC-144, FC-145)", async () => {
+  it("DR-4 a request id is applied once, even across a restart (FC-144, FC-145)", async () => {
     const { time, node } = await open();
     const first = await time.run(node.write(put("a"), "once"), LIMIT);
     const again = await time.run(node.write(put("a"), "once"), LIMIT);
@@ -162,7 +162,7 @@ describe("driver and node", () => {
     expect((await node.node("a"))?.version).toBe(first.index);
   });
 
-  it("CL-8 a request that was refused can be sent again under its id, and is then applied once", async () => {
+  it("CL-8 a refused request can be retried under its id, and is then applied once", async () => {
     const { time, node } = await open();
     const patch = [{ op: "patch_node", id: "a", properties: { n: 1 } }] as const;
     const write = () => time.run(node.write(patch, "job"), LIMIT);
@@ -182,7 +182,7 @@ describe("driver and node", () => {
     await expect(time.run(node.write(missing, long), LIMIT)).rejects.toMatchObject(remembered);
   });
 
-  it("DR-5 beyond the limit of pending writes the answer is OVERLOADED, and nothing is kept", async () => {
+  it("DR-5 writes beyond the pending limit fail with OVERLOADED and have no effect", async () => {
     const limits = { pendingProposalsMax: 3 };
     const { time, disk, node } = await open({ limits });
     disk.stall();
@@ -196,13 +196,13 @@ describe("driver and node", () => {
     expect(await fate(time.run(node.write(put("f")), LIMIT))).toBe("ok");
   });
 
-  it("DR-5 a command above its limit is refused by name", async () => {
+  it("DR-5 an oversized command fails with TOO_LARGE", async () => {
     const { time, node } = await open({ limits: { commandBytesMax: 500 } });
     const large = node.write([{ op: "put_node", id: "a", properties: { text: "x".repeat(900) } }]);
     expect(await fate(time.run(large, LIMIT))).toBe("TOO_LARGE");
   });
 
-  it("DR-12 the reserve is kept, whatever comes at once; deletes may use it (FC-036)", async () => {
+  it("DR-12 concurrent writes never use the disk reserve, but deletes may (FC-036)", async () => {
     const { time, disk, node } = await open({ limits: { freeBytesMin: 4_000_000 } });
     await time.run(node.write(put("before")), LIMIT);
     disk.capacityBytes = 7_000_000;
@@ -222,7 +222,7 @@ describe("driver and node", () => {
     expect(await fate(time.run(node.write([last]), LIMIT))).toBe("ok");
   });
 
-  it("DR-5 a full disk refuses before anything happened, answers reads, and recovers (FC-036)", async () => {
+  it("DR-5 a full disk refuses writes cleanly, serves reads, and recovers (FC-036)", async () => {
     const { time, disk, node } = await open();
     await time.run(node.write(put("before")), LIMIT);
     disk.capacityBytes = 0;
@@ -238,7 +238,7 @@ describe("driver and node", () => {
     expect(await node.node("after")).toBeDefined();
   });
 
-  it("SA-8 a state machine without room is retried until there is some, and loses nothing", async () => {
+  it("SA-8 retries a full state machine until it has space, without losing writes", async () => {
     let control: ReturnType<typeof fullOnDemand>["control"] | undefined;
     const wrapStorage = (inner: StateMachine) => {
       const wrapped = fullOnDemand(inner);
@@ -257,7 +257,7 @@ describe("driver and node", () => {
     expect(await fate(time.run(node.write(put("d")), LIMIT))).toBe("ok");
   });
 
-  it("DR-9 batches go ahead in order, and none behind a refused one is applied", async () => {
+  it("DR-9 pipelines batches in order, and applies none after a refused one", async () => {
     const time = new VirtualTime();
     const disk = new SimDisk({ time, random: seededRandom(1) });
     let machine: AheadMachine | undefined;
@@ -276,7 +276,7 @@ describe("driver and node", () => {
     expect(await node.node("g")).toMatchObject({ version: 7 });
   });
 
-  it("SA-10 a state machine that fell back on its own is noticed and brought forward", async () => {
+  it("SA-10 detects a state machine rollback and replays the log", async () => {
     const { time, node } = await open();
     await time.run(Promise.all(["a", "b", "c"].map((id) => node.write(put(id)))), LIMIT);
     const copy = node.storage;
@@ -289,7 +289,7 @@ describe("driver and node", () => {
     expect(await fate(time.run(node.write(put("e")), LIMIT))).toBe("ok");
   });
 
-  it("DR-6 the log is cut below what is durable, and the node still starts from it (FC-039, FC-051)", async () => {
+  it("DR-6 compacts below the durable position, and refuses to start if that state is lost (FC-039, FC-051)", async () => {
     const limits = { trailingEntries: 20, compactionThresholdEntries: 50 };
     const wrapStorage = (inner: StateMachine) => fullOnDemand(inner).machine;
     const { time, node } = await open({ limits, segmentBytesMax: 4_096, wrapStorage });
@@ -304,7 +304,7 @@ describe("driver and node", () => {
     await expect(node.start()).rejects.toMatchObject({ code: "STORAGE_FAILED" });
   });
 
-  it("DR-7 a storage ahead of its log refuses the start and says what to type (FC-042)", async () => {
+  it("DR-7 refuses to start, with a hint, if the storage is ahead of the log (FC-042)", async () => {
     const { node } = await open();
     node.die("kill");
     node.storage.setWALPosition({ index: 9 as LogIndex, term: 1 as Term });
@@ -314,7 +314,7 @@ describe("driver and node", () => {
     });
   });
 
-  it("DR-7 a storage of another history refuses the start (FC-092)", async () => {
+  it("DR-7 refuses to start if the storage is from a different history (FC-092)", async () => {
     const { time, node } = await open();
     await time.run(node.write(put("a")), LIMIT);
     node.die("kill");
@@ -322,7 +322,7 @@ describe("driver and node", () => {
     await expect(node.start()).rejects.toMatchObject({ code: "STORAGE_FAILED" });
   });
 
-  it("DR-8 shutdown answers what is under way, refuses what comes after, and may be called twice (FC-156, FC-190)", async () => {
+  it("DR-8 shutdown drains in-flight writes, refuses new ones, and is idempotent (FC-156, FC-190)", async () => {
     const { time, node } = await open({ syncDelayMs: 20 });
     const underWay = fate(node.write(put("a")));
     const closing = node.client.shutdown();
@@ -334,7 +334,7 @@ describe("driver and node", () => {
     expect(await fate(node.write(put("c")))).toBe("CLOSED");
   });
 
-  it("DR-8 a disk that hangs does not keep the shutdown for ever", async () => {
+  it("DR-8 a hung disk does not block shutdown forever", async () => {
     const limits = { drainTimeoutMs: 1_000 };
     const { time, disk, node } = await open({ limits });
     disk.stall();
@@ -348,7 +348,7 @@ describe("driver and node", () => {
 });
 
 describe("client", () => {
-  it("CL-2 an answer after the deadline is dropped and the write may be retried by its id", async () => {
+  it("CL-2 drops a response after the deadline, and the write can be retried by its id", async () => {
     const { time, disk, node } = await open({ limits: { commitTimeoutMs: 200 } });
     disk.stall();
     const late = fate(node.write(put("a"), "r1"));
@@ -360,7 +360,7 @@ describe("client", () => {
     expect(again.replayed).toBe(true);
   });
 
-  it("CL-4 a read sees every answered write; a bookmark from elsewhere is refused (FC-081)", async () => {
+  it("CL-4 a read sees every acknowledged write; a foreign bookmark is refused (FC-081)", async () => {
     const { time, node } = await open();
     const receipt = await time.run(node.write(put("a")), LIMIT);
     expect(await time.run(node.client.read("LEADER"), LIMIT)).toEqual({
@@ -377,7 +377,7 @@ describe("client", () => {
     });
   });
 
-  it("DR-4 before the start and after the end every call is refused with a reason", async () => {
+  it("DR-4 refuses calls before startup and after shutdown, with a reason", async () => {
     const time = new VirtualTime();
     const disk = new SimDisk({ time, random: seededRandom(1) });
     const node = new SimNode({ time, disk });
@@ -388,7 +388,7 @@ describe("client", () => {
     expect(await fate(node.client.read("ONE"))).toBe("CLOSED");
   });
 
-  it("DR-4 a batch of commands gives each its own fate", async () => {
+  it("DR-4 the commands of a batch succeed or fail independently", async () => {
     const { time, node } = await open();
     const { encodeOperations } = await import("../../pkg/storage/index.js");
     const commands = [put("a"), [{ op: "delete_node", id: "none" } as const], put("b")];

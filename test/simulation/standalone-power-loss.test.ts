@@ -7,7 +7,7 @@ import { SimNode } from "./support/sim-node.js";
 const SEEDS = runsOf(1_000);
 const FIRST_SEED = Number(process.env.SIM_SEED ?? 1);
 
-/** What is known of write `number`: a batch of two nodes and an edge, all with its value. */
+/** The outcome of a write. Each write is a batch of two nodes and an edge. */
 type Fate = "acknowledged" | "refused" | "unknown";
 
 const parts = (number: number) => {
@@ -75,7 +75,10 @@ class Run {
     if (this.random.chance(1, 2)) this.#write(this.#next++);
   }
 
-  /** Every acknowledged write is there, no other is half there, the digest is that of the rows. */
+  /**
+   * Checks that acknowledged writes are present, all writes are atomic, and the digest matches the
+   * rows.
+   */
   async check(): Promise<void> {
     for (const [number, fate] of this.fates) {
       const { storage } = this.node;
@@ -93,7 +96,7 @@ class Run {
   }
 }
 
-describe("one node without power", () => {
+describe("a standalone node under power loss", () => {
   it(`SA-2 DR-1 no acknowledged write is lost over ${SEEDS} seeds (FC-007, FC-008, FC-034, FC-035)`, async () => {
     const hits: Record<string, number> = {};
     let acknowledged = 0;

@@ -9,14 +9,14 @@ interface Asked<Kind extends string> {
   readonly payload: Uint8Array | null;
 }
 
-/** What both runs need of their world beside what is in `CoreWorld`. */
+/** The operations that a run needs from its simulation, in addition to `CoreWorld`. */
 interface RunWorld<Node, Kind extends string> {
   readonly checker: { readonly answers: number; open(ticket: number, one: Asked<Kind>): void };
   compact(node: Node): void;
   wipe(node: Node): void;
 }
 
-/** Clients and trouble for one world: first safe, then live. */
+/** Drives clients and faults for one simulation, checking safety first and then liveness. */
 export abstract class CoreRun<
   K extends SimKind,
   Node extends SimProcess<K>,
@@ -29,7 +29,7 @@ export abstract class CoreRun<
   constructor(
     readonly world: World,
     readonly faults: readonly (Fault | SharedFault)[],
-    /** How long nodes wait for who led before another does, in units. */
+    /** The failover timeout, in time units. */
     readonly patience: number,
   ) {}
 
@@ -38,7 +38,9 @@ export abstract class CoreRun<
   protected abstract trouble(fault: Fault, node: Node): void;
   protected abstract heal(): void;
 
-  /** Faults for `steps` steps of the core, after the world had time to find a leader. */
+  /**
+   * Runs for `steps` core steps. Faults start after a delay, so that a leader can be elected first.
+   */
   protected run(steps: number, troubleAfter: number): void {
     const { world } = this;
     let live = true;
@@ -59,10 +61,10 @@ export abstract class CoreRun<
     live = false;
   }
 
-  /** What else happens beside clients, until `isLive` says no. */
+  /** Hook that starts additional activity, which must stop when `isLive` returns false. */
   protected begin(_isLive: () => boolean): void {}
 
-  /** A node to talk to: mostly who leads, often another, also one that only thinks it leads. */
+  /** Picks a running node, usually one that believes it is the leader, stale or not. */
   protected someone(): Node | undefined {
     const { world } = this;
     const up = [...world.nodes.values()].filter((node) => node.up);
@@ -71,7 +73,7 @@ export abstract class CoreRun<
     return up.length === 0 ? undefined : world.random.pick(up);
   }
 
-  /** A client's request reaches the process at once or when it wakes. */
+  /** Registers a client request with the checker and returns its ticket. */
   protected ask(node: Node, kind: Ask, payload: Uint8Array | null): number {
     this.#ticket += 1;
     this.world.checker.open(this.#ticket, { kind, node: node.id, payload });
@@ -132,7 +134,7 @@ export abstract class CoreRun<
     this.world.external(node, { kind: "apply_retry" });
   }
 
-  /** No more faults: every process runs, on whole disks and links. */
+  /** Ends all faults: restarts every process and restores disks and links. */
   protected endFaults(): void {
     const { world } = this;
     world.calm = true;
@@ -147,7 +149,7 @@ export abstract class CoreRun<
     }
   }
 
-  /** Whoever serves takes writes, until one is answered. */
+  /** Sends writes to the serving leader until one is acknowledged. */
   protected untilAnswered(limit: () => number): void {
     const { world } = this;
     const { answers } = world.checker;
@@ -157,7 +159,7 @@ export abstract class CoreRun<
       if (world.checker.answers === answers) world.after(3 * TICK, client);
     };
     client();
-    this.until("an answered write", limit(), () => world.checker.answers > answers);
+    this.until("acknowledged write", limit(), () => world.checker.answers > answers);
   }
 
   protected until(what: string, limit: number, holds: () => boolean): void {

@@ -14,20 +14,22 @@ import {
 } from "./sim-process.js";
 import type { WorldSwarm } from "./swarm.js";
 
-/** Links are made anew when the faults end: what was stuck in the old ones is gone by then. */
+/**
+ * Links are reset when the faults end, so messages delayed this many ticks past that are dropped.
+ */
 const STUCK_TICKS = 10;
 
-/** Looks at every step from outside and knows what no node knows. */
+/** Checks the safety properties at every step, with a global view of all nodes. */
 export interface WorldChecker<K extends SimKind, Node> {
   onBoot(node: Node): void;
-  /** The process died: its callers know nothing. */
+  /** Drops the pending requests of a crashed process. */
   forget(id: NodeId): void;
   onPersist(node: Node, persist: Persist): void;
   onSend(node: Node, to: NodeId, body: K["message"]): void;
   onApply(node: Node, upTo: number): void;
 }
 
-/** Nodes, their disks and the network between them, in virtual time, from one seed. */
+/** A simulation of cores, their disks and the network, in virtual time and from one seed. */
 export abstract class CoreWorld<K extends SimKind, Node extends SimProcess<K>> {
   abstract readonly checker: WorldChecker<K, Node>;
   readonly nodes = new Map<NodeId, Node>();
@@ -49,13 +51,13 @@ export abstract class CoreWorld<K extends SimKind, Node extends SimProcess<K>> {
     this.ids = Array.from({ length: count }, (_, at) => `n${at + 1}` as NodeId);
   }
 
-  /** Looks at a step before anything that it asks for is carried out, but for what the disk gets. */
+  /** Observes a step after its `persist` and before its other effects are executed. */
   protected abstract onStep(node: Node, before: K["state"], input: InputOf<K>): void;
   protected abstract carryOut(node: Node, effect: K["effect"]): void;
   protected abstract toMessage(effect: SendEntries, entries: readonly Entry[]): K["message"];
-  /** Feeds what the core is told in answer to `send_entries`. */
+  /** Delivers the `sent` input that results from `send_entries`. */
   protected abstract tellSent(node: Node, input: InputOf<K>): void;
-  /** `node.applied` went on from `before`, along the node's log. */
+  /** `node.applied` advanced from `before`. */
   protected abstract onApplied(node: Node, before: number): void;
 
   get now(): number {
@@ -75,7 +77,7 @@ export abstract class CoreWorld<K extends SimKind, Node extends SimProcess<K>> {
     return this.nodes.get(id) as Node;
   }
 
-  /** Later, unless the process has died by then; a paused process gets it when it wakes. */
+  /** Runs `run` after `delay` unless the process has died. A paused process runs it on resuming. */
   later(node: Node, delay: number, run: () => void): void {
     const { life } = node;
     this.after(delay, () => this.whenAwake(node, life, run));
@@ -110,7 +112,7 @@ export abstract class CoreWorld<K extends SimKind, Node extends SimProcess<K>> {
 
   protected onTick(_: Node): void {}
 
-  /** The driver compares clocks before it hands anything to the core. */
+  /** Reports a stall before any other input, as the real driver does. */
   protected noticeGap(node: Node): void {
     if (this.now - node.lastTickAt <= DRIVER_STALL) return;
     node.lastTickAt = this.now;
@@ -126,7 +128,7 @@ export abstract class CoreWorld<K extends SimKind, Node extends SimProcess<K>> {
 
   protected abstract onCrash(node: Node): void;
 
-  /** Something from outside reaches a process. */
+  /** Delivers an external input once the process is awake. */
   external(node: Node, input: InputOf<K>): void {
     this.whenAwake(node, node.life, () => {
       this.noticeGap(node);
@@ -203,7 +205,7 @@ export abstract class CoreWorld<K extends SimKind, Node extends SimProcess<K>> {
     this.#sync(node);
   }
 
-  /** One sync at a time; what gathers meanwhile shares the next. */
+  /** Models group commit: one sync at a time, and persists issued meanwhile share the next. */
   #sync(node: Node): void {
     const seq = node.issuedSeq;
     if (node.syncing || seq === node.reportedSeq) return;
@@ -262,7 +264,7 @@ export abstract class CoreWorld<K extends SimKind, Node extends SimProcess<K>> {
     }
   }
 
-  /** A message reached a host on which no process runs. */
+  /** Called when a message reaches a host whose process is down. */
   protected onNobodyThere(_from: Node, _to: NodeId): void {}
 
   #sendEntries(node: Node, effect: SendEntries): void {
@@ -283,7 +285,7 @@ export abstract class CoreWorld<K extends SimKind, Node extends SimProcess<K>> {
     this.tellSent(node, { kind: "sent", to, term, upTo, bytes, compacted });
   }
 
-  /** The state is that of a copy now, and the log goes on from there. */
+  /** Installs a snapshot at `position` in the state machine and both log images. */
   protected replaceState(node: Node, position: Position, put: (image: K["image"]) => void): void {
     this.flushPending(node, Number.POSITIVE_INFINITY);
     put(node.live);
@@ -292,7 +294,7 @@ export abstract class CoreWorld<K extends SimKind, Node extends SimProcess<K>> {
     node.appliedDurable = position.index;
   }
 
-  /** Cuts the log of a running node up to there. */
+  /** Compacts the log of a running node up to `upTo`. */
   protected cutUpTo(node: Node, upTo: number): void {
     if (upTo <= node.live.base.index) return;
     this.flushPending(node, Number.POSITIVE_INFINITY);
@@ -301,7 +303,7 @@ export abstract class CoreWorld<K extends SimKind, Node extends SimProcess<K>> {
     this.input(node, { kind: "compacted", base: node.live.base });
   }
 
-  /** Who leads the newest term of all that think they lead. */
+  /** The leader with the highest term. */
   leader(): Node | undefined {
     let best: Node | undefined;
     for (const node of this.nodes.values()) {
@@ -311,7 +313,7 @@ export abstract class CoreWorld<K extends SimKind, Node extends SimProcess<K>> {
     return best;
   }
 
-  /** The leader, if it takes writes. */
+  /** The leader, if it accepts writes. */
   serving(): Node | undefined {
     const leader = this.leader();
     return leader?.isServing() === true ? leader : undefined;

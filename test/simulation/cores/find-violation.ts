@@ -10,7 +10,7 @@ export interface Seeds {
   readonly to: number;
 }
 
-/** The first seed whose run breaks a promise, if any does. */
+/** Returns the first seed whose run has a violation, if any. */
 export function findViolation(
   { from, to }: Seeds,
   run: (seed: number) => unknown,

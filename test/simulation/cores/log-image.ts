@@ -12,7 +12,7 @@ const NO_HARD: HardState = {
   epoch: 0,
 };
 
-/** A log with its hard state: once as the driver sees it, once as the disk would survive it. */
+/** A log and its hard state. Each node has two images: the live one and the durable one. */
 export class LogImage {
   hard: HardState = NO_HARD;
   base: Position = NO_POSITION;
@@ -44,7 +44,7 @@ export class LogImage {
     this.base = { index: entry.index, term: entry.term };
   }
 
-  /** It begins anew at that position. */
+  /** Empties the log and sets its base. */
   reset(position: Position): void {
     this.base = position;
     this.entries = [];
@@ -64,7 +64,7 @@ export class LogImage {
   }
 }
 
-/** Records reach the disk in order: the cut, then the hard state, then entries. */
+/** Models a torn write. Records reach the disk in order: truncation, hard state, entries. */
 export function tornOf(persist: Persist, stage: number): Persist {
   const { seq, truncateFrom, hard, entries } = persist;
   return {

@@ -2,21 +2,23 @@ import type { NodeId } from "../../../pkg/base/index.js";
 import type { Entry } from "../../../pkg/replication/ports/index.js";
 import { decodeMembership, type Membership } from "../../../pkg/replication/raft/index.js";
 
-/** An entry that some node has called committed. */
+/** An entry that some node has committed. */
 export interface Committed {
   readonly entry: Entry;
-  /** Term of the node that knew it first. */
+  /** The term of the node that committed it first. */
   readonly knownIn: number;
 }
 
 interface Voter {
   readonly id: NodeId;
   readonly diskId: string;
-  /** Of its disk, as a power cut would leave it; undefined: it holds none. */
+  /** The durable hard state of its disk, if any. */
   readonly hard: { readonly term: number; readonly votedFor: NodeId | null } | undefined;
 }
 
-/** What was promised in a cluster so far, by whichever nodes: the promises of the paper. */
+/**
+ * The cluster-wide record of votes, leaders and commits, checked against Raft's safety properties.
+ */
 export class RaftHistory {
   readonly committed: Committed[] = [];
   readonly #leaders = new Map<number, string>();
@@ -24,17 +26,17 @@ export class RaftHistory {
   readonly #broken: (text: string) => void;
   #members: Membership | undefined;
 
-  /** @param broken - hears of every promise that was broken; it may throw */
+  /** @param onViolation - called for every violation; may throw */
   constructor(broken: (text: string) => void) {
     this.#broken = broken;
   }
 
-  /** Whom that disk has voted for. */
+  /** The candidate that this disk voted for in `term`. */
   voteOf(diskId: string | undefined, term: number): NodeId | undefined {
     return this.#votes.get(`${diskId}@${term}`);
   }
 
-  /** One vote a term, and durable before it is told. */
+  /** Checks that there is one vote per term, and that it is durable before it is sent. */
   onVote({ id, diskId, hard }: Voter, candidate: NodeId, term: number): void {
     const isDurable =
       hard !== undefined &&
@@ -48,9 +50,9 @@ export class RaftHistory {
   }
 
   /**
-   * One leader a term, and it has all that was committed before.
-   * @param who - the node in its present life
-   * @param holds - whether the entry is in its log, or was
+   * Checks Election Safety and Leader Completeness.
+   * @param leader - the node and its incarnation
+   * @param holds - whether the entry is in its log or was compacted
    */
   onLeader(who: string, term: number, holds: (entry: Entry) => boolean): void {
     const other = this.#leaders.get(term);
@@ -63,7 +65,7 @@ export class RaftHistory {
     this.#broken(`${who} leads term ${term} without committed entry ${newest.entry.index}`);
   }
 
-  /** A node of that term is the first to know that the entry is committed. */
+  /** Records the first commit of an entry, by a node in term `knownIn`. */
   commit(entry: Entry, knownIn: number): void {
     if (entry.index !== this.committed.length + 1) {
       this.#broken(`commit skips to ${entry.index}`);
@@ -72,12 +74,12 @@ export class RaftHistory {
     if (entry.kind === "config") this.#onMembers(entry);
   }
 
-  /** Memberships follow each other only by steps whose quorums cross. */
+  /** Checks that consecutive configurations have overlapping quorums. */
   #onMembers(entry: Entry): void {
     const next = decodeMembership(entry.payload);
     const now = this.#members;
     if (next === undefined) {
-      this.#broken(`membership ${entry.index} cannot be read`);
+      this.#broken(`membership ${entry.index} cannot be decoded`);
       return;
     }
     this.#members = next;

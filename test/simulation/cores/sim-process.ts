@@ -7,12 +7,12 @@ import type { SeededRandom } from "../../support/index.js";
 import { type LogImage, type Persist, tornOf } from "./log-image.js";
 
 export const TICK = 100;
-/** A driver that was late by more than this tells the core before anything else. */
+/** A gap longer than this between ticks is reported to the core as a stall. */
 export const DRIVER_STALL = 1.5 * TICK;
 
 export const firstDiskOf = (id: NodeId) => `${id}-disk-0`;
 
-/** What the core of every simulation is told. */
+/** The inputs common to all simulated cores. */
 export type SharedInput<Message> =
   | Input
   | EntriesSent
@@ -20,13 +20,13 @@ export type SharedInput<Message> =
   | { readonly kind: "compacted"; readonly base: Position }
   | { readonly kind: "message"; readonly from: NodeId; readonly body: Message };
 
-/** What the core of every simulation asks for. */
+/** The effects common to all simulated cores. */
 export type SharedEffect<Message> =
   | Extract<Effect, { kind: "persist" | "apply" | "note" }>
   | SendEntries
   | { readonly kind: "send"; readonly to: NodeId; readonly body: Message };
 
-/** The types of one simulation: what its core knows, and what its disks hold. */
+/** The type parameters of one simulation. */
 export interface SimKind {
   readonly state: LogState & { readonly lead: object | null };
   readonly message: unknown;
@@ -45,7 +45,7 @@ interface CoreOf<K extends SimKind> {
   assertInvariants(state: K["state"]): void;
 }
 
-/** One simulated process with its disk. The world drives it; it holds no behaviour of its own. */
+/** The state of one simulated process and its disk. `CoreWorld` drives it. */
 export abstract class SimProcess<K extends SimKind> {
   disk: string;
   abstract core: CoreOf<K>;
@@ -54,10 +54,10 @@ export abstract class SimProcess<K extends SimKind> {
   durable: K["image"];
   pending: Persist[] = [];
   syncing = false;
-  /** The last `persist` that was asked for, and the last one reported as durable. */
+  /** The last `persist` requested, and the last one reported as durable. */
   issuedSeq = 0;
   reportedSeq = 0;
-  /** What the state machine has applied, and what of it survives a crash. */
+  /** The state machine's applied index, and its durable one. */
   applied = 0;
   appliedDurable = 0;
   up = false;
@@ -73,7 +73,7 @@ export abstract class SimProcess<K extends SimKind> {
 
   constructor(
     readonly id: NodeId,
-    /** Length of its tick in units: clocks drift. */
+    /** Length of this node's tick in time units, which models clock drift. */
     readonly tickUnits: number,
     readonly clock: () => number,
   ) {
@@ -85,7 +85,7 @@ export abstract class SimProcess<K extends SimKind> {
   protected abstract newImage(): K["image"];
   protected abstract newCore(): CoreOf<K>;
 
-  /** Its process runs: whatever it is asked now, it answers without noticing a gap. */
+  /** True if the process would handle a request now without detecting a stall. */
   isOnTime(): boolean {
     return this.pausedUntil <= this.clock() && this.clock() - this.lastTickAt <= DRIVER_STALL;
   }
@@ -94,7 +94,9 @@ export abstract class SimProcess<K extends SimKind> {
     return this.up && this.core.view(this.state).isLeader;
   }
 
-  /** Power off: what was not synced may be gone, from any point on. */
+  /**
+   * Models a power loss: a random prefix of the unsynced persists survives, the last possibly torn.
+   */
   crash(random: SeededRandom): void {
     this.up = false;
     this.life += 1;
@@ -111,7 +113,7 @@ export abstract class SimProcess<K extends SimKind> {
     this.appliedDurable = this.applied;
   }
 
-  /** A new disk: nothing of the old one is left. */
+  /** Replaces the disk with an empty one. */
   wipe(): void {
     this.wipes += 1;
     this.disk = `${this.id}-disk-${this.wipes}`;
@@ -120,7 +122,7 @@ export abstract class SimProcess<K extends SimKind> {
     this.appliedDurable = 0;
   }
 
-  /** The process starts and reads its disk. */
+  /** Starts the process and reads its durable state. */
   protected recover(): RecoveredLog & { readonly kind: "recovered" } {
     this.up = true;
     this.issuedSeq = 0;
@@ -135,6 +137,6 @@ export abstract class SimProcess<K extends SimKind> {
     return { kind: "recovered", hard, base, last, applied, terms: this.live.terms() };
   }
 
-  /** @returns what the core is told first */
+  /** @returns the core's first input */
   abstract boot(): K["input"];
 }

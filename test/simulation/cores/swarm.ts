@@ -1,6 +1,6 @@
 import type { Ratio, SeededRandom } from "../../support/index.js";
 
-/** What may go wrong in every world. */
+/** The faults common to all simulations. */
 export type SharedFault =
   | "crash"
   | "restart"
@@ -13,7 +13,7 @@ export type SharedFault =
   | "log_full"
   | "storage_full";
 
-/** Network, disks and clocks of one run. Times in units, a tick is 100. */
+/** Network, disk and clock parameters of one run. Times are in units; a tick is 100 units. */
 export interface WorldSwarm {
   readonly seed: number;
   readonly loss: Ratio;
@@ -58,9 +58,9 @@ export function drawSurroundings(random: SeededRandom, spikesMax: readonly numbe
 }
 
 /**
- * Weights of what goes wrong: all faults, a random half of them, or one or two that then go deep.
- * Some bugs only show when other faults are absent, so every seed has its own mixture.
- * @param deep - of these one is the second that goes deep; missing: there is no second
+ * Picks the fault weights of a seed: all faults, a random half, or a focus on one or two. Some bugs
+ * appear only without other faults.
+ * @param deep - the candidates for a second focus fault; if omitted there is only one
  */
 export function mixFaults<Fault extends string>(
   random: SeededRandom,
@@ -79,7 +79,7 @@ export function mixFaults<Fault extends string>(
   ) as Record<Fault, number>;
 }
 
-/** As often as it weighs. */
+/** Repeats each fault by its weight, for weighted random picks. */
 export function drawnByWeight<Fault extends string>(
   weights: Readonly<Record<Fault, number>>,
 ): readonly Fault[] {

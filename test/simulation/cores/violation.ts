@@ -1,11 +1,11 @@
 import { InvariantViolation } from "../../../pkg/base/index.js";
 
-/** A promise was broken. */
+/** A safety or liveness property was violated. */
 export class Violation extends Error {
   override readonly name = "Violation";
 }
 
-/** A broken rule of a core itself is a violation like any other. */
+/** A core's own invariant failure also counts as a violation. */
 export function isViolation(error: unknown): error is Error {
   return error instanceof Violation || error instanceof InvariantViolation;
 }

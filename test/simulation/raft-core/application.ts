@@ -2,20 +2,20 @@ import type { RaftEffect } from "../../../pkg/replication/raft/index.js";
 import type { SimNode } from "./sim-node.js";
 
 /**
- * What runs on the nodes, beside their logs. The world keeps count of what is applied; a crash takes
- * `node.applied` back to what survived.
+ * Hooks for a state machine on the simulated nodes. The simulation tracks `node.applied`, and a
+ * crash rolls it back to the durable position.
  */
 export interface Application {
   booted(node: SimNode): void;
   crashed(node: SimNode): void;
   ticked(node: SimNode): void;
-  /** The raft core took a step, and what it asked for is under way. */
+  /** The Raft core took a step, and its effects have started. */
   stepped(node: SimNode): void;
-  /** `node.applied` went on, along the node's log. */
+  /** `node.applied` advanced. */
   applied(node: SimNode): void;
-  /** A copy of the state as of `node.applied` goes to another node. */
+  /** A snapshot at `node.applied` is being sent to another node. */
   copied(node: SimNode): void;
-  /** The state was replaced by a copy of that position, which is `node.applied` now. */
+  /** A snapshot was installed, and `node.applied` is its position. */
   installed(node: SimNode): void;
   answered(node: SimNode, effect: RaftEffect): void;
 }

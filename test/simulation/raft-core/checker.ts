@@ -20,7 +20,7 @@ interface Ticket {
   readonly floor: number;
 }
 
-/** Looks at every step from outside and knows what no node knows. */
+/** Checks the safety properties at every step, with a global view of all nodes. */
 export class Checker {
   readonly #history = new RaftHistory((text) => {
     throw new Violation(text);
@@ -30,7 +30,7 @@ export class Checker {
   readonly #tickets = new Map<number, Ticket>();
   readonly #refused = new Set<Uint8Array>();
   readonly #hard = new Map<string, { term: number; commit: number; votedFor: NodeId | null }>();
-  /** Disks that were thrown away still bear witness to what was durable when it was committed. */
+  /** Wiped disks, kept to prove that an entry was durable when it was committed. */
   readonly graveyard = new Map<string, RaftImage>();
   ackedMax = 0;
   answers = 0;
@@ -40,12 +40,12 @@ export class Checker {
     this.#tickets.set(ticket, { ...one, floor: this.ackedMax });
   }
 
-  /** The process died: its callers know nothing. */
+  /** Drops the pending requests of a crashed process. */
   forget(node: NodeId): void {
     for (const [ticket, one] of this.#tickets) if (one.node === node) this.#tickets.delete(ticket);
   }
 
-  /** Callers at members that still wait. */
+  /** Number of pending requests on current members. */
   openTickets({ voters, learners }: Membership): number {
     const ids = new Set([...voters, ...learners].map((member) => member.id));
     return [...this.#tickets.values()].filter((ticket) => ids.has(ticket.node)).length;
@@ -54,7 +54,7 @@ export class Checker {
   onStep(node: SimNode, before: RaftState, nodes: ReadonlyMap<NodeId, SimNode>): void {
     const after = node.state;
     this.#checkHard(node, after);
-    if (after.lost) throw new Violation(`${node.id} says its log was lost; the disk is honest`);
+    if (after.lost) throw new Violation(`${node.id} reports a lost log, but its disk lost nothing`);
     if (after.role === "leader" && before.role !== "leader") {
       this.#checkElection(node, before, nodes);
       this.#history.onLeader(`${node.id}/${node.life}`, after.hard.term, ({ index, term }) =>
@@ -68,10 +68,11 @@ export class Checker {
     const { term, commit, votedFor } = after.hard;
     const known = this.#hard.get(node.disk);
     if (known !== undefined) {
-      if (term < known.term) throw new Violation(`${node.id}: the term fell to ${term}`);
+      if (term < known.term) throw new Violation(`${node.id}: the term decreased to ${term}`);
       const changed = known.votedFor !== null && votedFor !== known.votedFor;
       if (term === known.term && changed) throw new Violation(`${node.id}: the vote changed`);
-      if (known.commit > commit) throw new Violation(`${node.id}: the commit fell to ${commit}`);
+      if (known.commit > commit)
+        throw new Violation(`${node.id}: the commit index decreased to ${commit}`);
     }
     if (
       known === undefined ||
@@ -83,13 +84,13 @@ export class Checker {
     }
   }
 
-  /** What the disk survived with is the new truth about that disk. */
+  /** Resets the monotonicity baseline to the recovered hard state. */
   onBoot(node: SimNode): void {
     const { term, commit, votedFor } = node.live.hard;
     this.#hard.set(node.disk, { term, commit, votedFor });
   }
 
-  /** A quorum gave its votes, and nobody else holds a lease at this very moment. */
+  /** Checks that a new leader has a quorum of votes and that no other node holds a lease. */
   #checkElection(node: SimNode, before: RaftState, nodes: ReadonlyMap<NodeId, SimNode>): void {
     const { term } = node.state.hard;
     const membership = before.configs.at(-1)?.membership;
@@ -104,7 +105,7 @@ export class Checker {
     for (const other of nodes.values()) {
       if (other === node || !other.up || other.state.role !== "leader" || !other.isOnTime())
         continue;
-      // A late election in an older term can commit nothing, and takes nothing from the lease.
+      // A late election in an older term can commit nothing, so it does not violate the lease.
       if (other.state.hard.term > term || !other.core.view(other.state).hasLease) continue;
       throw new Violation(`${node.id} is elected while ${other.id} holds a lease`);
     }
@@ -123,7 +124,7 @@ export class Checker {
       if (known === undefined) {
         this.#history.commit(entry, after.hard.term);
         if (this.#refused.has(entry.payload))
-          throw new Violation(`refused write ${index} happened`);
+          throw new Violation(`refused write ${index} was committed`);
       } else if (!isSame(known.entry, entry)) {
         throw new Violation(`entry ${index} is committed in two versions (${node.id})`);
       }
@@ -131,7 +132,7 @@ export class Checker {
     if (after.role === "leader" && before.role === "leader") this.#checkQuorum(node, after, nodes);
   }
 
-  /** A commit is durable on a quorum of the disks that the leader's membership names. */
+  /** A committed entry must be durable on a quorum of the disks in the leader's configuration. */
   #checkQuorum(leader: SimNode, state: RaftState, nodes: ReadonlyMap<NodeId, SimNode>): void {
     const index = state.hard.commit;
     const entry = leader.live.at(index);
@@ -151,11 +152,11 @@ export class Checker {
     if (!durable) throw new Violation(`entry ${index} is committed but not durable on a quorum`);
   }
 
-  /** The same index and term mean the same entry and the same entry before it, everywhere. */
+  /** Log Matching: equal index and term imply the same entry and the same preceding term. */
   onPersist(node: SimNode, persist: Persist): void {
     const { state } = node;
     if (state.role === "leader" && persist.truncateFrom !== undefined) {
-      throw new Violation(`leader ${node.id} cuts its own log`);
+      throw new Violation(`leader ${node.id} truncates its own log`);
     }
     let prevTerm: number | undefined;
     for (const entry of persist.entries) {
@@ -203,8 +204,10 @@ export class Checker {
       const ticket = this.#take(effect.ticket, node);
       const known = this.committed[effect.index - 1]?.entry;
       const isMine = known?.payload === ticket.payload && known?.term === effect.term;
-      if (!isMine) throw new Violation(`write ${effect.ticket} was acknowledged but is not there`);
-      if (effect.index > node.applied) throw new Violation("answered before it was applied");
+      if (!isMine)
+        throw new Violation(`write ${effect.ticket} was acknowledged but is not committed`);
+      if (effect.index > node.applied)
+        throw new Violation("a write was acknowledged before it was applied");
       this.ackedMax = Math.max(this.ackedMax, effect.index);
       this.answers += 1;
     } else if (effect.kind === "read_ready") {

@@ -2,7 +2,7 @@ import { type Finding, findViolation, type Seeds } from "../cores/find-violation
 import { type Mutation, mutate } from "./mutations.js";
 import { runSeed } from "./run.js";
 
-/** The first seed that shows the planted bug, if any does. */
+/** Returns the first seed that detects the mutation, if any. */
 export function findMutation(
   mutation: Mutation,
   seeds: Seeds & { readonly steps: number },

@@ -1,9 +1,9 @@
 import { RULES, type Rules } from "../../../pkg/replication/raft/index.js";
 
-/** One planted bug: the true rules with one decision taken wrongly. */
+/** A planted bug: the production rules with one decision replaced by a wrong one. */
 export interface Mutation {
   readonly name: string;
-  /** The first seed that shows it within 4,000 steps. */
+  /** The first seed that detects it within 4,000 steps. */
   readonly seed: number;
   readonly rules: Partial<Rules>;
 }
@@ -11,7 +11,7 @@ export interface Mutation {
 const never = () => false;
 const always = () => true;
 
-/** Each is a mistake that a real system has made; the checkers must find every one. */
+/** Typical bugs of Raft implementations. The checkers must detect every one. */
 export const MUTATIONS: readonly Mutation[] = [
   {
     name: "the longer log wins, whatever its last term (FC-005)",
@@ -26,8 +26,12 @@ export const MUTATIONS: readonly Mutation[] = [
     seed: 1,
     rules: { voteAfter: (votedFor) => votedFor },
   },
-  { name: "a voter forgets its leader at once (FC-020)", seed: 92, rules: { isLoyal: never } },
-  { name: "promises go out before they are durable (FC-002)", seed: 1, rules: { mustHold: never } },
+  { name: "no leader stickiness (FC-020)", seed: 92, rules: { isLoyal: never } },
+  {
+    name: "messages are sent before the term and vote are durable (FC-002)",
+    seed: 1,
+    rules: { mustHold: never },
+  },
   {
     name: "a follower acknowledges before its sync (FC-007)",
     seed: 1,
@@ -49,30 +53,30 @@ export const MUTATIONS: readonly Mutation[] = [
     rules: { commitsByCounting: always },
   },
   {
-    name: "a follower believes the commit beyond what it verified (FC-011)",
+    name: "a follower commits beyond its matched index (FC-011)",
     seed: 1,
     rules: { commitBound: (leaderCommit) => leaderCommit },
   },
-  { name: "entries are taken without looking at the one before", seed: 1, rules: { fits: always } },
+  { name: "no log consistency check", seed: 1, rules: { fits: always } },
   {
     name: "a conflicting tail is kept",
     seed: 1,
     rules: { cutFrom: () => null },
   },
   {
-    name: "every message cuts the log after it (FC-006)",
+    name: "every append truncates the log after it (FC-006)",
     seed: 1,
     rules: { cutFrom: (_, afterPrev) => afterPrev },
   },
-  { name: "a leader of an older term is obeyed (FC-016)", seed: 491, rules: { obeys: always } },
+  { name: "a leader of an older term is followed (FC-016)", seed: 491, rules: { obeys: always } },
   { name: "votes of another term count (FC-010)", seed: 82, rules: { answersThisTerm: always } },
   {
-    name: "joint memberships decide by the new voters alone",
+    name: "joint consensus uses only the new voters",
     seed: 18,
     rules: { electorate: ({ voters }) => ({ voters, outgoing: [] }) },
   },
   {
-    name: "joint memberships decide by the old voters alone",
+    name: "joint consensus uses only the old voters",
     seed: 5,
     rules: {
       electorate: ({ voters, outgoing }) => ({
@@ -92,17 +96,17 @@ export const MUTATIONS: readonly Mutation[] = [
     },
   },
   {
-    name: "a wiped voter counts as the one it was (FC-071)",
+    name: "a wiped voter still counts toward quorum (FC-071)",
     seed: 2,
     rules: { speaksFor: always },
   },
   {
-    name: "memberships change before the last one is committed (FC-063)",
+    name: "a membership change starts before the last one is committed (FC-063)",
     seed: 8,
     rules: { mayChange: always },
   },
   {
-    name: "a membership that was cut stays in force (FC-064)",
+    name: "a truncated configuration stays in effect (FC-064)",
     seed: 280,
     rules: { keepsConfig: always },
   },
@@ -111,15 +115,15 @@ export const MUTATIONS: readonly Mutation[] = [
     seed: 1,
     rules: { mayRead: always },
   },
-  { name: "reads without a round (FC-074)", seed: 140, rules: { confirms: always } },
-  { name: "a lease that never ends (FC-074)", seed: 18, rules: { leaseHolds: always } },
+  { name: "reads without a heartbeat round (FC-074)", seed: 140, rules: { confirms: always } },
+  { name: "a lease that never expires (FC-074)", seed: 18, rules: { leaseHolds: always } },
   {
     name: "a lease as long as two election timeouts",
     seed: 57,
     rules: { leaseHolds: ({ now, askedAt, leaseTicks }) => now - askedAt < 4 * leaseTicks },
   },
   {
-    name: "the lease goes on while leadership is handed over",
+    name: "the lease survives a leadership transfer",
     seed: 43,
     rules: { leaseHolds: (lease) => RULES.leaseHolds({ ...lease, forfeited: false }) },
   },
@@ -129,17 +133,17 @@ export const MUTATIONS: readonly Mutation[] = [
     rules: { leaseFloor: (_, before) => before },
   },
   {
-    name: "a read is answered before its index is applied (FC-076)",
+    name: "a read is served before its index is applied (FC-076)",
     seed: 1,
     rules: { hasReached: always },
   },
   {
-    name: "what is committed is applied before it is durable here",
+    name: "a committed entry is applied before it is durable locally",
     seed: 2,
     rules: { mayApply: (commit) => commit },
   },
   {
-    name: "writes wait on after leadership is lost, by index alone (FC-012)",
+    name: "uncommitted writes stay pending after leadership is lost (FC-012)",
     seed: 1,
     rules: { keepsWaiting: always },
   },

@@ -4,11 +4,13 @@ import { findMutation } from "./find-mutations.js";
 import { MUTATIONS } from "./mutations.js";
 import { runSeed } from "./run.js";
 
-/** `SIM_SEED`, `SIM_COUNT` and `SIM_STEPS` run other seeds, more of them, and longer. */
+/**
+ * `SIM_SEED`, `SIM_COUNT` and `SIM_STEPS` set the first seed, the seed count and the run length.
+ */
 const first = Number(process.env.SIM_SEED ?? 1);
 const count = runsOf(160);
 const steps = Number(process.env.SIM_STEPS ?? 4000);
-/** With `SIM_MUTATIONS=all` every planted bug is searched from seed 1 on, not only where it was seen. */
+/** With `SIM_MUTATIONS=all`, each mutation is searched from seed 1 instead of its known seed. */
 const searchAll = process.env.SIM_MUTATIONS === "all";
 const MUTATION_STEPS = 4000;
 const BATCHES = 8;
@@ -30,7 +32,7 @@ describe("a simulated raft cluster", () => {
     600_000,
   );
 
-  it("RA-30 the same seed ends in the same trace", () => {
+  it("RA-30 the same seed gives the same trace", () => {
     const again = (seed: number) => runSeed(seed, 2000).trace;
     for (const seed of [2, 7, 11]) expect(again(seed)).toBe(again(seed));
   });

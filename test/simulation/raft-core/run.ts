@@ -16,7 +16,7 @@ export interface Report {
   readonly notes: ReadonlyMap<string, number>;
 }
 
-/** First safe, then live: faults for `steps` steps of the core, then none until all is well. */
+/** Checks safety under faults for `steps` core steps, then liveness after the faults end. */
 export function runSeed(seed: number, steps: number, rules: Rules = RULES): Report {
   const run = new Run(swarmOf(seed), rules);
   run.chaos(steps);
@@ -83,8 +83,9 @@ class Run extends CoreRun<RaftKind, SimNode, World, OwnFault, "write" | "read" |
   }
 
   /**
-   * Everything that makes a second leader likely while the first still thinks it leads: it is cut
-   * off or stands still, hands over just before, or followers restart and forget whom they heard.
+   * Provokes a second leader while the first still believes it leads: partitions or pauses the
+   * leader, possibly right after a transfer starts, and restarts followers so that they lose leader
+   * contact.
    */
   #duel(): void {
     const { world } = this;
@@ -98,7 +99,7 @@ class Run extends CoreRun<RaftKind, SimNode, World, OwnFault, "write" | "read" |
       const rival = random.pick(world.ids);
       if (shape === 5) leader.pausedUntil = world.now + random.between(ELECTION, 4 * ELECTION);
       for (const other of world.ids) {
-        // Shapes 3 and 4: one rival is out of touch with the leader, the others hear both.
+        // Shapes 3 and 4 separate only the challenger from the leader; the others reach both.
         if (other === leader.id || shape === 5 || (shape >= 3 && other !== rival)) continue;
         if (shape !== 1) world.cuts.add(`${other}>${leader.id}`);
         if (shape !== 2) world.cuts.add(`${leader.id}>${other}`);
@@ -107,7 +108,7 @@ class Run extends CoreRun<RaftKind, SimNode, World, OwnFault, "write" | "read" |
     });
   }
 
-  /** A bystander restarts a few times. */
+  /** Restarts random third nodes a few times. */
   #bounce(leader: NodeId, rival: NodeId, times: number): void {
     const { world } = this;
     const { random } = world;
@@ -144,7 +145,7 @@ class Run extends CoreRun<RaftKind, SimNode, World, OwnFault, "write" | "read" |
     world.external(leader, { kind: "change_members", ticket, change: changes[kind] });
   }
 
-  /** One disk at a time: with a majority of disks gone there is nothing to promise. */
+  /** Wipes one disk at a time, since Raft cannot survive the loss of a majority. */
   #wipe(node: SimNode): void {
     const { world } = this;
     const membership = world.leader()?.state.configs.at(-1)?.membership;
@@ -153,7 +154,7 @@ class Run extends CoreRun<RaftKind, SimNode, World, OwnFault, "write" | "read" |
     }
   }
 
-  /** A wiped voter has not been replaced yet: a second loss would be one too many. */
+  /** True until a wiped voter is replaced. Removing another one could lose committed entries. */
   #isHealing(): boolean {
     const { world } = this;
     const membership = world.leader()?.state.configs.at(-1)?.membership;
@@ -162,7 +163,9 @@ class Run extends CoreRun<RaftKind, SimNode, World, OwnFault, "write" | "read" |
     );
   }
 
-  /** No change under way anywhere, and every voter on the disk that the membership names. */
+  /**
+   * True if no node is paused or changing membership, and every voter has its configured disk id.
+   */
   #isSettled(): boolean {
     const { world } = this;
     return [...world.nodes.values()].every(({ state, pausedUntil }) => {
@@ -175,18 +178,18 @@ class Run extends CoreRun<RaftKind, SimNode, World, OwnFault, "write" | "read" |
     });
   }
 
-  /** No more faults: a leader, an answered write, equal logs and no open question, in time. */
+  /** Ends the faults, and requires a leader, an acknowledged write and convergence in time. */
   calm(): void {
     this.endFaults();
-    // Messages and pauses of before may still be under way. A leader serves once its term's first
-    // entry is committed, which may wait for all that a majority lacks.
+    // Earlier messages and pauses may still be pending. A leader serves once its first entry is
+    // committed, which may require a majority to catch up.
     const time = () => 10 * ELECTION + this.#furthestBehind() * UNITS_PER_ENTRY;
-    this.until("a leader that serves", time(), () => this.world.serving() !== undefined);
+    this.until("serving leader", time(), () => this.world.serving() !== undefined);
     this.untilAnswered(() => 10 * ELECTION);
-    this.until("equal logs and no open question", time(), () => this.#isEven());
+    this.until("convergence of logs and requests", time(), () => this.#isEven());
   }
 
-  /** Entries that the slowest node lacks: catching up takes as long as the windows allow. */
+  /** The lag of the slowest node. The in-flight window bounds how fast it can catch up. */
   #furthestBehind(): number {
     const lasts = [...this.world.nodes.values()].map(({ state }) => state.log.last);
     return Math.max(...lasts) - Math.min(...lasts);

@@ -14,11 +14,11 @@ import {
 import { LogImage } from "../cores/log-image.js";
 import { SimProcess } from "../cores/sim-process.js";
 
-/** What a disk holds of the log, and the membership at its base. */
+/** A log image with the membership at its base. */
 export class RaftImage extends LogImage {
   baseConfig: ConfigEntry | null = null;
 
-  /** The entry is here, or below the base. */
+  /** True if the entry is in the log or was compacted. */
   covers(index: number, term: number): boolean {
     return index <= this.base.index || this.at(index)?.term === term;
   }

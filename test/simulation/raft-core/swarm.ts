@@ -1,16 +1,16 @@
 import { type Ratio, type SeededRandom, seededRandom } from "../../support/index.js";
 import { drawSurroundings, mixFaults, type WorldSwarm } from "../cores/swarm.js";
 
-/** Everything about one run that is not code; derived from its seed. Times in units, a tick is 100. */
+/** The parameters of one run, derived from its seed. Times are in units; a tick is 100 units. */
 export interface Swarm extends WorldSwarm {
   readonly voters: number;
   readonly spares: number;
-  /** Only the first founder has `bootstrap`; otherwise all have. */
+  /** Only the first initial voter has `bootstrap`; otherwise all do. */
   readonly oneFounder: boolean;
-  /** Of what clients ask, this many are writes; the rest are reads. */
+  /** The share of client requests that are writes. The rest are reads. */
   readonly writes: Ratio;
   readonly promoteLagEntries: number;
-  /** Weights of what the world does next to clients' writes and reads. */
+  /** The relative probability of each fault. */
   readonly faults: Readonly<Record<Fault, number>>;
 }
 
@@ -33,7 +33,7 @@ const WEIGHT = {
 } as const;
 export type Fault = keyof typeof WEIGHT;
 
-/** Some bugs only show when other faults are absent, so every seed has its own mixture. */
+/** Picks a different fault mix per seed, because some bugs appear only without other faults. */
 export function swarmOf(seed: number): Swarm {
   const random: SeededRandom = seededRandom(`swarm-${seed}`);
   const faults = mixFaults<Fault>(random, WEIGHT, ["duel", "cut", "crash", "members"]);

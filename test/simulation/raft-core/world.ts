@@ -20,7 +20,7 @@ import type { Swarm } from "./swarm.js";
 export const ELECTION_TICKS = 10;
 type Of<Kind extends RaftEffect["kind"]> = Extract<RaftEffect, { kind: Kind }>;
 
-/** Members of a cluster, their disks and the network between them, in virtual time, from one seed. */
+/** A simulation of Raft cores, their disks and the network, in virtual time and from one seed. */
 export class World extends CoreWorld<RaftKind, SimNode> {
   readonly checker = new Checker();
   readonly #app: Application | undefined;
@@ -40,8 +40,8 @@ export class World extends CoreWorld<RaftKind, SimNode> {
         id,
         disk,
         seed: swarm.seed * 1000 + at * 50 + life,
-        // A founder alone has nobody to ask whether it has been here before: as operators are told,
-        // it returns from a lost disk without `bootstrap`.
+        // A sole initial voter has no peer to reject a second bootstrap, so after losing its disk
+        // it restarts without `bootstrap`, as the manual tells operators.
         bootstrap: bootstrap && (swarm.voters > 1 || disk === firstDiskOf(id)),
         founders,
         ticks: {
@@ -151,14 +151,15 @@ export class World extends CoreWorld<RaftKind, SimNode> {
   }
 
   #install(node: SimNode, { position, config, keepTail }: Of<"install">): void {
-    if (position.index < node.applied) throw new Violation("a snapshot takes the state back");
+    if (position.index < node.applied) throw new Violation("a snapshot rolls the state back");
     this.replaceState(node, position, (image) => {
       if (keepTail) image.compact(position.index);
       else image.restore(position, config);
     });
     this.#app?.installed(node);
     const known = this.checker.committed[position.index - 1];
-    if (known?.entry.term !== position.term) throw new Violation("a snapshot of another history");
+    if (known?.entry.term !== position.term)
+      throw new Violation("a snapshot is from a different history");
     this.input(node, { kind: "installed", position });
   }
 

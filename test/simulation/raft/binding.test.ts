@@ -3,7 +3,7 @@ import { ReplicationError, type ReplicatorEvent } from "../../../pkg/replication
 import type { Machine } from "./machine.js";
 import { Script, stateOf } from "./script.js";
 
-/** A read under way; what became of it. */
+/** Starts a read and tracks its completion. */
 function read(at: Machine, level: "LEADER" | "QUORUM" | "ALL", key?: string) {
   const asked = at.process?.client.read(level, { key, timeoutMs: 8_000 });
   const open = { done: false, answer: Promise.resolve<unknown>(undefined) };
@@ -20,7 +20,7 @@ function read(at: Machine, level: "LEADER" | "QUORUM" | "ALL", key?: string) {
   return open;
 }
 
-/** No majority's disk finishes a sync, while all answer heartbeats. */
+/** Stalls the syncs of these machines, which still respond to heartbeats. */
 function holdDisks(machines: readonly Machine[]): void {
   for (const machine of machines) machine.hold("held");
 }
@@ -29,9 +29,9 @@ function releaseDisks(machines: readonly Machine[]): void {
   for (const machine of machines) machine.release("held");
 }
 
-describe("keys with a write under way", () => {
+describe("keys with an uncommitted write", () => {
   it.each(["LEADER", "QUORUM"] as const)(
-    "RB-6 a leader's read at %s of a key waits for the write of it that is under way, and sees it",
+    "RB-6 a leader's read at %s waits for an uncommitted write of its key, and sees it",
     async (level) => {
       const script = new Script();
       const { leader, followers } = await script.start();
@@ -51,7 +51,7 @@ describe("keys with a write under way", () => {
     },
   );
 
-  it("RB-7 in a write outage a second write of a key is refused at once, another key's is not", async () => {
+  it("RB-7 a write outage refuses a second write of the same key, but not of another key", async () => {
     const script = new Script();
     const { leader } = await script.start();
     script.cutOff(leader);
@@ -68,11 +68,11 @@ describe("keys with a write under way", () => {
     for (const write of [first, other]) {
       expect(await script.ended(write)).not.toBeInstanceOf(ReplicationError);
     }
-    // The blocked entry was never with the majority; the read goes on at the next leader.
+    // The blocking entry never reached a majority, so the read is retried on the next leader.
     expect(await script.ended(ofA.answer)).not.toBeInstanceOf(ReplicationError);
   });
 
-  it("RB-6 a new leader answers no read of a key before it knows what became of the write", async () => {
+  it("RB-6 a new leader serves no read of a key until its inherited write is committed", async () => {
     const script = new Script();
     const { leader, followers } = await script.start();
     holdDisks(followers);
@@ -94,7 +94,7 @@ describe("keys with a write under way", () => {
 });
 
 describe("reads at level ALL", () => {
-  it("RB-8 every voter has what was acknowledged before, wherever it was asked", async () => {
+  it("RB-8 every voter has applied the acknowledged writes, whichever node serves the read", async () => {
     const script = new Script();
     const { leader, followers } = await script.start();
     const { index } = (await script.ended(script.write(leader, "a"))) as { index: number };
@@ -107,7 +107,7 @@ describe("reads at level ALL", () => {
     }
   });
 
-  it("RB-8 a voter that does not answer is named", async () => {
+  it("RB-8 the error names the voter that did not respond", async () => {
     const script = new Script();
     const { leader, followers } = await script.start();
     const gone = followers[1] as Machine;
@@ -119,8 +119,8 @@ describe("reads at level ALL", () => {
   });
 });
 
-describe("how far a member is behind, and who is one", () => {
-  it("RB-10 a follower that is cut off says for how long it has heard nothing, the leader for how long it lacks", async () => {
+describe("replication lag and membership", () => {
+  it("RB-10 a partitioned follower and its leader both report its lag in milliseconds", async () => {
     const script = new Script();
     const { leader, followers } = await script.start();
     const away = followers[0] as Machine;
@@ -146,7 +146,7 @@ describe("how far a member is behind, and who is one", () => {
     }
   });
 
-  it("RB-11 a change of members is an event of every node that sees it", async () => {
+  it("RB-11 each remaining node emits an event for a membership change", async () => {
     const script = new Script();
     const { leader, followers } = await script.start();
     const [stays, goes] = followers as [Machine, Machine];
@@ -170,7 +170,7 @@ describe("how far a member is behind, and who is one", () => {
     }
   });
 
-  it("RB-13 a change of the members waits for the one before", async () => {
+  it("RB-13 a membership change waits for the previous one", async () => {
     const script = new Script();
     const { leader, followers } = await script.start();
     const orders = [leader, ...followers].map((machine, at) =>
@@ -189,7 +189,7 @@ describe("how far a member is behind, and who is one", () => {
     expect(learners?.map(({ id }) => id).sort()).toEqual(["new0", "new1", "new2"]);
   });
 
-  it("RB-12 whoever embeds a node learns that it serves as the leader, and that others do not", async () => {
+  it("RB-12 `isLeader` is true only on the leader, and followers know its id", async () => {
     const script = new Script();
     const { leader, followers } = await script.start();
     await script.elections(1);

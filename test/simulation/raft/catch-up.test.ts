@@ -14,7 +14,7 @@ async function load(script: Script, leader: Machine, count = ENTRIES): Promise<v
   await script.ended(Promise.all(writes));
 }
 
-/** What `/readyz` and `/health` would answer. */
+/** Returns the results of `/health` and `/readyz`. */
 async function probe(script: Script, machine: Machine): Promise<Health & { ready: boolean }> {
   const health = await script.ended(clientOf(machine).health());
   const checks = await script.ended(
@@ -149,7 +149,7 @@ describe("replay of the log", () => {
 const eventsOf = (script: Script, { id }: Machine) =>
   script.lines.filter(({ node }) => node === id).map(({ event }) => event);
 
-/** One follower is reseeded from the other; then one of the two restarts with an empty disk. */
+/** Reseeds one follower from the other, then restarts one of the two with an empty disk. */
 async function replayAfterReseed(who: "target" | "source") {
   const script = new Script(WHOLE_LOG);
   const { leader, followers } = await script.start();

@@ -10,11 +10,11 @@ import { StateChecker } from "./state-checker.js";
 import type { Swarm } from "./swarm.js";
 import { Violations } from "./violation.js";
 
-/** A world in which more happens has got stuck in a loop. */
+/** The event budget of a run. Exceeding it means that the simulation is stuck in a loop. */
 const EVENTS_MIN = 100_000;
 const EVENTS_PER_MS = 20;
 
-/** Lines that only a mistake of ours can cause: no byte of a state or a message is changed here. */
+/** Log events that indicate a bug, since this simulation never corrupts state or messages. */
 const NEVER: ReadonlySet<string> = new Set([
   "message_refused",
   "log_lost",
@@ -23,7 +23,7 @@ const NEVER: ReadonlySet<string> = new Set([
   "replica_not_repaired",
 ]);
 
-/** Machines on a network, clients, and the checkers that watch them all. */
+/** A simulated cluster: machines, network, client sessions and checkers. */
 export class Cluster {
   readonly swarm: Swarm;
   readonly time = new VirtualTime();
@@ -35,9 +35,9 @@ export class Cluster {
   readonly callHits: CallHits = { lost_question: 0, lost_answer: 0, doubled: 0, late: 0 };
   readonly machines = new Map<NodeId, Machine>();
   readonly sessions: Sessions;
-  /** Nodes that gave up because of a disk error that was put in their way. */
+  /** Number of nodes that failed after an injected disk error. */
   gaveUp = 0;
-  /** Log lines of all nodes, by event. */
+  /** Log line counts of all nodes, by event. */
   readonly lines = new Map<string, number>();
   #calls: CallFaults;
   #calm = false;
@@ -94,14 +94,14 @@ export class Cluster {
     this.lines.set(event, (this.lines.get(event) ?? 0) + 1);
     const cutFailed = event === "compaction_failed" && machine.process?.mayFail === false;
     if (!cutFailed && !NEVER.has(event)) return;
-    this.violations.add(`${machine.id} says ${event}: ${message} ${JSON.stringify(fields)}`);
+    this.violations.add(`${machine.id} logged ${event}: ${message} ${JSON.stringify(fields)}`);
   }
 
-  /** A node ends by itself only when its disk failed; then its process is started again. */
+  /** A node may fail only after an injected disk error. Its process is then restarted. */
   #onFailure(machine: Machine, reason: string): void {
     const { process } = machine;
     if (process === undefined) return;
-    if (!process.mayFail) this.violations.add(`${machine.id} gave up: ${reason}`);
+    if (!process.mayFail) this.violations.add(`${machine.id} failed: ${reason}`);
     this.gaveUp += 1;
     this.time.after(this.random.below(50), () => {
       if (machine.process === process) machine.end("kill");
@@ -109,7 +109,7 @@ export class Cluster {
     });
   }
 
-  /** Clients ask any node; when all is to be well again, members only. */
+  /** Clients use any node during faults, and only members during recovery. */
   #reachable(): NodeProcess[] {
     const { voters = [], learners = [] } = (this.#calm && this.membership()) || {};
     const members = new Set([...voters, ...learners].map(({ id }) => id));
@@ -123,7 +123,7 @@ export class Cluster {
     return [...this.machines.values()].flatMap(({ process }) => process ?? []);
   }
 
-  /** The machine that leads the highest term. */
+  /** The leader with the highest term. */
   leader(): { readonly machine: Machine; readonly state: RaftState } | undefined {
     let found: { machine: Machine; state: RaftState } | undefined;
     for (const machine of this.machines.values()) {
@@ -135,7 +135,7 @@ export class Cluster {
     return found;
   }
 
-  /** The leader when it serves. */
+  /** The leader, if it accepts requests. */
   serving(): { readonly machine: Machine; readonly state: RaftState } | undefined {
     const leader = this.leader();
     const core = leader?.machine.process?.core;
@@ -146,7 +146,7 @@ export class Cluster {
     return this.leader()?.state.configs.at(-1)?.membership;
   }
 
-  /** Every voter is on the disk that the membership names, and no change is under way. */
+  /** True if every voter has its configured disk id and no membership change is in progress. */
   isSettled(): boolean {
     const leader = this.serving();
     const config = leader?.state.configs.at(-1);
@@ -156,7 +156,7 @@ export class Cluster {
     return voters.every(({ id, disk }) => this.machines.get(id)?.diskId === disk);
   }
 
-  /** No fault any more, but clocks keep their rates. */
+  /** Ends all faults except clock drift. */
   heal(): void {
     this.#calm = true;
     this.#calls = NO_CALL_FAULTS;
@@ -170,13 +170,13 @@ export class Cluster {
     }
   }
 
-  /** From now on that link is slow, and what is written to it queues up. */
+  /** Limits the link's latency and bandwidth, so that writes to it queue up. */
   slowLink(from: NodeId, to: NodeId, link: { delayMsMax: number; bytesPerMs: number }): void {
     this.network.setLink(from, to, link);
     this.#slowed.push([from, to]);
   }
 
-  /** What had queued up on slow links is lost with its connections. */
+  /** Restores all links. Slow links are reset, which drops their queued data. */
   healLinks(): void {
     const { delayMsMax } = this.swarm;
     this.network.setAll({ cut: false, refuse: false, delayMsMin: 1, delayMsMax, bytesPerMs: 0 });
@@ -184,9 +184,8 @@ export class Cluster {
   }
 
   /**
-   * Runs what is due within the next `ms`, or until something holds, and looks for violations after
-   * every event.
-   * @returns whether it holds
+   * Runs for `ms` or until the condition holds, checking for violations after every event.
+   * @returns whether the condition holds
    */
   async run(ms: number, until: () => boolean = () => false): Promise<boolean> {
     let over = false;

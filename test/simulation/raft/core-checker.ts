@@ -16,11 +16,11 @@ import type { Violations } from "./violation.js";
 interface Chained {
   readonly entry: Entry;
   readonly prevTerm: number | undefined;
-  /** Every disk that was asked to keep it and has not refused it. */
+  /** The disks that were asked to persist the entry and did not refuse it. */
   readonly disks: Set<string>;
 }
 
-/** Looks at every step of every core and at what disks were told: the promises of the paper. */
+/** Checks the safety properties of the Raft paper at every step of every core. */
 export class CoreChecker {
   readonly committed: readonly Committed[];
   readonly notes = new Map<string, number>();
@@ -42,7 +42,7 @@ export class CoreChecker {
     const image = this.imageOf(machine.diskId);
     if (input.kind === "recovered") {
       const lost = image.onRecovered(input);
-      if (lost !== undefined) this.#violations.add(`${machine.id} lost what it had: ${lost}`);
+      if (lost !== undefined) this.#violations.add(`${machine.id} lost durable state: ${lost}`);
     } else {
       if (input.kind === "installed") this.#count("snapshot installed");
       this.#checkMonotone(machine, before, after);
@@ -52,7 +52,8 @@ export class CoreChecker {
       image.onInput(input, after);
     }
     for (const effect of step.effects) this.#onEffect(machine, image, after, effect);
-    if (after.lost) this.#violations.add(`${machine.id} says its log was lost; the disk is honest`);
+    if (after.lost)
+      this.#violations.add(`${machine.id} reports a lost log, but its disk lost nothing`);
     if (after.role === "leader" && before.role !== "leader") {
       const { log, hard } = after;
       this.#history.onLeader(`${machine.id} (life ${machine.life})`, hard.term, (entry) => {
@@ -76,8 +77,9 @@ export class CoreChecker {
 
   #checkMonotone(machine: Machine, before: RaftState, after: RaftState): void {
     const fell = (what: string) => this.#violations.add(`${machine.id}: ${what}`);
-    if (after.hard.term < before.hard.term) fell(`the term fell to ${after.hard.term}`);
-    if (after.hard.commit < before.hard.commit) fell(`the commit fell to ${after.hard.commit}`);
+    if (after.hard.term < before.hard.term) fell(`the term decreased to ${after.hard.term}`);
+    if (after.hard.commit < before.hard.commit)
+      fell(`the commit index decreased to ${after.hard.commit}`);
     const sameTerm = after.hard.term === before.hard.term;
     if (sameTerm && before.hard.votedFor !== null) {
       if (after.hard.votedFor !== before.hard.votedFor)
@@ -91,10 +93,10 @@ export class CoreChecker {
   #onEffect(machine: Machine, image: DiskImage, state: RaftState, effect: RaftEffect): void {
     if (effect.kind === "persist") {
       if (state.role === "leader" && effect.truncateFrom !== undefined) {
-        this.#violations.add(`leader ${machine.id} cuts its own log`);
+        this.#violations.add(`leader ${machine.id} truncates its own log`);
       }
       if ((effect.truncateFrom ?? state.hard.commit + 1) <= state.hard.commit) {
-        this.#violations.add(`${machine.id} cuts committed entry ${effect.truncateFrom}`);
+        this.#violations.add(`${machine.id} truncates committed entry ${effect.truncateFrom}`);
       }
       for (const entry of effect.entries) this.#onEntry(machine, state, entry);
     } else if (effect.kind === "send") this.#onSend(machine, image, effect.to, effect.body);
@@ -104,7 +106,7 @@ export class CoreChecker {
     image.onEffect(effect);
   }
 
-  /** The same index and term mean the same entry and the same entry before it, everywhere. */
+  /** Log Matching: equal index and term imply the same entry and the same preceding term. */
   #onEntry(machine: Machine, state: RaftState, entry: Entry): void {
     const key = entry.index * 2 ** 20 + entry.term;
     const prevTerm = termIn(state.log, entry.index - 1);
@@ -127,7 +129,7 @@ export class CoreChecker {
     }
   }
 
-  /** RA-28: an entry that no disk has kept never was, and its leader may give its place away. */
+  /** RA-28: forgets an entry that no disk kept, since its leader may reuse the index. */
   #onRefused(diskId: string, term: number, from: number): void {
     for (const [key, { entry, disks }] of this.#chain) {
       if (entry.term !== term || entry.index < from || !disks.delete(diskId)) continue;
@@ -158,7 +160,7 @@ export class CoreChecker {
       const known = this.committed[index - 1];
       if (entry === undefined) {
         if (known === undefined)
-          this.#violations.add(`${machine.id} knows ${index} committed first`);
+          this.#violations.add(`${machine.id} commits ${index} first without having the entry`);
       } else if (known === undefined) {
         this.#history.commit(entry, after.hard.term);
       } else if (known.entry.term !== entry.term) {
@@ -168,10 +170,12 @@ export class CoreChecker {
     if (after.role === "leader" && before.role === "leader") this.#checkQuorum(machine, after);
   }
 
-  /** Set by the world: which disk stands for a founder that nobody has heard of yet. */
+  /**
+   * Resolves a member's disk id, including that of an initial voter whose id is not yet recorded.
+   */
   diskOf: (member: Member) => string = (member) => member.disk ?? "";
 
-  /** A commit is durable on a quorum of the disks that the leader's membership names. */
+  /** A committed entry must be durable on a quorum of the disks in the leader's configuration. */
   #checkQuorum(leader: Machine, state: RaftState): void {
     const index = state.hard.commit;
     const term = termIn(state.log, index);

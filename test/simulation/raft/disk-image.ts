@@ -18,17 +18,17 @@ export function termIn(log: LogTerms, index: number): number | undefined {
 }
 
 /**
- * What one disk has been reported to keep, and what it was asked to keep since. What it really
- * keeps shows when a process starts on it again.
+ * A model of one disk: the state reported as durable, and the persists requested since. It is
+ * compared with the recovered state when a process restarts.
  */
 export class DiskImage {
-  /** As the node on it last knew it. */
+  /** The log as last seen by the node on this disk. */
   log: LogTerms = { base: { index: 0 as never, term: 0 as never }, runs: [], last: 0 as never };
   durable = 0;
   hard: HardState | undefined;
   #asked: Persist[] = [];
 
-  /** True when the entry, or a snapshot that holds it, is safe from a power cut. */
+  /** True if the entry is durable, in the log or in a snapshot. */
   covers(index: number, term: number): boolean {
     if (index <= this.log.base.index) return true;
     return index <= this.durable && termIn(this.log, index) === term;
@@ -64,7 +64,7 @@ export class DiskImage {
     this.durable = Math.min(this.durable, last);
   }
 
-  /** @returns what was reported durable and is not there, in words */
+  /** @returns a description of any durable state that was not recovered */
   onRecovered(found: InputOf<"recovered">): string | undefined {
     this.#asked = [];
     const log = { base: found.base, runs: found.terms, last: found.last.index as LogIndex };
@@ -83,7 +83,7 @@ export class DiskImage {
     const term = termIn(before, this.durable);
     const isCut = this.durable < found.base.index;
     if (term !== undefined && !isCut && termIn(this.log, this.durable) !== term) {
-      return `entry ${this.durable} was durable and is another now`;
+      return `entry ${this.durable} was durable and has changed`;
     }
     const { hard } = this;
     if (hard === undefined) return undefined;

@@ -14,7 +14,7 @@ function isReceived(input: RaftInput): input is Received {
   return input.kind === "snapshot_received";
 }
 
-/** What `from` has said to the others after a moment in which words on their way arrived. */
+/** The kinds of the messages received from `from` later than `ms`, allowing for those in flight. */
 function saidAfter(script: Script, from: Machine, ms: number): RaftMessage["kind"][] {
   return script.heard
     .filter(({ input, atMs }) => input.kind === "message" && atMs > ms + 5)
@@ -23,7 +23,7 @@ function saidAfter(script: Script, from: Machine, ms: number): RaftMessage["kind
     .map(({ body }) => body.kind);
 }
 
-/** Bytes of the log's files. */
+/** Total size of the log files. */
 function logBytes(machine: Machine): number {
   const files = [...machine.disk.snapshotFiles()].filter(([path]) => path.startsWith("/wal"));
   return files.reduce((sum, [, bytes]) => sum + bytes.length, 0);
@@ -37,9 +37,9 @@ async function write(script: Script, at: Machine, count: number, bytes = 200): P
   }
 }
 
-describe("whole nodes of raft, one schedule each", () => {
+describe("raft nodes: scripted failures", () => {
   it.each(["leader", "follower"] as const)(
-    "RA-2 a %s whose disk fails says no more: no vote, no acknowledgement, no leadership (FC-015)",
+    "RA-2 a %s with a failed disk sends no more votes, acknowledgements or heartbeats (FC-015)",
     async (role) => {
       const script = new Script();
       const { leader, followers } = await script.start();
@@ -57,7 +57,7 @@ describe("whole nodes of raft, one schedule each", () => {
       const now = script.serving() as Machine;
       expect(now.id).not.toBe(broken.id);
       await write(script, now, 1);
-      // With another one gone only its vote could make a leader.
+      // With a second node down, an election would need the failed node's vote.
       now.end("power");
       await script.elections(10);
       expect(script.serving()).toBeUndefined();
@@ -65,7 +65,7 @@ describe("whole nodes of raft, one schedule each", () => {
     },
   );
 
-  it("RA-21 the log is not kept for a member that is away: it is cut, and the member gets a copy (FC-048)", async () => {
+  it("RA-21 compacts the log past an offline member, which then gets a snapshot (FC-048)", async () => {
     const script = new Script({ segmentBytesMax: 2_048 });
     const { leader, followers } = await script.start();
     const away = followers[0] as Machine;
@@ -93,7 +93,7 @@ describe("whole nodes of raft, one schedule each", () => {
     );
   });
 
-  it("RA-21 a copy names the membership that was committed at its place, not a newer one (FC-058)", async () => {
+  it("RA-21 a snapshot carries the membership committed at its position, not a newer one (FC-058)", async () => {
     const script = new Script({ segmentBytesMax: 2_048 });
     const { leader, followers } = await script.start();
     const [away, hung] = followers as [Machine, Machine];
@@ -125,7 +125,7 @@ describe("whole nodes of raft, one schedule each", () => {
     }
   });
 
-  it("RB-3 a follower that still believes in a lost leader finds the next one (FC-151)", async () => {
+  it("RB-3 a follower retries on the next leader a write it sent to a partitioned one (FC-151)", async () => {
     const script = new Script();
     const { leader, followers } = await script.start();
     const [one, two] = followers as [Machine, Machine];
@@ -139,7 +139,7 @@ describe("whole nodes of raft, one schedule each", () => {
     expect(stateOf(leader)?.leader).toBeNull();
   });
 
-  it("RB-3 a write that reached the wrong node goes no further (FC-151)", async () => {
+  it("RB-3 a write forwarded to a follower is not forwarded again (FC-151)", async () => {
     const script = new Script();
     const { leader, followers } = await script.start();
     const [one, two] = followers as [Machine, Machine];

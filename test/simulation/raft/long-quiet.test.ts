@@ -7,8 +7,8 @@ const MINUTE_MS = 60_000;
 const TIMING = { electionMs: 1_000, heartbeatMs: 100, leaseMs: 500 };
 const term = (machine: Machine) => stateOf(machine)?.hard.term ?? 0;
 
-describe("whole nodes of raft over minutes", () => {
-  it("RA-23 ten idle minutes bring no election, and no follower waits for two heartbeats", async () => {
+describe("raft nodes: long runs", () => {
+  it("RA-23 ten idle minutes cause no election and no missed heartbeat", async () => {
     const script = new Script({ timing: TIMING });
     const { leader, followers } = await script.start();
     const before = term(leader);
@@ -26,7 +26,7 @@ describe("whole nodes of raft over minutes", () => {
   });
 
   it.each(["leader", "follower"] as const)(
-    "RA-23 a link that flaps for five minutes at the %s costs few elections and stops no writes",
+    "RA-23 a link that flaps for five minutes at the %s causes few elections and fails no writes",
     async (at) => {
       const script = new Script({ timing: TIMING });
       const { leader, followers } = await script.start();

@@ -40,12 +40,12 @@ const SECRET = new TextEncoder().encode("a secret of the whole cluster");
 
 export type CoreStep = ReturnType<RaftCore["step"]>;
 
-/** Sees what happens on one machine, from outside of it. */
+/** Observes one machine's steps, log lines and failures. */
 export interface Witness {
   onStep(machine: Machine, before: RaftState, input: RaftInput, step: CoreStep): void;
   storageOf(machine: Machine): StorageWitness;
   onLine(machine: Machine, event: string, message: string, fields: LogFields): void;
-  /** The node said that it has failed, or it could not start. */
+  /** The node reported a failure or could not start. */
   onFailure(machine: Machine, reason: string): void;
 }
 
@@ -59,24 +59,24 @@ export interface WorldParts {
   readonly callHits: CallHits;
 }
 
-/** One process on a machine: a whole node, from the client down to the disk. */
+/** One process on a machine: a complete node, from the client to the disk. */
 export interface NodeProcess {
   readonly clock: NodeTime;
   readonly client: ReplicatorClient;
   /** Resolves when the process has ended. */
   readonly ended: Deferred;
-  /** Set while the node opens. */
+  /** Set during startup. */
   storage: SurvivingStorage | undefined;
   transport: ClusterTransport | undefined;
-  /** The core's state; none before it has recovered. */
+  /** The core and its state; undefined before recovery. */
   core: { readonly core: RaftCore; state: RaftState } | undefined;
   started: boolean;
-  /** A disk error was put in its way: it may give up. */
+  /** A disk error was injected, so the node is allowed to fail. */
   mayFail: boolean;
   stopping: boolean;
 }
 
-/** A machine with its disk and clock; processes come and go on it. */
+/** A machine whose disk and clock outlive its processes. */
 export class Machine {
   readonly id: NodeId;
   readonly address: string;
@@ -163,7 +163,7 @@ export class Machine {
         process.started = true;
       },
       (error: Error) => {
-        if (this.process === process) witness.onFailure(this, `no start: ${error.message}`);
+        if (this.process === process) witness.onFailure(this, `start failed: ${error.message}`);
       },
     );
   }
@@ -247,7 +247,7 @@ export class Machine {
       transport,
       keysOf: keysOfCommand,
     });
-    // The node reads the core from here: what it is told and answers is seen from outside.
+    // The node gets its core from this property, so wrapping it exposes every step.
     Object.defineProperty(mode, "core", { value: this.#watched(process, mode.core) });
     return openDirectChannel({
       ...ports,
@@ -306,7 +306,7 @@ export class Machine {
     };
   }
 
-  /** The process is gone; with the power what was not synced goes too, whole or in parts. */
+  /** Ends the process. A power loss also drops some or all of the unsynced data. */
   end(how: "power" | "kill"): void {
     const { process } = this;
     if (process === undefined) return;
@@ -327,7 +327,7 @@ export class Machine {
     process.ended.resolve();
   }
 
-  /** The disk is replaced by an empty one. */
+  /** Replaces the disk with an empty one. */
   wipe(): void {
     this.end("kill");
     this.#wipes += 1;
@@ -335,7 +335,7 @@ export class Machine {
     this.#file = new StateFile();
   }
 
-  /** The event loop stands still, and with it everything that would be handled. */
+  /** Freezes the process, as a blocked event loop would. */
   pause(): void {
     this.process?.clock.pause();
     this.hold("pause");
@@ -346,7 +346,7 @@ export class Machine {
     this.release("pause");
   }
 
-  /** Syncs hang as long as there is a reason. */
+  /** Stalls syncs until every reason has been released. */
   hold(reason: string): void {
     this.#holds.add(reason);
     this.disk.stall();

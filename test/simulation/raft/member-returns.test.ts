@@ -8,7 +8,7 @@ import { addressOf } from "./machine.js";
 
 const CALL_TIMEOUT_MS = 1_000;
 
-/** Two nodes of which only the links are there. */
+/** Returns the peer connections of one of two nodes that have no Raft core. */
 async function linked(configured: PeersParts["configured"] = []) {
   const time = new VirtualTime();
   const random = seededRandom("member-returns");
@@ -43,8 +43,8 @@ async function linked(configured: PeersParts["configured"] = []) {
   return { time, peers: await node("n1" as NodeId) };
 }
 
-describe("a member that leaves and comes back", () => {
-  it("RB-1 keeps its link, also after the time in which the link of a former member is closed", async () => {
+describe("a removed member", () => {
+  it("RB-1 keeps its connection past the grace period if it is re-added", async () => {
     const { time, peers } = await linked();
     const n2 = { id: "n2" as NodeId, address: addressOf("n2" as NodeId) };
     peers.setMembers([n2]);
@@ -59,7 +59,7 @@ describe("a member that leaves and comes back", () => {
     expect(peers.isConnected(n2.id)).toBe(true);
   });
 
-  it("RB-2 the link of a member that stays away is closed", async () => {
+  it("RB-2 loses its connection after the grace period", async () => {
     const { time, peers } = await linked();
     const n2 = { id: "n2" as NodeId, address: addressOf("n2" as NodeId) };
     peers.setMembers([n2]);
@@ -72,7 +72,7 @@ describe("a member that leaves and comes back", () => {
   });
 });
 
-it("RB-14 a member that is not where the log says is found where the settings do, and keeps that link", async () => {
+it("RB-14 a moved member is reached at its configured address, and keeps that connection", async () => {
   const n2 = { id: "n2" as NodeId, address: addressOf("n2" as NodeId) };
   const { time, peers } = await linked([n2]);
   const before = { id: n2.id, address: "before:7688" };

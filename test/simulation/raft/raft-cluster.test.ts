@@ -6,13 +6,13 @@ import { type Report, runSeed } from "./run.js";
 const FIRST_SEED = Number(process.env.SIM_SEED ?? 1);
 const SEEDS = runsOf(20);
 
-/** Lines of `seed reason`; left out when somebody asks for a seed of their own. */
+/** Regression seeds, as `seed reason` lines. Skipped when `SIM_SEED` is set. */
 const KEPT_SEEDS = readFileSync(new URL("seeds.txt", import.meta.url), "utf8")
   .split("\n")
   .filter((line) => process.env.SIM_SEED === undefined && /^\d/.test(line))
   .map((line) => ({ seed: Number.parseInt(line, 10), reason: line.replace(/^\d+\s*/, "") }));
 
-/** What must have happened at least once, or the run has proved less than it says. */
+/** Coverage check: each of these events must occur at least once. */
 const EXPECTED = [
   "leader_ready",
   "members_changed",
@@ -37,7 +37,7 @@ const EXPECTED = [
   "unknown",
 ];
 
-describe("a cluster of whole nodes", () => {
+describe("a simulated cluster of complete nodes", () => {
   it(`RA-29 RB-3 RB-4 safe under faults, then live, over ${SEEDS} seeds`, async () => {
     const totals = new Map<string, number>();
     const count = ({ counts }: Report) => {
@@ -66,7 +66,7 @@ describe("a cluster of whole nodes", () => {
     600_000,
   );
 
-  it("RA-30 the same seed gives the same run, another seed another", async () => {
+  it("RA-30 a run is determined by its seed", async () => {
     const { trace } = await runSeed(1);
     expect((await runSeed(1)).trace).toBe(trace);
     expect((await runSeed(2)).trace).not.toBe(trace);

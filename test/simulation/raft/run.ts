@@ -9,23 +9,23 @@ import { Violation } from "./violation.js";
 
 export interface Report {
   readonly seed: number;
-  /** Steps of all cores. */
+  /** Total steps of all cores. */
   readonly steps: number;
   readonly trace: string;
-  /** Everything worth counting, by name. */
+  /** Event counts by name. */
   readonly counts: ReadonlyMap<string, number>;
 }
 
-/** How long faults last, in election timeouts. */
+/** Duration of the fault phase, in election timeouts. */
 const CHAOS_ELECTIONS = 40;
-/** How long everything may take to be well again, in election timeouts. */
+/** Time allowed for recovery, in election timeouts. */
 const CALM_ELECTIONS = 10;
 
-/** @returns how to run the seed again */
+/** @returns the command that replays the seed */
 export const replayOf = (seed: number) =>
   `npm run simulate -- --seed ${seed} --count 1 raft-cluster`;
 
-/** First safe, then live: faults for a while, then none until all is well. */
+/** Checks safety during a fault phase, then liveness after the faults end. */
 export async function runSeed(seed: number, more: Partial<Swarm> = {}): Promise<Report> {
   try {
     return await new Run({ ...swarmOf(seed), ...more }).run();
@@ -60,24 +60,24 @@ class Run {
     return this.#report();
   }
 
-  /** No more faults: a leader and equal states, in time, while clients still write. */
+  /** Ends the faults, and requires a leader and convergence in time while clients still write. */
   async #calm(): Promise<void> {
     const cluster = this.#cluster;
     this.#trouble.stop();
-    await this.#within("every process that is stopping has stopped", () => this.#haveStopped());
+    await this.#within("end of pending shutdowns", () => this.#haveStopped());
     cluster.heal();
-    await this.#within("a leader that serves", () => cluster.serving() !== undefined);
+    await this.#within("serving leader", () => cluster.serving() !== undefined);
     let answered = false;
     void this.#probe().then(() => {
       answered = true;
     });
-    await this.#within("an acknowledged write", () => answered);
+    await this.#within("acknowledged write", () => answered);
     let idle = false;
     void cluster.sessions.stop().then(() => {
       idle = true;
     });
-    // A session may be in the middle of its last attempts.
-    await this.#within("an end of every call", () => idle, 8 * CALM_ELECTIONS);
+    // A session may still be retrying its last operation.
+    await this.#within("end of all calls", () => idle, 8 * CALM_ELECTIONS);
     await this.#within("equal states", () => this.#isEven());
   }
 
@@ -119,7 +119,7 @@ class Run {
     const applied = [...state.applied.keys()];
     for (const { id, process } of this.#members()) {
       const memory = process?.storage?.memory;
-      if (memory === undefined) throw new Violation(`${id} is not there`);
+      if (memory === undefined) throw new Violation(`${id} is not running`);
       state.onDigest(id, memory.recomputeDigest());
       const found: string[] = [];
       for (const request of applied) {
@@ -135,7 +135,7 @@ class Run {
     if (report.verdict !== "linearizable") throw new Violation(report.text);
   }
 
-  /** Everybody leaves at once; nothing is left behind. */
+  /** Shuts down all nodes at once and checks that no call leaks. */
   async #shutDown(): Promise<void> {
     const processes = this.#cluster.processes();
     const stopped = Promise.all(processes.map(({ client }) => client.shutdown()));
@@ -152,7 +152,7 @@ class Run {
     if ((done as boolean | Error) instanceof Error) throw done;
     for (const { transport } of processes) {
       const calls = transport?.pendingCalls() ?? 0;
-      if (calls > 0) throw new Violation(`${calls} calls are left after the end`);
+      if (calls > 0) throw new Violation(`${calls} calls are pending after shutdown`);
     }
   }
 

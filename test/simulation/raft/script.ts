@@ -13,7 +13,7 @@ import { Violations } from "./violation.js";
 const DELAY_MS_MAX = 2;
 const EVENTS_MAX = 500_000;
 
-/** Nothing goes wrong unless the script says so. */
+/** A configuration without random faults. */
 const CALM: Swarm = {
   ...swarmOf(1),
   voters: 3,
@@ -35,19 +35,21 @@ const CALM: Swarm = {
   faults: Object.fromEntries(FAULTS.map((fault) => [fault, 0])) as Swarm["faults"],
 };
 
-/** Something that a core was told, and when. */
+/** A recorded core input and its time. */
 export interface Heard {
   readonly node: NodeId;
   readonly atMs: number;
   readonly input: RaftInput;
 }
 
-/** Whole nodes that do what one test needs, under the eyes of the checkers. */
+/**
+ * A cluster of complete nodes that a test drives step by step, with the safety checkers running.
+ */
 export class Script {
   readonly time = new VirtualTime();
   readonly network: SimNetwork;
   readonly heard: Heard[] = [];
-  /** What nodes said before they gave up. */
+  /** The failure that each failed node reported. */
   readonly failures = new Map<NodeId, { readonly atMs: number; readonly reason: string }>();
   readonly lines: { readonly node: NodeId; readonly event: string }[] = [];
   readonly electionMs: number;
@@ -98,11 +100,11 @@ export class Script {
     return [...this.#machines.values()];
   }
 
-  /** Boots all nodes and waits until one serves and each is a voter on its disk. */
+  /** Boots all nodes, and waits for a serving leader and a committed disk id for each voter. */
   async start(): Promise<{ readonly leader: Machine; readonly followers: readonly Machine[] }> {
     for (const machine of this.nodes) machine.boot();
     await this.until("a leader", () => this.serving() !== undefined);
-    await this.until("all are known", () => this.#isFounded());
+    await this.until("all disk ids are committed", () => this.#isFounded());
     const leader = this.serving() as Machine;
     return { leader, followers: this.nodes.filter((one) => one !== leader) };
   }
@@ -119,7 +121,7 @@ export class Script {
     });
   }
 
-  /** Whoever leads and answers clients. */
+  /** The leader that accepts requests, if any. */
   serving(): Machine | undefined {
     return this.nodes.find((machine) => {
       const held = machine.process?.core;
@@ -127,7 +129,10 @@ export class Script {
     });
   }
 
-  /** Runs until it holds. @throws when it does not within so many election timeouts */
+  /**
+   * Runs until the condition holds.
+   * @throws if it does not hold within `elections` election timeouts
+   */
   async until(what: string, holds: () => boolean, elections = 20): Promise<void> {
     let over = false;
     const cancel = this.time.after(elections * this.electionMs, () => {
@@ -147,7 +152,7 @@ export class Script {
     this.#violations.check();
   }
 
-  /** One write at a node, under way. */
+  /** Starts a write on a node. Resolves with the receipt or the error. */
   write(at: Machine, id: string, bytes = 0): Promise<Receipt | ReplicationError> {
     this.#requests += 1;
     const properties = { ballast: "x".repeat(bytes) };
@@ -162,7 +167,7 @@ export class Script {
     });
   }
 
-  /** The end of something that nodes do. */
+  /** Runs virtual time until the promise settles. */
   ended<T>(promise: Promise<T>): Promise<T> {
     return this.time.run(promise, { ticksMax: EVENTS_MAX });
   }
@@ -179,7 +184,7 @@ export class Script {
     this.network.setAll({ cut: false });
   }
 
-  /** Every running node has applied all that the leader has. */
+  /** True if every running node has applied the leader's whole log. */
   isEven(): boolean {
     const leader = this.serving();
     const last = leader && stateOf(leader)?.log.last;

@@ -15,11 +15,11 @@ export interface SessionParts {
   readonly swarm: Swarm;
   readonly violations: Violations;
   readonly state: StateChecker;
-  /** Nodes that a client can reach, running or about to. */
+  /** The nodes that a client can reach, running or starting. */
   readonly processes: () => readonly NodeProcess[];
 }
 
-/** What one request came to, over all its attempts. */
+/** The final outcome of a request across all its attempts. */
 type Fate =
   | { readonly kind: "done"; readonly index: number; readonly value: unknown }
   | { readonly kind: "result"; readonly code: string }
@@ -27,18 +27,20 @@ type Fate =
   | { readonly kind: "unknown"; readonly reason: string };
 
 interface Failure {
-  /** Empty: no answer of a node. */
+  /** Empty if no node responded. */
   readonly code: string;
   readonly reason: string;
-  /** The request may have taken effect, or may yet. */
+  /** The request may have taken effect, or still may. */
   readonly maybe: boolean;
 }
 
 const ATTEMPTS_MAX = 5;
-/** What the state machine says; all other codes come from the replication. */
+/** Error codes from the state machine. All others come from replication. */
 const RESULTS: ReadonlySet<string> = new Set(["VERSION_MISMATCH", "NOT_FOUND"]);
 
-/** Clients that write, compare-and-set, delete and read, try again elsewhere, and remember it all. */
+/**
+ * Clients that write, compare-and-set, delete and read, retry on other nodes, and record a history.
+ */
 export class Sessions {
   readonly history = new HistoryRecorder();
   readonly acknowledged = new Set<string>();
@@ -61,7 +63,7 @@ export class Sessions {
     }
   }
 
-  /** Resolves when every session has ended its last operation. */
+  /** Resolves when every session has finished its last operation. */
   async stop(): Promise<void> {
     this.#over = true;
     await Promise.all(this.#running);
@@ -81,7 +83,7 @@ export class Sessions {
     return `r${this.#requests}`;
   }
 
-  /** One more write at the end, to see that the cluster takes it. */
+  /** A final write that checks liveness. */
   async probe(): Promise<boolean> {
     const session = new Session(this, this.#parts, "probe", this.#parts.random.fork("probe"));
     return session.write("probe");
@@ -171,7 +173,7 @@ class Session {
     }
   }
 
-  /** At level ONE, on any node: the session's own writes must be there. */
+  /** Checks read-your-writes with a bookmark at level ONE, on any node. */
   async #readOwn(): Promise<void> {
     const after = this.#bookmark;
     const own = this.#lastOwn;
@@ -196,7 +198,7 @@ class Session {
     return { op: "put_node", id: key, properties: { value, ballast } } as const;
   }
 
-  /** Beside each change: shows at the end that it has happened. */
+  /** A marker node written with each change, to check at the end that the change took effect. */
   #mark(request: string) {
     return { op: "put_node", id: `mark/${request}`, properties: {} } as const;
   }
@@ -205,7 +207,10 @@ class Session {
     return (value as readonly { readonly version: number }[])[0]?.version ?? 0;
   }
 
-  /** A client that does not know what became of its request goes on under another name. */
+  /**
+   * After an unknown outcome the client takes a new name, since its operation stays open in the
+   * history.
+   */
   #forgetUnknown(fate: Fate): void {
     if (fate.kind !== "unknown") return;
     this.#renamed += 1;
@@ -219,7 +224,7 @@ class Session {
       acknowledged.add(request);
       this.#lastOwn = `mark/${request}`;
       if (this.#parts.state.applied.get(request) === undefined) {
-        this.#parts.violations.add(`${request} was acknowledged and nobody has applied it`);
+        this.#parts.violations.add(`${request} was acknowledged but no node applied it`);
       }
     } else if (fate.kind === "unknown") unknown.add(request);
     else if (fate.kind === "refused") {
@@ -266,13 +271,13 @@ class Session {
     return { kind: "failed", reason: answer.reason };
   }
 
-  /** Asks one node. It may end, or stand still, before it answers. */
+  /** Calls one random node, which may die or hang before it responds. */
   async #once<T>(question: (process: NodeProcess) => Promise<T>): Promise<{ value: T } | Failure> {
     const { processes, time, swarm } = this.#parts;
     const running = processes();
-    if (running.length === 0) return { code: "", reason: "nobody is there", maybe: false };
+    if (running.length === 0) return { code: "", reason: "no node is running", maybe: false };
     const process = this.#random.pick(running);
-    const lost = { code: "", reason: "it is gone", maybe: true };
+    const lost = { code: "", reason: "the node died or hung", maybe: true };
     let cancel = () => {};
     const tooLong = new Promise<typeof lost>((resolve) => {
       cancel = time.after(10 * swarm.timing.electionMs, () => resolve(lost));
@@ -296,7 +301,7 @@ class Session {
   }
 }
 
-/** A node that still starts has none yet: look only once it has answered. */
+/** Call only after the node has responded, because a starting node has no storage yet. */
 function storageOf({ storage }: NodeProcess) {
   if (storage === undefined) throw new ReplicationError("NO_LEADER", "the node has no storage");
   return storage.memory;

@@ -5,11 +5,11 @@ import type { CoreChecker } from "./core-checker.js";
 import { isSame } from "./core-checker.js";
 import type { Violations } from "./violation.js";
 
-/** What the log's commands did, as every node must see it. */
+/** Checks State Machine Safety: all nodes apply the same entries with the same results. */
 export class StateChecker {
   /** Index at which each request took effect. */
   readonly applied = new Map<string, number>();
-  /** Requests of which a client was told that nothing happened. */
+  /** Requests that were reported to their client as not applied. */
   readonly refused = new Map<string, string>();
   readonly #results = new Map<number, string>();
   readonly #digests = new Map<number, string>();
@@ -52,7 +52,7 @@ export class StateChecker {
     const before = this.#results.get(result.index);
     if (before !== undefined) {
       if (before !== text)
-        this.#violations.add(`entry ${result.index} gave another result on ${node}`);
+        this.#violations.add(`entry ${result.index} gave a different result on ${node}`);
       return;
     }
     this.#results.set(result.index, text);
@@ -67,14 +67,15 @@ export class StateChecker {
     else this.#violations.add(`request ${id} took effect at ${first} and at ${entry.index}`);
   }
 
-  /** States at the same index are equal. */
+  /** Checks that states at the same index have the same digest. */
   onDigest(node: string, { position, shards }: Digest): void {
     const digest = hash("sha1", new Uint8Array(Float64Array.from(shards).buffer), "hex");
     const known = this.#digests.get(position.index);
     if (known === undefined) this.#digests.set(position.index, digest);
     else {
       this.compared += 1;
-      if (known !== digest) this.#violations.add(`${node} has another state at ${position.index}`);
+      if (known !== digest)
+        this.#violations.add(`${node} has a different state at ${position.index}`);
     }
   }
 }

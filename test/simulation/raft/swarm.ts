@@ -53,19 +53,19 @@ export interface Timing {
   readonly leaseMs: number;
 }
 
-/** Everything about one run that is not code; derived from its seed. */
+/** The parameters of one run, derived from its seed (swarm testing). */
 export interface Swarm {
   readonly seed: number;
   readonly voters: number;
-  /** Nodes that are no members at first. */
+  /** Number of nodes that are not members initially. */
   readonly spares: number;
-  /** Only the first founder has `bootstrap`; otherwise all have. */
+  /** Only the first initial voter has `bootstrap`; otherwise all do. */
   readonly oneFounder: boolean;
   readonly timing: Timing;
   readonly delayMsMax: number;
   readonly calls: CallFaults;
   readonly syncMsMax: number;
-  /** Clocks run at rates that differ by at most twice this, in millionths. */
+  /** Maximum clock drift of each node in either direction, in parts per million. */
   readonly ratePpmMax: number;
   readonly secret: boolean;
   readonly segmentBytesMax: number;
@@ -74,15 +74,15 @@ export interface Swarm {
   readonly housekeepingIntervalMs: number;
   readonly applyBatchEntriesMax: number;
   readonly inflightMessagesMax: number;
-  /** Replicas are compared this often, in election timeouts. */
+  /** Replica verification interval, in election timeouts. */
   readonly verifyElections: number;
   readonly sessions: number;
   readonly keys: number;
-  /** Longest pause of a session between two operations. */
+  /** Maximum think time between two operations of a session. */
   readonly thinkMsMax: number;
-  /** Bytes that each write carries beyond its value, at most. */
+  /** Maximum padding per write, in bytes. */
   readonly ballastBytesMax: number;
-  /** Weights of what the world does next. */
+  /** The relative probability of each fault. */
   readonly faults: Readonly<Record<Fault, number>>;
 }
 
@@ -93,7 +93,9 @@ const RARELY: readonly Ratio[] = [
   [10, 100],
 ];
 
-/** A random subset of the faults for each seed: some bugs only show when others are absent. */
+/**
+ * Picks a random subset of the faults per seed, because some bugs appear only without other faults.
+ */
 export function swarmOf(seed: number): Swarm {
   const random = seededRandom(`raft-cluster-${seed}`);
   const voters = random.pick([3, 3, 3, 3, 4, 5, 5, 7]);

@@ -5,11 +5,11 @@ import type { Cluster } from "./cluster.js";
 import { addressOf, type Machine } from "./machine.js";
 import { FAULTS, type Fault } from "./swarm.js";
 
-/** What goes wrong, and what operators do, at random moments until it is stopped. */
+/** Injects faults and admin commands at random times until it is stopped. */
 export class Trouble {
-  /** How often each kind was tried. */
+  /** Number of injections of each fault. */
   readonly hits: Record<Fault, number>;
-  /** Orders by what came of them. */
+  /** Admin command counts by action and outcome. */
   readonly orders = new Map<string, number>();
   readonly #cluster: Cluster;
   readonly #random: SeededRandom;
@@ -44,14 +44,14 @@ export class Trouble {
     });
   }
 
-  /** Often the leader: what happens to it matters most. */
+  /** Picks a machine, biased toward the leader because its faults matter most. */
   #someone(): Machine {
     const leader = this.#cluster.leader()?.machine;
     if (leader !== undefined && this.#random.chance(2, 5)) return leader;
     return this.#random.pick([...this.#cluster.machines.values()]);
   }
 
-  /** After a while, if the same process still runs and trouble goes on. */
+  /** Runs `run` after a random delay, unless the process has changed or the faults have ended. */
   #later(machine: Machine, run: () => void): void {
     const { time, swarm } = this.#cluster;
     const { process } = machine;
@@ -147,7 +147,7 @@ export class Trouble {
     }
   }
 
-  /** One disk at a time: with a majority of disks gone there is nothing to promise. */
+  /** Wipes one disk at a time, since Raft cannot survive the loss of a majority. */
   #wipe(machine: Machine): void {
     const voters = this.#cluster.membership()?.voters.length ?? 0;
     if (voters >= 3 && this.#cluster.isSettled()) machine.wipe();
@@ -159,7 +159,7 @@ export class Trouble {
 
   #changeMembers(): void {
     const { machines } = this.#cluster;
-    // A wiped voter has not been replaced yet: a second loss would be one too many.
+    // Until a wiped voter is replaced, removing another could lose committed entries.
     if (!this.#cluster.isSettled()) return;
     const id = this.#random.pick([...machines.keys()]);
     const node = { node_id: id };

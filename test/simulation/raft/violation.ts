@@ -1,11 +1,11 @@
-/** A promise was broken. */
+/** A safety or liveness property was violated. */
 export class Violation extends Error {
   override readonly name = "Violation";
 }
 
 /**
- * Keeps the first violation until the world looks: thrown where it is found it would be caught by
- * the node under test.
+ * Stores the first violation until the harness checks for it. Thrown on the spot, it would be
+ * caught by the node under test.
  */
 export class Violations {
   #first: Violation | undefined;
@@ -14,7 +14,7 @@ export class Violations {
     this.#first ??= new Violation(text);
   }
 
-  /** @throws Violation when there was one */
+  /** @throws Violation if one was recorded */
   check(): void {
     if (this.#first !== undefined) throw this.#first;
   }
