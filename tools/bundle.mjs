@@ -42,6 +42,7 @@ const OWN_BUNDLES = [
   { "own-files": "examples/files/main.ts" },
   { "own-key-value": "examples/key-value/main.ts" },
   { "own-key-value-load": "test/harness/key-value-load.ts" },
+  { "own-launcher": "cmd/testing/launcher/index.ts" },
   { "own-people": "examples/people/main.ts" },
   { "own-transport-peer": "test/harness/transport-peer-process.ts" },
 ];

@@ -1,65 +1,88 @@
-// A cluster on this machine: real processes on loopback, one data directory each.
+// `npm run cluster`: runs a cluster on loopback until Ctrl-C, with one data directory per node.
 // usage: cluster [--mode raft|ha_standby|multi_region] [--nodes N] [--http-port P[,P…]] [--bolt-port P[,P…]] [--cluster-port P[,P…]] [--data-dir FOLDER]
-// One port is the first of a row; a list names them all. `ha_standby` is a pair and its witness,
-// `multi_region` two regions of as many nodes as `--nodes` says, one unless it is given.
-import { spawn } from "node:child_process";
-import { once } from "node:events";
+// A single port starts a consecutive range; a list gives one port per node. `ha_standby` is a pair
+// and a witness. `multi_region` is two regions of `--nodes` nodes each, one by default.
 import { mkdirSync, openSync, readFileSync } from "node:fs";
-import { createServer } from "node:net";
 import path from "node:path";
-import { createInterface } from "node:readline";
-import { setTimeout as pause } from "node:timers/promises";
+import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
+import { isFree, LocalCluster, loopback, numberedIds } from "../dist/lib/own-launcher.js";
 
 const NODES_MAX = 9;
-const WITNESS = "witness";
-const FOLDERS = {
-  raft: "./data/cluster",
-  ha_standby: "./data/pair",
-  multi_region: "./data/regions",
-};
-const REGIONS = ["eu", "us"];
-/** Neo4j's port, and those that leave room between it and the others here. */
-const BOLT_PORTS = (count) => Array.from({ length: count }, (_, at) => 7687 + 10 * at);
 const REFRESH_MS = 1_000;
-/** After this a node that does not stop is killed. */
+/** A node that has not shut down after this time is killed. */
 const STOP_MS_MAX = 12_000;
-/** A terminal's Ctrl-C may arrive twice: from the terminal, and passed on by npm. */
-const SAME_WISH_MS = 1_000;
+/** One Ctrl-C can arrive twice: from the terminal, and forwarded by npm. */
+const DUPLICATE_SIGNAL_MS = 1_000;
+
+/** For each mode, the defaults of `--nodes` and `--data-dir`, and its node ids and topology. */
+const MODES = {
+  raft: {
+    nodes: "3",
+    dataDir: "./data/cluster",
+    plan: (count) => ({ ids: numberedIds(count), voters: numberedIds(count) }),
+  },
+  ha_standby: {
+    nodes: "2",
+    dataDir: "./data/pair",
+    plan: () => ({ ids: ["n1", "n2", "witness"], members: ["n1", "n2"], witness: "witness" }),
+  },
+  multi_region: {
+    nodes: "1",
+    dataDir: "./data/regions",
+    plan: (count) => {
+      const regions = { eu: numberedIds(count, "eu"), us: numberedIds(count, "us") };
+      return { ids: [...regions.eu, ...regions.us], regions };
+    },
+  },
+};
 
 /**
- * Starts the nodes, shows how they are until a signal comes, and stops them.
+ * Starts the nodes, shows their state until a signal arrives, and stops them.
  * @param nornicd - the built program
  * @returns the exit code
  */
 export async function runCluster(nornicd, args) {
   const options = readOptions(args);
   if (options === undefined) return 64;
-  const boltPorts = options.boltPorts ?? (await freeOf(BOLT_PORTS(options.ids.length)));
-  const nodes = options.ids.map((_, at) => startNode(nornicd, { ...options, boltPorts }, at));
-  const stopWanted = onceSignalled(nodes);
-  const ready = await Promise.race([
-    Promise.all(nodes.map((node) => node.listening)).then(() => "ready"),
-    Promise.race(nodes.map((node) => node.exited.then(() => node))),
-    stopWanted,
-  ]);
-  if (ready === "ready") {
-    say(`${nodes.length} nodes; logs and data in ${options.dataDir}; Ctrl-C stops all`);
-    for (const { id, http, bolt, child } of nodes) {
-      say(`${id} ${http}\n${id} process ${child.pid}`);
-      if (bolt) say(`${id} ${bolt}`);
+  const { ids, topology, dataDir, clusterPorts, httpPorts } = options;
+  const boltPorts = options.boltPorts ?? (await defaultBoltPorts(ids));
+  const cluster = new LocalCluster({
+    topology,
+    addresses: new Map(ids.map((id, at) => [id, loopback(clusterPorts[at])])),
+    directory: dataDir,
+    environment: (id) => ({
+      NORNICDB_HTTP_ADDR: loopback(httpPorts[ids.indexOf(id)]),
+      NORNICDB_BOLT_ENABLED: process.env.NORNICDB_BOLT_ENABLED ?? "true",
+      NORNICDB_BOLT_ADDR: loopback(boltPorts[ids.indexOf(id)]),
+    }),
+    process: { program: nornicd },
+  });
+  const stopRequested = onceSignalled(cluster);
+  let failed = false;
+  try {
+    const starting = Promise.all(ids.map((id) => startNode(cluster, id)));
+    const nodes = await Promise.race([starting, stopRequested]);
+    if (nodes !== undefined) {
+      print(`${nodes.length} nodes; logs and data in ${dataDir}; Ctrl-C stops all`);
+      for (const { id, http, bolt, pid } of nodes) {
+        print(`${id} ${http}\n${id} process ${pid}`);
+        if (bolt) print(`${id} ${bolt}`);
+      }
+      await watch(nodes, stopRequested);
     }
-    await watch(nodes, stopWanted);
-  } else if (ready !== "stop") {
-    say(`${ready.id} ended before it served; ${ready.logFile} ends with:\n${tail(ready.logFile)}`);
+  } catch (error) {
+    failed = true;
+    print(error.message);
   }
-  await Promise.all(nodes.map(stop));
-  const failed = ready !== "ready" && ready !== "stop";
-  say(failed ? "the cluster could not start" : "all nodes are stopped");
+  const deadline = setTimeout(() => cluster.close(), STOP_MS_MAX);
+  await cluster.stopAll("SIGTERM");
+  clearTimeout(deadline);
+  print(failed ? "the cluster could not start" : "all nodes are stopped");
   return failed ? 1 : 0;
 }
 
-const say = (text) => process.stdout.write(`${text}\n`);
+const print = (text) => process.stdout.write(`${text}\n`);
 
 function readOptions(args) {
   try {
@@ -74,21 +97,19 @@ function readOptions(args) {
         "data-dir": { type: "string" },
       },
     });
-    const { mode } = values;
-    if (!Object.hasOwn(SETTINGS, mode)) {
-      throw new Error(`--mode: ${Object.keys(SETTINGS).join(", ")} is needed, not ${mode}`);
+    const { mode, "bolt-port": boltPort } = values;
+    if (!Object.hasOwn(MODES, mode)) {
+      throw new Error(`--mode: expected one of ${Object.keys(MODES).join(", ")}; got ${mode}`);
     }
-    const members = whole(values.nodes ?? NODES[mode], "--nodes", 1, NODES_MAX);
-    const ids = IDS[mode](members);
-    const count = ids.length;
-    const boltPort = values["bolt-port"];
+    const { nodes, dataDir, plan } = MODES[mode];
+    const { ids, ...topology } = plan(integer(values.nodes ?? nodes, "--nodes", 1, NODES_MAX));
     return {
-      mode,
       ids,
-      httpPorts: ports(values["http-port"], "--http-port", count, 0),
-      boltPorts: boltPort && ports(boltPort, "--bolt-port", count, 0),
-      clusterPorts: ports(values["cluster-port"], "--cluster-port", count, 1),
-      dataDir: path.resolve(values["data-dir"] ?? FOLDERS[mode]),
+      topology: { mode, ...topology },
+      httpPorts: ports(values["http-port"], "--http-port", ids.length, 0),
+      boltPorts: boltPort && ports(boltPort, "--bolt-port", ids.length, 0),
+      clusterPorts: ports(values["cluster-port"], "--cluster-port", ids.length, 1),
+      dataDir: path.resolve(values["data-dir"] ?? dataDir),
     };
   } catch (error) {
     process.stderr.write(`${error.message}\n`);
@@ -97,175 +118,86 @@ function readOptions(args) {
 }
 
 function ports(text, name, count, min) {
-  const given = text.split(",").map((one) => whole(one, name, min, 65_535));
+  const given = text.split(",").map((one) => integer(one, name, min, 65_535));
   if (given.length === count) return given;
-  if (given.length > 1) throw new Error(`${name}: one port, or one for each of ${count} nodes`);
+  if (given.length > 1)
+    throw new Error(`${name}: expected one port, or one for each of ${count} nodes`);
   const [first] = given;
   return Array.from({ length: count }, (_, at) => (first === 0 ? 0 : first + at));
 }
 
-/** The same ports, but 0, which picks a free one, for those that somebody has. */
-function freeOf(wanted) {
-  const tries = wanted.map(async (port) => {
-    const server = createServer();
-    const isFree = await new Promise((resolve) => {
-      server.once("error", () => resolve(false));
-      server.listen(port, "127.0.0.1", () => server.close(() => resolve(true)));
-    });
-    return isFree ? port : 0;
-  });
-  return Promise.all(tries);
-}
-
-function whole(text, name, min, max) {
+function integer(text, name, min, max) {
   const number = /^\d{1,5}$/.test(text) ? Number(text) : Number.NaN;
   if (number >= min && number <= max) return number;
-  throw new Error(`${name}: a whole number from ${min} to ${max} is needed, not ${text}`);
+  throw new Error(`${name}: expected an integer from ${min} to ${max}; got ${text}`);
 }
 
-const numbered = (count, name = "n") =>
-  Array.from({ length: count }, (_, at) => `${name}${at + 1}`);
+/** Neo4j's port, then steps of 10 to avoid the cluster ports. A port in use becomes 0, any free one. */
+function defaultBoltPorts(ids) {
+  const wanted = ids.map((_, at) => 7687 + 10 * at);
+  return Promise.all(wanted.map(async (port) => ((await isFree(port)) ? port : 0)));
+}
 
-const NODES = { raft: "3", ha_standby: "2", multi_region: "1" };
-const IDS = {
-  raft: (members) => numbered(members),
-  ha_standby: () => [...numbered(2), WITNESS],
-  multi_region: (members) => REGIONS.flatMap((region) => numbered(members, region)),
-};
-
-/** What each mode asks of its node number `at`. */
-const SETTINGS = {
-  multi_region: ({ ids, addresses }, at) => {
-    const regionOf = (id) => id.replace(/\d+$/, "");
-    const own = regionOf(ids[at]);
-    const list = (isWanted, name) =>
-      ids.flatMap((id, at) => (isWanted(id) ? [`${name(id)}:${addresses[at]}`] : [])).join(",");
-    return {
-      NORNICDB_CLUSTER_MODE: "multi_region",
-      NORNICDB_CLUSTER_REGION_ID: own,
-      NORNICDB_CLUSTER_RAFT_PEERS: list(
-        (id) => regionOf(id) === own,
-        (id) => id,
-      ),
-      NORNICDB_CLUSTER_RAFT_BOOTSTRAP: "true",
-      NORNICDB_CLUSTER_REMOTE_REGIONS: list((id) => regionOf(id) !== own, regionOf),
-    };
-  },
-  raft: ({ ids, addresses }) => ({
-    NORNICDB_CLUSTER_MODE: "raft",
-    NORNICDB_CLUSTER_RAFT_PEERS: ids.map((id, at) => `${id}:${addresses[at]}`).join(","),
-    NORNICDB_CLUSTER_RAFT_BOOTSTRAP: "true",
-  }),
-  ha_standby: ({ ids, addresses }, at) =>
-    ids[at] === WITNESS
-      ? { NORNICDB_WITNESS: "true" }
-      : {
-          NORNICDB_CLUSTER_MODE: "ha_standby",
-          NORNICDB_CLUSTER_HA_ROLE: at === 0 ? "primary" : "standby",
-          NORNICDB_CLUSTER_HA_PEERS: `${ids[1 - at]}:${addresses[1 - at]}`,
-          NORNICDB_CLUSTER_HA_ARBITER: "witness",
-          NORNICDB_CLUSTER_HA_ARBITER_ADDR: addresses[ids.indexOf(WITNESS)],
-        },
-};
-
-function startNode(nornicd, options, at) {
-  const { mode, ids, httpPorts, boltPorts, clusterPorts, dataDir } = options;
-  const id = ids[at];
-  const folder = path.join(dataDir, id);
-  mkdirSync(folder, { recursive: true });
-  const logFile = path.join(folder, "nornicd.log");
-  const addresses = clusterPorts.map((port) => `127.0.0.1:${port}`);
-  const child = spawn(process.execPath, [nornicd], {
-    stdio: ["ignore", "pipe", openSync(logFile, "a")],
-    env: {
-      ...process.env,
-      ...SETTINGS[mode]({ ids, addresses }, at),
-      NORNICDB_CLUSTER_NODE_ID: id,
-      NORNICDB_CLUSTER_BIND_ADDR: addresses[at],
-      NORNICDB_DATA_DIR: folder,
-      NORNICDB_CLUSTER_DATA_DIR: path.join(folder, "replication"),
-      NORNICDB_HTTP_ADDR: `127.0.0.1:${httpPorts[at]}`,
-      NORNICDB_BOLT_ADDR: `127.0.0.1:${boltPorts[at]}`,
-    },
+/** @throws Error with the end of the log if the node exits first */
+async function startNode(cluster, id) {
+  mkdirSync(cluster.folder(id), { recursive: true });
+  const logFile = path.join(cluster.folder(id), "nornicd.log");
+  const server = await cluster.launch(id, { stderr: openSync(logFile, "a") }).catch(() => {
+    const tail = readFileSync(logFile, "utf8").trimEnd().split("\n").slice(-5).join("\n");
+    throw new Error(`${id} exited before it was listening; ${logFile} ends with:\n${tail}`);
   });
-  const node = {
-    id,
-    child,
-    logFile,
-    http: undefined,
-    bolt: undefined,
-    ended: undefined,
-    shown: "",
-  };
-  node.exited = once(child, "exit").then(([code, signal]) => {
-    node.ended = signal ?? `exit ${code}`;
-  });
-  node.listening = firstLine(child).then((line) => {
-    ({ http: node.http, bolt: node.bolt } = JSON.parse(line));
+  const { http, bolt } = server.listening;
+  const node = { id, http, bolt, pid: server.process.pid, exit: undefined, shown: "" };
+  void server.exited.then(({ code, signal }) => {
+    node.exit = signal ?? `exit ${code}`;
   });
   return node;
 }
 
-async function firstLine(child) {
-  for await (const line of createInterface({ input: child.stdout })) return line;
-  return new Promise(() => {});
-}
-
-/** The first signal asks all nodes to stop; a later one ends them at once. */
-function onceSignalled(nodes) {
+/** Resolves at the first signal. A later signal kills all nodes. */
+function onceSignalled(cluster) {
   return new Promise((resolve) => {
     let firstMs;
     for (const signal of ["SIGINT", "SIGTERM"]) {
       process.on(signal, () => {
         firstMs ??= performance.now();
-        resolve("stop");
-        if (performance.now() - firstMs <= SAME_WISH_MS) return;
-        for (const { child } of nodes) child.kill("SIGKILL");
+        resolve(undefined);
+        if (performance.now() - firstMs > DUPLICATE_SIGNAL_MS) void cluster.close();
       });
     }
   });
 }
 
-async function stop(node) {
-  if (node.ended !== undefined) return;
-  node.child.kill("SIGTERM");
-  const end = new AbortController();
-  await Promise.race([node.exited, pause(STOP_MS_MAX, undefined, { signal: end.signal })]);
-  end.abort();
-  if (node.ended === undefined) node.child.kill("SIGKILL");
-  await node.exited;
-}
-
-/** Shows the nodes until the wish to stop comes, or none is left. */
-async function watch(nodes, stopWanted) {
+/** Shows the nodes until a stop is requested or all have exited. */
+async function watch(nodes, stopRequested) {
   let stopping = false;
-  const stopped = stopWanted.then(() => {
+  const stopped = stopRequested.then(() => {
     stopping = true;
   });
-  while (!stopping && nodes.some(({ ended }) => ended === undefined)) {
+  while (!stopping && nodes.some(({ exit }) => exit === undefined)) {
     const rows = await Promise.all(nodes.map(rowOf));
     if (stopping) break;
     if (process.stdout.isTTY) drawTable(rows);
-    else tellChanges(nodes, rows);
-    await Promise.race([stopped, pause(REFRESH_MS)]);
+    else printChanges(nodes, rows);
+    await Promise.race([stopped, sleep(REFRESH_MS)]);
   }
 }
 
 const HEAD = ["node", "http", "bolt", "pid", "role", "term", "commit", "applied", "lag", "state"];
+const UNKNOWN = ["-", "-", "-", "-", "-"];
 
-async function rowOf({ id, http, bolt, child, ended }) {
-  const where = [id, http, bolt ?? "-"];
-  if (ended !== undefined) return [...where, "-", "-", "-", "-", "-", "-", `down (${ended})`];
+async function rowOf({ id, http, bolt, pid, exit }) {
+  const row = (...cells) => [id, http, bolt ?? "-", ...cells].map(String);
+  if (exit !== undefined) return row("-", ...UNKNOWN, `down (${exit})`);
   try {
     const signal = AbortSignal.timeout(REFRESH_MS);
-    const { replication: own } = await (await fetch(`${http}/health`, { signal })).json();
-    if (own === undefined)
-      return [...where, child.pid, "-", "-", "-", "-", "-", "ready"].map(String);
-    const { role, term, commit_index, applied_index, lag_entries, state, reason } = own;
-    const facts = [role, term, commit_index, applied_index, lag_entries];
-    return [...where, child.pid, ...facts, reason ? `${state}: ${reason}` : state].map(String);
+    const { replication } = await (await fetch(`${http}/health`, { signal })).json();
+    if (replication === undefined) return row(pid, ...UNKNOWN, "ready");
+    const { role, term, commit_index, applied_index, lag_entries, state, reason } = replication;
+    const progress = [commit_index, applied_index, lag_entries];
+    return row(pid, role, term, ...progress, reason ? `${state}: ${reason}` : state);
   } catch {
-    return [...where, String(child.pid), "-", "-", "-", "-", "-", "does not answer"];
+    return row(pid, ...UNKNOWN, "does not respond");
   }
 }
 
@@ -277,17 +209,13 @@ function drawTable(rows) {
   process.stdout.write(`${clear}${lines.join("\n")}\n\nCtrl-C stops all\n`);
 }
 
-/** Without a terminal: a line when a node has another role, term or state. */
-function tellChanges(nodes, rows) {
+/** Without a terminal, prints a line whenever the role, term or state of a node changes. */
+function printChanges(nodes, rows) {
   for (const [at, row] of rows.entries()) {
     const [id, , , , role, term, , , , state] = row;
     const now = `${id} ${role} term ${term} ${state}`;
     if (now === nodes[at].shown) continue;
     nodes[at].shown = now;
-    say(now);
+    print(now);
   }
-}
-
-function tail(file) {
-  return readFileSync(file, "utf8").trimEnd().split("\n").slice(-5).join("\n");
 }

@@ -12,9 +12,7 @@ import {
 import path from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { check } from "./check.mjs";
-import { runCluster } from "./cluster.mjs";
 import { npmCommand, toolScript } from "./programs.mjs";
-import { tryPackage } from "./try-package.mjs";
 
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), "..");
 const at = (...parts) => path.join(root, ...parts);
@@ -113,6 +111,7 @@ const testLane = (lane, args) => runTool("vitest", ["run", ...args], { LANE: lan
 /** `npm test -- FILE` is to find the file in whatever lane it is. */
 const isAboutFiles = (args) => args.some((arg) => !arg.startsWith("-"));
 
+/** Tools that use the launcher are imported on demand, because it exists only after the build. */
 const COMMANDS = {
   build: async () => {},
   pack: async () => buildTypes(),
@@ -121,7 +120,10 @@ const COMMANDS = {
     if (process.env._PACOTE_NO_PREPARE_ !== undefined) buildTypes();
   },
   start: (args) => runBuilt("cmd/nornicd/main.js", args),
-  cluster: async (args) => process.exit(await runCluster(at("dist/cmd/nornicd/main.js"), args)),
+  cluster: async (args) => {
+    const { runCluster } = await import("./cluster.mjs");
+    process.exit(await runCluster(at("dist/cmd/nornicd/main.js"), args));
+  },
   nornicctl: (args) => runBuilt("cmd/nornicctl/main.js", args),
   "example:world": (args) => runBuilt("examples/world/main.js", args),
   test: async (args) => testLane(isAboutFiles(args) ? "all" : "quick", args),
@@ -138,7 +140,9 @@ const COMMANDS = {
   package: async (args) => {
     buildTypes();
     run(process.execPath, [at("tools/check-package.mjs")]);
-    if (args.length > 0) process.exit(await tryPackage(root, args));
+    if (args.length === 0) return;
+    const { tryPackage } = await import("./try-package.mjs");
+    process.exit(await tryPackage(root, args));
   },
   docs: async () =>
     run(process.execPath, [at("tools/render-diagrams.mjs"), at("dist/docs/diagrams")]),

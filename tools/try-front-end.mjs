@@ -1,12 +1,9 @@
 // Runs examples/front-end/server.mjs in one mode, kills its leader with SIGKILL under load, and
 // checks every acknowledged write. The process tests and the package check both use it.
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
-import { once } from "node:events";
-import { createServer } from "node:net";
 import path from "node:path";
-import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
+import { LocalCluster, loopbackAddresses } from "../dist/lib/own-launcher.js";
 
 export const MODES = ["standalone", "ha_standby", "raft", "multi_region"];
 
@@ -15,84 +12,37 @@ const WAIT_MS_MAX = 120_000;
 const WRITERS = 4;
 const WRITES_BEFORE_KILL = 40;
 
-/** Each mode's nodes by id, with the variables that differ from the defaults. */
-function environments(mode, ports) {
-  const address = (id) => `127.0.0.1:${ports[id]}`;
-  const member = (id, more) => [
-    id,
-    { NORNICDB_CLUSTER_MODE: mode, NORNICDB_CLUSTER_BIND_ADDR: address(id), ...more },
-  ];
-  const raft = (ids, more = {}) =>
-    ids.map((id) =>
-      member(id, {
-        NORNICDB_CLUSTER_RAFT_BOOTSTRAP: "true",
-        NORNICDB_CLUSTER_RAFT_PEERS: ids.map((peer) => `${peer}:${address(peer)}`).join(),
-        ...more,
-      }),
-    );
-  const region = (own, ids, other, otherIds) =>
-    raft(ids, {
-      NORNICDB_CLUSTER_REGION_ID: own,
-      NORNICDB_CLUSTER_REMOTE_REGIONS: otherIds.map((id) => `${other}:${address(id)}`).join(),
-    });
-  const pair = (id, role, peer) =>
-    member(id, {
-      NORNICDB_CLUSTER_HA_ROLE: role,
-      NORNICDB_CLUSTER_HA_PEER_ADDR: address(peer),
-      NORNICDB_CLUSTER_HA_SYNC_MODE: "sync",
-      NORNICDB_CLUSTER_HA_ARBITER: "witness",
-      NORNICDB_CLUSTER_HA_ARBITER_ADDR: address("d"),
-    });
-  const three = ["a", "b", "c"];
-  if (mode === "standalone") return [["a", {}]];
-  if (mode === "ha_standby") return [pair("a", "primary", "b"), pair("b", "standby", "a")];
-  if (mode === "raft") return raft(three);
-  return [...region("eu", three, "us", ["d"]), ...region("us", ["d"], "eu", three)];
-}
+const THREE = ["a", "b", "c"];
+const WITNESS = "w";
 
-/** A child process that can be killed and started again. */
-class Child {
-  url;
-  #process;
-  #errors = "";
+/** For each mode, the nodes that run the front end, and their topology. */
+const CLUSTERS = {
+  standalone: { ids: ["a"] },
+  ha_standby: { ids: ["a", "b"], members: ["a", "b"], witness: WITNESS, isAnonymous: true },
+  raft: { ids: THREE, voters: THREE },
+  multi_region: { ids: [...THREE, "d"], regions: { eu: THREE, us: ["d"] } },
+};
 
-  constructor(args, options) {
-    this.args = args;
-    this.options = options;
-  }
-
-  async start() {
-    const child = spawn("node", this.args, { ...this.options, stdio: ["ignore", "pipe", "pipe"] });
-    this.#process = child;
-    this.ended = once(child, "close");
-    child.stderr.on("data", (bytes) => {
-      this.#errors += bytes;
-    });
-    for await (const line of createInterface({ input: child.stdout })) {
-      child.stdout.resume();
-      this.url = /http:\/\/[\d.:]+/.exec(line)?.[0];
-      return line;
-    }
-    await this.ended;
-    throw new Error(`${this.args.join(" ")} did not start:\n${this.#errors}`);
-  }
-
-  /** @returns the exit code */
-  async kill(signal) {
-    this.#process?.kill(signal);
-    return (await this.ended)?.[0];
-  }
-
-  /** @returns undefined if the node does not respond */
-  async request(target, options) {
-    try {
-      const signal = AbortSignal.timeout(WAIT_MS_MAX);
-      const response = await fetch(`${this.url}${target}`, { ...options, signal });
-      return { status: response.status, body: await response.json() };
-    } catch {
-      return undefined;
-    }
-  }
+/** One process of the front end, which prints `MODE node at URL` when it is listening. */
+function frontEndNode(cluster, id, mode) {
+  const parseListening = (line) => ({ line, http: /http:\/\/[\d.:]+/.exec(line)?.[0] });
+  return {
+    async start() {
+      const { listening } = await cluster.launch(id, { parseListening });
+      assert.ok(listening.line.startsWith(`${mode} node`), listening.line);
+    },
+    kill: (signal) => cluster.kill(id, signal),
+    /** @returns undefined if the node does not respond */
+    async request(target, options) {
+      try {
+        const signal = AbortSignal.timeout(WAIT_MS_MAX);
+        const response = await fetch(`${cluster.node(id).url}${target}`, { ...options, signal });
+        return { status: response.status, body: await response.json() };
+      } catch {
+        return undefined;
+      }
+    },
+  };
 }
 
 async function until(what, attempt) {
@@ -151,46 +101,26 @@ async function killLeaderUnderLoad(nodes) {
   }
 }
 
-/** Outside the ephemeral range, where an outgoing connection could take one before its node does. */
-async function reservePorts(ids) {
-  const ports = {};
-  let port = 10_000 + Math.floor(Math.random() * 9_000);
-  for (const id of ids) {
-    while (ports[id] === undefined) {
-      port += 1;
-      const server = createServer().listen(port, "127.0.0.1");
-      const isFree = await once(server, "listening").catch(() => false);
-      if (!isFree) continue;
-      await once(server.close(), "close");
-      ports[id] = port;
-    }
-  }
-  return ports;
-}
-
 /**
  * @param program - the front end
  * @param nornicd - the server's program, which runs the pair's witness
  * @param folder - an existing directory for the data
  */
 export async function tryFrontEnd(mode, { program, nornicd, folder, env = process.env }) {
-  const ports = await reservePorts(["a", "b", "c", "d"]);
-  const child = (id, args, variables) => {
-    const own = { NORNICDB_DATA_DIR: path.join(folder, `${mode}-${id}`), PORT: "0" };
-    return new Child(args, { cwd: folder, env: { ...env, ...own, ...variables } });
-  };
-  const nodes = environments(mode, ports).map(([id, variables]) =>
-    child(id, [program], { NORNICDB_CLUSTER_NODE_ID: id, ...variables }),
-  );
-  const witness = child("d", [nornicd, "--witness"], {
-    NORNICDB_CLUSTER_BIND_ADDR: `127.0.0.1:${ports.d}`,
-    NORNICDB_HTTP_ADDR: "127.0.0.1:0",
+  const { ids, ...topology } = CLUSTERS[mode];
+  const sync = mode === "ha_standby" ? { NORNICDB_CLUSTER_HA_SYNC_MODE: "sync" } : {};
+  const cluster = new LocalCluster({
+    topology: { mode, ...topology },
+    addresses: await loopbackAddresses([...ids, WITNESS]),
+    directory: path.join(folder, mode),
+    environment: (id) => (id === WITNESS ? {} : { PORT: "0", ...sync }),
+    // `env` selects the version of Node.js through its PATH.
+    process: { program, runtime: "node", inherited: env, cwd: folder },
   });
+  const nodes = ids.map((id) => frontEndNode(cluster, id, mode));
   try {
-    if (mode === "ha_standby") await witness.start();
-    for (const line of await Promise.all(nodes.map((node) => node.start()))) {
-      assert.ok(line.startsWith(`${mode} node`), line);
-    }
+    if (mode === "ha_standby") await cluster.launch(WITNESS, { program: nornicd });
+    await Promise.all(nodes.map((node) => node.start()));
     const local = nodes.slice(0, 3);
     const { leader, acknowledged } = await killLeaderUnderLoad(local);
     const survivors = local.filter((node) => node !== leader);
@@ -203,6 +133,6 @@ export async function tryFrontEnd(mode, { program, nornicd, folder, env = proces
     await Promise.all(nodes.map((node) => assertHas(node, keys, !local.includes(node))));
     for (const node of nodes) assert.equal(await node.kill("SIGTERM"), 0);
   } finally {
-    await Promise.all([...nodes, witness].map((one) => one.kill("SIGKILL")));
+    await cluster.close();
   }
 }

@@ -2,13 +2,13 @@ import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 
 /** An address that stays while the nodes behind it come and go. */
-export interface Door {
+export interface Gateway {
   readonly address: string;
   close(): void;
 }
 
 /** @param target - where the next connection leads; undefined while nobody can be reached */
-export async function openDoor(target: () => URL | undefined): Promise<Door> {
+export async function openGateway(target: () => URL | undefined): Promise<Gateway> {
   const sockets = new Set<Socket>();
   const server = createServer({ noDelay: true }, (near) => {
     const url = target();

@@ -1,46 +1,38 @@
-import { rmSync } from "node:fs";
+// One node of a test server, as a child process. Its argument is a `NodeRequest` in JSON. It prints
+// the same `listening` line as nornicd, or the reason why it cannot start.
+import { rmSync, writeSync } from "node:fs";
 import { GatedNetwork } from "./gated-network.js";
-import { serveNode, type WantedNode } from "./serve-node.js";
+import { type NodeOptions, serveNode } from "./serve-node.js";
 
-/** What the test's process sends. */
-export type ToNodeProcess =
-  | { readonly kind: "serve"; readonly wanted: WantedNode; readonly temporary: string | undefined }
-  | { readonly kind: "cut" | "heal" | "close" };
+export interface NodeRequest extends Omit<NodeOptions, "env"> {
+  /** A directory to delete if the parent process dies without closing the node. */
+  readonly temporary: string | undefined;
+}
 
-export type FromNodeProcess =
-  | {
-      readonly kind: "serves";
-      readonly bolt: string;
-      readonly http: string;
-      readonly clusterId: string;
-    }
-  | { readonly kind: "failed"; readonly reason: string };
+/** Sent by the parent over the IPC channel. */
+export type NodeCommand = "cut" | "heal" | "close";
 
+const request = JSON.parse(process.argv[2] ?? "") as NodeRequest;
 const network = new GatedNetwork();
-const send = (message: FromNodeProcess) => process.send?.(message);
-let close = async () => {};
 
-// A terminal's Ctrl-C reaches every process; the one that started this decides.
+function exitOrphaned(): never {
+  if (request.temporary !== undefined) rmSync(request.temporary, { recursive: true, force: true });
+  process.exit();
+}
+
+// Ctrl-C reaches the whole process group. The parent decides when the node stops.
 process.on("SIGINT", () => {});
-process.on("message", async (message: ToNodeProcess) => {
-  if (message.kind === "serve") await serve(message);
-  else if (message.kind === "cut") network.cut();
-  else if (message.kind === "heal") network.heal();
-  else await close().finally(() => process.exit());
-});
+process.on("disconnect", exitOrphaned);
+if (!process.connected) exitOrphaned();
 
-async function serve({ wanted, temporary }: Extract<ToNodeProcess, { kind: "serve" }>) {
-  // The test's process is gone, and nobody else deletes what it made.
-  process.on("disconnect", () => {
-    if (temporary !== undefined) rmSync(temporary, { recursive: true, force: true });
-    process.exit();
+try {
+  const { close, ...listening } = await serveNode({ ...request, env: process.env }, network);
+  process.on("message", async (command: NodeCommand) => {
+    if (command === "close") await close().finally(() => process.exit());
+    else network[command]();
   });
-  try {
-    const node = await serveNode(wanted, network);
-    close = node.close;
-    const { bolt, http, clusterId } = node;
-    send({ kind: "serves", bolt, http, clusterId });
-  } catch (error) {
-    send({ kind: "failed", reason: error instanceof Error ? error.message : String(error) });
-  }
+  process.stdout.write(`${JSON.stringify({ event: "listening", ...listening })}\n`);
+} catch (error) {
+  writeSync(1, `${error instanceof Error ? error.message : error}\n`);
+  process.exit(1);
 }

@@ -1,6 +1,8 @@
 import { statSync } from "node:fs";
-import { ChildNode } from "./child-node.js";
 import { fill } from "./fill.js";
+import { spawnServer } from "./launcher/index.js";
+import type { NodeRequest } from "./node-process.js";
+import { closeNode, explainStartError, nodeProgram } from "./node-program.js";
 import type { StartTestServerOptions, TestServer } from "./test-server.js";
 
 /** @param remove - deletes the folder if it is temporary */
@@ -10,17 +12,21 @@ export async function startOne(
   remove: () => void,
 ): Promise<TestServer> {
   const { cypher, snapshot, boltPort = 0, httpPort = 0 } = options;
-  const wanted = {
+  const nodeOptions = {
     settings: {
       data_dir: folder,
+      "bolt.enabled": "true",
       "bolt.addr": `127.0.0.1:${boltPort}`,
       "http.addr": `127.0.0.1:${httpPort}`,
     },
     snapshot,
   };
   const node = isSandbox()
-    ? await ChildNode.start(wanted, options.dataDir === undefined ? folder : undefined)
-    : await (await import("./serve-node.js")).serveNode(wanted);
+    ? await startChild({
+        ...nodeOptions,
+        temporary: options.dataDir === undefined ? folder : undefined,
+      })
+    : await (await import("./serve-node.js")).serveNode(nodeOptions);
   let closing: Promise<void> | undefined;
   const close = () => {
     closing ??= node.close().finally(remove);
@@ -33,6 +39,11 @@ export async function startOne(
     throw error;
   }
   return { bolt: node.bolt, http: node.http, close, [Symbol.asyncDispose]: close };
+}
+
+async function startChild(request: NodeRequest) {
+  const server = await spawnServer(nodeProgram(request)).ready.catch(explainStartError);
+  return { bolt: server.listening.bolt ?? "", http: server.url, close: () => closeNode(server) };
 }
 
 /**

@@ -2,10 +2,12 @@ import { type LoadOptions, loadConfig } from "../../pkg/config/index.js";
 import { type Network, silentLogger } from "../../pkg/runtime/index.js";
 import { type RunningServer, startServer } from "../../pkg/server/index.js";
 
-/** A node that a test wants; plain data, so that it can be told to another process. */
-export interface WantedNode {
-  readonly settings: NonNullable<LoadOptions["overrides"]>;
-  /** Restored first. */
+/** Plain data, so that it can be passed to a child process. */
+export interface NodeOptions {
+  readonly settings?: LoadOptions["overrides"];
+  /** The environment variables to read settings from. None by default. */
+  readonly env?: LoadOptions["env"];
+  /** A snapshot file to restore before the start. */
   readonly snapshot?: string | undefined;
 }
 
@@ -16,11 +18,12 @@ export interface ServedNode extends Pick<RunningServer, "close"> {
 }
 
 /** Serves the node in this process. */
-export async function serveNode(wanted: WantedNode, network?: Network): Promise<ServedNode> {
-  const settings = { "cluster.threads": "single", ...wanted.settings };
-  const clusterId = wanted.snapshot && (await restore(settings, wanted.snapshot));
+export async function serveNode(options: NodeOptions, network?: Network): Promise<ServedNode> {
+  const { env = {}, snapshot } = options;
+  const overrides = { "cluster.threads": "single", ...options.settings };
+  const clusterId = snapshot && (await restore({ env, overrides }, snapshot));
   const named = clusterId ? { "cluster.raft.cluster_id": clusterId } : {};
-  const { config } = loadConfig({ overrides: { ...settings, ...named } });
+  const { config } = loadConfig({ env, overrides: { ...overrides, ...named } });
   const { boltUrl, httpUrl, close } = await startServer(config, silentLogger, { network });
   return {
     bolt: boltUrl ?? "",
@@ -31,12 +34,12 @@ export async function serveNode(wanted: WantedNode, network?: Network): Promise<
 }
 
 /** @returns the name of the cluster that the snapshot is of, which the node belongs to from now on */
-async function restore(settings: WantedNode["settings"], file: string): Promise<string> {
+async function restore(sources: LoadOptions, file: string): Promise<string> {
   // Few tests begin with a snapshot: the others need not load this.
   const { recover } = await import("../nornicctl/recover.js");
   const { snapshotRestore } = await import("../nornicctl/snapshot-restore.js");
   const io = { env: {}, out: () => {}, err: () => {}, progress: () => {} };
-  const loaded = loadConfig({ overrides: settings });
+  const loaded = loadConfig(sources);
   const { json } = await snapshotRestore({ file, loaded, force: false }, io);
   // Whatever members the snapshot tells of, they are not these.
   if (loaded.config.mode === "raft") await recover(loaded, true);

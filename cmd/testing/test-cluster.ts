@@ -1,31 +1,26 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
-import { setTimeout as pause } from "node:timers/promises";
-import { ChildNode } from "./child-node.js";
+import { setTimeout as sleep } from "node:timers/promises";
 import { fill } from "./fill.js";
-import { type Door, openDoor } from "./gateway.js";
-import { freePorts } from "./launcher/free-ports.js";
-import type { WantedNode } from "./serve-node.js";
+import { type Gateway, openGateway } from "./gateway.js";
+import {
+  freePorts,
+  type LaunchOptions,
+  LocalCluster,
+  loopback,
+  numberedIds,
+} from "./launcher/index.js";
+import { closeNode, explainStartError, nodeProgram, sendCommand } from "./node-program.js";
 import type { Disturbance, StartTestClusterOptions, TestCluster } from "./test-server.js";
 
-/** A failed leader is missed after so long: a test should not wait as long as production may. */
-const TIMES = {
-  "cluster.raft.election_timeout": "500ms",
-  "cluster.raft.heartbeat_timeout": "50ms",
-  "cluster.raft.leader_lease_timeout": "250ms",
+/** Shorter than the production defaults, so that tests do not wait long for a failover. */
+const TIMING = {
+  NORNICDB_CLUSTER_RAFT_ELECTION_TIMEOUT: "500ms",
+  NORNICDB_CLUSTER_RAFT_HEARTBEAT_TIMEOUT: "50ms",
+  NORNICDB_CLUSTER_RAFT_LEADER_LEASE_TIMEOUT: "250ms",
 };
-const LOOK_AGAIN_MS = 10;
+const POLL_MS = 10;
 const SIZES: readonly number[] = [3, 5, 7];
-
-interface Member {
-  readonly name: string;
-  /** Where the others reach it. */
-  readonly address: string;
-  settings: WantedNode["settings"];
-  /** Missing while it is killed. */
-  node?: ChildNode | undefined;
-  isCutOff: boolean;
-}
 
 /** @param remove - deletes the folder if it is temporary */
 export async function startCluster(
@@ -35,24 +30,38 @@ export async function startCluster(
 ): Promise<TestCluster> {
   const { nodes, cypher, snapshot, seed = 1 } = options;
   if (!SIZES.includes(nodes))
-    throw new RangeError(`nodes: ${SIZES.join(", ")} are possible, not ${nodes}`);
-  if (!Number.isSafeInteger(seed))
-    throw new RangeError(`seed: a whole number is needed, not ${seed}`);
+    throw new RangeError(`nodes: expected one of ${SIZES.join(", ")}; got ${nodes}`);
+  if (!Number.isSafeInteger(seed)) throw new RangeError(`seed: expected an integer; got ${seed}`);
   const temporary = options.dataDir === undefined ? folder : undefined;
   const ports =
-    temporary === undefined ? await keptPorts(folder, nodes) : await freePorts(3 * nodes);
-  const members = plan(nodes, folder, ports);
-  const reachable = () =>
-    members.find(({ node, isCutOff }) => node !== undefined && !isCutOff)?.node;
-  const urlOf = (kind: "bolt" | "http") => () => {
-    const url = reachable()?.[kind];
-    return url === undefined ? undefined : new URL(url);
-  };
-  const doors = { bolt: await openDoor(urlOf("bolt")), http: await openDoor(urlOf("http")) };
-  const cluster = new Cluster(members, { temporary, seed, remove, doors });
+    temporary === undefined ? await persistentPorts(folder, nodes) : await freePorts(3 * nodes);
+  const ids = numberedIds(nodes);
+  // Client ports also stay the same across restarts, because drivers cache the routing table.
+  const address = (kind: number, id: string) =>
+    loopback(ports[kind * nodes + ids.indexOf(id)] as number);
+  const launcher = new LocalCluster({
+    topology: { mode: "raft", voters: ids },
+    addresses: new Map(ids.map((id) => [id, address(0, id)])),
+    directory: folder,
+    environment: (id) => ({
+      ...TIMING,
+      NORNICDB_BOLT_ENABLED: "true",
+      NORNICDB_BOLT_ADDR: address(1, id),
+      NORNICDB_HTTP_ADDR: address(2, id),
+    }),
+    process: nodeProgram({ temporary }),
+  });
+  const partitioned = new Set<string>();
+  const gatewayTo = (kind: number) =>
+    openGateway(() => {
+      const id = launcher.running().find((one) => !partitioned.has(one));
+      return id === undefined ? undefined : new URL(`tcp://${address(kind, id)}`);
+    });
+  const gateways = { bolt: await gatewayTo(1), http: await gatewayTo(2) };
+  const cluster = new Cluster({ launcher, partitioned, temporary, seed, remove, gateways });
   try {
     if (snapshot === undefined) await cluster.heal();
-    else await cluster.grow(snapshot);
+    else await cluster.bootstrapFrom(snapshot);
     await fill(cluster.http, cypher);
     return cluster;
   } catch (error) {
@@ -61,16 +70,13 @@ export async function startCluster(
   }
 }
 
-/**
- * The members of a cluster that is kept know each other by their addresses: it goes on with the ports
- * that it had.
- */
-async function keptPorts(folder: string, nodes: number): Promise<readonly number[]> {
+/** The stored membership contains addresses, so a cluster with a data directory reuses its ports. */
+async function persistentPorts(folder: string, nodes: number): Promise<readonly number[]> {
   const file = path.join(folder, "ports.json");
   if (existsSync(file)) {
-    const kept = JSON.parse(readFileSync(file, "utf8")) as readonly number[];
-    if (kept.length === 3 * nodes) return kept;
-    throw new RangeError(`nodes: ${folder} holds a cluster of ${kept.length / 3}, not ${nodes}`);
+    const stored = JSON.parse(readFileSync(file, "utf8")) as readonly number[];
+    if (stored.length === 3 * nodes) return stored;
+    throw new RangeError(`nodes: ${folder} holds a cluster of ${stored.length / 3}, not ${nodes}`);
   }
   const ports = await freePorts(3 * nodes);
   mkdirSync(folder, { recursive: true });
@@ -78,105 +84,92 @@ async function keptPorts(folder: string, nodes: number): Promise<readonly number
   return ports;
 }
 
-/** Ports stay the same when a node is started again, so that drivers find it. */
-function plan(count: number, folder: string, ports: readonly number[]): readonly Member[] {
-  const at = (kind: number, node: number) => `127.0.0.1:${ports[kind * count + node]}`;
-  const names = Array.from({ length: count }, (_, node) => `n${node + 1}`);
-  const peers = names.map((name, node) => `${name}:${at(0, node)}`).join(",");
-  return names.map((name, node) => ({
-    name,
-    address: at(0, node),
-    isCutOff: false,
-    settings: {
-      ...TIMES,
-      data_dir: path.join(folder, name),
-      "cluster.mode": "raft",
-      "cluster.node_id": name,
-      "cluster.bind_addr": at(0, node),
-      "cluster.raft.peers": peers,
-      "cluster.raft.bootstrap": "true",
-      "bolt.addr": at(1, node),
-      "http.addr": at(2, node),
-    },
-  }));
-}
-
-interface ClusterParts {
+interface ClusterDeps {
+  readonly launcher: LocalCluster;
+  /** The nodes that are cut off from their peers. The gateways avoid them. */
+  readonly partitioned: Set<string>;
   readonly temporary: string | undefined;
   readonly seed: number;
   readonly remove: () => void;
-  readonly doors: { readonly bolt: Door; readonly http: Door };
+  readonly gateways: { readonly bolt: Gateway; readonly http: Gateway };
 }
 
 class Cluster implements TestCluster {
   readonly bolt: string;
   readonly http: string;
-  readonly #members: readonly Member[];
-  readonly #parts: ClusterParts;
-  readonly #draw: (below: number) => number;
+  readonly #deps: ClusterDeps;
+  readonly #launcher: LocalCluster;
+  readonly #random: (below: number) => number;
+  #launchOptions: LaunchOptions = {};
   #closing: Promise<void> | undefined;
 
-  constructor(members: readonly Member[], parts: ClusterParts) {
-    this.#members = members;
-    this.#parts = parts;
-    this.#draw = drawing(parts.seed);
-    this.bolt = `neo4j://${parts.doors.bolt.address}`;
-    this.http = `http://${parts.doors.http.address}`;
+  constructor(deps: ClusterDeps) {
+    this.#deps = deps;
+    this.#launcher = deps.launcher;
+    this.#random = mulberry32(deps.seed);
+    this.bolt = `neo4j://${deps.gateways.bolt.address}`;
+    this.http = `http://${deps.gateways.http.address}`;
   }
 
   async leader(): Promise<string> {
-    return (await this.#leader()).name;
+    for (;;) {
+      const connected = this.#launcher.ids().filter((id) => !this.#deps.partitioned.has(id));
+      const leader = await this.#launcher.findLeader(connected);
+      if (leader !== undefined) return leader;
+      await sleep(POLL_MS);
+    }
   }
 
   async kill(name?: string): Promise<string> {
-    const member = name === undefined ? await this.#leader() : this.#named(name);
-    await member.node?.kill();
-    member.node = undefined;
-    return member.name;
+    const id = await this.#resolve(name);
+    if (this.#launcher.find(id) !== undefined) await this.#launcher.kill(id);
+    return id;
   }
 
   async cutOff(name?: string): Promise<string> {
-    const member = name === undefined ? await this.#leader() : this.#named(name);
-    member.node?.cut();
-    member.isCutOff = true;
-    return member.name;
+    const id = await this.#resolve(name);
+    const server = this.#launcher.find(id);
+    if (server !== undefined) sendCommand(server, "cut");
+    this.#deps.partitioned.add(id);
+    return id;
   }
 
   async heal(): Promise<void> {
-    await Promise.all(this.#members.map((member) => this.#start(member)));
-    await this.#inTouch();
+    await Promise.all(this.#launcher.ids().map((id) => this.#revive(id)));
+    await this.#untilHealthy();
   }
 
-  /** The first node begins with what the snapshot holds; the others join it. */
-  async grow(snapshot: string): Promise<void> {
-    const [first, ...others] = this.#members as [Member, ...Member[]];
-    const alone = { "cluster.raft.peers": "", "cluster.raft.bootstrap": "false" };
-    const founder = { settings: { ...first.settings, ...alone }, snapshot };
-    first.node = await ChildNode.start(founder, this.#parts.temporary);
-    const { clusterId, http } = first.node;
-    for (const member of this.#members)
-      member.settings = { ...member.settings, ...alone, "cluster.raft.cluster_id": clusterId };
-    await this.#leader();
-    for (const member of others) {
-      await this.#start(member);
-      const added = await fetch(`${http}/admin/cluster/add`, {
+  /** Restores the snapshot on the first node, then adds the others to its cluster. */
+  async bootstrapFrom(snapshot: string): Promise<void> {
+    const [first, ...others] = this.#launcher.ids() as [string, ...string[]];
+    const topology = { mode: "raft", voters: [] } as const;
+    const restoring = { ...nodeProgram({ temporary: this.#deps.temporary, snapshot }), topology };
+    const { url, listening } = await this.#launcher
+      .launch(first, restoring)
+      .catch(explainStartError);
+    const environment = { NORNICDB_CLUSTER_RAFT_CLUSTER_ID: listening.clusterId as string };
+    this.#launchOptions = { topology, environment };
+    await this.leader();
+    for (const id of others) {
+      await this.#revive(id);
+      const added = await fetch(`${url}/admin/cluster/add`, {
         method: "POST",
         headers: { "content-type": "application/json" },
-        body: JSON.stringify({ node_id: member.name, address: member.address }),
+        body: JSON.stringify({ node_id: id, address: this.#launcher.address(id) }),
       });
-      if (!added.ok) throw new Error(`${member.name} cannot join: ${await added.text()}`);
+      if (!added.ok) throw new Error(`${id} cannot join: ${await added.text()}`);
     }
-    await this.#inTouch();
+    await this.#untilHealthy();
   }
 
   async disturb(): Promise<Disturbance> {
     await this.heal();
     const leader = await this.leader();
-    const followers = this.#members.map(({ name }) => name).filter((name) => name !== leader);
-    // Who leads is chance, whether the leader is met is not.
-    const wasLeader = this.#draw(2) === 0;
-    const follower = followers[this.#draw(followers.length)] as string;
-    const kind = this.#draw(2) === 0 ? "killed" : "cut off";
+    const followers = this.#launcher.ids().filter((id) => id !== leader);
+    // Elections are not deterministic, so the seed chooses a role instead of a node.
+    const wasLeader = this.#random(2) === 0;
+    const follower = followers[this.#random(followers.length)] as string;
+    const kind = this.#random(2) === 0 ? "killed" : "cut off";
     const node = wasLeader ? leader : follower;
     await (kind === "killed" ? this.kill(node) : this.cutOff(node));
     return { kind, node, wasLeader };
@@ -192,59 +185,43 @@ class Cluster implements TestCluster {
   }
 
   async #close(): Promise<void> {
-    const { doors, temporary, remove } = this.#parts;
-    doors.bolt.close();
-    doors.http.close();
-    // What is deleted anyway need not be put in order.
-    const stop = ({ node }: Member) => (temporary === undefined ? node?.close() : node?.kill());
-    await Promise.all(this.#members.map(stop));
+    const { gateways, temporary, remove, launcher } = this.#deps;
+    gateways.bolt.close();
+    gateways.http.close();
+    // Data that is about to be deleted needs no clean shutdown.
+    if (temporary === undefined) {
+      await Promise.all(launcher.running().map((id) => closeNode(launcher.node(id))));
+    }
+    await launcher.close();
     remove();
   }
 
-  #named(name: string): Member {
-    const found = this.#members.find((member) => member.name === name);
-    if (found !== undefined) return found;
-    const names = this.#members.map((member) => member.name).join(", ");
-    throw new RangeError(`node: there are ${names}, not ${name}`);
+  /** @throws RangeError if no node has that name */
+  async #resolve(name: string | undefined): Promise<string> {
+    if (name === undefined) return this.leader();
+    this.#launcher.address(name);
+    return name;
   }
 
-  async #start(member: Member): Promise<void> {
-    member.node?.heal();
-    member.isCutOff = false;
-    member.node ??= await ChildNode.start({ settings: member.settings }, this.#parts.temporary);
+  /** Reconnects the node if it is running, and starts it otherwise. */
+  async #revive(id: string): Promise<void> {
+    this.#deps.partitioned.delete(id);
+    const server = this.#launcher.find(id);
+    if (server !== undefined) sendCommand(server, "heal");
+    else await this.#launcher.launch(id, this.#launchOptions).catch(explainStartError);
   }
 
-  async #leader(): Promise<Member> {
-    for (;;) {
-      for (const member of this.#members) {
-        if (member.node === undefined || member.isCutOff) continue;
-        if (await isOk(`${member.node.http}/leader`)) return member;
-      }
-      await pause(LOOK_AGAIN_MS);
-    }
-  }
-
-  /** Until the leader hears every node, and every node knows the leader. */
-  async #inTouch(): Promise<void> {
-    for (const { node } of this.#members) {
-      while (
-        !(await isOk(`${node?.http}/readyz`)) ||
-        !(await isOk(`${node?.http}/cluster/health`))
-      ) {
-        await pause(LOOK_AGAIN_MS);
-      }
+  /** Waits until every node knows the leader and the leader reaches every node. */
+  async #untilHealthy(): Promise<void> {
+    for (const id of this.#launcher.ids()) {
+      const isOk = (route: string) => this.#launcher.isOk(id, route);
+      while (!(await isOk("/readyz")) || !(await isOk("/cluster/health"))) await sleep(POLL_MS);
     }
   }
 }
 
-async function isOk(url: string): Promise<boolean> {
-  const answer = await fetch(url).catch(() => undefined);
-  await answer?.arrayBuffer().catch(() => {});
-  return answer?.ok === true;
-}
-
-/** Mulberry32: small, and the same everywhere. */
-function drawing(seed: number): (below: number) => number {
+/** A seeded generator of integers below a bound, identical on every platform. */
+function mulberry32(seed: number): (below: number) => number {
   let state = seed;
   return (below) => {
     state = (state + 0x6d2b79f5) | 0;

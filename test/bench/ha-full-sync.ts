@@ -1,6 +1,6 @@
 import path from "node:path";
-import { openLibrary, pairSettings, standbyLag, stopServer } from "./support/pair.js";
-import { startNornicd, waitFor } from "./support/processes.js";
+import { openLibrary, pairCluster, standbyLag } from "./support/pair.js";
+import { waitFor } from "./support/processes.js";
 import { printTable, type Row, saveResults } from "./support/report.js";
 
 const ENTRIES = Number(process.env.BENCH_ENTRIES ?? 1_000_000);
@@ -32,11 +32,11 @@ async function fill(dataDir: string): Promise<number> {
 
 /** An empty standby gets a copy of everything and is in sync. */
 export async function benchFullSync(directory: string): Promise<void> {
-  const { primary, standby } = await pairSettings(directory);
+  const cluster = await pairCluster(directory);
   const fillMs = await fill(path.join(directory, "primary"));
-  const library = await openLibrary(primary);
+  const library = await openLibrary(cluster.environmentOf("primary"));
   const beginMs = performance.now();
-  const server = await startNornicd(standby);
+  const server = await cluster.launch("standby");
   try {
     await waitFor("an equal standby", async () =>
       (await standbyLag(library.replicator)) === 0 ? true : undefined,
@@ -56,7 +56,7 @@ export async function benchFullSync(directory: string): Promise<void> {
     printTable(`ha_standby: ${ENTRIES.toLocaleString("en-US")} entries`, rows);
     saveResults("ha-full-sync", rows);
   } finally {
-    await stopServer(server);
+    await server.kill("SIGTERM");
     await library.close();
   }
 }

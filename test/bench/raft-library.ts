@@ -1,12 +1,11 @@
-import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { mkdirSync, mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { createReplicator, loadConfig, type Replicator } from "../../pkg/api/index.js";
 import { encodeOperations, openSqliteStorage } from "../../pkg/storage/index.js";
 import { databaseFile } from "../../pkg/wiring/index.js";
 import { closedLoop, interleave } from "./support/closed-loop.js";
-import { memberSettings } from "./support/member-settings.js";
-import { type Server, startNornicd, waitFor } from "./support/processes.js";
+import { benchCluster, type Server, waitFor } from "./support/processes.js";
 import { printTable, saveResults } from "./support/report.js";
 
 const IN_FLIGHT = [1, 64, 256, 1024];
@@ -30,9 +29,10 @@ async function lead(replicator: Replicator, other: Server): Promise<void> {
 /** The library as a member of a cluster of three: writes that a majority holds durably. */
 export async function benchClusterLibrary(): Promise<void> {
   const directory = mkdtempSync(path.join(process.env.BENCH_DIR ?? tmpdir(), "nornic-bench-"));
-  const [own = {}, ...others] = await memberSettings(directory, 3);
-  const starting = others.map((settings) => startNornicd(settings));
-  const { config } = loadConfig({ env: own });
+  const voters = ["n1", "n2", "n3"];
+  const cluster = await benchCluster(directory, voters, { mode: "raft", voters });
+  const starting = voters.slice(1).map((id) => cluster.launch(id));
+  const { config } = loadConfig({ env: cluster.environmentOf("n1") });
   mkdirSync(config.dataDir, { recursive: true });
   const storage = await openSqliteStorage({ path: databaseFile(config), threads: "worker" });
   const replicator = createReplicator(config, storage);
@@ -56,10 +56,6 @@ export async function benchClusterLibrary(): Promise<void> {
     saveResults("raft-library", rows);
   } finally {
     await replicator.shutdown();
-    const servers = await Promise.all(starting);
-    const gone = servers.map(({ child }) => new Promise((done) => child.once("exit", done)));
-    for (const { child } of servers) child.kill("SIGTERM");
-    await Promise.all(gone);
-    rmSync(directory, { recursive: true, force: true });
+    await cluster.destroy("SIGTERM");
   }
 }

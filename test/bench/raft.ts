@@ -1,15 +1,14 @@
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { benchClusterLibrary } from "./raft-library.js";
 import { closedLoop, interleave, type Measured, withRatios } from "./support/closed-loop.js";
 import { startEtcd } from "./support/etcd-cluster.js";
 import { HttpLoad } from "./support/http-load.js";
-import { memberSettings } from "./support/member-settings.js";
-import { cpuSeconds, type Server, startNornicd, waitFor } from "./support/processes.js";
+import { benchCluster, cpuSeconds, type Server, waitFor } from "./support/processes.js";
 import { printTable, type Row, saveResults } from "./support/report.js";
 
-const NODES = 3;
+const IDS = ["n1", "n2", "n3"];
 const CLIENTS = [1, 64, 256];
 const KEYS = 100_000;
 const VALUE = "v".repeat(256);
@@ -17,23 +16,6 @@ const IDLE_SECONDS = 5;
 
 const keyOf = (n: number) => `key${String((n * 7919) % KEYS).padStart(13, "0")}`;
 const base64 = (text: string) => Buffer.from(text).toString("base64");
-
-async function startCluster(directory: string): Promise<Server[]> {
-  const members = await memberSettings(directory, NODES);
-  return Promise.all(members.map((settings) => startNornicd(settings)));
-}
-
-function leaderOf(servers: readonly Server[]): Promise<Server> {
-  return waitFor("a leader", async () => {
-    for (const server of servers) {
-      const health = (await (await fetch(`${server.url}/health`)).json()) as {
-        replication: { is_leader: boolean };
-      };
-      if (health.replication.is_leader) return server;
-    }
-    return undefined;
-  });
-}
 
 async function measure(
   url: string,
@@ -48,10 +30,10 @@ async function measure(
 
 /** Percent of a core that each node takes while nobody asks it anything. */
 async function idlePercent(servers: readonly Server[]): Promise<string> {
-  const before = servers.map(({ child }) => cpuSeconds(child));
+  const before = servers.map(({ process: child }) => cpuSeconds(child));
   await new Promise((resolve) => setTimeout(resolve, IDLE_SECONDS * 1000));
   return servers
-    .map(({ child }, at) => ((cpuSeconds(child) - (before[at] ?? 0)) * 100) / IDLE_SECONDS)
+    .map(({ process: child }, at) => ((cpuSeconds(child) - (before[at] ?? 0)) * 100) / IDLE_SECONDS)
     .map((percent) => percent.toFixed(1))
     .join(", ");
 }
@@ -118,10 +100,11 @@ function rate(rows: readonly Row[]): Row[] {
 /** Three processes on this machine: writes that a majority holds durably, and linearizable reads. */
 export async function run(): Promise<void> {
   const directory = mkdtempSync(path.join(process.env.BENCH_DIR ?? tmpdir(), "nornic-bench-"));
-  const servers = await startCluster(directory);
+  const cluster = await benchCluster(directory, IDS, { mode: "raft", voters: IDS });
+  const servers = await Promise.all(IDS.map((id) => cluster.launch(id)));
   const etcd = await startEtcd(path.join(directory, "etcd"));
   try {
-    const leader = await leaderOf(servers);
+    const leader = cluster.node(await waitFor("a leader", () => cluster.findLeader()));
     const rows = rate(await interleave(await cases(leader, etcd?.leaderUrl)));
     const idle = await idlePercent(servers);
     printTable("raft, three processes, HTTP at the leader: values of 256 bytes", rows, [
@@ -132,10 +115,7 @@ export async function run(): Promise<void> {
     saveResults("raft-http", rows);
   } finally {
     etcd?.stop();
-    const gone = servers.map(({ child }) => new Promise((done) => child.once("exit", done)));
-    for (const { child } of servers) child.kill("SIGTERM");
-    await Promise.all(gone);
-    rmSync(directory, { recursive: true, force: true });
+    await cluster.destroy("SIGTERM");
   }
   await benchClusterLibrary();
 }

@@ -2,9 +2,9 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { openLoop } from "./support/open-loop.js";
-import { type Library, stopServer } from "./support/pair.js";
+import type { Library } from "./support/pair.js";
 import { cpuSeconds, type Server, waitFor } from "./support/processes.js";
-import { openRegion, regionPair, remoteLag, startRegion } from "./support/region-pair.js";
+import { openRegion, regionPair, remoteLag } from "./support/region-pair.js";
 import { median, percentile, printTable, type Row, saveResults } from "./support/report.js";
 
 const ENTRIES = 30_000;
@@ -45,7 +45,7 @@ async function drained(library: Library): Promise<void> {
 /** Writes while the other region is away; then it comes, and takes what it lacks. */
 async function costs(directory: string): Promise<Costs> {
   const pair = await regionPair(directory);
-  const library = await openRegion(pair.eu);
+  const library = await openRegion(pair.environmentOf("eu"));
   let server: Server | undefined;
   try {
     await waitFor("a first write", () => library.write().then(() => true));
@@ -53,18 +53,18 @@ async function costs(directory: string): Promise<Costs> {
     const beforeUs = ownCpuUs();
     await writeMany(library, ENTRIES);
     const writtenUs = ownCpuUs();
-    server = await startRegion(pair.us);
-    const startCpu = cpuSeconds(server.child);
+    server = await pair.launch("us");
+    const startCpu = cpuSeconds(server.process);
     const sendUs = ownCpuUs();
     await drained(library);
     const sent = 1.1 * ENTRIES;
     return {
       write: (writtenUs - beforeUs) / ENTRIES,
       send: (ownCpuUs() - sendUs) / sent,
-      receive: ((cpuSeconds(server.child) - startCpu) * 1e6) / sent,
+      receive: ((cpuSeconds(server.process) - startCpu) * 1e6) / sent,
     };
   } finally {
-    if (server !== undefined) await stopServer(server);
+    if (server !== undefined) await server.kill("SIGTERM");
     await library.close();
   }
 }
@@ -143,8 +143,8 @@ class Sightings {
 /** How long after it was begun a write is seen in the other region. */
 async function benchLag(directory: string): Promise<void> {
   const pair = await regionPair(path.join(directory, "lag"));
-  const server = await startRegion(pair.us);
-  const library = await openRegion(pair.eu);
+  const server = await pair.launch("us");
+  const library = await openRegion(pair.environmentOf("eu"));
   try {
     await waitFor("both in touch", () => remoteLag(library));
     const sightings = new Sightings(library);
@@ -174,7 +174,7 @@ async function benchLag(directory: string): Promise<void> {
     );
     saveResults("regions-lag", rows);
   } finally {
-    await stopServer(server);
+    await server.kill("SIGTERM");
     await library.close();
   }
 }
@@ -182,14 +182,14 @@ async function benchLag(directory: string): Promise<void> {
 /** Another region comes back, and takes what was written meanwhile. */
 async function benchBacklog(directory: string): Promise<void> {
   const pair = await regionPair(path.join(directory, "backlog"));
-  const library = await openRegion(pair.eu, BACKLOG);
+  const library = await openRegion(pair.environmentOf("eu"), BACKLOG);
   let server: Server | undefined;
   try {
     await waitFor("a first write", () => library.write().then(() => true));
     const beginMs = performance.now();
     await writeMany(library, BACKLOG);
     const writtenMs = performance.now();
-    server = await startRegion(pair.us);
+    server = await pair.launch("us");
     const inTouchMs = performance.now();
     await drained(library);
     const row = (name: string, ms: number, least?: number): Row => ({
@@ -209,7 +209,7 @@ async function benchBacklog(directory: string): Promise<void> {
     printTable(`multi_region: a backlog of ${BACKLOG.toLocaleString("en-US")} entries`, rows);
     saveResults("regions-backlog", rows);
   } finally {
-    if (server !== undefined) await stopServer(server);
+    if (server !== undefined) await server.kill("SIGTERM");
     await library.close();
   }
 }

@@ -1,7 +1,7 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
-import { cpuSeconds, type Server, startNornicd, waitFor } from "./support/processes.js";
+import { cpuSeconds, type Server, startStandalone } from "./support/processes.js";
 
 /** What is allowed at most, each once on a server of its defaults: seconds, and the memory it takes (Linux). */
 const MIB = 1024 * 1024;
@@ -105,7 +105,7 @@ const CASES: readonly Case[] = [
 
 const mebibytes = (bytes: number) => Math.round(bytes / MIB);
 
-function memory({ child }: Server, name: "VmRSS" | "VmHWM"): number {
+function memory({ process: child }: Server, name: "VmRSS" | "VmHWM"): number {
   const status = readFileSync(`/proc/${child.pid}/status`, "utf8");
   return Number(new RegExp(`${name}:\\s+(\\d+)`).exec(status)?.[1]) * 1024;
 }
@@ -129,7 +129,7 @@ async function longestSilence(server: Server, until: Promise<unknown>): Promise<
 
 export async function run(): Promise<void> {
   const folder = mkdtempSync(path.join(tmpdir(), "bench-sizes-"));
-  const server = await startNornicd({ NORNICDB_DATA_DIR: folder });
+  const server = await startStandalone(folder);
   try {
     for (let at = 0; at < LARGE_NODES; at += 1) await large(server, at);
     const idle = `${mebibytes(memory(server, "VmRSS"))} MiB before`;
@@ -144,13 +144,13 @@ export async function run(): Promise<void> {
     process.stdout.write(`| ${head.join(" | ")} |\n${"|---".repeat(head.length)}|\n`);
     for (const [name, body] of CASES) {
       // From here on the highest figure counts anew.
-      writeFileSync(`/proc/${server.child.pid}/clear_refs`, "5");
-      const [startMs, startCpu] = [performance.now(), cpuSeconds(server.child)];
+      writeFileSync(`/proc/${server.process.pid}/clear_refs`, "5");
+      const [startMs, startCpu] = [performance.now(), cpuSeconds(server.process)];
       const answer = body(server);
       const silenceMs = await longestSilence(server, answer);
       const { status, bytes, code } = await answer;
       const seconds = ((performance.now() - startMs) / 1000).toFixed(1);
-      const cpu = (cpuSeconds(server.child) - startCpu).toFixed(1);
+      const cpu = (cpuSeconds(server.process) - startCpu).toFixed(1);
       const peak = mebibytes(memory(server, "VmHWM"));
       const size = bytes > MIB ? `, ${mebibytes(bytes)} MiB` : "";
       const result = `${status}${code === "" ? "" : ` \`${code}\``}${size}`;
@@ -160,8 +160,7 @@ export async function run(): Promise<void> {
     }
     process.stdout.write(`${idle}\n`);
   } finally {
-    server.child.kill("SIGTERM");
-    await waitFor("the server's end", async () => server.child.exitCode ?? undefined);
+    await server.kill("SIGTERM");
     rmSync(folder, { recursive: true });
   }
 }

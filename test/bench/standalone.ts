@@ -21,7 +21,7 @@ import {
   withRatios,
 } from "./support/closed-loop.js";
 import { HttpLoad } from "./support/http-load.js";
-import { type Server, startNornicd } from "./support/processes.js";
+import { startStandalone } from "./support/processes.js";
 import { percentile, printTable, saveResults } from "./support/report.js";
 
 const IN_FLIGHT = [1, 16, 64, 256];
@@ -87,7 +87,7 @@ async function benchLibrary(directory: string): Promise<void> {
   saveResults("standalone-library", rated);
 }
 
-async function startBare(): Promise<Server> {
+async function startBare() {
   const child = fork(fileURLToPath(new URL("./support/bare-http.js", import.meta.url)));
   const port = await new Promise((resolve) => child.once("message", resolve));
   return { url: `http://127.0.0.1:${String(port)}`, child };
@@ -107,10 +107,7 @@ async function measureHttp(
 const BATCH = 32;
 
 async function benchHttp(directory: string): Promise<void> {
-  const [bare, server] = await Promise.all([
-    startBare(),
-    startNornicd({ NORNICDB_DATA_DIR: directory }),
-  ]);
+  const [bare, server] = await Promise.all([startBare(), startStandalone(directory)]);
   let sequence = 0;
   const body = () => `{"properties":{"value":"${VALUE}","number":${sequence}}}`;
   const put = (load: HttpLoad) => load.send("PUT", `/nodes/${keyOf(sequence++)}`, body());
@@ -139,7 +136,7 @@ async function benchHttp(directory: string): Promise<void> {
   };
   const rows = await interleave([...cases, batched]);
   bare.child.kill("SIGKILL");
-  server.child.kill("SIGTERM");
+  await server.kill("SIGTERM");
   const rated = withRatios(rows, (row) => {
     const connections = /(\d+) connections/.exec(row.name)?.[1];
     return row.name.startsWith("HTTP") ? bareName(Number(connections)) : undefined;

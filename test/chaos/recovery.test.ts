@@ -1,12 +1,10 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { availableParallelism, tmpdir } from "node:os";
-import path from "node:path";
+import { availableParallelism } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, expect, it } from "vitest";
-import { freePorts } from "../../cmd/testing/launcher/free-ports.js";
-import { until } from "../harness/raft-cluster.js";
+import { type Environment, numberedIds, type Topology } from "../../cmd/testing/launcher/index.js";
+import { until } from "../harness/until.js";
 import { percentile } from "./support/leader-kills.js";
-import { RaftNode } from "./support/raft-cluster.js";
+import { createNodes, destroyNodes, type RaftNode } from "./support/raft-cluster.js";
 
 const ROUNDS = Number(process.env.CHAOS_ROUNDS ?? 5);
 const WRITERS = 16;
@@ -14,14 +12,14 @@ const LOAD_MS = 3_000;
 /** Polls of 50 ms. */
 const POLLS_MAX = 1_200;
 
-type Settings = Record<string, string>;
-
 interface Case {
   readonly mode: string;
   readonly fault: string;
   readonly nodes: number;
-  /** Of the node at this position, given the cluster addresses of all. Timings keep their defaults. */
-  settings(at: number, addresses: readonly string[]): Settings;
+  /** Of the nodes `n1`, `n2`, … */
+  readonly topology: Topology;
+  /** Timings keep their defaults. */
+  readonly environment?: Environment;
   /** The nodes that clients use before the fault, by position. */
   readonly serving: readonly number[];
   /** If present, all serving nodes are lost and clients move to these. */
@@ -30,56 +28,30 @@ interface Case {
   readonly mayLose?: boolean;
 }
 
-const peers = (addresses: readonly string[], first = 0) =>
-  addresses.map((address, at) => `n${first + at + 1}:${address}`).join();
-
-const raft = (addresses: readonly string[], first = 0): Settings => ({
-  NORNICDB_CLUSTER_MODE: "raft",
-  NORNICDB_CLUSTER_RAFT_BOOTSTRAP: "true",
-  NORNICDB_CLUSTER_RAFT_PEERS: peers(addresses, first),
-});
-
 const pair = (syncMode: string): Case => ({
   mode: `\`ha_standby\`, \`${syncMode}\`, witness`,
   fault: "primary killed",
   nodes: 3,
   serving: [0, 1],
   mayLose: syncMode === "async",
-  settings: (at, addresses): Settings =>
-    at === 2
-      ? { NORNICDB_WITNESS: "true" }
-      : {
-          NORNICDB_CLUSTER_MODE: "ha_standby",
-          NORNICDB_CLUSTER_HA_ROLE: at === 0 ? "primary" : "standby",
-          NORNICDB_CLUSTER_HA_PEERS: peers(addresses.slice(0, 2)),
-          NORNICDB_CLUSTER_HA_ARBITER: "witness",
-          NORNICDB_CLUSTER_HA_ARBITER_ADDR: addresses[2] as string,
-          NORNICDB_CLUSTER_HA_SYNC_MODE: syncMode,
-        },
+  topology: { mode: "ha_standby", members: ["n1", "n2"], witness: "n3" },
+  environment: { NORNICDB_CLUSTER_HA_SYNC_MODE: syncMode },
 });
 
-/** Region `eu` has three nodes, region `us` one. */
-function regions(at: number, addresses: readonly string[]): Settings {
-  const [eu, us] = [addresses.slice(0, 3), addresses.slice(3)];
-  return {
-    ...(at < 3 ? raft(eu) : raft(us, 3)),
-    NORNICDB_CLUSTER_MODE: "multi_region",
-    NORNICDB_CLUSTER_REGION_ID: at < 3 ? "eu" : "us",
-    NORNICDB_CLUSTER_REMOTE_REGIONS: (at < 3 ? us : eu)
-      .map((address) => `${at < 3 ? "us" : "eu"}:${address}`)
-      .join(),
-  };
-}
-
 const THREE = [0, 1, 2];
-const REGIONS = { mode: "`multi_region`", nodes: 4, serving: THREE, settings: regions };
+const REGIONS = {
+  mode: "`multi_region`",
+  nodes: 4,
+  serving: THREE,
+  topology: { mode: "multi_region", regions: { eu: numberedIds(3), us: ["n4"] } } as const,
+};
 const CASES: readonly Case[] = [
   {
     mode: "`standalone`",
     fault: "killed and restarted",
     nodes: 1,
     serving: [0],
-    settings: () => ({}),
+    topology: { mode: "standalone" },
   },
   pair("async"),
   pair("semi_sync"),
@@ -89,7 +61,7 @@ const CASES: readonly Case[] = [
     fault: "leader killed",
     nodes: 3,
     serving: THREE,
-    settings: (_, all) => raft(all),
+    topology: { mode: "raft", voters: numberedIds(3) },
   },
   { ...REGIONS, fault: "leader of the region killed" },
   { ...REGIONS, fault: "region lost", fallback: [3], mayLose: true },
@@ -163,20 +135,9 @@ async function interrupt(one: Case, nodes: readonly RaftNode[], writers: Writers
 }
 
 async function measure(one: Case): Promise<{ pauseMs: number; lost: number; total: number }> {
-  const directory = mkdtempSync(path.join(tmpdir(), "nornic-recovery-"));
-  const addresses = (await freePorts(2 * one.nodes)).map((port) => `127.0.0.1:${port}`);
-  const cluster = addresses.slice(0, one.nodes);
-  const nodes = cluster.map(
-    (clusterAddress, index) =>
-      new RaftNode({
-        index,
-        clusterAddress,
-        httpAddress: addresses[one.nodes + index] as string,
-        dataDir: path.join(directory, String(index)),
-        connections: WRITERS + 2,
-        environment: () => one.settings(index, cluster),
-      }),
-  );
+  const options = { connections: WRITERS + 2, environment: one.environment ?? {} };
+  const all = await createNodes(numberedIds(one.nodes), one.topology, options);
+  const { nodes } = all;
   let writers: Writers | undefined;
   try {
     await Promise.all(nodes.map((node) => node.start()));
@@ -197,8 +158,7 @@ async function measure(one: Case): Promise<{ pauseMs: number; lost: number; tota
     const lost = active.acknowledged.filter((id) => !stored.has(id)).length;
     return { pauseMs, lost, total: active.acknowledged.length };
   } finally {
-    await Promise.all([writers?.stop(), ...nodes.map((node) => node.dispose())]);
-    rmSync(directory, { recursive: true, force: true });
+    await Promise.all([writers?.stop(), destroyNodes(all)]);
   }
 }
 

@@ -4,8 +4,8 @@ import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Pool } from "undici";
 import { describe, expect, it } from "vitest";
-import { until } from "../harness/raft-cluster.js";
 import { RegionsCluster } from "../harness/regions-cluster.js";
+import { until } from "../harness/until.js";
 import { sendWrite } from "./support/http-calls.js";
 import { percentile } from "./support/leader-kills.js";
 

@@ -8,9 +8,10 @@ import { runNode } from "../harness/ended.js";
 import { HaPair } from "../harness/ha-pair.js";
 import { NORNICCTL } from "../harness/nornicd.js";
 import { requires } from "../harness/prerequisites.js";
-import { RaftCluster, until } from "../harness/raft-cluster.js";
+import { RaftCluster } from "../harness/raft-cluster.js";
 import { RegionsCluster } from "../harness/regions-cluster.js";
 import { buildReleased } from "../harness/released.js";
+import { until } from "../harness/until.js";
 import { replicasConverge, writeEveryKind } from "../harness/upgrade-workload.js";
 
 /** Members of the released version and of this one, under writes, before and after the format level is raised. */

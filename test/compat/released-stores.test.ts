@@ -5,7 +5,6 @@ import { afterAll, afterEach, describe, expect, it } from "vitest";
 import { ask } from "../harness/ask.js";
 import { runNode } from "../harness/ended.js";
 import { NORNICCTL, type Nornicd, startNornicd } from "../harness/nornicd.js";
-import { until } from "../harness/raft-cluster.js";
 import { BOLT_AND_SQL, listenersOf, runRecordedQueries } from "../harness/recorded-queries.js";
 import {
   RELEASES,
@@ -14,6 +13,7 @@ import {
   releasedJson,
   unpackReleased,
 } from "../harness/released-files.js";
+import { until } from "../harness/until.js";
 
 const PAGE = 1_000;
 const CATCH_UP = { timeout: 120_000, interval: 200 };

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { ask } from "./ask.js";
-import { until } from "./raft-cluster.js";
+import { until } from "./until.js";
 
 const PAUSE_MS = 20;
 

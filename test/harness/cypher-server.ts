@@ -4,7 +4,7 @@ import path from "node:path";
 import neo4j, { type Driver } from "neo4j-driver";
 import { afterAll, beforeAll, beforeEach } from "vitest";
 import { type Nornicd, startNornicd } from "./nornicd.js";
-import { until } from "./raft-cluster.js";
+import { until } from "./until.js";
 
 type Parameters = Record<string, unknown>;
 // biome-ignore lint/suspicious/noExplicitAny: records are inspected value by value

@@ -6,7 +6,7 @@ import { promisify } from "node:util";
 import { ask } from "./ask.js";
 import { type Nornicd, startNornicd } from "./nornicd.js";
 import { verifyDigest } from "./pair-writers.js";
-import { until } from "./raft-cluster.js";
+import { until } from "./until.js";
 import { memoryVolume, type Volume } from "./volumes.js";
 
 const MIB = 1024 * 1024;

@@ -11,9 +11,10 @@ import { HaPair } from "./ha-pair.js";
 import { Machines } from "./machines.js";
 import type { CodeBlock } from "./markdown.js";
 import { NORNICCTL, type Nornicd, startNornicd } from "./nornicd.js";
-import { RaftCluster, until } from "./raft-cluster.js";
+import { RaftCluster } from "./raft-cluster.js";
 import { RegionsCluster } from "./regions-cluster.js";
 import { type Place, Runbook } from "./runbook.js";
+import { until } from "./until.js";
 import { Writer } from "./writer.js";
 
 const PAGE = "docs/operations/security.md";

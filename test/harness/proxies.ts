@@ -4,7 +4,7 @@ import { chmodSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { freePorts } from "../../cmd/testing/launcher/free-ports.js";
 import { ROOT } from "./nornicd.js";
-import { until } from "./raft-cluster.js";
+import { until } from "./until.js";
 
 /** Each program with the file of `examples/proxies` that it reads, and how it is started with one. */
 const PROXIES = {

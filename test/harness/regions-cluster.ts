@@ -1,12 +1,18 @@
-import { rmSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import path from "node:path";
 import { fileURLToPath } from "node:url";
-import { freePorts } from "../../cmd/testing/launcher/free-ports.js";
+import {
+  type Environment,
+  LocalCluster,
+  loopbackAddresses,
+  numberedIds,
+  type Topology,
+} from "../../cmd/testing/launcher/index.js";
 import { type Answer, ask } from "./ask.js";
 import { type Ended, runNode } from "./ended.js";
-import { NORNICCTL, type Nornicd, startNornicd } from "./nornicd.js";
-import { until } from "./raft-cluster.js";
+import { NORNICCTL, NORNICD, type Nornicd } from "./nornicd.js";
 import { RegionDoor } from "./region-door.js";
+import { until } from "./until.js";
 
 const SKEWED_CLOCK = new URL("skewed-clock.mjs", import.meta.url);
 const PAGE = 1_000;
@@ -19,8 +25,6 @@ const TIMING = {
   NORNICDB_CLUSTER_CROSS_REGION_BATCH_TIMEOUT: "20ms",
 };
 
-type Environment = Readonly<Record<string, string>>;
-
 export interface RegionsOptions {
   /** How many nodes each region has. */
   readonly nodes: Readonly<Record<string, number>>;
@@ -32,29 +36,32 @@ export interface RegionsOptions {
 // biome-ignore lint/suspicious/noExplicitAny: what a server answers is looked at field by field
 export type Json = any;
 
-/** Regions of one or more nodes, each its own process; node `eu2` is the second of region `eu`. */
-export class RegionsCluster {
-  /** Main files of nodes that run another version, by node id. */
-  readonly programs = new Map<string, string>();
-  readonly #folder: string;
-  readonly #options: RegionsOptions;
-  readonly #ports = new Map<string, number>();
-  readonly #doors = new Map<string, RegionDoor>();
-  readonly #nodes = new Map<string, Nornicd>();
+const membersByRegion = ({ nodes }: RegionsOptions): Record<string, readonly string[]> =>
+  Object.fromEntries(
+    Object.entries(nodes).map(([region, count]) => [region, numberedIds(count, region)]),
+  );
 
-  private constructor(folder: string, options: RegionsOptions) {
-    this.#folder = folder;
+/** Regions of one or more nodes, each its own process; node `eu2` is the second of region `eu`. */
+export class RegionsCluster extends LocalCluster {
+  readonly #options: RegionsOptions;
+  /** Traffic from other regions reaches each node through its own proxy. */
+  readonly #doors = new Map<string, RegionDoor>();
+
+  private constructor(directory: string, options: RegionsOptions, addresses: Map<string, string>) {
+    super({
+      topology: { mode: "multi_region", regions: membersByRegion(options) },
+      addresses,
+      directory,
+      environment: (id) => ({ ...TIMING, ...this.#skewOf(id), ...options.environment }),
+      process: { program: NORNICD },
+    });
     this.#options = options;
   }
 
-  static async make(folder: string, options: RegionsOptions): Promise<RegionsCluster> {
-    const cluster = new RegionsCluster(folder, options);
-    const ids = cluster.regions().flatMap((region) => cluster.members(region));
-    const ports = await freePorts(ids.length);
-    for (const [at, id] of ids.entries()) {
-      cluster.#ports.set(id, ports[at] as number);
-      cluster.#doors.set(id, await RegionDoor.start(ports[at] as number));
-    }
+  static async make(directory: string, options: RegionsOptions): Promise<RegionsCluster> {
+    const ids = Object.values(membersByRegion(options)).flat();
+    const cluster = new RegionsCluster(directory, options, await loopbackAddresses(ids));
+    for (const id of ids) cluster.#doors.set(id, await RegionDoor.start(cluster.port(id)));
     for (const id of options.skewed ?? []) cluster.skew(id, 0);
     return cluster;
   }
@@ -64,61 +71,16 @@ export class RegionsCluster {
   }
 
   members(region: string): readonly string[] {
-    const count = this.#options.nodes[region] ?? 0;
-    return Array.from({ length: count }, (_, at) => `${region}${at + 1}`);
+    return membersByRegion(this.#options)[region] ?? [];
   }
 
-  running(): readonly string[] {
-    return [...this.#nodes.keys()];
-  }
-
-  node(id: string): Nornicd {
-    const node = this.#nodes.get(id);
-    if (node === undefined) throw new Error(`${id} does not run`);
-    return node;
-  }
-
-  /** Where the nodes of its own region reach it. */
-  address(id: string): string {
-    return `127.0.0.1:${this.#ports.get(id)}`;
-  }
-
-  folder(id: string): string {
-    return path.join(this.#folder, id);
-  }
-
-  /** @param others - the regions it is told of; all of them unless given */
+  /** @param others - the remote regions to configure; all by default */
   environment(id: string, others?: readonly string[]): Record<string, string> {
-    const region = id.replace(/\d+$/, "");
-    const list = (ids: readonly string[], entry: (id: string) => string) => ids.map(entry).join();
-    const remote = (others ?? this.regions())
-      .filter((other) => other !== region)
-      .map((other) => list(this.members(other), (at) => `${other}:${this.#doorOf(at).address}`));
-    return {
-      NORNICDB_CLUSTER_MODE: "multi_region",
-      NORNICDB_CLUSTER_NODE_ID: id,
-      NORNICDB_CLUSTER_BIND_ADDR: this.address(id),
-      NORNICDB_CLUSTER_RAFT_PEERS: list(
-        this.members(region),
-        (peer) => `${peer}:${this.address(peer)}`,
-      ),
-      NORNICDB_CLUSTER_RAFT_BOOTSTRAP: "true",
-      NORNICDB_CLUSTER_REGION_ID: region,
-      ...(remote.length === 0 ? {} : { NORNICDB_CLUSTER_REMOTE_REGIONS: remote.join() }),
-      NORNICDB_DATA_DIR: this.folder(id),
-      NORNICDB_CLUSTER_DATA_DIR: path.join(this.folder(id), "replication"),
-      ...TIMING,
-      ...this.#skewOf(id),
-      ...this.#options.environment,
-    };
+    return this.environmentOf(id, this.#topology(id, others));
   }
 
-  async start(id: string, others?: readonly string[], more: Environment = {}): Promise<Nornicd> {
-    const environment = { ...this.environment(id, others), ...more };
-    const program = this.programs.get(id);
-    const node = await startNornicd({ dataDir: this.folder(id), environment, program });
-    this.#nodes.set(id, node);
-    return node;
+  start(id: string, others?: readonly string[], environment: Environment = {}): Promise<Nornicd> {
+    return this.launch(id, { topology: this.#topology(id, others), environment });
   }
 
   /** Starts regions, all unless named; resolves when each has a leader that is in touch. */
@@ -126,16 +88,6 @@ export class RegionsCluster {
     const ids = regions.flatMap((region) => this.members(region));
     await Promise.all(ids.map((id) => this.start(id)));
     for (const region of regions) await this.streams(region);
-  }
-
-  async kill(id: string, signal: NodeJS.Signals = "SIGKILL"): Promise<number | null> {
-    const { code } = await this.node(id).kill(signal);
-    this.#nodes.delete(id);
-    return code;
-  }
-
-  wipe(id: string): void {
-    rmSync(this.folder(id), { recursive: true });
   }
 
   /** From now on the node's wall clock is that much ahead. */
@@ -178,13 +130,7 @@ export class RegionsCluster {
 
   /** The running node of the region that takes writes. */
   leader(region: string): Promise<string> {
-    return until(`a node of ${region} leads`, async () => {
-      for (const id of this.members(region)) {
-        if (!this.#nodes.has(id)) continue;
-        if ((await this.ask(id, "/leader")).status === 200) return id;
-      }
-      return undefined;
-    });
+    return until(`${region} has a leader`, () => this.findLeader(this.members(region)));
   }
 
   /** @returns the node's version */
@@ -256,17 +202,21 @@ export class RegionsCluster {
     });
   }
 
-  async close(): Promise<void> {
+  override async close(): Promise<void> {
     for (const door of this.#doors.values()) door.close();
-    await Promise.all([...this.#nodes.keys()].map((id) => this.kill(id)));
+    await super.close();
   }
 
-  #doorOf(id: string): RegionDoor {
-    return this.#doors.get(id) as RegionDoor;
+  #topology(id: string, others = this.regions()): Topology {
+    const regions = Object.entries(membersByRegion(this.#options)).filter(
+      ([region, members]) => members.includes(id) || others.includes(region),
+    );
+    const remoteAddress = (peer: string) => (this.#doors.get(peer) as RegionDoor).address;
+    return { mode: "multi_region", regions: Object.fromEntries(regions), remoteAddress };
   }
 
   #skewFile(id: string): string {
-    return path.join(this.#folder, `${id}.skew`);
+    return path.join(this.directory, `${id}.skew`);
   }
 
   #skewOf(id: string): Environment {

@@ -2,10 +2,15 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { expect, onTestFinished } from "vitest";
-import { freePorts } from "../../cmd/testing/launcher/free-ports.js";
+import { loopbackAddresses, nodeEnvironment } from "../../cmd/testing/launcher/index.js";
 import type { AnyReplicator, Mode } from "../../pkg/api/index.js";
 import type { SqliteStorage } from "../../pkg/storage/index.js";
-import { type Environment, type LogLine, recordingLogger } from "./embedded-cluster.js";
+import {
+  type Environment,
+  FAST_RECONNECT,
+  type LogLine,
+  recordingLogger,
+} from "./embedded-cluster.js";
 import { createReplicator, loadConfig, storage } from "./library.js";
 
 export const WAIT = { timeout: 30_000, interval: 50 };
@@ -22,36 +27,20 @@ export interface TestNode<M extends Mode> {
 /** Nodes of one mode in this process, on loopback and SQLite. All are stopped after the test. */
 export async function replicators<M extends Mode>(mode: M, ids: readonly string[]) {
   const home = mkdtempSync(path.join(tmpdir(), "replicators-"));
-  const ports = await freePorts(ids.length);
+  const addresses = await loopbackAddresses(ids);
   const opened: AnyReplicator[] = [];
   onTestFinished(async () => {
     await Promise.allSettled(opened.map((replicator) => replicator.shutdown()));
     rmSync(home, { recursive: true, force: true, maxRetries: 5 });
   });
-  const address = (id: string) => `127.0.0.1:${ports[ids.indexOf(id)]}`;
-  const list = (some: readonly string[]) => some.map((id) => `${id}:${address(id)}`).join();
-  /** In `multi_region` each node is a region of the same name. */
-  const ofMode = (id: string): Environment => {
-    if (mode === "standalone") return {};
-    const bind = { NORNICDB_CLUSTER_BIND_ADDR: address(id) };
-    if (mode === "ha_standby") {
-      return {
-        ...bind,
-        NORNICDB_CLUSTER_HA_ROLE: id === ids[0] ? "primary" : "standby",
-        NORNICDB_CLUSTER_HA_PEERS: list(ids),
-        NORNICDB_CLUSTER_HA_HEARTBEAT_MS: "200",
-        NORNICDB_CLUSTER_HA_RECONNECT_INTERVAL: "50ms",
-        NORNICDB_CLUSTER_HA_MAX_RECONNECT_BACKOFF: "200ms",
-      };
-    }
-    const raft = { ...bind, NORNICDB_CLUSTER_RAFT_BOOTSTRAP: "true" };
-    if (mode === "raft") return { ...raft, NORNICDB_CLUSTER_RAFT_PEERS: list(ids.slice(0, 3)) };
-    return {
-      ...raft,
-      NORNICDB_CLUSTER_REGION_ID: id,
-      NORNICDB_CLUSTER_REMOTE_REGIONS: list(ids.filter((other) => other !== id)),
-      NORNICDB_CLUSTER_CROSS_REGION_BATCH_TIMEOUT: "20ms",
-    };
+  const address = (id: string) => addresses.get(id) as string;
+  const topology = {
+    mode: mode as Mode,
+    members: ids,
+    // Further nodes are added by the test.
+    voters: ids.slice(0, 3),
+    // Each node is a region of the same name.
+    regions: Object.fromEntries(ids.map((id) => [id, [id]])),
   };
 
   async function openStore(id: string): Promise<SqliteStorage> {
@@ -63,11 +52,10 @@ export async function replicators<M extends Mode>(mode: M, ids: readonly string[
 
   async function start(id: string, settings: Environment = {}): Promise<TestNode<M>> {
     const env = {
-      NORNICDB_DATA_DIR: path.join(home, id),
-      NORNICDB_CLUSTER_MODE: mode,
-      NORNICDB_CLUSTER_NODE_ID: id,
+      ...nodeEnvironment(topology, id, path.join(home, id), address),
+      ...(mode === "ha_standby" && FAST_RECONNECT),
+      ...(mode === "multi_region" && { NORNICDB_CLUSTER_CROSS_REGION_BATCH_TIMEOUT: "20ms" }),
       NORNICDB_CLUSTER_THREADS: "single",
-      ...ofMode(id),
       ...settings,
     };
     const store = await openStore(id);

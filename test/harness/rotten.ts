@@ -7,7 +7,7 @@ import { seededRandom } from "../support/index.js";
 import { ask } from "./ask.js";
 import { NORNICCTL, type Nornicd, startNornicd } from "./nornicd.js";
 import type { RaftCluster } from "./raft-cluster.js";
-import { until } from "./raft-cluster.js";
+import { until } from "./until.js";
 
 export const THINGS = 150;
 const SCRUB = { NORNICDB_SCRUB_INTERVAL: "1s" };

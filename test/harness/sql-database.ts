@@ -3,7 +3,8 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import pg from "pg";
 import { ask } from "./ask.js";
-import { RaftCluster, until } from "./raft-cluster.js";
+import { RaftCluster } from "./raft-cluster.js";
+import { until } from "./until.js";
 
 /** What a client of PostgreSQL is tried with: three nodes of ours, or PostgreSQL itself. */
 export interface Database {

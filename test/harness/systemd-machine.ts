@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { promisify } from "node:util";
 import { ROOT } from "./nornicd.js";
-import { until } from "./raft-cluster.js";
+import { until } from "./until.js";
 
 /** `$1` is a folder for what the machine changes, `$2` the checkout, `$3` Node.js. */
 const BOOT = `

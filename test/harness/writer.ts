@@ -1,5 +1,5 @@
 import { type Dispatcher, getGlobalDispatcher, request } from "undici";
-import { until } from "./raft-cluster.js";
+import { until } from "./until.js";
 
 /** One client that always writes, to whichever node takes it; it keeps its longest wait. */
 export class Writer {

@@ -105,6 +105,7 @@ describe(PAGE, () => {
 
   it.each(page.steps((step) => !forEtcd(step)))(
     "the commands of line %i print what stands below them",
+    requires("curl"),
     async (_line, step) => {
       if (step.text.startsWith("cat ")) {
         const transport = transportOf();

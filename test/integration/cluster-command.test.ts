@@ -9,7 +9,7 @@ import { freePorts } from "../../cmd/testing/launcher/free-ports.js";
 import { ask } from "../harness/ask.js";
 import { rowsOf } from "../harness/cypher-server.js";
 import { NORNICD, ROOT } from "../harness/nornicd.js";
-import { until } from "../harness/raft-cluster.js";
+import { until } from "../harness/until.js";
 
 const folder = mkdtempSync(path.join(tmpdir(), "cluster-command-"));
 const stops: (() => Promise<unknown>)[] = [];
@@ -119,7 +119,7 @@ it("a cluster that cannot start says why and leaves no process", async () => {
     ...FREE,
   ]);
   expect(await clash.exited).toBe(1);
-  expect(clash.out()).toContain("ended before it served");
+  expect(clash.out()).toContain("exited before it was listening");
 });
 
 it("two regions tell each other what they wrote", async () => {

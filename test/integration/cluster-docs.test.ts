@@ -7,8 +7,8 @@ import { Machines } from "../harness/machines.js";
 import type { CodeBlock } from "../harness/markdown.js";
 import type { Nornicd } from "../harness/nornicd.js";
 import { requires } from "../harness/prerequisites.js";
-import { until } from "../harness/raft-cluster.js";
 import { Runbook } from "../harness/runbook.js";
+import { until } from "../harness/until.js";
 import { Writer } from "../harness/writer.js";
 
 const PAGE = "docs/operations/raft.md";

@@ -2,7 +2,7 @@ import { describe, expect, it } from "vitest";
 import { type SeededRandom, seededRandom } from "../../pkg/simulation/seeded-random.js";
 import { ask } from "../harness/ask.js";
 import { useCypherServer } from "../harness/cypher-server.js";
-import { until } from "../harness/raft-cluster.js";
+import { until } from "../harness/until.js";
 
 const { rows, value, clear, dump, driver, url } = useCypherServer();
 

@@ -6,7 +6,7 @@ import { encodeOperations } from "../../pkg/storage/index.js";
 import { ask } from "../harness/ask.js";
 import { useCypherServer } from "../harness/cypher-server.js";
 import { openGraph } from "../harness/library.js";
-import { until } from "../harness/raft-cluster.js";
+import { until } from "../harness/until.js";
 
 const { rows, value, driver, url } = useCypherServer();
 const names = async (what: string) => (await rows(`SHOW ${what} YIELD name`)).flat().sort();

@@ -7,8 +7,8 @@ import { ask } from "../harness/ask.js";
 import { runNode } from "../harness/ended.js";
 import { openGraph } from "../harness/library.js";
 import { NORNICCTL, ROOT, startNornicd } from "../harness/nornicd.js";
-import { until } from "../harness/raft-cluster.js";
 import { RegionsCluster } from "../harness/regions-cluster.js";
+import { until } from "../harness/until.js";
 
 const installed = (file: string): unknown =>
   JSON.parse(readFileSync(path.join(ROOT, "node_modules", file), "utf8"));

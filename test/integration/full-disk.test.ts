@@ -5,7 +5,8 @@ import { afterAll, describe, expect, it } from "vitest";
 import { fullDiskLoop, longestPause, NodeVolumes } from "../harness/full-disk.js";
 import { HaPair } from "../harness/ha-pair.js";
 import { requires } from "../harness/prerequisites.js";
-import { RaftCluster, until } from "../harness/raft-cluster.js";
+import { RaftCluster } from "../harness/raft-cluster.js";
+import { until } from "../harness/until.js";
 
 const folder = mkdtempSync(path.join(tmpdir(), "nornic-full-"));
 const volumes = new NodeVolumes();

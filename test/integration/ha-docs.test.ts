@@ -8,8 +8,8 @@ import { Machines } from "../harness/machines.js";
 import type { CodeBlock } from "../harness/markdown.js";
 import { NORNICCTL } from "../harness/nornicd.js";
 import { requires } from "../harness/prerequisites.js";
-import { until } from "../harness/raft-cluster.js";
 import { Runbook } from "../harness/runbook.js";
+import { until } from "../harness/until.js";
 
 const PAGE = "docs/operations/standby.md";
 /** As `docs/operations/arbiter.md` has it, on a machine of its own. */

@@ -9,7 +9,7 @@ import { type Answer, ask } from "../harness/ask.js";
 import { runNode } from "../harness/ended.js";
 import { HaPair } from "../harness/ha-pair.js";
 import { NORNICCTL } from "../harness/nornicd.js";
-import { until } from "../harness/raft-cluster.js";
+import { until } from "../harness/until.js";
 
 const folder = mkdtempSync(path.join(tmpdir(), "ha-lost-history-"));
 const INCREMENTS = 3;

@@ -5,7 +5,7 @@ import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { ask } from "../harness/ask.js";
 import { HaPair } from "../harness/ha-pair.js";
 import { NornicdbPeer } from "../harness/nornicdb-peer.js";
-import { until } from "../harness/raft-cluster.js";
+import { until } from "../harness/until.js";
 
 let folder: string;
 let pair: HaPair;

@@ -7,7 +7,7 @@ import { runNode } from "../harness/ended.js";
 import { HaPair, type PairOptions } from "../harness/ha-pair.js";
 import { documentedMetrics, shownMetrics } from "../harness/metrics.js";
 import { NORNICCTL } from "../harness/nornicd.js";
-import { until } from "../harness/raft-cluster.js";
+import { until } from "../harness/until.js";
 
 let folder: string;
 let pair: HaPair;

@@ -6,7 +6,7 @@ import { ask } from "../harness/ask.js";
 import { runNode } from "../harness/ended.js";
 import { HaPair, type PairOptions } from "../harness/ha-pair.js";
 import { NORNICCTL, startNornicd } from "../harness/nornicd.js";
-import { until } from "../harness/raft-cluster.js";
+import { until } from "../harness/until.js";
 
 let folder: string;
 let pair: HaPair;
@@ -271,7 +271,7 @@ describe("a pair of processes", () => {
       await written("a", 5, `x${round}-`);
       await until("the standby has it", () => pair.has("b", `x${round}-4`));
     }
-    await pair.startWitness();
+    await pair.launch("w");
     await written("a", 5, "y");
     expect((await pair.health("a")).term).toBe(1);
   });

@@ -6,7 +6,7 @@ import { ask } from "../harness/ask.js";
 import { runNode } from "../harness/ended.js";
 import { HaPair } from "../harness/ha-pair.js";
 import { NORNICCTL, type Nornicd, startNornicd } from "../harness/nornicd.js";
-import { until } from "../harness/raft-cluster.js";
+import { until } from "../harness/until.js";
 
 const folder = mkdtempSync(path.join(tmpdir(), "mode-change-"));
 const members = new Map<string, Nornicd>();

@@ -5,8 +5,8 @@ import { afterEach, beforeEach, expect, it } from "vitest";
 import { Counting } from "../harness/counting.js";
 import { runNode } from "../harness/ended.js";
 import { NORNICCTL } from "../harness/nornicd.js";
-import { until } from "../harness/raft-cluster.js";
 import { RegionsCluster } from "../harness/regions-cluster.js";
+import { until } from "../harness/until.js";
 
 let folder: string;
 let regions: RegionsCluster;

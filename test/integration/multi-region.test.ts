@@ -2,8 +2,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
-import { until } from "../harness/raft-cluster.js";
 import { type Json, RegionsCluster, type RegionsOptions } from "../harness/regions-cluster.js";
+import { until } from "../harness/until.js";
 
 const TWO = { eu: 1, us: 1 };
 const SILENT_LOOKS = 10;

@@ -9,8 +9,8 @@ import { NodeVolumes } from "../harness/full-disk.js";
 import { Machines } from "../harness/machines.js";
 import type { CodeBlock } from "../harness/markdown.js";
 import { requires } from "../harness/prerequisites.js";
-import { until } from "../harness/raft-cluster.js";
 import { Runbook } from "../harness/runbook.js";
+import { until } from "../harness/until.js";
 
 const PAGE = "docs/operations/troubleshooting.md";
 const SLOW_SYNC = ["-e", "trace=fdatasync", "-e", "inject=fdatasync:delay_enter=300000"];

@@ -2,13 +2,13 @@ import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, describe, expect, it } from "vitest";
-import { freePorts } from "../../cmd/testing/launcher/free-ports.js";
+import { loopbackAddresses, modeEnvironment } from "../../cmd/testing/launcher/index.js";
 import type { Replicator } from "../../pkg/api/index.js";
 import type { ObjectOperation, SqliteObjectCatalogue } from "../../pkg/storage/index.js";
 import { runNode } from "../harness/ended.js";
 import { createReplicator, loadConfig, storage } from "../harness/library.js";
 import { ROOT } from "../harness/nornicd.js";
-import { until } from "../harness/raft-cluster.js";
+import { until } from "../harness/until.js";
 
 const { encodeObjectOperation, openObjectCatalogue } = storage;
 
@@ -70,16 +70,14 @@ describe.each(["worker", "single"])("alone, replication thread: %s", (threads) =
 describe("a cluster of three", () => {
   it("OC-17 a catalogue is the same on three nodes, and outlives the loss of its leader", async () => {
     const ids = ["o1", "o2", "o3"];
-    const ports = await freePorts(ids.length);
-    const peers = ids.map((id, at) => `${id}:127.0.0.1:${ports[at]}`).join(",");
+    const addresses = await loopbackAddresses(ids);
+    const address = (id: string) => addresses.get(id) as string;
     const members = await Promise.all(
-      ids.map((id, at) =>
+      ids.map((id) =>
         start(id, {
-          NORNICDB_CLUSTER_MODE: "raft",
+          ...modeEnvironment({ mode: "raft", voters: ids }, id, address),
           NORNICDB_CLUSTER_NODE_ID: id,
-          NORNICDB_CLUSTER_BIND_ADDR: `127.0.0.1:${ports[at]}`,
-          NORNICDB_CLUSTER_RAFT_PEERS: peers,
-          NORNICDB_CLUSTER_RAFT_BOOTSTRAP: "true",
+          NORNICDB_CLUSTER_BIND_ADDR: address(id),
         }),
       ),
     );

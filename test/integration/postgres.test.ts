@@ -10,7 +10,8 @@ import { freePorts } from "../../cmd/testing/launcher/free-ports.js";
 import { certify, makeAuthority } from "../harness/certificates.js";
 import { type Nornicd, startNornicd } from "../harness/nornicd.js";
 import { PYTHON, requires } from "../harness/prerequisites.js";
-import { RaftCluster, until } from "../harness/raft-cluster.js";
+import { RaftCluster } from "../harness/raft-cluster.js";
+import { until } from "../harness/until.js";
 
 const run = promisify(execFile);
 const folder = mkdtempSync(path.join(tmpdir(), "postgres-"));

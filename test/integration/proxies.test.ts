@@ -6,7 +6,8 @@ import { Readable } from "node:stream";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { requires } from "../harness/prerequisites.js";
 import { PROXY_NAMES, type ProxyName, type RunningProxy, startProxy } from "../harness/proxies.js";
-import { RaftCluster, until } from "../harness/raft-cluster.js";
+import { RaftCluster } from "../harness/raft-cluster.js";
+import { until } from "../harness/until.js";
 
 const IDS = ["n1", "n2", "n3"];
 const STEPS = 40;

@@ -5,7 +5,8 @@ import { afterAll, expect, it } from "vitest";
 import { ask } from "../harness/ask.js";
 import { runNode } from "../harness/ended.js";
 import { NORNICCTL, startNornicd } from "../harness/nornicd.js";
-import { RaftCluster, until } from "../harness/raft-cluster.js";
+import { RaftCluster } from "../harness/raft-cluster.js";
+import { until } from "../harness/until.js";
 
 const FOUNDERS = ["n1", "n2", "n3"];
 const folder = mkdtempSync(path.join(tmpdir(), "raft-recover-"));

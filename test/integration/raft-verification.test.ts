@@ -6,7 +6,8 @@ import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest"
 import { ask } from "../harness/ask.js";
 import { runNode } from "../harness/ended.js";
 import { NORNICCTL } from "../harness/nornicd.js";
-import { RaftCluster, until } from "../harness/raft-cluster.js";
+import { RaftCluster } from "../harness/raft-cluster.js";
+import { until } from "../harness/until.js";
 
 const IDS = ["n1", "n2", "n3"];
 const ROWS = 200;

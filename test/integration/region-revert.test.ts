@@ -8,8 +8,8 @@ import { inspectStore, openRegionStorage } from "../../pkg/storage/index.js";
 import { directoryHashes } from "../harness/directory-hashes.js";
 import { runNode, runNornicd } from "../harness/ended.js";
 import { NORNICCTL, ROOT, startNornicd } from "../harness/nornicd.js";
-import { until } from "../harness/raft-cluster.js";
 import { unpackReleased } from "../harness/released-files.js";
+import { until } from "../harness/until.js";
 
 /*
  * Fixtures written by 12f5ee3. `converted` is a standalone directory with a uniqueness constraint and

@@ -6,8 +6,8 @@ import Database from "better-sqlite3";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { ask } from "../harness/ask.js";
 import { NORNICCTL, startNornicd } from "../harness/nornicd.js";
-import { until } from "../harness/raft-cluster.js";
 import { makeStore, tryAlone } from "../harness/rotten.js";
+import { until } from "../harness/until.js";
 
 let folder: string;
 beforeAll(async () => {

@@ -4,7 +4,8 @@ import path from "node:path";
 import pg from "pg";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import type { Nornicd } from "../harness/nornicd.js";
-import { RaftCluster, until } from "../harness/raft-cluster.js";
+import { RaftCluster } from "../harness/raft-cluster.js";
+import { until } from "../harness/until.js";
 
 const folder = mkdtempSync(path.join(tmpdir(), "sql-notices-"));
 const SQL = { NORNICDB_SQL_ENABLED: "true", NORNICDB_SQL_ADDR: "127.0.0.1:0" };

@@ -6,7 +6,8 @@ import { promisify } from "node:util";
 import pg from "pg";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { NORNICCTL, type Nornicd, startNornicd } from "../harness/nornicd.js";
-import { RaftCluster, until } from "../harness/raft-cluster.js";
+import { RaftCluster } from "../harness/raft-cluster.js";
+import { until } from "../harness/until.js";
 
 const run = promisify(execFile);
 const folder = mkdtempSync(path.join(tmpdir(), "sql-tables-"));

@@ -4,8 +4,8 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { codeBlocks } from "../harness/markdown.js";
 import { ROOT } from "../harness/nornicd.js";
 import { requires } from "../harness/prerequisites.js";
-import { until } from "../harness/raft-cluster.js";
 import { SystemdMachine } from "../harness/systemd-machine.js";
+import { until } from "../harness/until.js";
 
 const PAGE = "docs/operations/deploy.md";
 const OPTIONS = requires("namespaces", "cgroup2", "systemd", "ip", "curl", "openssl");

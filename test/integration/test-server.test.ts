@@ -87,7 +87,7 @@ it("a test cluster goes on when its leader is killed or cut off, and nothing is 
     await cluster.heal();
     const { records } = await driver.executeQuery("MATCH (c:Counter) RETURN c.n AS n");
     expect(records[0]?.get("n")).toBe(3);
-    await expect(cluster.kill("n9")).rejects.toThrow("there are n1, n2, n3, not n9");
+    await expect(cluster.kill("n9")).rejects.toThrow("expected one of n1, n2, n3; got n9");
   } finally {
     await driver.close();
     await cluster.close();

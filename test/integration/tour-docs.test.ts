@@ -7,8 +7,8 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { type CodeBlock, codeBlocks } from "../harness/markdown.js";
 import { type Nornicd, ROOT, startNornicd } from "../harness/nornicd.js";
 import { requires } from "../harness/prerequisites.js";
-import { until } from "../harness/raft-cluster.js";
 import { Runbook } from "../harness/runbook.js";
+import { until } from "../harness/until.js";
 
 const run = promisify(execFile);
 const folder = mkdtempSync(path.join(tmpdir(), "readme-tour-"));

@@ -2,8 +2,9 @@ import { readFileSync } from "node:fs";
 import { type Profiler, Session } from "node:inspector/promises";
 import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, expect, it } from "vitest";
+import { modeEnvironment } from "../../cmd/testing/launcher/index.js";
 import { ask } from "../harness/ask.js";
-import { until } from "../harness/raft-cluster.js";
+import { until } from "../harness/until.js";
 import { World } from "./world.js";
 
 /** One after the other: none shares its way with the next one. */
@@ -15,13 +16,9 @@ const overview = new URL("../../docs/architecture/overview.md", import.meta.url)
 const world = new World();
 beforeAll(async () => {
   const members = await Promise.all(MEMBERS.map((id) => world.make(id)));
-  const peers = members.map(({ id, address }) => `${id}:${address}`).join(",");
+  const address = (id: string) => world.member(id).address;
   for (const member of members) {
-    member.configure({
-      NORNICDB_CLUSTER_MODE: "raft",
-      NORNICDB_CLUSTER_RAFT_BOOTSTRAP: "true",
-      NORNICDB_CLUSTER_RAFT_PEERS: peers,
-    });
+    member.configure(modeEnvironment({ mode: "raft", voters: MEMBERS }, member.id, address));
   }
   await Promise.all(members.map((member) => member.start()));
 });

@@ -1,6 +1,7 @@
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import path from "node:path";
-import { freePort, waitFor } from "./processes.js";
+import { freePorts } from "../../../cmd/testing/launcher/index.js";
+import { waitFor } from "./processes.js";
 
 /** Three etcd members on loopback with default timings, to stand beside ours in the same run. */
 export interface EtcdCluster {
@@ -16,13 +17,12 @@ interface EtcdStatus {
 /** @returns undefined where no `etcd` is installed */
 export async function startEtcd(directory: string): Promise<EtcdCluster | undefined> {
   if (spawnSync("etcd", ["--version"]).status !== 0) return undefined;
-  const members = await Promise.all(
-    ["e1", "e2", "e3"].map(async (name) => ({
-      name,
-      client: `http://127.0.0.1:${await freePort()}`,
-      peer: `http://127.0.0.1:${await freePort()}`,
-    })),
-  );
+  const ports = await freePorts(6);
+  const members = ["e1", "e2", "e3"].map((name, at) => ({
+    name,
+    client: `http://127.0.0.1:${ports[2 * at]}`,
+    peer: `http://127.0.0.1:${ports[2 * at + 1]}`,
+  }));
   const initial = members.map(({ name, peer }) => `${name}=${peer}`).join(",");
   const children: ChildProcess[] = members.map(({ name, client, peer }) =>
     spawn(

@@ -1,11 +1,14 @@
 import { mkdirSync } from "node:fs";
-import path from "node:path";
 import { createReplicator, loadConfig, type Replicator } from "../../../pkg/api/index.js";
 import { encodeOperations, openSqliteStorage } from "../../../pkg/storage/index.js";
 import { databaseFile } from "../../../pkg/wiring/index.js";
-import { freePort, type Server, startNornicd, waitFor } from "./processes.js";
-
-type Environment = Readonly<Record<string, string>>;
+import {
+  benchCluster,
+  type Environment,
+  type LocalCluster,
+  type Server,
+  waitFor,
+} from "./processes.js";
 
 /** A node that this process is itself, with the load generator beside it on the main thread. */
 export interface Library {
@@ -28,26 +31,9 @@ export interface Pair extends Library {
   readonly standby: Server;
 }
 
-/** The environment of a primary and its standby on this machine. */
-export async function pairSettings(
-  directory: string,
-  more: Environment = {},
-): Promise<{ readonly primary: Environment; readonly standby: Environment }> {
-  const [own, peer] = [await freePort(), await freePort()];
-  const of = (role: "primary" | "standby", port: number, other: number) => {
-    const dataDir = path.join(directory, role);
-    return {
-      NORNICDB_CLUSTER_MODE: "ha_standby",
-      NORNICDB_CLUSTER_NODE_ID: role,
-      NORNICDB_CLUSTER_BIND_ADDR: `127.0.0.1:${port}`,
-      NORNICDB_CLUSTER_HA_ROLE: role,
-      NORNICDB_CLUSTER_HA_PEER_ADDR: `127.0.0.1:${other}`,
-      NORNICDB_DATA_DIR: dataDir,
-      NORNICDB_CLUSTER_DATA_DIR: path.join(dataDir, "replication"),
-      ...more,
-    };
-  };
-  return { primary: of("primary", own, peer), standby: of("standby", peer, own) };
+export function pairCluster(directory: string, more: Environment = {}): Promise<LocalCluster> {
+  const members = ["primary", "standby"];
+  return benchCluster(directory, members, { mode: "ha_standby", members, isAnonymous: true }, more);
 }
 
 export async function openLibrary(
@@ -71,14 +57,6 @@ export async function openLibrary(
   return { replicator, write, close: () => replicator.shutdown() };
 }
 
-/** Ends a server as an operator does. */
-export function stopServer({ child }: Server): Promise<void> {
-  return new Promise((done) => {
-    child.once("exit", () => done());
-    child.kill("SIGTERM");
-  });
-}
-
 /** Entries that the standby has not acknowledged; undefined while it is not in sync. */
 export async function standbyLag(replicator: Replicator): Promise<number | undefined> {
   const { isLeader, peers } = await replicator.health();
@@ -88,13 +66,13 @@ export async function standbyLag(replicator: Replicator): Promise<number | undef
 
 /** Opens both; resolves when the standby is in sync and takes writes. */
 export async function openPair(directory: string, more: Environment = {}): Promise<Pair> {
-  const { primary, standby } = await pairSettings(directory, more);
-  const starting = startNornicd(standby);
-  const library = await openLibrary(primary);
+  const cluster = await pairCluster(directory, more);
+  const starting = cluster.launch("standby");
+  const library = await openLibrary(cluster.environmentOf("primary"));
   const server = await starting;
   const close = async () => {
     // The standby first: a primary that stops would hand over to it.
-    await stopServer(server);
+    await server.kill("SIGTERM");
     await library.close();
   };
   try {

@@ -1,43 +1,41 @@
-import { type ChildProcess, spawn } from "node:child_process";
+import type { ChildProcess } from "node:child_process";
 import { readFileSync } from "node:fs";
-import { createServer } from "node:net";
-import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
+import {
+  type Environment,
+  LocalCluster,
+  loopbackAddresses,
+  type Server,
+  spawnServer,
+  type Topology,
+} from "../../../cmd/testing/launcher/index.js";
 
-/** A server under measurement. */
-export interface Server {
-  readonly url: string;
-  readonly child: ChildProcess;
+export type { Environment, LocalCluster, Server };
+
+/** Benchmarks run from `dist/bench`, next to the bundled server. */
+const NORNICD = {
+  program: fileURLToPath(new URL("../../../../cmd/nornicd/main.js", import.meta.url)),
+  stderr: "inherit",
+} as const;
+const QUIET = { NORNICDB_LOG_LEVEL: "error" };
+
+export function startStandalone(dataDir: string): Promise<Server> {
+  return spawnServer({ ...NORNICD, environment: { ...QUIET, NORNICDB_DATA_DIR: dataDir } }).ready;
 }
 
-/** Starts the built `nornicd`; resolves when it serves. */
-export async function startNornicd(environment: NodeJS.ProcessEnv): Promise<Server> {
-  const program = fileURLToPath(new URL("../../../../cmd/nornicd/main.js", import.meta.url));
-  const child = spawn(process.execPath, [program], {
-    stdio: ["ignore", "pipe", "inherit"],
-    env: {
-      ...process.env,
-      NORNICDB_HTTP_ADDR: "127.0.0.1:0",
-      NORNICDB_BOLT_ENABLED: "false",
-      NORNICDB_LOG_LEVEL: "error",
-      ...environment,
-    },
-  });
-  for await (const line of createInterface({ input: child.stdout })) {
-    return { url: (JSON.parse(line) as { http: string }).http, child };
-  }
-  throw new Error("nornicd did not start");
-}
-
-/** A port of 127.0.0.1 that was free a moment ago. */
-export function freePort(): Promise<number> {
-  return new Promise((resolve, reject) => {
-    const server = createServer();
-    server.once("error", reject);
-    server.listen(0, "127.0.0.1", () => {
-      const address = server.address();
-      server.close(() => resolve(typeof address === "object" ? (address?.port ?? 0) : 0));
-    });
+/** Starts no node, so that the benchmark can run one of them as a library in its own process. */
+export async function benchCluster(
+  directory: string,
+  ids: readonly string[],
+  topology: Topology,
+  environment: Environment = {},
+): Promise<LocalCluster> {
+  return new LocalCluster({
+    topology,
+    addresses: await loopbackAddresses(ids),
+    directory,
+    environment: () => ({ ...QUIET, ...environment }),
+    process: NORNICD,
   });
 }
 

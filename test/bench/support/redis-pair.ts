@@ -1,7 +1,8 @@
 import { spawn, spawnSync } from "node:child_process";
 import { mkdirSync } from "node:fs";
 import path from "node:path";
-import { freePort, waitFor } from "./processes.js";
+import { freePorts } from "../../../cmd/testing/launcher/index.js";
+import { waitFor } from "./processes.js";
 import { RedisLoad } from "./redis-load.js";
 
 /** A Redis primary with one replica on loopback, both syncing their file before they answer. */
@@ -13,7 +14,7 @@ export interface RedisPair {
 /** @returns undefined where no `redis-server` is installed */
 export async function startRedis(directory: string): Promise<RedisPair | undefined> {
   if (spawnSync("redis-server", ["--version"]).status !== 0) return undefined;
-  const [port, replica] = [await freePort(), await freePort()];
+  const [port, replica] = (await freePorts(2)) as [number, number];
   const start = (own: number, more: readonly string[]) => {
     const folder = path.join(directory, String(own));
     mkdirSync(folder, { recursive: true });

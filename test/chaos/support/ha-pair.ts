@@ -1,15 +1,16 @@
-import { mkdtempSync } from "node:fs";
-import { tmpdir } from "node:os";
-import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { TestContext } from "vitest";
-import { freePorts } from "../../../cmd/testing/launcher/free-ports.js";
 import { EtcdProcess } from "../../harness/etcd-process.js";
 import { skipUnless } from "../../harness/prerequisites.js";
-import { WitnessProcess } from "../../harness/witness-process.js";
-import { LabArbiter } from "./lab-arbiter.js";
+import { LabEtcd } from "./lab-etcd.js";
 import type { NetworkLab } from "./network-lab.js";
-import { type NodeHealth, RaftCluster, RaftNode } from "./raft-cluster.js";
+import {
+  createNodes,
+  type NodeHealth,
+  type Nodes,
+  RaftCluster,
+  type RaftNode,
+} from "./raft-cluster.js";
 
 export type ArbiterKind = "peer" | "witness" | "etcd";
 export type SyncMode = "async" | "semi_sync" | "sync";
@@ -34,8 +35,7 @@ export const FAST_PAIR: Readonly<Record<string, string>> = {
 };
 
 const SECRET = "a secret of one pair";
-const CONNECTIONS = 64;
-const CLUSTER_PORT = 7688;
+const MEMBERS = ["n1", "n2"];
 const POLL_MS = 20;
 /** After so long somebody else may lead. */
 const WHOLE_LOOK_MS = 2_000;
@@ -57,46 +57,36 @@ export interface ArbiterProcess {
 export class HaPair extends RaftCluster {
   readonly arbiter: ArbiterProcess | undefined;
 
-  private constructor(
-    nodes: readonly RaftNode[],
-    directory: string,
-    arbiter: ArbiterProcess | undefined,
-  ) {
-    super(nodes, directory);
+  private constructor(all: Nodes, arbiter: ArbiterProcess | undefined) {
+    super(all, all.nodes.slice(0, MEMBERS.length));
     this.arbiter = arbiter;
   }
 
   /** Starts `n1` as primary and `n2` as standby, and waits until `n2` is in sync. */
   static async open(options: HaPairOptions): Promise<HaPair> {
-    const directory = mkdtempSync(path.join(tmpdir(), "nornic-pair-"));
-    const arbiter = await startArbiter(options);
-    const homes = await homesOf(options.lab);
-    const environment = {
-      NORNICDB_CLUSTER_MODE: "ha_standby",
-      NORNICDB_CLUSTER_SECRET: SECRET,
-      NORNICDB_CLUSTER_HA_PEERS: `n1:${homes[0].clusterAddress},n2:${homes[1].clusterAddress}`,
-      NORNICDB_CLUSTER_HA_SYNC_MODE: options.syncMode,
-      NORNICDB_CLUSTER_HA_ARBITER: options.arbiter,
-      NORNICDB_LOG_LEVEL: "info",
-      NORNICDB_LOG_FORMAT: "json",
-      ...(arbiter === undefined
-        ? {}
-        : { NORNICDB_CLUSTER_HA_ARBITER_ADDR: arbiter.addresses.join(",") }),
-      ...options.environment,
-    };
-    const nodes = ["primary", "standby"].map((role, index) => {
-      const isElsewhere = role === "standby" && options.standbyDir !== undefined;
-      return new RaftNode({
-        index,
-        dataDir: isElsewhere ? options.standbyDir : path.join(directory, `n${index + 1}`),
-        ...(homes[index] as Home),
-        connections: CONNECTIONS,
-        environment: () => ({ ...environment, NORNICDB_CLUSTER_HA_ROLE: role }),
-      });
-    });
-    const pair = new HaPair(nodes, directory, arbiter);
+    const { lab, standbyDir } = options;
+    const witness = options.arbiter === "witness" ? "witness" : undefined;
+    const etcd = options.arbiter === "etcd" ? await startEtcd(lab) : undefined;
+    const all = await createNodes(
+      witness === undefined ? MEMBERS : [...MEMBERS, witness],
+      { mode: "ha_standby", members: MEMBERS, witness },
+      {
+        lab,
+        dataDirs: standbyDir === undefined ? {} : { n2: standbyDir },
+        environment: {
+          NORNICDB_CLUSTER_SECRET: SECRET,
+          NORNICDB_CLUSTER_HA_SYNC_MODE: options.syncMode,
+          NORNICDB_CLUSTER_HA_ARBITER: options.arbiter,
+          ...(etcd && { NORNICDB_CLUSTER_HA_ARBITER_ADDR: etcd.addresses.join() }),
+          ...options.environment,
+        },
+      },
+    );
+    const witnessNode = all.nodes[MEMBERS.length];
+    const pair = new HaPair(all, witnessNode === undefined ? etcd : asArbiter(witnessNode));
     try {
-      await Promise.all(nodes.map((node) => node.start()));
+      if (witnessNode !== undefined) await pair.arbiter?.start();
+      await Promise.all(pair.nodes.map((node) => node.start()));
       await pair.streams(pair.node("n2"));
     } catch (error) {
       await pair[Symbol.asyncDispose]();
@@ -142,45 +132,22 @@ export class HaPair extends RaftCluster {
   }
 }
 
-interface Home {
-  readonly clusterAddress: string;
-  readonly httpAddress: string;
-  readonly socketPath?: string;
-  readonly wrapper?: readonly string[];
+function asArbiter(witness: RaftNode): ArbiterProcess {
+  const kill = async () => {
+    if (witness.server !== undefined) await witness.kill();
+  };
+  return {
+    addresses: [witness.clusterAddress],
+    start: async () => {
+      if (witness.server === undefined) await witness.start({ NORNICDB_CLUSTER_SECRET: SECRET });
+    },
+    kill,
+    close: kill,
+  };
 }
 
-async function homesOf(lab: NetworkLab | undefined): Promise<readonly [Home, Home]> {
-  if (lab !== undefined) {
-    return lab.places.slice(0, 2).map(({ address, socketPath, wrapper }) => ({
-      clusterAddress: `${address}:${CLUSTER_PORT}`,
-      httpAddress: lab.httpAddress,
-      socketPath,
-      wrapper,
-    })) as [Home, Home];
-  }
-  const ports = await freePorts(4);
-  const address = (at: number) => `127.0.0.1:${ports[at]}`;
-  return [
-    { clusterAddress: address(0), httpAddress: address(2) },
-    { clusterAddress: address(1), httpAddress: address(3) },
-  ];
-}
-
-async function startArbiter({
-  arbiter: kind,
-  lab,
-}: HaPairOptions): Promise<ArbiterProcess | undefined> {
-  if (kind === "peer") return undefined;
-  if (lab !== undefined) return LabArbiter.start(kind, lab, SECRET);
-  if (kind === "witness") {
-    const witness = await WitnessProcess.start({ NORNICDB_CLUSTER_SECRET: SECRET });
-    return {
-      addresses: [witness.address],
-      start: () => witness.start(),
-      kill: () => witness.kill(),
-      close: () => witness.close(),
-    };
-  }
+async function startEtcd(lab: NetworkLab | undefined): Promise<ArbiterProcess> {
+  if (lab !== undefined) return LabEtcd.start(lab);
   const etcd = await EtcdProcess.start();
   return {
     addresses: etcd.addresses,

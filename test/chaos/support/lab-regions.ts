@@ -1,14 +1,14 @@
-import { mkdtempSync } from "node:fs";
-import { tmpdir } from "node:os";
-import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { NetworkLab } from "./network-lab.js";
-import { RaftCluster, RaftNode } from "./raft-cluster.js";
+import {
+  createNodes,
+  destroyNodes,
+  type Nodes,
+  RaftCluster,
+  type RaftNode,
+} from "./raft-cluster.js";
 
-const NAMES = ["eu", "us"] as const;
-const NODES = 3;
-const CLUSTER_PORT = 7688;
-const CONNECTIONS = 64;
+const REGIONS = { eu: ["n1", "n2", "n3"], us: ["n4", "n5", "n6"] };
 /** Not often: who answers has as little time as who converges, on the same processor. */
 const POLL_MS = 100;
 const PAGE = 1_000;
@@ -43,8 +43,11 @@ export interface ShownNode {
 export class LabRegion extends RaftCluster {
   readonly name: string;
 
-  constructor(name: string, nodes: readonly RaftNode[], directory: string) {
-    super(nodes, directory);
+  constructor(name: string, ids: readonly string[], all: Nodes) {
+    super(
+      all,
+      all.nodes.filter(({ id }) => ids.includes(id)),
+    );
     this.name = name;
   }
 
@@ -62,49 +65,26 @@ export class LabRegion extends RaftCluster {
 export class LabRegions implements AsyncDisposable {
   readonly regions: readonly LabRegion[];
   readonly #lab: NetworkLab;
+  readonly #all: Nodes;
 
-  private constructor(lab: NetworkLab, regions: readonly LabRegion[]) {
+  private constructor(lab: NetworkLab, all: Nodes) {
     this.#lab = lab;
-    this.regions = regions;
+    this.#all = all;
+    this.regions = Object.entries(REGIONS).map(([name, ids]) => new LabRegion(name, ids, all));
   }
 
   static async open(environment: Readonly<Record<string, string>> = {}): Promise<LabRegions> {
-    const lab = await NetworkLab.create(NAMES.length * NODES);
-    const at = (index: number) => `${lab.places[index]?.address}:${CLUSTER_PORT}`;
-    const indexes = (region: number) => Array.from({ length: NODES }, (_, n) => region * NODES + n);
-    const regions = NAMES.map((name, own) => {
-      const directory = mkdtempSync(path.join(tmpdir(), `nornic-region-${name}-`));
-      const peers = indexes(own).map((index) => `n${index + 1}:${at(index)}`);
-      const others = NAMES.flatMap((other, remote) =>
-        remote === own ? [] : indexes(remote).map((index) => `${other}:${at(index)}`),
-      );
-      const common = {
-        NORNICDB_CLUSTER_MODE: "multi_region",
-        NORNICDB_CLUSTER_SECRET: "a secret of the chaos lane",
-        NORNICDB_CLUSTER_REGION_ID: name,
-        NORNICDB_CLUSTER_REMOTE_REGIONS: others.join(","),
-        NORNICDB_CLUSTER_RAFT_PEERS: peers.join(","),
-        NORNICDB_CLUSTER_RAFT_BOOTSTRAP: "true",
-        NORNICDB_LOG_LEVEL: "info",
-        NORNICDB_LOG_FORMAT: "json",
-        ...environment,
-      };
-      const nodes = indexes(own).map((index) => {
-        const { socketPath, wrapper } = lab.places[index] as NetworkLab["places"][number];
-        return new RaftNode({
-          index,
-          dataDir: path.join(directory, `n${index + 1}`),
-          clusterAddress: at(index),
-          httpAddress: lab.httpAddress,
-          socketPath,
-          wrapper,
-          connections: CONNECTIONS,
-          environment: () => common,
-        });
-      });
-      return new LabRegion(name, nodes, directory);
-    });
-    const both = new LabRegions(lab, regions);
+    const ids = Object.values(REGIONS).flat();
+    const lab = await NetworkLab.create(ids.length);
+    const all = await createNodes(
+      ids,
+      { mode: "multi_region", regions: REGIONS },
+      {
+        lab,
+        environment: { NORNICDB_CLUSTER_SECRET: "a secret of the chaos lane", ...environment },
+      },
+    );
+    const both = new LabRegions(lab, all);
     try {
       await Promise.all(both.nodes().map((node) => node.start()));
       await both.even();
@@ -152,7 +132,7 @@ export class LabRegions implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    for (const region of this.regions) await region[Symbol.asyncDispose]();
+    await destroyNodes(this.#all);
     await this.#lab[Symbol.asyncDispose]();
   }
 }

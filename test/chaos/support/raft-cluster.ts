@@ -1,11 +1,20 @@
 import { execFileSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readdirSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Pool } from "undici";
-import { freePorts } from "../../../cmd/testing/launcher/free-ports.js";
-import { type Exit, type Nornicd, startNornicd } from "../../harness/nornicd.js";
+import {
+  type Environment,
+  type Exit,
+  freePorts,
+  LocalCluster,
+  loopback,
+  numberedIds,
+  type Server,
+  type Topology,
+} from "../../../cmd/testing/launcher/index.js";
+import { NORNICD } from "../../harness/nornicd.js";
 import type { NetworkLab } from "./network-lab.js";
 
 /** The `replication` part of `/health`, as far as it is looked at here. */
@@ -24,17 +33,26 @@ export interface NodeHealth {
   readonly split_brain_possible?: boolean;
 }
 
-export interface RaftClusterOptions {
-  readonly nodes: number;
-  /** Of these many, so many found the cluster; the others are added later. */
-  readonly founders?: number;
-  readonly environment?: Readonly<Record<string, string>>;
-  /** Every node in a network of its own, whose links can be cut. */
-  readonly lab?: NetworkLab;
+export interface NodesOptions {
+  /** Applies to every node but the witness. */
+  readonly environment?: Environment;
+  /** Runs each node in its own network namespace, so that links can be cut. */
+  readonly lab?: NetworkLab | undefined;
+  /** Size of the HTTP connection pool to each node. */
   readonly connections?: number;
+  /** Data directories outside the temporary directory, by node id. */
+  readonly dataDirs?: Readonly<Record<string, string>>;
+}
+
+export interface RaftClusterOptions extends NodesOptions {
+  readonly nodes: number;
+  /** How many of the nodes bootstrap the cluster. The test adds the others. */
+  readonly founders?: number;
 }
 
 const CONNECTIONS = 64;
+const LAB_CLUSTER_PORT = 7688;
+const NO_BOOTSTRAP = { NORNICDB_CLUSTER_RAFT_PEERS: "", NORNICDB_CLUSTER_RAFT_BOOTSTRAP: "false" };
 const POLL_MS = 20;
 const LEADER_MS_MAX = 30_000;
 
@@ -44,7 +62,13 @@ const LEADS = ["Transitioning to LEADER state", "Promoting to PRIMARY role"];
 /** Term and node of every leadership that a log tells of. */
 export type Leadership = readonly [term: number, node: string];
 
-/** One member: its process comes and goes, its ports and its disk stay. */
+interface NodeEndpoint {
+  readonly httpAddress: string;
+  readonly socketPath?: string;
+  readonly wrapper?: readonly string[];
+}
+
+/** A node of a `LocalCluster` with a connection pool. Its client ports stay the same across restarts. */
 export class RaftNode {
   readonly id: string;
   readonly index: number;
@@ -52,72 +76,54 @@ export class RaftNode {
   readonly clusterAddress: string;
   readonly pool: Pool;
   readonly url: string;
-  /** Known once it has started, if it serves Bolt. */
+  /** Set by the first start with Bolt enabled. */
   boltAddress = "";
-  /** The same for SQL. */
+  /** Set by the first start with SQL enabled. */
   sqlPort = 0;
-  server: Nornicd | undefined;
-  #logs = "";
-  readonly #environment: () => Readonly<Record<string, string>>;
-  readonly #wrapper: readonly string[];
+  readonly #launcher: LocalCluster;
+  readonly #endpoint: NodeEndpoint;
 
-  constructor(parts: {
-    readonly index: number;
-    readonly dataDir: string;
-    readonly clusterAddress: string;
-    readonly httpAddress: string;
-    readonly socketPath?: string;
-    readonly wrapper?: readonly string[];
-    readonly connections: number;
-    readonly environment: () => Readonly<Record<string, string>>;
-  }) {
-    this.index = parts.index;
-    this.id = nodeName(parts.index);
-    this.dataDir = parts.dataDir;
-    this.clusterAddress = parts.clusterAddress;
-    this.url = `http://${parts.httpAddress}`;
-    const { socketPath } = parts;
+  constructor(launcher: LocalCluster, id: string, endpoint: NodeEndpoint, connections: number) {
+    this.#launcher = launcher;
+    this.#endpoint = endpoint;
+    this.id = id;
+    this.index = launcher.ids().indexOf(id);
+    this.dataDir = launcher.folder(id);
+    this.clusterAddress = launcher.address(id);
+    this.url = `http://${endpoint.httpAddress}`;
+    const { socketPath } = endpoint;
     this.pool = new Pool(this.url, {
-      connections: parts.connections,
+      connections,
       pipelining: 1,
       ...(socketPath === undefined ? {} : { connect: { socketPath } }),
     });
-    this.#wrapper = parts.wrapper ?? [];
-    this.#environment = () => ({
-      NORNICDB_CLUSTER_NODE_ID: this.id,
-      NORNICDB_CLUSTER_BIND_ADDR: parts.clusterAddress,
-      NORNICDB_CLUSTER_DATA_DIR: path.join(parts.dataDir, "replication"),
-      NORNICDB_HTTP_ADDR: parts.httpAddress,
-      ...parts.environment(),
-    });
   }
 
-  /** @param environment - on top of the cluster's */
-  async start(environment: Readonly<Record<string, string>> = {}): Promise<void> {
-    mkdirSync(this.dataDir, { recursive: true });
-    const settings = { ...this.#environment(), ...environment };
-    if (settings.NORNICDB_BOLT_ENABLED === "true") {
-      this.boltAddress ||= `127.0.0.1:${(await freePorts(1))[0]}`;
-      settings.NORNICDB_BOLT_ADDR = this.boltAddress;
+  get server(): Server | undefined {
+    return this.#launcher.find(this.id);
+  }
+
+  /** @param overrides - apply to this start only */
+  async start(overrides: Environment = {}): Promise<void> {
+    const { httpAddress, wrapper = [] } = this.#endpoint;
+    const environment: Record<string, string> = {
+      NORNICDB_HTTP_ADDR: httpAddress,
+      ...this.#launcher.environmentOf(this.id),
+      ...overrides,
+    };
+    if (environment.NORNICDB_BOLT_ENABLED === "true") {
+      this.boltAddress ||= loopback((await freePorts(1))[0] as number);
+      environment.NORNICDB_BOLT_ADDR = this.boltAddress;
     }
-    if (settings.NORNICDB_SQL_ENABLED === "true") {
+    if (environment.NORNICDB_SQL_ENABLED === "true") {
       this.sqlPort ||= (await freePorts(1))[0] as number;
-      settings.NORNICDB_SQL_ADDR = `127.0.0.1:${this.sqlPort}`;
+      environment.NORNICDB_SQL_ADDR = loopback(this.sqlPort);
     }
-    this.server = await startNornicd({
-      dataDir: this.dataDir,
-      environment: settings,
-      wrapper: this.#wrapper,
-    });
+    await this.#launcher.launch(this.id, { environment, wrapper });
   }
 
-  async kill(signal: "SIGKILL" | "SIGTERM" = "SIGKILL"): Promise<Exit> {
-    const { server } = this;
-    if (server === undefined) throw new Error(`${this.id} is not running`);
-    const exit = await server.kill(signal);
-    this.#logs += server.log();
-    this.server = undefined;
-    return exit;
+  kill(signal: "SIGKILL" | "SIGTERM" = "SIGKILL"): Promise<Exit> {
+    return this.#launcher.stop(this.id, signal);
   }
 
   pause(): void {
@@ -129,7 +135,7 @@ export class RaftNode {
   }
 
   wipe(): void {
-    rmSync(this.dataDir, { recursive: true, force: true });
+    this.#launcher.wipe(this.id);
   }
 
   /** Undefined while it does not answer. */
@@ -166,7 +172,7 @@ export class RaftNode {
   }
 
   log(): string {
-    return this.#logs + (this.server?.log() ?? "");
+    return this.#launcher.log(this.id);
   }
 
   /** Terms that this node led, by its own log over all its lives. */
@@ -190,12 +196,6 @@ export class RaftNode {
   logBytes(): number {
     return bytesUnder(path.join(this.dataDir, "replication"));
   }
-
-  async dispose(): Promise<void> {
-    this.resume();
-    if (this.server !== undefined) await this.kill("SIGKILL");
-    await this.pool.destroy();
-  }
 }
 
 export interface HttpAnswer {
@@ -204,53 +204,79 @@ export interface HttpAnswer {
   readonly body: any;
 }
 
-/** Members of one raft cluster, each a process of its own. */
+/** The nodes of a topology, not yet started. */
+export interface Nodes {
+  readonly launcher: LocalCluster;
+  readonly nodes: readonly RaftNode[];
+}
+
+/** Places the nodes in a temporary directory, on loopback ports or in the namespaces of a lab. */
+export async function createNodes(
+  ids: readonly string[],
+  topology: Topology,
+  options: NodesOptions = {},
+): Promise<Nodes> {
+  const { lab, dataDirs = {}, connections = CONNECTIONS } = options;
+  const ports = lab === undefined ? await freePorts(2 * ids.length) : [];
+  const hosts = ids.map((id, at) => {
+    const host = lab?.places[at];
+    if (lab !== undefined && host !== undefined) {
+      const address = `${host.address}:${LAB_CLUSTER_PORT}`;
+      return { ...host, id, address, httpAddress: lab.httpAddress };
+    }
+    const [cluster, http] = ports.slice(2 * at) as [number, number];
+    return { id, address: loopback(cluster), httpAddress: loopback(http) };
+  });
+  const witness = topology.mode === "ha_standby" ? topology.witness : undefined;
+  const joinsLater = (id: string) => topology.mode === "raft" && !topology.voters.includes(id);
+  const logging = { NORNICDB_LOG_LEVEL: "info", NORNICDB_LOG_FORMAT: "json" };
+  const launcher = new LocalCluster({
+    topology,
+    addresses: new Map(hosts.map(({ id, address }) => [id, address])),
+    directory: mkdtempSync(path.join(tmpdir(), `nornic-${topology.mode}-`)),
+    dataDirs,
+    environment: (id) => ({
+      ...logging,
+      ...(joinsLater(id) && NO_BOOTSTRAP),
+      ...(id !== witness && options.environment),
+    }),
+    process: { program: NORNICD },
+  });
+  return {
+    launcher,
+    nodes: hosts.map((host) => new RaftNode(launcher, host.id, host, connections)),
+  };
+}
+
+/** Kills the nodes and deletes their data. With `CHAOS_KEEP` it keeps the data and the logs. */
+export async function destroyNodes({ launcher, nodes }: Nodes): Promise<void> {
+  await launcher.close();
+  await Promise.all(nodes.map(({ pool }) => pool.destroy()));
+  if (process.env.CHAOS_KEEP === undefined) return launcher.destroy();
+  for (const id of launcher.ids()) {
+    writeFileSync(path.join(launcher.directory, `${id}.log`), launcher.log(id));
+  }
+  console.log(`kept: ${launcher.directory}`);
+}
+
+/** Queries and waits across the members of one replication group. */
 export class RaftCluster implements AsyncDisposable {
   readonly nodes: readonly RaftNode[];
-  readonly directory: string;
+  readonly #all: Nodes;
 
-  protected constructor(nodes: readonly RaftNode[], directory: string) {
-    this.nodes = nodes;
-    this.directory = directory;
+  /** @param members - a subset of `all`, such as one region */
+  protected constructor(all: Nodes, members = all.nodes) {
+    this.#all = all;
+    this.nodes = members;
   }
 
-  /** Starts the founders and waits for their leader. */
+  /** Starts the initial members and waits for a leader. */
   static async start(options: RaftClusterOptions): Promise<RaftCluster> {
-    const directory = mkdtempSync(path.join(tmpdir(), "nornic-raft-"));
-    const founders = options.founders ?? options.nodes;
-    const addresses = await addressesOf(options);
-    const peers = addresses
-      .slice(0, founders)
-      .map(({ cluster }, at) => `${nodeName(at)}:${cluster}`)
-      .join(",");
-    const nodes = addresses.map(({ cluster, http, socketPath, wrapper }, index) => {
-      const founding: Readonly<Record<string, string>> =
-        index < founders
-          ? {
-              NORNICDB_CLUSTER_RAFT_PEERS: peers,
-              NORNICDB_CLUSTER_RAFT_BOOTSTRAP: "true",
-            }
-          : {};
-      return new RaftNode({
-        index,
-        dataDir: path.join(directory, nodeName(index)),
-        clusterAddress: cluster,
-        httpAddress: http,
-        connections: options.connections ?? CONNECTIONS,
-        ...(socketPath === undefined ? {} : { socketPath }),
-        ...(wrapper === undefined ? {} : { wrapper }),
-        environment: () => ({
-          NORNICDB_CLUSTER_MODE: "raft",
-          NORNICDB_LOG_LEVEL: "info",
-          NORNICDB_LOG_FORMAT: "json",
-          ...founding,
-          ...options.environment,
-        }),
-      });
-    });
-    const cluster = new RaftCluster(nodes, directory);
+    const ids = numberedIds(options.nodes);
+    const voters = ids.slice(0, options.founders);
+    const cluster = new RaftCluster(await createNodes(ids, { mode: "raft", voters }, options));
     try {
-      await Promise.all(nodes.slice(0, founders).map((node) => node.start()));
+      await Promise.all(voters.map((id) => cluster.node(id).start()));
       await cluster.leader();
     } catch (error) {
       await cluster[Symbol.asyncDispose]();
@@ -332,44 +358,9 @@ export class RaftCluster implements AsyncDisposable {
     return { terms: byTerm.size, doubled };
   }
 
-  async [Symbol.asyncDispose](): Promise<void> {
-    await Promise.all(this.nodes.map((node) => node.dispose()));
-    if (process.env.CHAOS_KEEP === undefined) {
-      rmSync(this.directory, { recursive: true, force: true });
-      return;
-    }
-    for (const node of this.nodes) {
-      writeFileSync(path.join(this.directory, `${node.id}.log`), node.log());
-    }
-    console.log(`kept: ${this.directory}`);
+  [Symbol.asyncDispose](): Promise<void> {
+    return destroyNodes(this.#all);
   }
-}
-
-interface Addresses {
-  readonly cluster: string;
-  readonly http: string;
-  readonly socketPath?: string;
-  readonly wrapper?: readonly string[];
-}
-
-async function addressesOf({ nodes, lab }: RaftClusterOptions): Promise<readonly Addresses[]> {
-  if (lab !== undefined) {
-    return lab.places.map(({ address, socketPath, wrapper }) => ({
-      cluster: `${address}:7688`,
-      http: lab.httpAddress,
-      socketPath,
-      wrapper,
-    }));
-  }
-  const ports = await freePorts(2 * nodes);
-  return Array.from({ length: nodes }, (_, at) => ({
-    cluster: `127.0.0.1:${ports[2 * at]}`,
-    http: `127.0.0.1:${ports[2 * at + 1]}`,
-  }));
-}
-
-function nodeName(index: number): string {
-  return `n${index + 1}`;
 }
 
 export function bytesUnder(directory: string): number {

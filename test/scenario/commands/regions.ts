@@ -1,7 +1,8 @@
+import { modeEnvironment } from "../../../cmd/testing/launcher/index.js";
 import { Arguments } from "../arguments.js";
 import type { Command } from "../command.js";
 import { lead } from "./lead.js";
-import { configure, environmentOf, listed } from "./start.js";
+import { environmentOf } from "./start.js";
 
 export const regions: Command = {
   usage:
@@ -9,21 +10,19 @@ export const regions: Command = {
   async run(world, args) {
     const settings = environmentOf(args);
     const all = args.rest().map(([name, nodes]) => ({ name, nodes }));
-    for (const { name, nodes } of all) {
-      const members = await configure(
-        world,
-        nodes.split(","),
-        new Arguments(`mode=multi_region region=${name} founders=${nodes}`),
-      );
-      const others = all.filter((other) => other.name !== name);
-      const remote = await Promise.all(
-        others.map(async (other) => {
-          const addresses = (await listed(world, other.nodes)).split(",");
-          return addresses.map((at) => at.replace(/^[^:]+/, other.name)).join(",");
-        }),
-      );
+    const byRegion = Object.fromEntries(all.map(({ name, nodes }) => [name, nodes.split(",")]));
+    await Promise.all(Object.values(byRegion).flatMap((ids) => ids.map((id) => world.make(id))));
+    const topology = { mode: "multi_region", regions: byRegion } as const;
+    const address = (id: string) => world.member(id).address;
+    for (const ids of Object.values(byRegion)) {
+      const members = ids.map((id) => world.member(id));
       for (const member of members) {
-        member.configure({ ...settings, NORNICDB_CLUSTER_REMOTE_REGIONS: remote.join(",") });
+        member.configure({
+          // Clears the list that a restarted node may have from an earlier command.
+          NORNICDB_CLUSTER_REMOTE_REGIONS: "",
+          ...modeEnvironment(topology, member.id, address),
+          ...settings,
+        });
       }
       await Promise.all(members.map((member) => member.start()));
     }

@@ -1,3 +1,4 @@
+import { peerList } from "../../../cmd/testing/launcher/index.js";
 import { ConfigError } from "../../../pkg/config/index.js";
 import { ReplicationError } from "../../../pkg/replication/index.js";
 import type { Arguments } from "../arguments.js";
@@ -57,10 +58,10 @@ export async function configure(world: World, ids: readonly string[], args: Argu
 }
 
 /** Names with the addresses where the nodes reach each other. */
-export async function listed(world: World, names: string): Promise<string> {
+async function listed(world: World, names: string): Promise<string> {
   const ids = names.split(",").filter((id) => id !== "");
-  const peers = await Promise.all(ids.map((id) => world.make(id)));
-  return peers.map(({ id, address }) => `${id}:${address}`).join(",");
+  await Promise.all(ids.map((id) => world.make(id)));
+  return peerList(ids, (id) => world.member(id).address);
 }
 
 export const start: Command = {

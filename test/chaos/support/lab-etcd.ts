@@ -4,52 +4,37 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { Pool } from "undici";
-import { type Nornicd, startNornicd } from "../../harness/nornicd.js";
 import { realTime } from "../../harness/real-time.js";
 import type { ArbiterProcess } from "./ha-pair.js";
 import type { NetworkLab, Place } from "./network-lab.js";
 
-const PORTS = { witness: 7688, etcd: 2379 };
+const CLIENT_PORT = 2379;
 
-/** A witness or etcd in the last network of a lab. */
-export class LabArbiter implements ArbiterProcess {
+/** A single etcd member in the last namespace of a lab. */
+export class LabEtcd implements ArbiterProcess {
   readonly addresses: readonly string[];
-  readonly #kind: "witness" | "etcd";
   readonly #place: Place;
   readonly #httpAddress: string;
-  readonly #secret: string;
   readonly #folder = mkdtempSync(path.join(tmpdir(), "nornic-arbiter-"));
-  #process: ChildProcess | Nornicd | undefined;
+  #process: ChildProcess | undefined;
 
-  private constructor(kind: "witness" | "etcd", place: Place, http: string, secret: string) {
-    this.#kind = kind;
-    this.#place = place;
-    this.#httpAddress = http;
-    this.#secret = secret;
-    this.addresses = [`${place.address}:${PORTS[kind]}`];
+  private constructor({ httpAddress, places }: NetworkLab) {
+    this.#place = places.at(-1) as Place;
+    this.#httpAddress = httpAddress;
+    this.addresses = [`${this.#place.address}:${CLIENT_PORT}`];
   }
 
-  static async start(
-    kind: "witness" | "etcd",
-    { httpAddress, places }: NetworkLab,
-    secret: string,
-  ): Promise<LabArbiter> {
-    const place = places.at(-1);
-    if (place === undefined) throw new Error("the lab has no place");
-    const arbiter = new LabArbiter(kind, place, httpAddress, secret);
-    await arbiter.start();
-    return arbiter;
-  }
-
-  async start(): Promise<void> {
-    this.#process = this.#kind === "witness" ? await this.#startWitness() : await this.#startEtcd();
+  static async start(lab: NetworkLab): Promise<LabEtcd> {
+    const etcd = new LabEtcd(lab);
+    await etcd.start();
+    return etcd;
   }
 
   async kill(): Promise<void> {
     const child = this.#process;
     this.#process = undefined;
     if (child === undefined) return;
-    const exited = "exited" in child ? child.exited : once(child, "exit");
+    const exited = once(child, "exit");
     child.kill("SIGKILL");
     await exited;
   }
@@ -59,21 +44,9 @@ export class LabArbiter implements ArbiterProcess {
     rmSync(this.#folder, { recursive: true, force: true });
   }
 
-  #startWitness(): Promise<Nornicd> {
-    return startNornicd({
-      dataDir: this.#folder,
-      args: ["--witness"],
-      wrapper: this.#place.wrapper,
-      environment: {
-        NORNICDB_CLUSTER_BIND_ADDR: this.addresses[0] as string,
-        NORNICDB_CLUSTER_SECRET: this.#secret,
-      },
-    });
-  }
-
-  async #startEtcd(): Promise<ChildProcess> {
+  async start(): Promise<void> {
     const { address, wrapper, socketPath } = this.#place;
-    const client = `http://${address}:${PORTS.etcd}`;
+    const client = `http://${address}:${CLIENT_PORT}`;
     const peer = `http://${address}:2380`;
     const flags: Readonly<Record<string, string>> = {
       name: "e1",
@@ -88,7 +61,7 @@ export class LabArbiter implements ArbiterProcess {
     };
     const args = Object.entries(flags).flatMap(([flag, value]) => [`--${flag}`, value]);
     const [program, ...before] = [...wrapper, "etcd"];
-    const child = spawn(program as string, [...before, ...args], { stdio: "ignore" });
+    this.#process = spawn(program as string, [...before, ...args], { stdio: "ignore" });
     const pool = new Pool(`http://${this.#httpAddress}`, { connect: { socketPath } });
     await realTime.until(async () => {
       const request = { method: "POST", path: "/v3/kv/range", body: '{"key":"AA=="}' } as const;
@@ -97,6 +70,5 @@ export class LabArbiter implements ArbiterProcess {
       return answer?.statusCode === 200;
     });
     await pool.destroy();
-    return child;
   }
 }

@@ -1,0 +1,21 @@
+import { setTimeout as sleep } from "node:timers/promises";
+
+const POLLS_MAX = 400;
+const POLL_MS = 50;
+
+/**
+ * Polls until `probe` returns a value other than `undefined` or `false`; a rejection counts as
+ * `undefined`. The limit is a number of polls, so a loaded machine gets more time.
+ */
+export async function until<T>(
+  what: string,
+  probe: () => Promise<T | undefined | false>,
+  pollsMax = POLLS_MAX,
+) {
+  for (let polls = 0; polls < pollsMax; polls += 1) {
+    const found = await probe().catch(() => undefined);
+    if (found !== undefined && found !== false) return found;
+    await sleep(POLL_MS);
+  }
+  throw new Error(`timed out waiting until ${what}`);
+}
