@@ -37,8 +37,8 @@ const tokens = (at: string) => check({ NORNICDB_AUTH_TOKENS_FILE: at });
 
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
-describe("files that settings name", () => {
-  it("CF-22 a tokens file is read as the start reads it, in the forms in which editors save it", () => {
+describe("configured files", () => {
+  it("CF-22 reads a tokens file as startup does, in any common encoding", () => {
     const text = "# rights\r\nread prometheus 0123456789abcdef\r\n";
     for (const [at, bytes] of [
       Buffer.from(text),
@@ -54,7 +54,7 @@ describe("files that settings name", () => {
     expect(tokens(wrong).problems).toContain(`${place}${wrong}: tokens file, line 1: the role`);
   });
 
-  it("CF-22 a secret file that is missing or too short is named", () => {
+  it("CF-22 reports a missing or too short secret file", () => {
     const secret = (at: string) => check({ ...CLUSTER, NORNICDB_CLUSTER_SECRET_FILE: at }).problems;
     expect(secret("/not/there")).toContain(
       "NORNICDB_CLUSTER_SECRET_FILE: /not/there cannot be read",
@@ -78,7 +78,7 @@ describe("files that settings name", () => {
         ...more,
       });
 
-    it("CF-22 one that is expired, not valid yet, of another key, or none, is refused by its setting", async () => {
+    it("CF-22 rejects an expired, not yet valid, mismatched or missing certificate, naming its setting", async () => {
       expect(tls(good.cert, good.private)).toEqual({ problems: "", warnings: "" });
       const cases: [string, string, string][] = [];
       const old = await certificate(-9, -2);
@@ -92,7 +92,7 @@ describe("files that settings name", () => {
       for (const [cert, key, said] of cases) expect(tls(cert, key).problems).toContain(said);
     });
 
-    it("CF-22 the pair that clients see is checked too, but its dates only warn", async () => {
+    it("CF-22 checks the client-facing certificate too, but only warns about its dates", async () => {
       const pair = (cert: string, key: string) =>
         check({
           NORNICDB_TLS_ENABLED: "true",
@@ -107,7 +107,7 @@ describe("files that settings name", () => {
       expect(pair(short.cert, short.private).problems).toContain("cannot be used for TLS");
     });
 
-    it("CF-22 one that ends soon is a warning", async () => {
+    it("CF-22 warns about a certificate that expires soon", async () => {
       const soon = await certificate(-9, 9);
       expect(tls(soon.cert, soon.private).warnings).toContain("renew it before");
     });

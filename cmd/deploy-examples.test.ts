@@ -14,7 +14,7 @@ const SECRETS: Readonly<Record<string, string>> = {
   NORNICDB_TOKEN: "ops:0123456789abcdef",
   NORNICDB_CLUSTER_SECRET: "0123456789abcdef0123456789abcdef",
 };
-/** What the image sets. */
+/** The environment that the image sets. */
 const IMAGE = Object.fromEntries(
   [...read("Dockerfile").matchAll(/(NORNICDB_\w+)=(\S+)/g)].map(([, name, value]) => [name, value]),
 ) as Record<string, string>;
@@ -60,7 +60,7 @@ describe("examples/deploy", () => {
   it.each([
     ["compose.yaml", composeNodes()],
     ["kubernetes.yaml", kubernetesNodes()],
-  ])("%s starts three nodes, each of them a founder under its own address", (_, nodes) => {
+  ])("%s starts three nodes, each an initial voter with its own address", (_, nodes) => {
     expect(nodes).toHaveLength(3);
     for (const node of nodes) {
       const { config, warnings } = loadSettings({ env: { ...IMAGE, ...node }, flags: {} });
@@ -87,7 +87,7 @@ describe("examples/deploy", () => {
     expect(limits?.memory).toBe(requests.memory);
   });
 
-  it("nornicd.yaml is a valid file of settings, for the folder that the unit may write to", () => {
+  it("nornicd.yaml is valid and uses the directory that the unit may write to", () => {
     const file = path.join(FILES, "nornicd.yaml");
     const { config } = loadSettings({ env: {}, flags: {}, file });
     expect(config.dataDir).toBe("/var/lib/nornic");

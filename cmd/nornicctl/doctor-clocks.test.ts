@@ -3,7 +3,7 @@ import { clockFindings } from "./doctor-clocks.js";
 
 const asked = { askedMs: 100_000, answeredMs: 103_000 };
 
-it("NC-51 a clock that is off is named, and by how much; a slow answer is no such clock", () => {
+it("NC-51 reports clock skew, and does not mistake a slow response for it", () => {
   const members = { n1: { at: 100_000 }, n2: { at: 102_900 }, n3: { at: 103_900 } };
   expect(clockFindings(members, asked)).toEqual([
     { name: "clocks", status: "ok", detail: "equal on n1, n2, n3" },
@@ -15,6 +15,6 @@ it("NC-51 a clock that is off is named, and by how much; a slow answer is no suc
   ]);
 });
 
-it("NC-51 members that are silent, or too old to tell, are not judged", () => {
+it("NC-51 skips members that are unreachable or too old to report their time", () => {
   expect(clockFindings({ n1: { silent: "no answer" }, n2: { health: {} } }, asked)).toEqual([]);
 });

@@ -37,7 +37,7 @@ const minute = (at: number, more = {}) => ({
   ...more,
 });
 
-/** n3 led, was killed and is back; n2 took over. */
+/** n3 was the leader, was killed and has restarted; n2 took over. */
 const ACCOUNTS = {
   n1: { health: health("n1"), failovers: [], pace: [] },
   n2: {
@@ -63,7 +63,7 @@ const explained = async (accounts: object, topic: string) =>
   (await (await answeringNode(accounts)).ctl("explain", topic)).out;
 
 describe("nornicctl explain", () => {
-  it("NC-50 tells who leads since when, and the story of the last failover from all who saw it", async () => {
+  it("NC-50 reports the leader and reconstructs the last failover from all members' histories", async () => {
     const { ctl, asked } = await answeringNode(ACCOUNTS);
     const { exit, out } = await ctl("explain");
     expect([exit, asked]).toEqual([0, [["GET", "/admin/accounts", ""]]]);
@@ -78,7 +78,7 @@ describe("nornicctl explain", () => {
     ]);
   });
 
-  it("NC-50 a leader that is gone is not taken for the one before it", async () => {
+  it("NC-50 does not confuse an unreachable leader with its predecessor", async () => {
     const seen = [event(-12 * MINUTE, "leader_changed", 3, "following n1")];
     const n2 = {
       health: health("n2", { isLeader: true }),
@@ -92,7 +92,7 @@ describe("nornicctl explain", () => {
     expect(out).not.toContain("n3 says");
   });
 
-  it("NC-50 a planned handover is not called a failover", async () => {
+  it("NC-50 does not report a planned handover as a failover", async () => {
     const planned = event(-5, "became_leader", 4, "n2 handed over");
     const n1 = { ...ACCOUNTS.n1, health: health("n1", { isLeader: true }), failovers: [planned] };
     const first = { ...ACCOUNTS.n2, health: health("n2"), failovers: [] };
@@ -101,7 +101,7 @@ describe("nornicctl explain", () => {
     expect(out).toContain("n2 handed over to n1; this was planned, and nothing was lost.");
   });
 
-  it("NC-50 in a pair it names what was set aside, and the command that shows it", async () => {
+  it("NC-50 reports a pair's salvaged writes and the command that shows them", async () => {
     const pair = { mode: "ha_standby" };
     const lost = { entries: 3, salvage: "5-2-17" };
     const out = await explained(
@@ -125,7 +125,7 @@ describe("nornicctl explain", () => {
     expect(out).toContain("next: nornicctl --endpoint http://127.0.0.1:7474 salvage show 5-2-17\n");
   });
 
-  it("NC-50 without a leader it says who is missing, and how writes come back", async () => {
+  it("NC-50 without a leader, lists the unreachable members and the way to restore writes", async () => {
     const silent = { silent: "b did not answer: it is away" };
     const a = { health: health("a", { mode: "ha_standby" }), http: "http://127.0.0.1:7474" };
     const out = await explained({ a, b: silent }, "leader");
@@ -135,7 +135,7 @@ describe("nornicctl explain", () => {
     );
   });
 
-  it("NC-50 says why a node lags: it is away, copies, has a slow disk or is still applying", async () => {
+  it("NC-50 explains a node's lag: unreachable, receiving a snapshot, slow disk or still applying", async () => {
     const peers = [
       { id: "n1", lag: 7, lastContactMs: 0, state: "snapshot" },
       { id: "n3", lag: null, lastContactMs: 4_000 },
@@ -153,7 +153,7 @@ describe("nornicctl explain", () => {
     expect(await lags({ lagEntries: 5, appliedIndex: 4 })).toContain("still applying them");
   });
 
-  it("NC-50 a member of an older version is not called silent, nor a cluster that it leads leaderless", async () => {
+  it("NC-50 does not report a member of an older version as unreachable, or its cluster as leaderless", async () => {
     const older = { older: true };
     const n1 = { health: health("n1", { leaderId: "n2" }), failovers: [], pace: [] };
     const leader = await explained({ n1, n2: older }, "leader");
@@ -162,7 +162,7 @@ describe("nornicctl explain", () => {
     expect(await explained({ n1, n2: older }, "writes")).toContain("no writes in the last 5 min");
   });
 
-  it("NC-50 says why another region lags", async () => {
+  it("NC-50 explains the lag of another region", async () => {
     const us = { region: "us", state: "asking", lagEntries: 3, lagMs: 9_000, reason: null };
     const eu = health("n2", { mode: "multi_region", isLeader: true, regions: [us] });
     const out = await explained({ n2: { health: eu } }, "lag");
@@ -172,7 +172,7 @@ describe("nornicctl explain", () => {
     expect(out).toContain("next: nornicctl region status\n");
   });
 
-  it("NC-50 says what the slowest writes waited for: a change of leader, or a disk", async () => {
+  it("NC-50 attributes the slowest writes to a leader change or a slow disk", async () => {
     const paused = await explained(ACCOUNTS, "writes");
     expect(paused).toContain("There were no writes in the last 5 min.");
     expect(paused).toMatch(

@@ -38,7 +38,7 @@ function newFolder(): string {
 const PORTS = { fileSystem, random: systemRandom };
 const CLUSTER = "nornicdb";
 
-/** A stopped node with these nodes in its graph, made the way a server makes it. */
+/** Creates the data directory of a stopped server whose graph has these nodes. */
 async function makeNode(ids: readonly string[], clusterId = CLUSTER): Promise<string> {
   const dataDir = newFolder();
   const replicationDir = join(dataDir, "replication");
@@ -94,7 +94,7 @@ async function snapshotOf(dataDir: string, clusterId = CLUSTER): Promise<string>
   return file;
 }
 
-/** Every file below a folder with its bytes. */
+/** The contents of every file below a directory. */
 function contents(folder: string): Record<string, string> {
   if (!existsSync(folder)) return {};
   const files = readdirSync(folder, { recursive: true, encoding: "utf8" }).sort();
@@ -106,7 +106,7 @@ function contents(folder: string): Record<string, string> {
 }
 
 describe("snapshot restore", () => {
-  it("NC-8 an empty directory gets the same counts and digest, and an identity", async () => {
+  it("NC-8 restores into an empty directory with the same counts and digest, and creates an identity", async () => {
     const source = await makeNode(["a", "b", "c"]);
     const target = newFolder();
     const { exit, out } = await run([
@@ -124,7 +124,7 @@ describe("snapshot restore", () => {
     const wal = JSON.parse((await run(["wal", "info", "--json", "--data-dir", target])).out);
     expect(wal).toMatchObject({ base: { index: 1, term: 1 }, state: "clean" });
     expect(wal.hardState).toMatchObject({ commit: 1 });
-    // What is written from here on is told from what the source went on with.
+    // New writes must be distinguishable from the source's later history.
     expect(beginsHistory(wal.hardState, wal.base)).toBe(true);
     const joins = {
       NORNICDB_CLUSTER_MODE: "raft",
@@ -138,7 +138,7 @@ describe("snapshot restore", () => {
     expect(head.hardState).toMatchObject({ term: 1 });
   });
 
-  it("NC-8 data is refused without --force; with it, it goes aside and no key of it stays", async () => {
+  it("NC-8 refuses existing data without --force; with it, moves the data aside and keeps none of its keys", async () => {
     const snapshot = await snapshotOf(await makeNode(["a"]));
     const target = await makeNode(["a", "extra", "more"]);
     const [before, { node_id }] = [contents(target), identityOf(target)];
@@ -157,7 +157,7 @@ describe("snapshot restore", () => {
     expect(aside["graph.db"]).toBe(before["graph.db"]);
   });
 
-  it("NC-8 a log on a disk of its own is restored there, and another cluster's id is told", async () => {
+  it("NC-8 restores into a separate log directory, and reports a different cluster id", async () => {
     const source = await makeNode(["a"], "other");
     const [target, logs] = [newFolder(), newFolder()];
     const env = { NORNICDB_CLUSTER_DATA_DIR: logs, NORNICDB_DATA_DIR: target };
@@ -172,7 +172,7 @@ describe("snapshot restore", () => {
     expect(await factsOf(target, "other")).toEqual(await factsOf(source, "other"));
   });
 
-  it("NC-9 a cut off, flipped, lengthened or foreign snapshot changes nothing (FC-053, FC-126)", async () => {
+  it("NC-9 a truncated, corrupt, extended or foreign snapshot changes nothing (FC-053, FC-126)", async () => {
     const good = await container(await makeNode(["a"]));
     const target = await makeNode(["x"]);
     const before = contents(target);
@@ -193,7 +193,7 @@ describe("snapshot restore", () => {
     expect(existsSync(newFolder())).toBe(false);
   });
 
-  it("NC-6 a directory that a node has open is refused", async () => {
+  it("NC-6 refuses a directory that a running node has locked", async () => {
     const target = await makeNode(["x"]);
     const snapshot = await snapshotOf(target);
     const args = ["snapshot", "restore", snapshot, "--force", "--data-dir", target];
@@ -208,7 +208,7 @@ describe("snapshot restore", () => {
     expect((await run(args)).exit).toBe(0);
   });
 
-  it("NC-10 cut off at any step: the old node, the new one, or none that starts (FC-051)", async () => {
+  it("NC-10 a crash at any step leaves the old node, the new node, or one that refuses to start (FC-051)", async () => {
     const source = await makeNode(["a", "b"]);
     const ends = new Set<string>();
     for (let steps = 0; !ends.has("new"); steps += 1) {
@@ -252,7 +252,7 @@ describe("snapshot restore", () => {
 
 const readIdentity = (dataDir: string) => readFileSync(join(dataDir, "replication/node.json"));
 
-/** A disk that takes so many changes and no more, as a process that is killed does. */
+/** A file system that fails after this many changes, to simulate a killed process. */
 function failingAfter(steps: number) {
   let left = steps;
   const step = () => {
@@ -277,7 +277,7 @@ function failingAfter(steps: number) {
 }
 
 describe("snapshot save", () => {
-  it("NC-7 replaces its file by a whole copy only; NC-12 under the path as given (FC-127)", async () => {
+  it("NC-7 replaces the file only with a complete snapshot; NC-12 uses the path as given (FC-127)", async () => {
     const good = await container(await makeNode(["a"]));
     let body = good;
     const server = createHttpServer((_request, reply) => {
@@ -311,8 +311,8 @@ describe("snapshot save", () => {
   });
 });
 
-describe("a damaged log beside a good storage", () => {
-  it("NC-7 saved offline and restored, the node has all its data and a log that fits (FC-017)", async () => {
+describe("a corrupt log with a valid store", () => {
+  it("NC-7 an offline save and restore keeps all data and creates a matching log (FC-017)", async () => {
     const target = await makeNode(["a", "b"]);
     const wal = join(target, "replication/wal");
     const [segment] = readdirSync(wal) as [string];
@@ -334,7 +334,7 @@ describe("a damaged log beside a good storage", () => {
 });
 
 describe("wal", () => {
-  it("NC-5 a damaged log is exit 2 with the place, and is good after the cut named", async () => {
+  it("NC-5 exits 2 with the offset of the corruption, and the log is valid after truncating there", async () => {
     const target = await makeNode(["x"]);
     const verify = ["wal", "verify", "--json", "--data-dir", target];
     const good = JSON.parse((await run(verify)).out);
@@ -362,7 +362,7 @@ describe("wal", () => {
     expect(info.out).toContain(segment);
   });
 
-  it("NC-6 a log in use is refused; a folder without one is said to have none", async () => {
+  it("NC-6 refuses a log in use, and reports a directory without a log", async () => {
     const target = await makeNode(["x"]);
     const lock = fileSystem.lock(join(target, "replication/wal/LOCK"));
     for (const verb of ["info", "verify"]) {
@@ -389,7 +389,7 @@ describe("doctor", () => {
     return { exit, findings, of: (name: string) => findings.find((one) => one.name === name) };
   }
 
-  it("NC-11 each finding that is not well says what to do; only a failure is exit 2", async () => {
+  it("NC-11 gives a next step for every warning and failure; only a failure exits 2", async () => {
     const target = await makeNode(["x"]);
     const well = await examine(["--data-dir", target], FREE);
     expect(well.of("sqlite")?.status).toBe("ok");
@@ -404,7 +404,7 @@ describe("doctor", () => {
     expect(text.out.split("\n")[0]).toMatch(/^ok +configuration +mode standalone$/);
   });
 
-  it("NC-11 wrong settings, a broken log and a taken port are found", async () => {
+  it("NC-11 detects invalid settings, a corrupt log and a port in use", async () => {
     const wrong = await examine([], { NORNICDB_LOG_LEVEL: "loud" });
     expect(wrong.exit).toBe(2);
     expect(wrong.of("configuration")?.detail).toContain("NORNICDB_LOG_LEVEL");
@@ -425,7 +425,7 @@ describe("doctor", () => {
     expect(after.of("bolt port")?.detail).toBe(`${taken} is free`);
   });
 
-  it("NC-11 a taken port of a node of ours is well", async () => {
+  it("NC-11 accepts a port held by a running node", async () => {
     const server = createHttpServer((_request, reply) => {
       reply.end(JSON.stringify({ status: "ok", replication: { node_id: "n1" } }));
     });
@@ -441,7 +441,7 @@ describe("doctor", () => {
     await new Promise((resolve) => server.close(resolve));
   });
 
-  it("NC-11 an old Node, few open files and a clock that went back are found", async () => {
+  it("NC-11 detects an old Node version, a low open file limit and a clock that went back", async () => {
     expect(checkNodeVersion("20.18.9").status).toBe("fail");
     expect(checkNodeVersion("20.19.0").status).toBe("ok");
     expect(checkNodeVersion("22.0.0").status).toBe("ok");

@@ -27,7 +27,7 @@ async function serve(listener: RequestListener, tls?: ServerOptions): Promise<st
   return `http${tls ? "s" : ""}://127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
-/** A node that answers each path with a status and a body. */
+/** A stub node with a fixed status and body per path. */
 function node(answers: Record<string, readonly [number, unknown]>): RequestListener {
   return (request, reply) => {
     const [status, body] = answers[request.url ?? ""] ?? [404, { code: "NOT_FOUND", detail: "no" }];
@@ -35,7 +35,7 @@ function node(answers: Record<string, readonly [number, unknown]>): RequestListe
   };
 }
 
-/** An address where nobody listens: one that was served and closed again. */
+/** An address without a listener, obtained by binding a port and closing it. */
 async function nobody(): Promise<string> {
   const url = await serve(() => {});
   const server = servers.pop();
@@ -51,8 +51,8 @@ const WELL = {
   "/admin/wal/position": [200, { applied: { index: 9 }, storage_durable: { index: 4 } }],
 } as const;
 
-describe("what a node says", () => {
-  it("NC-20 moves no cursor and forges no line", async () => {
+describe("untrusted responses", () => {
+  it("NC-20 escapes terminal control sequences and line breaks", async () => {
     const evil = "n1\u001b[2J\nhealthy yes\u202e\u009b";
     const own = { ...HEALTH.replication, node_id: evil };
     const url = await serve(node({ ...WELL, "/health": [200, { ...HEALTH, replication: own }] }));
@@ -66,7 +66,7 @@ describe("what a node says", () => {
     );
   });
 
-  it("NC-20 an answer without end is refused, and not kept", async () => {
+  it("NC-20 rejects an endless response without buffering it", async () => {
     const chunk = new Uint8Array(1024 * 1024);
     let chunks = 0;
     const endless = new ReadableStream({
@@ -84,11 +84,11 @@ describe("what a node says", () => {
 });
 
 describe("usage", () => {
-  it("NC-1 names the subcommands that may follow", async () => {
+  it("NC-1 lists the available subcommands", async () => {
     expect((await run(["wal"])).err).toContain("missing subcommand: info or verify");
   });
 
-  it("NC-1 a wrong command line is 64 with the cause and the next step, in text and in JSON", async () => {
+  it("NC-1 exits 64 for an invalid command line, with cause and next step, in text and JSON", async () => {
     for (const args of [
       ["nope"],
       ["wal"],
@@ -115,7 +115,7 @@ describe("usage", () => {
     expect((await run(["--help"])).exit).toBe(0);
   });
 
-  it("NC-1 an endpoint that is no URL, or carries a password, is refused and not repeated", async () => {
+  it("NC-1 rejects an invalid endpoint URL, and one with a password without echoing it", async () => {
     for (const endpoint of ["ftp://h", "http://", "http://user:hidden@h", ",", "http://a,"]) {
       const { exit, err } = await run(["status", "--endpoint", endpoint]);
       expect(exit, endpoint).toBe(64);
@@ -124,8 +124,8 @@ describe("usage", () => {
   });
 });
 
-describe("a node's answers", () => {
-  it("NC-5 status prints the facts aligned and exits 2 for a node that is not well", async () => {
+describe("online subcommands", () => {
+  it("NC-5 status prints an aligned table and exits 2 for an unhealthy node", async () => {
     const url = await serve(node(WELL));
     const good = await run(["status", "--endpoint", url]);
     expect(good.exit).toBe(0);
@@ -137,7 +137,7 @@ describe("a node's answers", () => {
     expect(JSON.parse(bad.out)).toMatchObject({ healthy: false, cluster: { cluster_id: "c" } });
   });
 
-  it("NC-5 verify and lag exit 2 for a difference and for too much lag (FC-124)", async () => {
+  it("NC-5 verify exits 2 on a mismatch, and lag above its limit (FC-124)", async () => {
     const report = { equal: false, position: { index: 5 }, shards: 1024, differing: [3] };
     const lagging = { lag_entries: 0, lag_ms: 0, peers: [{ id: "n2", lag_entries: 11 }] };
     const url = await serve(
@@ -178,7 +178,7 @@ describe("a node's answers", () => {
     expect(out).toContain("1970-01-01T00:00:00.000Z  role  this node is leader\n");
   });
 
-  it("NC-5 history shows the role changes of a pair from before the start, too", async () => {
+  it("NC-5 history includes a pair's role changes from before the last startup", async () => {
     const lost = { at: 0, event: "salvaged", epoch: 3, cause: "not in b's log", entries: 7 };
     const failovers = [{ at: 0, event: "became_primary", epoch: 2, cause: "x" }, lost];
     const url = await serve(node({ "/admin/history": [200, { failovers, events: [] }] }));
@@ -191,7 +191,7 @@ describe("a node's answers", () => {
     expect(JSON.parse(json.out)).toMatchObject({ failovers, events: [] });
   });
 
-  it("NC-2 the first endpoint that answers counts; none is exit 3", async () => {
+  it("NC-2 uses the first endpoint that responds, and exits 3 if none does", async () => {
     const [gone, url] = [await nobody(), await serve(node(WELL))];
     const { exit, out } = await run(["status", "--json", "--endpoint", `${gone}, ${url}/`]);
     expect(exit).toBe(0);
@@ -201,7 +201,7 @@ describe("a node's answers", () => {
     expect(none.err).toContain(`UNREACHABLE: ${gone}: connection refused`);
   });
 
-  it("NC-51 a report is written while the node is down, says so, and replaces no file", async () => {
+  it("NC-51 writes a report while the node is down, notes that, and overwrites no file", async () => {
     const file = join(folder, "report.json");
     const env = { NORNICDB_HTTP_ADDR: "127.0.0.1:0", NORNICDB_BOLT_ENABLED: "false" };
     const args = ["report", file, "--endpoint", await nobody(), "--data-dir", join(folder, "no")];
@@ -212,7 +212,7 @@ describe("a node's answers", () => {
     expect((await run(args, env)).exit).toBe(1);
   });
 
-  it("NC-2 a refusal that passes is 75, also beside an endpoint that is down", async () => {
+  it("NC-2 exits 75 for a transient error, even if another endpoint is down", async () => {
     const problem = (code: string, more = {}) =>
       [503, { code, detail: "not now", ...more }] as const;
     for (const code of ["OVERLOADED", "SHUTTING_DOWN", "NO_LEADER", "NO_QUORUM"]) {
@@ -230,7 +230,7 @@ describe("a node's answers", () => {
     expect((await run(["verify", "--endpoint", follower])).err).toContain("--endpoint http://h:1");
   });
 
-  it("NC-31 an https address is checked against the given authority", async () => {
+  it("NC-31 verifies an https endpoint against the given CA", async () => {
     const { cert, private: key } = await generate([{ name: "commonName", value: "127.0.0.1" }], {
       keyType: "ec",
       extensions: [{ name: "subjectAltName", altNames: [{ type: 7, ip: "127.0.0.1" }] }],
@@ -255,7 +255,7 @@ describe("a node's answers", () => {
     expect(secure.err).toContain("begin --endpoint with http://");
   });
 
-  it("NC-3 an answer that is not a node's is a failure that says so", async () => {
+  it("NC-3 reports a server that is not a nornicd node", async () => {
     const strange = ["<html>", "[]", "null", "7", "{}", '{"equal":"yes"}'];
     for (const body of strange) {
       const url = await serve(node({ "/admin/verify": [200, body] }));
@@ -273,7 +273,7 @@ describe("a node's answers", () => {
     expect((await run(["verify", "--endpoint", moved])).exit).toBe(3);
   });
 
-  it("NC-3 an answer that does not come, or does not end, is given up", async () => {
+  it("NC-3 times out on a missing or incomplete response", async () => {
     const silent = await serve(() => {});
     const endless = await serve((_request, reply) => {
       reply.writeHead(200).write('{"equal":');
@@ -288,7 +288,7 @@ describe("a node's answers", () => {
     }
   });
 
-  it("NC-4 credentials go out as what they are and come back in no message (FC-172)", async () => {
+  it("NC-4 sends credentials with the right scheme and never prints them (FC-172)", async () => {
     const seen: (string | undefined)[] = [];
     const url = await serve((request, reply) => {
       seen.push(request.headers.authorization);
@@ -307,8 +307,8 @@ describe("a node's answers", () => {
   });
 });
 
-describe("orders to the cluster", () => {
-  it("NC-13 an order carries what was typed, and says how it ended", async () => {
+describe("cluster admin commands", () => {
+  it("NC-13 sends the arguments and reports the outcome", async () => {
     const asked: [string, unknown][] = [];
     const url = await serve(async (request, reply) => {
       let body = "";
@@ -343,7 +343,7 @@ describe("orders to the cluster", () => {
     ]);
   });
 
-  it("NC-13 an order of unknown fate is 1 with a look at the members next; without a leader it is 75", async () => {
+  it("NC-13 exits 1 and suggests member list if the outcome is unknown, and 75 without a leader", async () => {
     const unknown = [504, { code: "COMMIT_UNKNOWN", detail: "no answer" }] as const;
     const lost = await serve(node({ "/admin/cluster/remove": unknown }));
     const { exit, err } = await run(["member", "remove", "n4", "--endpoint", lost]);
@@ -354,7 +354,7 @@ describe("orders to the cluster", () => {
     expect((await run(["step-down", "--endpoint", electing])).exit).toBe(75);
   });
 
-  it("NC-13 who leads already is no failure, whatever else is in the way still is", async () => {
+  it("NC-13 a transfer to the current leader succeeds, and other conflicts still fail", async () => {
     const conflict = [409, { code: "CONFLICT", detail: "not now" }] as const;
     const status = [200, { leader: { id: "n2" }, members: [] }] as const;
     const orders = { "/admin/cluster/transfer-leadership": conflict, "/cluster/status": status };
@@ -365,7 +365,7 @@ describe("orders to the cluster", () => {
     expect((await run(["transfer-leader", ...endpoint])).exit).toBe(1);
   });
 
-  it("NC-13 members are listed by name, with a dash for what nobody knows", async () => {
+  it("NC-13 lists members by id, with a dash for unknown values", async () => {
     const members = [
       { id: "n2", address: "h:2", role: "follower", healthy: false, match_index: null, lag: null },
       { id: "n1", address: "h:1", role: "leader", healthy: true, match_index: 9, lag: 0 },
@@ -384,7 +384,7 @@ describe("orders to the cluster", () => {
 });
 
 describe("settings", () => {
-  it("NC-1 config show and check know file and environment, and 78 names every problem", async () => {
+  it("NC-1 config show and check read file and environment, and exit 78 listing every problem", async () => {
     const file = join(folder, "n.yaml");
     writeFileSync(file, "log: {level: debug}\n");
     const shown = await run(["config", "show", "--origin", "--config", file]);

@@ -13,7 +13,7 @@ const SETTINGS = {
 };
 
 describe("nornicctl report", () => {
-  it("NC-51 has what the node tells and the settings, and neither secrets nor names of data", async () => {
+  it("NC-51 contains diagnostics and settings, but no secrets or user data", async () => {
     const reason = 'damaged: node "Ada \\"Lovelace\\"", edge "e\\\\"; 3 things are not found';
     const { url } = await answeringNode({ status: "unhealthy", reason });
     const file = join(mkdtempSync(join(tmpdir(), "report-")), "report.json");

@@ -4,7 +4,7 @@ import { decodeText } from "./decode-text.js";
 const TEXT = "# Köln\nauth: u:p\n";
 const utf16 = (text: string) => Buffer.from(`\ufeff${text}`, "utf16le");
 
-describe("a file as editors save it", () => {
+describe("text file decoding", () => {
   it.each([
     ["UTF-8", Buffer.from(TEXT)],
     ["UTF-8 with a mark", Buffer.from(`\ufeff${TEXT}`)],
@@ -12,7 +12,7 @@ describe("a file as editors save it", () => {
     ["lines that end as on old Macs", Buffer.from(TEXT.replaceAll("\n", "\r"))],
     ["UTF-16", utf16(TEXT)],
     ["UTF-16, the other way round", utf16(TEXT).swap16()],
-  ])("CF-17 %s is read right", (_form, bytes) => {
+  ])("CF-17 decodes %s", (_form, bytes) => {
     expect(decodeText(bytes)).toBe(TEXT);
   });
 
@@ -20,7 +20,7 @@ describe("a file as editors save it", () => {
     ["Latin-1", Buffer.from(TEXT, "latin1"), "is not UTF-8; save it as UTF-8 text"],
     ["UTF-16 without a mark", Buffer.from(TEXT, "utf16le"), "without a byte-order mark"],
     ["UTF-32", Buffer.from([0xff, 0xfe, 0, 0, 65, 0, 0, 0]), "UTF-32"],
-  ])("CF-17 %s is refused, with what to do", (_form, bytes, reason) => {
+  ])("CF-17 rejects %s with a hint", (_form, bytes, reason) => {
     expect(() => decodeText(bytes)).toThrow(reason);
   });
 });

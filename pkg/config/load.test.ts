@@ -25,7 +25,7 @@ function problemsOf(options: LoadOptions): readonly Problem[] {
 
 const sentences = (env: Record<string, string>) => renderProblems(problemsOf({ env }));
 
-/** For each kind: a good text, how it is shown, another good text, and bad ones. */
+/** For each kind: two valid values, and invalid ones. */
 const EXAMPLES: Record<string, { good: [string, string]; bad: string[] }> = {
   duration: { good: ["2s", "3s"], bad: ["0", "-1s", "NaN", "1000000000000ms", "5 parsecs"] },
   number: { good: ["7", "8"], bad: ["-1", "NaN", "1.5", "10000000000000", "7x"] },
@@ -72,12 +72,12 @@ function examplesOf(name: SettingName): { good: [string, string]; bad: string[] 
 
 const parsed = (name: SettingName, text: string) => settingOf(name).kind.parse(text);
 
-/** Each needs the ones beside it. */
+/** The settings that each TLS setting requires. */
 const TLS_FILES: Readonly<Record<string, readonly string[]>> = {
   "cluster.tls": ["cluster.tls.cert_file", "cluster.tls.key_file", "cluster.tls.ca_file"],
   tls: ["tls.cert_file", "tls.key_file"],
 };
-/** These change what the other settings must be; CF-10, CF-11 and CF-16 read them. */
+/** These change the constraints on other settings; CF-10, CF-11 and CF-16 cover them. */
 const SWITCHES: readonly string[] = [
   "cluster.mode",
   "cluster.tls.enabled",
@@ -85,7 +85,7 @@ const SWITCHES: readonly string[] = [
   "witness",
 ];
 
-/** Reads one setting; what it breaks with others is not asked here. */
+/** Parses one setting, ignoring its constraints with other settings. */
 function read(name: SettingName, options: LoadOptions): unknown {
   const others: Record<string, string> = {};
   const section = name.slice(0, Math.max(0, name.lastIndexOf(".")));
@@ -106,7 +106,7 @@ describe.each(SETTING_NAMES.map((name) => ({ name })))("$name", ({ name }) => {
   const { good, bad } = examplesOf(name);
 
   if (!SWITCHES.includes(name)) {
-    it("CF-1 takes its default, then file, environment, flag and option, the later the stronger", () => {
+    it("CF-1 applies default, file, environment, flag and option in rising precedence", () => {
       const setting = settingOf(name);
       const preset = setting.default === null ? null : parsed(name, setting.default);
       if (!Object.values(TLS_FILES).flat().includes(name)) expect(read(name, {})).toEqual(preset);
@@ -119,7 +119,7 @@ describe.each(SETTING_NAMES.map((name) => ({ name })))("$name", ({ name }) => {
     });
   }
 
-  it("CF-2 refuses what it does not understand, naming the variable (FC-159)", () => {
+  it("CF-2 rejects invalid values, naming the variable (FC-159)", () => {
     for (const text of bad) {
       const [problem] = problemsOf({ env: { [env]: text } });
       expect(problem?.setting, JSON.stringify(text)).toBe(env);
@@ -129,7 +129,7 @@ describe.each(SETTING_NAMES.map((name) => ({ name })))("$name", ({ name }) => {
 });
 
 describe("loadConfig", () => {
-  it("CF-1 a flag is stronger than the environment and weaker than an option (FC-162)", () => {
+  it("CF-1 a flag overrides the environment, and an option overrides a flag (FC-162)", () => {
     const env = { NORNICDB_DATA_DIR: "/env" };
     const loaded = loadConfig({ env, flags: { "data-dir": "/flag" } });
     expect(loaded.config.dataDir).toBe("/flag");
@@ -142,7 +142,7 @@ describe("loadConfig", () => {
     );
   });
 
-  it("CF-3 ten mistakes at once are ten problems", () => {
+  it("CF-3 reports ten mistakes as ten problems", () => {
     const problems = problemsOf({
       env: {
         ...CLUSTER,
@@ -160,7 +160,7 @@ describe("loadConfig", () => {
     expect(problems).toHaveLength(10);
   });
 
-  it("CF-4 an unknown cluster variable or file key names its nearest neighbour (FC-160)", () => {
+  it("CF-4 suggests the closest name for an unknown cluster variable or file key (FC-160)", () => {
     const [variable] = problemsOf({ env: { NORNICDB_CLUSTER_RAFT_PEER: "" } });
     expect(variable?.nearest).toBe("NORNICDB_CLUSTER_RAFT_PEERS");
     const [key] = problemsOf({ file: { path: "n.yaml", text: "cluster:\n  raft:\n    peer: a" } });
@@ -169,7 +169,7 @@ describe("loadConfig", () => {
     expect(problemsOf({ flags: { nodeid: "x" } })[0]?.nearest).toBe("node-id");
   });
 
-  it("CF-5 another prefixed variable is refused near a known name, else warned about", () => {
+  it("CF-5 rejects another NORNICDB_ variable if it looks like a typo, and warns otherwise", () => {
     expect(problemsOf({ env: { NORNICDB_HTTP_ADRR: "x" } })).toHaveLength(1);
     const { warnings } = loadConfig({ env: { NORNICDB_EMBEDDING_MODEL: "x" } });
     expect(warnings.map((warning) => warning.setting)).toEqual(["NORNICDB_EMBEDDING_MODEL"]);
@@ -182,7 +182,7 @@ describe("loadConfig", () => {
     expect(loadConfig({ env: links }).warnings).toEqual([]);
   });
 
-  it("CF-6 timings that cannot work together are refused (FC-159)", () => {
+  it("CF-6 rejects incompatible timeouts (FC-159)", () => {
     const text = sentences({ ...CLUSTER, NORNICDB_CLUSTER_RAFT_ELECTION_TIMEOUT: "100ms" });
     expect(text).toContain("must be longer than NORNICDB_CLUSTER_RAFT_HEARTBEAT_TIMEOUT");
     expect(text).toContain("NORNICDB_CLUSTER_RAFT_LEADER_LEASE_TIMEOUT: must not be longer");
@@ -196,9 +196,9 @@ describe("loadConfig", () => {
     expect(pair).toContain("NORNICDB_CLUSTER_HA_LEASE_TTL: must be at least three times");
   });
 
-  it("CF-7 doubles and the own address among peers are refused, even voters warned (FC-158)", () => {
+  it("CF-7 rejects duplicate peers and the own address, and warns about an even number of voters (FC-158)", () => {
     const env = { ...CLUSTER, NORNICDB_CLUSTER_RAFT_PEERS: "n2:a:1,n2:b:1,n3:127.0.0.1:7688" };
-    // A node that founds nothing may keep the list of a time when it had another name.
+    // A node that does not bootstrap may keep a peer list with its former name.
     expect(sentences(env)).not.toContain("own address");
     const text = sentences({ ...env, NORNICDB_CLUSTER_RAFT_BOOTSTRAP: "true" });
     expect(text).toContain("names n2 twice");
@@ -207,7 +207,7 @@ describe("loadConfig", () => {
     expect(loadConfig({ env: even }).warnings[0]?.sentence).toContain("2 voters");
   });
 
-  it("CF-8 a wildcard is advertised only where one interface settles it", () => {
+  it("CF-8 replaces an advertised wildcard only if the machine has exactly one address", () => {
     const env = {
       ...CLUSTER,
       NORNICDB_CLUSTER_BIND_ADDR: "0.0.0.0:7688",
@@ -219,7 +219,7 @@ describe("loadConfig", () => {
     expect(config.cluster.advertise).toEqual({ host: "10.0.0.1", port: 7688 });
   });
 
-  it("CF-9 a reachable cluster port without proof of identity is refused, with the cures", () => {
+  it("CF-9 rejects an unauthenticated non-loopback cluster port, listing the remedies", () => {
     const env = { ...CLUSTER, NORNICDB_CLUSTER_BIND_ADDR: "10.0.0.1:7688" };
     const text = sentences(env);
     for (const cure of ["TLS_ENABLED", "SECRET", "INSECURE"]) {
@@ -229,13 +229,13 @@ describe("loadConfig", () => {
     expect(sentences({ ...env, NORNICDB_CLUSTER_SECRET: "0123456789abcdef" })).toBe("");
   });
 
-  it("CF-18 an empty file sets nothing, and a warning says so", () => {
+  it("CF-18 warns about an empty file", () => {
     const { warnings } = loadConfig({ file: { text: "\n", path: "n.yaml" } });
     expect(renderProblems(warnings)).toContain("n.yaml: is empty");
     expect(loadConfig({ file: { text: "# nothing yet\n", path: "n.yaml" } }).warnings).toEqual([]);
   });
 
-  it("CF-23 NornicDB's later names and words are taken as ours, with a note", () => {
+  it("CF-23 accepts NornicDB's aliases for variables and values, with a warning", () => {
     const secret = "0123456789abcdef0123456789abcdef";
     const env = {
       ...CLUSTER,
@@ -258,7 +258,7 @@ describe("loadConfig", () => {
     expect(both(`${secret}!`)).not.toContain(secret);
   });
 
-  it("CF-10 half a TLS configuration never falls back to plain text (FC-165)", () => {
+  it("CF-10 an incomplete TLS configuration never falls back to plaintext (FC-165)", () => {
     const text = sentences({ ...CLUSTER, NORNICDB_CLUSTER_TLS_ENABLED: "true" });
     for (const file of ["CERT", "KEY", "CA"])
       expect(text).toContain(`TLS_${file}_FILE: is missing`);
@@ -292,7 +292,7 @@ describe("loadConfig", () => {
     );
   });
 
-  it("CF-16 a witness is no node, and its port is as guarded as a node's", () => {
+  it("CF-16 a witness has no mode, and its port needs authentication like a node's", () => {
     const open = problemsOf({ flags: { witness: "true" } });
     expect(open.map(({ setting }) => setting)).toEqual(["NORNICDB_CLUSTER_BIND_ADDR"]);
     const env = { NORNICDB_WITNESS: "true", NORNICDB_CLUSTER_BIND_ADDR: "127.0.0.1:0" };
@@ -302,7 +302,7 @@ describe("loadConfig", () => {
     );
   });
 
-  it("CF-12 no secret is printed, in no form (FC-172)", () => {
+  it("CF-12 never prints a secret (FC-172)", () => {
     const hidden = "hidden-in-plain-sight";
     const env = { NORNICDB_CLUSTER_SECRET: hidden, NORNICDB_AUTH: `user:${hidden}` };
     const loaded = loadConfig({ env });
@@ -319,7 +319,7 @@ describe("loadConfig", () => {
     expect(bad).toHaveLength(1);
   });
 
-  it("CF-18 a setting without a value is refused wherever it stands; a section that has none is left out", () => {
+  it("CF-18 rejects a setting without a value in any source, and allows an empty section", () => {
     const saidOf = (text: string) => renderProblems(problemsOf({ file: { path: "n.yaml", text } }));
     for (const name of SETTING_NAMES) {
       const steps = name.split(".");
@@ -332,7 +332,7 @@ describe("loadConfig", () => {
     expect(sentences({ NORNICDB_AUTH: '"u:p"' })).toContain("without quotes around it");
   });
 
-  it("CF-19 a secret that the transport would refuse is refused, and one that encrypts nothing says so", () => {
+  it("CF-19 rejects a short secret, and warns about a secret without TLS", () => {
     const env = { ...CLUSTER, NORNICDB_CLUSTER_SECRET: "short" };
     expect(sentences(env)).toBe("NORNICDB_CLUSTER_SECRET: has 5 bytes; at least 16 are needed");
     const secret = { NORNICDB_CLUSTER_SECRET: "0123456789abcdef" };
@@ -345,7 +345,7 @@ describe("loadConfig", () => {
     expect(warningsOf({})).toBe("");
   });
 
-  it("CF-20 with a tokens file a reachable address is guarded, and a password beside it has no effect", () => {
+  it("CF-20 a tokens file counts as authentication, and makes a password ineffective", () => {
     const env = { NORNICDB_HTTP_ADDR: "0.0.0.0:7474", NORNICDB_AUTH_TOKENS_FILE: "/t" };
     const warningsOf = (more: Record<string, string>) =>
       renderProblems(loadConfig({ env: { ...env, ...more } }).warnings);
@@ -367,11 +367,11 @@ describe("loadConfig", () => {
       "the address of NORNICDB_CLUSTER_BIND_ADDR",
     ],
     ["HTTP and Bolt", { NORNICDB_BOLT_ADDR: "0.0.0.0:7474" }, "the address of NORNICDB_HTTP_ADDR"],
-  ])("CF-21 one address for %s is refused", (_whom, env, said) => {
+  ])("CF-21 rejects a shared address for %s", (_whom, env, said) => {
     expect(sentences({ ...CLUSTER, ...env })).toContain(said);
   });
 
-  it("CF-13 a hostile file changes no prototype, expands nothing and ends quickly (FC-175)", () => {
+  it("CF-13 a hostile file pollutes no prototype, expands no alias and is parsed quickly (FC-175)", () => {
     const keys = "__proto__: {polluted: 1}\nconstructor: {prototype: {polluted: 1}}";
     expect(problemsOf({ file: { path: "n.yaml", text: keys } })).toHaveLength(2);
     expect(({} as Record<string, unknown>).polluted).toBeUndefined();
@@ -384,7 +384,7 @@ describe("loadConfig", () => {
     expect(problemsOf({ file: { path: "n.yaml", text: "cluster: {mode: raft" } })).toHaveLength(1);
   });
 
-  it("CF-15 what is shown can be read again, and says where it came from", () => {
+  it("CF-15 the rendered configuration round-trips and shows each value's origin", () => {
     const file = { path: "n.yaml", text: "cluster:\n  raft:\n    peers: [a:h:1, b:h:2]\n" };
     const loaded = loadConfig({ env: CLUSTER, file });
     const shown = renderConfig(loaded, { origins: true });
@@ -398,7 +398,7 @@ describe("loadConfig", () => {
     expect(Object.isFrozen(loaded.config.raft.peers[0])).toBe(true);
   });
 
-  it("CF-24 a second reading is compared by value: what a running node takes, and what needs a start", () => {
+  it("CF-24 a reload compares values and separates live settings from those that need a restart", () => {
     const of = (overrides: NonNullable<LoadOptions["overrides"]>) => loadConfig({ overrides });
     const secret = "cluster.secret";
     const started = of({ "log.level": "info", [secret]: "0123456789abcdef" });
@@ -411,7 +411,7 @@ describe("loadConfig", () => {
     expect(changedSettings({ started, last }, started).atStart).toEqual([]);
   });
 
-  it("CF-25 a previous secret needs the new one, its length, and one place", () => {
+  it("CF-25 a previous secret requires the new one, the minimum length and a single source", () => {
     const previous = { NORNICDB_CLUSTER_PREVIOUS_SECRET: "0123456789abcdef" };
     expect(sentences(previous)).toContain("set NORNICDB_CLUSTER_SECRET_FILE too");
     const both = { ...previous, NORNICDB_CLUSTER_SECRET: "fedcba9876543210" };
@@ -424,7 +424,7 @@ describe("loadConfig", () => {
     );
   });
 
-  it("CF-26 what was given and changes nothing is said, once, unless it is the default", () => {
+  it("CF-26 warns once about a non-default setting that has no effect", () => {
     const warningsOf = (env: Record<string, string>) =>
       renderProblems(loadConfig({ env }).warnings);
     expect(warningsOf({ NORNICDB_CLUSTER_HA_HEARTBEAT_MS: "500" })).toBe(

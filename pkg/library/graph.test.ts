@@ -19,7 +19,7 @@ afterEach(async () => {
   rmSync(folder, { recursive: true });
 });
 
-it("LI-1 what was written is found, listed and told, also after it is opened again", async () => {
+it("LI-1 writes are visible to reads and the change stream, also after reopening", async () => {
   await graph.put("ada", { labels: ["Person"], properties: { name: "Ada", born: 1815 } });
   await graph.put("charles", { labels: ["Person"], properties: { name: "Charles" } });
   await graph.putEdge("wrote", { from: "ada", to: "charles", type: "WROTE_TO" });
@@ -40,7 +40,7 @@ it("LI-1 what was written is found, listed and told, also after it is opened aga
   expect(told).toHaveLength(3);
 });
 
-it("LI-6 nodes are found by bounds, in an order, counted, and many at once", async () => {
+it("LI-6 finds nodes by range and by ids, sorts and counts them", async () => {
   interface Ship {
     readonly name: string;
     readonly tons: number;
@@ -94,7 +94,7 @@ it("LI-2 records are plain objects whose values keep their types", async () => {
   expect(names).toEqual(["a", "b"]);
 });
 
-it("LI-2 any document comes back as it went in, and dates as dates", async () => {
+it("LI-2 round-trips arbitrary documents and dates", async () => {
   const document = {
     $ref: "#/a",
     $date: "x",
@@ -107,7 +107,7 @@ it("LI-2 any document comes back as it went in, and dates as dates", async () =>
   expect(String(stored?.properties.at)).toBe("2026-01-02T03:04:05Z");
 });
 
-it("LI-3 a transaction takes effect as a whole, and again when another one was first", async () => {
+it("LI-3 a transaction is atomic, and is retried after a write conflict", async () => {
   await graph.query(
     "CREATE (:Account {name: 'a', balance: 100}), (:Account {name: 'b', balance: 0})",
   );
@@ -136,7 +136,7 @@ it("LI-3 a transaction takes effect as a whole, and again when another one was f
   ]);
 });
 
-it("LI-3 a query takes effect once under its request id", async () => {
+it("LI-3 a query with a request id is idempotent", async () => {
   const create = () => graph.query("CREATE (:Order {n: 1})", {}, { requestId: "order-1" });
   await create();
   await create();
@@ -144,7 +144,7 @@ it("LI-3 a query takes effect once under its request id", async () => {
   expect(records).toEqual([{ count: 1 }]);
 });
 
-it("LI-4 a graph without a folder leaves nothing behind", async () => {
+it("LI-4 a temporary graph leaves no files behind", async () => {
   const place = mkdtempSync(join(folder, "temporary-"));
   vi.stubEnv("TMPDIR", place);
   const temporary = await openGraph({ settings }).finally(() => vi.unstubAllEnvs());
@@ -154,7 +154,7 @@ it("LI-4 a graph without a folder leaves nothing behind", async () => {
   expect(readdirSync(place)).toEqual([]);
 });
 
-it("LI-5 Neo4j's drivers see the same graph, and need the password that the settings name", async () => {
+it("LI-5 Neo4j drivers see the same graph and need the configured password", async () => {
   const served = await openGraph({
     bolt: "127.0.0.1:0",
     settings: { ...settings, auth: "ada:secret" },

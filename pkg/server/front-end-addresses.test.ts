@@ -6,7 +6,7 @@ import { FrontEndAddresses } from "./front-end-addresses.js";
 
 const REFRESH_MS = 5_000;
 
-/** A node whose cluster answers what `told` holds at the moment. */
+/** Starts a cache on a stub replicator that responds with the argument's current `now`. */
 async function started(told: { now: Record<string, JsonValue> }) {
   const time = new VirtualTime();
   const replicator = { onEvent: () => () => {}, order: async () => told.now };
@@ -16,8 +16,8 @@ async function started(told: { now: Record<string, JsonValue> }) {
   return { time, addresses };
 }
 
-describe("where members serve HTTP", () => {
-  it("HT-8 an address is renewed, and forgotten half a minute after its member said it (FC-151)", async () => {
+describe("client addresses of members", () => {
+  it("HT-8 refreshes an address, and drops it 30 s after its member last responded (FC-151)", async () => {
     const told = { now: { n2: { http: "http://n2:1" } } as Record<string, JsonValue> };
     const { time, addresses } = await started(told);
     expect(addresses.of("n2")).toBe("http://n2:1");
@@ -32,7 +32,7 @@ describe("where members serve HTTP", () => {
     addresses.close();
   });
 
-  it("HT-8 a member that serves no HTTP any more is not led to", async () => {
+  it("HT-8 does not redirect to a member that has disabled HTTP", async () => {
     const told = { now: { n2: { http: "http://n2:1" } } as Record<string, JsonValue> };
     const { time, addresses } = await started(told);
     told.now = { n2: {} };
@@ -41,7 +41,7 @@ describe("where members serve HTTP", () => {
     addresses.close();
   });
 
-  it("HT-8 a member that has not said it yet is asked when it is looked for, one that serves no HTTP is not asked again", async () => {
+  it("HT-8 refreshes on a lookup of an unknown member, but not of one without HTTP", async () => {
     const told = { now: { n2: {}, n3: { http: null } } as Record<string, JsonValue> };
     const { addresses } = await started(told);
     expect(addresses.of("n2")).toBeUndefined();
@@ -51,7 +51,7 @@ describe("where members serve HTTP", () => {
     addresses.close();
   });
 
-  it("HT-8 a new leader's place is asked for anew, known or not: it may have come back elsewhere", async () => {
+  it("HT-8 refreshes after every leader change, because the leader may have restarted on another port", async () => {
     let tell: (event: ReplicatorEvent) => void = () => {};
     let now: JsonValue = { n2: { http: "http://n2:1" } };
     const onEvent = (listener: (event: ReplicatorEvent) => void) => {
@@ -67,7 +67,7 @@ describe("where members serve HTTP", () => {
     addresses.close();
   });
 
-  it("HT-8 a new leader that has only begun to start is asked again soon, and less and less often", async () => {
+  it("HT-8 retries with backoff while a new leader is still starting", async () => {
     const time = new VirtualTime();
     let tell: (event: ReplicatorEvent) => void = () => {};
     let now: JsonValue = {};
@@ -96,7 +96,7 @@ describe("where members serve HTTP", () => {
     addresses.close();
   });
 
-  it("HT-8 who does not answer is not waited for long", async () => {
+  it("HT-8 a lookup waits only briefly for an unresponsive member", async () => {
     const time = new VirtualTime();
     const order = () => new Promise<JsonValue>(() => {});
     const addresses = new FrontEndAddresses({ onEvent: () => () => {}, order }, time);
@@ -107,7 +107,7 @@ describe("where members serve HTTP", () => {
     addresses.close();
   });
 
-  it("HT-8 one that is looked for while a question is under way is asked again after it", async () => {
+  it("HT-8 a lookup during a refresh triggers another refresh", async () => {
     const answers: ((told: JsonValue) => void)[] = [];
     const order = () => new Promise<JsonValue>((settle) => void answers.push(settle));
     const addresses = new FrontEndAddresses({ onEvent: () => () => {}, order }, new VirtualTime());

@@ -90,7 +90,7 @@ async function open() {
       },
     },
   });
-  /** As a node of a pair leaves it: entries up to 2 of that term, and the last epoch it knows. */
+  /** Writes the log of a pair's node: entries up to 2 in `term`, and its last known epoch. */
   const wasOfPair = (term: number, epoch: number, holder: string | null) => {
     log.append([entry(1, "command"), { ...entry(2, "command"), term: term as Term }]);
     const votedFor = holder as NodeId | null;
@@ -100,15 +100,15 @@ async function open() {
   return { log, fileSystem, standalone, raft, pair, wasOfPair, check };
 }
 
-describe("a changed mode", () => {
-  it("WI-5 a directory in which nothing was written takes any mode", async () => {
+describe("mode changes", () => {
+  it("WI-5 an unused directory accepts any mode", async () => {
     const { check, standalone, raft } = await open();
     for (const setup of [standalone, raft(false), raft(true), raft(true, "n2", "n3")]) {
       expect(check(setup)).not.toThrow();
     }
   });
 
-  it("WI-5 data of no cluster is founded over by its node alone, and else refused (FC-161)", async () => {
+  it("WI-5 standalone data can bootstrap a single-node cluster, and is refused otherwise (FC-161)", async () => {
     const { log, check, standalone, raft } = await open();
     log.append([entry(1, "command"), entry(2, "command")]);
     expect(check(standalone)).not.toThrow();
@@ -117,7 +117,7 @@ describe("a changed mode", () => {
     expect(check(raft(false))).toThrow(/joining a cluster would delete it/);
   });
 
-  it("WI-5 a member does not start as standalone, whether log or file tells (FC-161)", async () => {
+  it("WI-5 a member does not start as standalone, whether the log or the members file records it (FC-161)", async () => {
     const byLog = await open();
     byLog.log.append([entry(1, "config"), entry(2, "command")]);
     const byFile = await open();
@@ -132,14 +132,14 @@ describe("a changed mode", () => {
     }
   });
 
-  it("WI-5 a restored copy without entries of its own may join", async () => {
+  it("WI-5 a restored snapshot without entries of its own may join", async () => {
     const { log, check, raft } = await open();
     await log.reset({ index: 5 as LogIndex, term: 1 as Term });
     expect(check(raft(false))).not.toThrow();
     expect(check(raft(true, "n2", "n3"))).toThrow(/that no cluster has/);
   });
 
-  it("WI-5 entries of no pair are a primary's and never a standby's (FC-161)", async () => {
+  it("WI-5 standalone data may become a primary but never a standby (FC-161)", async () => {
     const { log, check, pair } = await open();
     log.append([entry(1, "command")]);
     expect(check(pair(true))).not.toThrow();
@@ -150,7 +150,7 @@ describe("a changed mode", () => {
     expect(alone.check(alone.standalone)).not.toThrow();
   });
 
-  it("WI-5 the last primary of a pair founds a cluster over its log, and is not served alone (FC-161)", async () => {
+  it("WI-5 a pair's last primary may bootstrap a cluster from its log, but not run standalone (FC-161)", async () => {
     for (const name of ["n1", "n1_7688"]) {
       const { check, standalone, raft, pair, wasOfPair } = await open();
       wasOfPair(3, 3, name);
@@ -163,7 +163,7 @@ describe("a changed mode", () => {
     }
   });
 
-  it("WI-5 a standby of a pair founds nothing, and joins with a log that is its primary's (FC-161)", async () => {
+  it("WI-5 a standby may not bootstrap, but may join with a prefix of its primary's log (FC-161)", async () => {
     const { check, standalone, raft, wasOfPair } = await open();
     wasOfPair(3, 3, "n2");
     expect(check(raft(true))).toThrow(/not the last primary's, which was n2 in epoch 3/);
@@ -171,7 +171,7 @@ describe("a changed mode", () => {
     expect(check(standalone)).toThrow(/one of a primary and its standbys/);
   });
 
-  it("WI-5 a node that has no entry of the newest epoch neither founds nor joins with its log (FC-161)", async () => {
+  it("WI-5 a node without an entry of the newest epoch may neither bootstrap nor join with its log (FC-161)", async () => {
     for (const holder of ["n2", "n1", null]) {
       const { check, standalone, raft, wasOfPair } = await open();
       wasOfPair(3, 4, holder);

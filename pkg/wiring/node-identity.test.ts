@@ -11,7 +11,7 @@ function open() {
 }
 
 describe("node identity", () => {
-  it("WI-1 an id is made once and kept, also when the power goes right after", async () => {
+  it("WI-1 generates an id once, and keeps it across an immediate power loss", async () => {
     const { disk, settle } = open();
     const first = await settle(null);
     expect(first.nodeId).toMatch(/^node-[0-9a-f]{8}$/);
@@ -33,7 +33,7 @@ describe("node identity", () => {
     });
   });
 
-  it("WI-2 a name that is none, and a file that is no identity, are refused", async () => {
+  it("WI-2 rejects an invalid node id and a corrupt identity file", async () => {
     const { disk, settle } = open();
     await expect(settle("not a name")).rejects.toMatchObject({ code: "INVALID" });
     const file = disk.open("/data/node.json", "create");

@@ -30,7 +30,7 @@ describe("calls", () => {
     expect(answers.map((a) => a.payload)).toEqual(calls.map((_, n) => n));
   });
 
-  it("TR-21 a failing handler is answered for, by its code", async () => {
+  it("TR-21 a failing handler produces an error response with its code", async () => {
     const b = world.node("b");
     await world.run(
       b.listen(async () => {
@@ -72,7 +72,7 @@ describe("calls", () => {
     await world.run(Promise.all(queued));
   });
 
-  it("TR-23 a peer with its handlers full answers at once", async () => {
+  it("TR-23 a peer at its handler limit responds immediately with backpressure", async () => {
     const b = world.node("b", { limits: { inboundCallsMax: 1 } });
     await world.run(b.listen(() => new Promise(() => {})));
     const peer = world.node("a").connect({ address: "b:7688" });
@@ -83,7 +83,7 @@ describe("calls", () => {
     expect(await world.run(first)).toBe("TIMEOUT");
   });
 
-  it("TR-24 urgent calls go on while 40 MB cross the bulk lane (FC-027)", async () => {
+  it("TR-24 urgent calls proceed during a 40 MB transfer on the bulk lane (FC-027)", async () => {
     const b = world.node("b");
     await world.run(b.listen(async (_, m) => ({ type: 37, payload: String(m.payload).length })));
     world.network.setAll({ bytesPerMs: 10_000 });
@@ -133,7 +133,7 @@ describe("handshake", () => {
   const BOTH = { secret: NEW, previousSecret: OLD };
   const bothProofs = { ...BOTH, tls: undefined };
 
-  it("TR-49 nodes that change their secret one after the other understand each other throughout", async () => {
+  it("TR-49 nodes stay connected throughout a rolling secret rotation", async () => {
     const stages = [{ secret: OLD }, BOTH, { secret: NEW }];
     for (const [at, accepting] of stages.entries()) {
       const name = `b${at}`;
@@ -148,7 +148,7 @@ describe("handshake", () => {
     }
   });
 
-  it("TR-49 a secret that is taken back ends the links that it proved, and no others", async () => {
+  it("TR-49 revoking a secret closes only the links that it authenticated", async () => {
     const b = world.node("b", { secret: OLD });
     await world.run(b.listen(echo));
     const [a, c] = [world.node("a", { secret: OLD }), world.node("c", { secret: OLD })];
@@ -169,7 +169,7 @@ describe("handshake", () => {
     expect(world.rejected.filter((one) => one.startsWith("a "))).toEqual([]);
   });
 
-  it("TR-49 a proof that cannot be used changes nothing", async () => {
+  it("TR-49 invalid new credentials change nothing", async () => {
     const b = world.node("b", { secret: OLD });
     await world.run(b.listen(echo));
     for (const bad of [
@@ -183,7 +183,7 @@ describe("handshake", () => {
     expect((await world.run(link.call(ask(1), { timeoutMs: 900 }))).payload).toBe(1);
   });
 
-  it("TR-47 who serves every cluster tells the handler which; certificates of another do not count", async () => {
+  it("TR-47 a multi-cluster transport passes the cluster id to the handler, and rejects another cluster's certificate", async () => {
     const heard: string[] = [];
     const w = world.node("w", { clusterId: "own", everyCluster: true });
     await world.run(
@@ -204,13 +204,13 @@ describe("handshake", () => {
     );
   });
 
-  it("TR-31 neither secret nor verified TLS needs the explicit word (FC-165)", () => {
+  it("TR-31 running without a secret or verified TLS requires insecure (FC-165)", () => {
     expect(() => world.node("a", { secret: undefined })).toThrow(/insecure: true/);
     expect(() => world.node("a", { secret: new Uint8Array(3) })).toThrow(/16 bytes/);
     expect(() => world.node("a", { legacyPeers: true })).toThrow(/legacyPeers/);
   });
 
-  it("TR-32 nothing but a greeting is answered before the proof (FC-168)", async () => {
+  it("TR-32 handles only the handshake before authentication (FC-168)", async () => {
     let handled = 0;
     const b = world.node("b");
     await world.run(
@@ -227,7 +227,7 @@ describe("handshake", () => {
     expect(world.rejected).toEqual(["b protocol"]);
   });
 
-  it("TR-33 a handshake has a time limit, and connections a limit per address (FC-139)", async () => {
+  it("TR-33 enforces the handshake timeout and the per-address connection limit (FC-139)", async () => {
     const b = world.node("b", { limits: { connectionsPerAddressMax: 3 } });
     await world.run(b.listen(echo));
     const raws = [];
@@ -241,7 +241,7 @@ describe("handshake", () => {
     expect(world.rejected.filter((r) => r === "b handshake_timeout")).toHaveLength(3);
   });
 
-  it("TR-37 a flood of refused connections is counted in full and logged in part (FC-139)", async () => {
+  it("TR-37 counts every rejected connection in a flood, and rate-limits the log (FC-139)", async () => {
     const b = world.node("b", { limits: { connectionsPerAddressMax: 1 } });
     await world.run(b.listen(echo));
     for (let n = 0; n < 200; n++) await world.raw("b");
@@ -254,7 +254,7 @@ describe("handshake", () => {
     expect(world.logged.length).toBe(before + 1);
   });
 
-  it("TR-37 a peer that hangs for an hour is told at once and then rarely, with a count", async () => {
+  it("TR-37 logs a peer that hangs for an hour immediately, then rarely with a count", async () => {
     await world.rawListener("b", () => {});
     world.node("a").connect({ address: "b:7688" });
     await world.time.advance(60_000);
@@ -269,7 +269,7 @@ describe("handshake", () => {
     expect(sum).toBeGreaterThan(timeouts() * 0.7);
   });
 
-  it("TR-34 an address with too many wrong proofs is not heard for a while (FC-171)", async () => {
+  it("TR-34 temporarily blocks an address after too many authentication failures (FC-171)", async () => {
     const b = world.node("b", { limits: { authFailuresMax: 3 } });
     await world.run(b.listen(echo));
     world.node("a", { secret: new Uint8Array(20) }).connect({ address: "b:7688" });
@@ -295,7 +295,7 @@ describe("handshake", () => {
 });
 
 describe("links", () => {
-  it("TR-40 delays between dials grow, are capped and jittered (FC-141, FC-142)", async () => {
+  it("TR-40 reconnect backoff grows, is capped and has jitter (FC-141, FC-142)", async () => {
     const limits = { backoffMinMs: 100, backoffMaxMs: 1600 };
     world.node("a", { limits }).connect({ address: "nowhere:7688" });
     await world.time.advance(30_000);
@@ -307,7 +307,7 @@ describe("links", () => {
     expect(new Set(gaps.slice(6).map(Math.floor)).size).toBeGreaterThan(2);
   });
 
-  it("TR-53 a call that was never sent says so, one that may have arrived does not", async () => {
+  it("TR-53 marks a call as unsent only if it cannot have arrived", async () => {
     const isUnsent = (call: Promise<unknown>) =>
       world.run(
         call.then(
@@ -318,7 +318,7 @@ describe("links", () => {
     const a = world.node("a");
     const away = a.connect({ address: "b:7688" });
     expect(await isUnsent(away.call(ask(1), { timeoutMs: 900 }))).toBe(true);
-    // While the next attempt is waited for, too.
+    // Also during the reconnect backoff.
     expect(await isUnsent(away.call(ask(2), { timeoutMs: 900 }))).toBe(true);
     const c = world.node("c");
     await world.run(c.listen(() => new Promise(() => {})));
@@ -330,7 +330,7 @@ describe("links", () => {
     expect(await cut).toBe(false);
   });
 
-  it("TR-41 a peer that vanished is found out within 3 intervals (FC-135)", async () => {
+  it("TR-41 detects a vanished peer within 3 ping intervals (FC-135)", async () => {
     const b = world.node("b");
     await world.run(b.listen(() => new Promise(() => {})));
     const peer = world.node("a").connect({ address: "b:7688" });
@@ -345,7 +345,7 @@ describe("links", () => {
     expect(world.network.hits.vanished).toBeGreaterThan(0);
   });
 
-  it("TR-42 an idle link stays up, and comes back after a reset (FC-182)", async () => {
+  it("TR-42 an idle link stays up, and reconnects after a reset (FC-182)", async () => {
     const b = world.node("b");
     await world.run(b.listen(echo));
     const peer = world.node("a").connect({ address: "b:7688" });
@@ -357,7 +357,7 @@ describe("links", () => {
     expect((await world.run(peer.call(ask(5), { timeoutMs: 1000 }))).payload).toBe(5);
   });
 
-  it("TR-43 the newest connection of a peer counts, the older is closed (FC-134)", async () => {
+  it("TR-43 keeps a peer's newest connection and closes the older (FC-134)", async () => {
     const b = world.node("b");
     await world.run(b.listen(echo));
     const old = world.node("a");
@@ -394,7 +394,7 @@ describe("NornicDB peers", () => {
     );
   });
 
-  it("TR-44 a peer that does not read its answers is cut off at the limit (FC-136)", async () => {
+  it("TR-44 disconnects a peer that does not read its responses when the queue is full (FC-136)", async () => {
     const b = world.node("b", { ...open, limits: { queueBytesMax: 200_000 } });
     await world.run(
       b.listen(async () => ({ type: 12, payload: { Ready: true, x: "x".repeat(50_000) } })),

@@ -23,7 +23,7 @@ const hello = {
 
 type Write = (bytes: Uint8Array) => void;
 
-/** Greets as node `b` does, then goes on by `onFrame`. */
+/** Performs the handshake as node `b`, then passes frames to `onFrame`. */
 function greeting(onFrame: (message: Envelope, write: Write) => void, version = 1) {
   return (message: Envelope, write: Write) => {
     if (message.type === MessageType.hello) {
@@ -37,7 +37,7 @@ function greeting(onFrame: (message: Envelope, write: Write) => void, version = 
 }
 
 describe("mixed versions", () => {
-  it("TR-30 a newer node that still speaks our version is served, unknown fields and all (FC-137)", async () => {
+  it("TR-30 serves a newer node that supports this protocol version, ignoring unknown fields (FC-137)", async () => {
     const b = world.node("b", unproven);
     await world.run(b.listen(echo));
     const raw = await world.raw("b");
@@ -50,7 +50,7 @@ describe("mixed versions", () => {
     expect(raw.bodies.at(-1)).toBe('{"t":37,"i":5,"p":"x"}');
   });
 
-  it("TR-30 versions without overlap are refused by name, whoever dials (FC-137)", async () => {
+  it("TR-30 rejects disjoint protocol versions in either direction, with the reason (FC-137)", async () => {
     const b = world.node("b", unproven);
     await world.run(b.listen(echo));
     const raw = await world.raw("b");
@@ -69,7 +69,7 @@ describe("mixed versions", () => {
     expect(world.rejected).toContain("a wrong_version");
   });
 
-  it("TR-48 UP-3 from a raised format level on older programs are refused, whoever dials", async () => {
+  it("TR-48 UP-3 rejects older versions in either direction once the format level is raised", async () => {
     const facts = { level: 2, newest: 2 };
     const b = world.node("b", { ...unproven, format: { facts } });
     await world.run(b.listen(echo));
@@ -94,7 +94,7 @@ describe("mixed versions", () => {
     expect((await world.run(call)).type).toBe(MessageType.forwardResponse);
   });
 
-  it("TR-21 a type that nobody knows is answered with an error, and the link stays (FC-137)", async () => {
+  it("TR-21 answers an unknown message type with an error and keeps the link (FC-137)", async () => {
     const b = world.node("b");
     await world.run(
       b.listen(async (from, message) => {
@@ -109,7 +109,7 @@ describe("mixed versions", () => {
     expect(world.rejected).toEqual([]);
   });
 
-  it("TR-32 what only the transport says is no request, also after the proof", async () => {
+  it("TR-32 does not accept handshake messages as requests, even after authentication", async () => {
     let handled = 0;
     const b = world.node("b", unproven);
     await world.run(
@@ -130,7 +130,7 @@ describe("mixed versions", () => {
   });
 
   it.each([undefined, null, "text"])(
-    "TR-21 a handler that fails with %s is answered for",
+    "TR-21 a handler that fails with %s produces an error response",
     async (reason) => {
       const b = world.node("b");
       await world.run(b.listen(() => Promise.reject(reason)));
@@ -141,7 +141,7 @@ describe("mixed versions", () => {
 });
 
 describe("limits", () => {
-  it("TR-10 a request or an answer larger than a frame is refused by name (FC-178)", async () => {
+  it("TR-10 rejects a request or response larger than a frame, with the reason (FC-178)", async () => {
     const b = world.node("b");
     const huge = "x".repeat(FRAME_BYTES_MAX);
     await world.run(b.listen(async () => ({ type: 37, payload: huge })));
@@ -153,7 +153,7 @@ describe("limits", () => {
     expect(await world.run(codeOf(peer.call(ask(1), { timeoutMs: 900 })))).toBe("REMOTE INVALID");
   });
 
-  it("TR-10 what is no JSON is refused before it is sent", async () => {
+  it("TR-10 rejects a non-JSON payload before sending", async () => {
     const peer = world.node("a").connect({ address: "b:7688" });
     const payload = (() => {}) as unknown as PeerMessage["payload"];
     expect(await world.run(codeOf(peer.call(ask(payload), { timeoutMs: 900 })))).toBe("INVALID");
@@ -180,7 +180,7 @@ describe("limits", () => {
 });
 
 describe("dialling", () => {
-  it("TR-40 the address is resolved at each dial: a node that moved is found again (FC-141)", async () => {
+  it("TR-40 resolves the address at each dial, so a moved node is found again (FC-141)", async () => {
     let addressOf = "b1";
     const host = world.network.host("a");
     const network = {
@@ -202,7 +202,7 @@ describe("dialling", () => {
     expect((await world.run(peer.call(ask(2), { timeoutMs: 900 }))).payload).toBe(2);
   });
 
-  it("TR-40 a peer that lets in and closes at once is not dialled without pause", async () => {
+  it("TR-40 backs off from a peer that accepts and immediately closes", async () => {
     const greet = greeting(() => {});
     await world.rawListener("c", (message, write) => {
       greet(message, write);
@@ -214,7 +214,7 @@ describe("dialling", () => {
     expect(world.rejected.filter((r) => r === "a bad_frame").length).toBeGreaterThan(10);
   });
 
-  it("TR-14 an answer that is no message closes the link and fails its calls (FC-140)", async () => {
+  it("TR-14 an undecodable response closes the link and fails its calls (FC-140)", async () => {
     const garbage = frame(MessageType.voteResponse, null).fill(0x7b, 4);
     await world.rawListener(
       "b",
@@ -225,7 +225,7 @@ describe("dialling", () => {
     expect(world.rejected).toContain("a bad_frame");
   });
 
-  it("TR-33 a dialled peer that never answers the greeting is given up by name (FC-139)", async () => {
+  it("TR-33 reports a handshake timeout for a peer that never answers the hello (FC-139)", async () => {
     await world.rawListener("b", () => {});
     const peer = world.node("a").connect({ address: "b:7688" });
     const call = codeOf(peer.call(ask(1), { timeoutMs: 60_000 }));
@@ -233,7 +233,7 @@ describe("dialling", () => {
     expect(world.rejected).toContain("a handshake_timeout");
   });
 
-  it("TR-46 a transport closed in the middle of anything leaves nothing behind (FC-185)", async () => {
+  it("TR-46 closing a transport at any point leaks nothing (FC-185)", async () => {
     const early = world.node("early");
     const listening = codeOf(early.listen(echo));
     await world.run(early.close());
@@ -254,7 +254,7 @@ describe("dialling", () => {
     }
   });
 
-  it("TR-38 certificates change one after the other, and no more after the end (FC-185)", async () => {
+  it("TR-38 serializes certificate updates, and applies none after close (FC-185)", async () => {
     const tls = { certificate: "", key: "", authority: "", verifyPeer: true } as const;
     const options = { ...tls, minVersion: "TLSv1.3" } as const;
     const b = world.node("b", { tls: options });
@@ -272,7 +272,7 @@ describe("dialling", () => {
     expect(await world.run(next.listen(echo))).toEqual({ host: "b", port: 7688 });
   });
 
-  it("TR-46 connecting twice gives one link; closing it makes room for a new one", async () => {
+  it("TR-46 connecting twice returns one link, and closing it allows a new one", async () => {
     const b = world.node("b");
     await world.run(b.listen(echo));
     await expect(b.listen(echo)).rejects.toMatchObject({ code: "INVALID" });
@@ -290,7 +290,7 @@ describe("dialling", () => {
     }
   });
 
-  it("TR-36 two links of one process to the same node do not take turns; the older is told", async () => {
+  it("TR-36 two links from one process to the same node do not keep evicting each other; the older is rejected", async () => {
     const b = world.node("b");
     await world.run(b.listen(echo));
     const a = world.node("a");
@@ -305,7 +305,7 @@ describe("dialling", () => {
     expect(new Set(world.rejected.map((r) => r.slice(2)))).toEqual(new Set(["duplicate_node"]));
   });
 
-  it("TR-39 neither secrets nor payloads nor proofs are in errors and logs (FC-172)", async () => {
+  it("TR-39 errors and logs contain no secrets, payloads or proofs (FC-172)", async () => {
     const b = world.node("b");
     await world.run(b.listen(() => Promise.reject(new Error("no"))));
     const raw = await world.raw("b");

@@ -18,8 +18,8 @@ afterEach(async () => {
   world = new World();
 });
 
-describe("NornicDB peers that are dialled", () => {
-  /** Knows no greeting and no ids, and answers each vote after `delayMs`. */
+describe("outbound connections to NornicDB peers", () => {
+  /** A peer without handshake or correlation ids that answers each vote request after `delayMs`. */
   async function nornicdb(delayMs: (term: number) => number) {
     const seen = { open: 0, openMax: 0 };
     const { connections } = await world.rawListener("n", (message, write) => {
@@ -42,7 +42,7 @@ describe("NornicDB peers that are dialled", () => {
       { timeoutMs },
     );
 
-  it("TR-51 a peer that ignores the greeting gets one call at a time, each its own answer", async () => {
+  it("TR-51 a peer that ignores the hello gets one call at a time, each matched to its response", async () => {
     const { seen } = await nornicdb((term) => 100 - term * 10);
     const peer = world.node("a", legacy).connect({ address: "n:7688" });
     await world.time.advance(6000);
@@ -53,7 +53,7 @@ describe("NornicDB peers that are dialled", () => {
     expect(seen.openMax).toBe(1);
   });
 
-  it("TR-51 a call that such a peer does not know fails at once and holds up no other", async () => {
+  it("TR-51 an unsupported call fails immediately and blocks no other", async () => {
     await nornicdb(() => 10);
     const peer = world.node("a", legacy).connect({ address: "n:7688" });
     const order = { type: MessageType.order, payload: { action: "format", args: {} } };
@@ -67,7 +67,7 @@ describe("NornicDB peers that are dialled", () => {
     expect(world.time.monotonicMs() - startMs).toBeLessThan(1000);
   });
 
-  it("TR-51 an overdue answer closes the connection: no later call gets it", async () => {
+  it("TR-51 a timed-out response closes the connection, so no later call receives it", async () => {
     const { connections } = await nornicdb((term) => (term === 1 ? 300 : 10));
     const peer = world.node("a", legacy).connect({ address: "n:7688" });
     await world.time.advance(6000);
@@ -82,7 +82,7 @@ describe("NornicDB peers that are dialled", () => {
   });
 });
 
-describe("calls of NornicDB's codes", () => {
+describe("typed calls with NornicDB's codes", () => {
   const answers = new Map<number, PeerMessage>([
     [1, { type: 2, payload: { term: 1, vote_granted: true, voter_id: "b" } }],
     [3, { type: 4, payload: { term: 1, success: true, match_index: 7, responder_id: "b" } }],
@@ -120,7 +120,7 @@ describe("calls of NornicDB's codes", () => {
     [11, (p) => sendPromote(p, { Reason: "r" }, options)],
   ];
 
-  it.each(calls)("TR-52 code %i takes its own kind of answer and no other", async (type, send) => {
+  it.each(calls)("TR-52 code %i accepts only its own response type", async (type, send) => {
     let answer = answers.get(type) as PeerMessage;
     const b = world.node("b");
     await world.run(

@@ -7,7 +7,7 @@ function read(text: string) {
   return [...pieces, ...reader.end()].map(({ text, line }) => [line, text]);
 }
 
-it("NC-40 semicolons end statements, but not those in texts, names and comments", () => {
+it("NC-40 splits at semicolons outside strings, identifiers and comments", () => {
   expect(
     read(`RETURN ';' AS a; RETURN "\\";" AS \`b;\` ; // ; no
 /* ; */ RETURN 'it''s' /* ; */ AS c;;
@@ -23,7 +23,7 @@ RETURN 1
   ]);
 });
 
-it("NC-44 a statement of several lines is recalled on one, and means the same", () => {
+it("NC-44 recalls a multi-line statement as one equivalent line", () => {
   const reader = new StatementReader();
   const lines = ["RETURN 'a", "b' // note", "  AS text; "];
   const [piece] = lines.flatMap((line) => reader.push(line));

@@ -22,7 +22,7 @@ beforeEach(() => {
 afterEach(() => rmSync(folder, { recursive: true }));
 
 describe("nodeFileSystem", () => {
-  test("RT-4 files keep what was written at its position, across handles", async () => {
+  test("RT-4 positional writes are visible through other handles", async () => {
     const path = join(folder, "a/b/log");
     await fs.makeDirectory(join(folder, "a/b"));
     await fs.makeDirectory(join(folder, "a/b"));
@@ -47,7 +47,7 @@ describe("nodeFileSystem", () => {
     file.close();
   });
 
-  test("RT-4 closing while a sync is under way lets it end; after that every call is refused", async () => {
+  test("RT-4 close lets an in-flight sync finish, and later calls fail", async () => {
     const file = fs.open(join(folder, "log"), "create");
     file.write(new Uint8Array(4096), 0);
     const syncing = file.sync();
@@ -61,7 +61,7 @@ describe("nodeFileSystem", () => {
 });
 
 describe("makeDirectory", () => {
-  test("RT-45 what is in the way is named", async () => {
+  test("RT-45 names the file or link that blocks the path", async () => {
     symlinkSync("/nowhere/volume", join(folder, "link"));
     writeFileSync(join(folder, "file"), "");
     const make = (path: string) => fs.makeDirectory(join(folder, path));
@@ -71,7 +71,7 @@ describe("makeDirectory", () => {
     await expect(fs.makeDirectory("/proc/data/a")).rejects.toThrow("mkdir '/proc/data'");
   });
 
-  test("RT-45 a file system that cannot sync folders is no obstacle", async () => {
+  test("RT-45 tolerates a file system without directory fsync", async () => {
     await fs.syncDirectory("/proc");
   });
 });
@@ -91,7 +91,7 @@ describe("lock", () => {
     expect(readdirSync(folder)).toEqual(["lock.kernel"]);
   });
 
-  test("RT-5 a holder in another container, whose pid says nothing here, keeps it until killed", async () => {
+  test("RT-5 a holder in another pid namespace keeps the lock until it is killed", async () => {
     const path = join(folder, "lock");
     const program = `
       const database = new (require("better-sqlite3"))(process.argv[1]);
@@ -111,7 +111,7 @@ describe("lock", () => {
     fs.lock(path).release();
   });
 
-  test("RT-5 older versions, which look for the holder's pid, find one that always runs", () => {
+  test("RT-5 older versions, which check the holder's pid, see a pid that always exists", () => {
     const path = join(folder, "lock");
     const lock = fs.lock(path);
     const owner = JSON.parse(readFileSync(path, "utf8"));
@@ -144,7 +144,7 @@ describe("lock", () => {
     }
   });
 
-  test("RT-5 a dead owner is replaced once: whoever comes next finds a live one", () => {
+  test("RT-5 a dead owner is replaced exactly once, and the next process finds a live owner", () => {
     const path = join(folder, "lock");
     writeFileSync(path, stale(spawnSync(process.execPath, ["-e", ""]).pid, "1"));
     const results = Array.from({ length: 20 }, () => {

@@ -23,8 +23,8 @@ async function serve(answer: RequestListener): Promise<HttpRequest> {
   return { method: "POST", url, body: "{}", timeoutMs: 20_000, answerBytesMax: 1_000 };
 }
 
-describe("one answer", () => {
-  it("RT-40 comes with its status and text; connections are used again", async () => {
+describe("send", () => {
+  it("RT-40 returns status and body, and reuses connections", async () => {
     const sockets = new Set<unknown>();
     const request = await serve(async (incoming, response) => {
       sockets.add(incoming.socket);
@@ -39,7 +39,7 @@ describe("one answer", () => {
     expect(sockets.size).toBe(1);
   });
 
-  it("RT-40 a silent server, a cut one and a stopped caller end the wait", async () => {
+  it("RT-40 fails on a timeout, a broken connection and an abort", async () => {
     const silent = await serve((_incoming, response) => response.write("half"));
     await expect(client.send({ ...silent, timeoutMs: 20 })).rejects.toThrow();
     const stop = new AbortController();
@@ -55,15 +55,15 @@ describe("one answer", () => {
     await expect(client.send(nobody)).rejects.toMatchObject({ code: "ECONNREFUSED" });
   });
 
-  it("RT-40 an answer beyond its bound fails", async () => {
+  it("RT-40 fails on a response over the size limit", async () => {
     const request = await serve((_incoming, response) => response.end("x".repeat(1_001)));
     await expect(client.send(request)).rejects.toThrow(/longer than 1000 bytes/);
     expect((await client.send({ ...request, answerBytesMax: 1_001 })).text).toHaveLength(1_001);
   });
 });
 
-describe("an answer without end", () => {
-  it("RT-41 comes line by line, however it is cut, until the other side ends it", async () => {
+describe("follow", () => {
+  it("RT-41 delivers lines across chunk boundaries until the server ends the response", async () => {
     const request = await serve(async (_incoming, response) => {
       for (const piece of ["on", "e\ntw", "o\n", "thr\u00e9", "e"]) {
         await new Promise<void>((resolve) => response.write(piece, () => resolve()));
@@ -75,7 +75,7 @@ describe("an answer without end", () => {
     expect(lines).toEqual(["one", "two", "thrée"]);
   });
 
-  it("RT-41 ends with an error when it breaks off, is refused, too long, or no longer wanted", async () => {
+  it("RT-41 fails on a broken stream, an error status, an overlong line and an abort", async () => {
     const refused = await serve((_incoming, response) => response.writeHead(503).end("no"));
     await expect(client.follow(refused, () => {})).rejects.toThrow("HTTP 503");
     const cut = await serve((_incoming, response) => {

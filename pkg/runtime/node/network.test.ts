@@ -72,7 +72,7 @@ describe("nodeNetwork", () => {
     expect(client.write(Buffer.from("late"))).toBe(false);
   });
 
-  test("RT-9 a reset before start and after it ends in one onClose, not in the process (FC-182)", async () => {
+  test("RT-9 a reset before or after start calls onClose once and does not crash the process (FC-182)", async () => {
     const { listener, accepted } = await listen();
     const raw = connect(listener.address.port, listener.address.host);
     const server = await accepted;
@@ -83,7 +83,7 @@ describe("nodeNetwork", () => {
     expect((error as { code?: string } | undefined)?.code).toBe("ECONNRESET");
   });
 
-  test("RT-10 a slow reader makes write answer false, pendingBytes counts, onDrain follows (FC-136)", async () => {
+  test("RT-10 with a slow reader write returns false, pendingBytes grows and onDrain follows (FC-136)", async () => {
     const { listener, accepted } = await listen();
     const client = await open(listener);
     const drained = deferred();
@@ -99,7 +99,7 @@ describe("nodeNetwork", () => {
     expect(client.pendingBytes).toBe(0);
   });
 
-  test("RT-11 nobody listening and a taken port are told with their code (FC-163)", async () => {
+  test("RT-11 reports a refused connection and a port in use with their codes (FC-163)", async () => {
     const { listener } = await listen();
     await expect(
       network.listen(listener.address, { handshakeTimeoutMs: 1000 }, () => {}),
@@ -112,21 +112,21 @@ describe("nodeNetwork", () => {
   });
 });
 
-/** Takes two connections that it has not accepted yet, and no more; prints its port. */
+/** A server whose accept backlog holds only two connections. It prints its port. */
 const NARROW_SERVER = `
 const server = require("node:net").createServer((socket) => setTimeout(() => socket.end("served"), 600));
 server.listen({ port: 0, host: "127.0.0.1", backlog: 1 }, () => console.log(server.address().port));
 `;
 const PLACES = 2;
 
-describe("a dial that gets lost", () => {
+describe("a lost SYN", () => {
   const ended: (() => void)[] = [];
   const waiting = { timeout: 10_000 };
   afterEach(() => {
     for (const end of ended.splice(0)) end();
   });
 
-  /** A server that stands still with its queue full: the system drops what else is sent there. */
+  /** A stalled server with a full backlog, so that the kernel drops further SYNs. */
   async function deafServer() {
     const child = spawn(process.execPath, ["-e", NARROW_SERVER]);
     ended.push(() => child.kill("SIGKILL"));
@@ -147,7 +147,7 @@ describe("a dial that gets lost", () => {
 
   const sockets = () => process.getActiveResourcesInfo().filter((name) => /^TCP/.test(name)).length;
 
-  test("RT-42 is repeated beside the one under way, and the first that gets through is the stream", async () => {
+  test("RT-42 starts parallel attempts and uses the first that connects", async () => {
     const { address, hear } = await deafServer();
     const before = sockets();
     const dialled = network.connect(address, { timeoutMs: 30_000 });
@@ -159,7 +159,7 @@ describe("a dial that gets lost", () => {
     await expect.poll(sockets, waiting).toBeLessThanOrEqual(before);
   });
 
-  test("RT-14 RT-42 ends at its limit, and nothing of it stays", async () => {
+  test("RT-14 RT-42 times out and leaves no socket behind", async () => {
     const { address } = await deafServer();
     const before = sockets();
     const dialled = network.connect(address, { timeoutMs: 700 });
@@ -168,7 +168,7 @@ describe("a dial that gets lost", () => {
     await expect.poll(sockets, waiting).toBeLessThanOrEqual(before);
   });
 
-  test("RT-42 nothing is repeated while a name is looked up", async () => {
+  test("RT-42 starts no new attempt during a DNS lookup", async () => {
     const lookUp = vi.spyOn(dns, "lookup").mockImplementation((() => {}) as never);
     ended.push(() => lookUp.mockRestore());
     const named = { host: "far.example", port: 7688 };
@@ -225,7 +225,7 @@ describe("TLS", () => {
     expect((await received).text).toBe("secret");
   });
 
-  test("RT-13 another authority's certificate is refused on either side (FC-168)", async () => {
+  test("RT-13 either side rejects a certificate from another CA (FC-168)", async () => {
     const { listener, refused } = await listen(own);
     await expect(open(listener, foreign)).rejects.toThrow("cannot connect");
     const intruder = await open(listener, { ...foreign, authority: own.authority });
@@ -241,7 +241,7 @@ describe("TLS", () => {
     expect((await open(listener, { ...own, serverName: "node-1.test" })).peerNames).toHaveLength(2);
   });
 
-  test("RT-14 a handshake that never ends is given up on both sides (FC-139)", async () => {
+  test("RT-14 a stalled handshake times out on both sides (FC-139)", async () => {
     const { listener, refused } = await listen(own, 50);
     const mute = connect(listener.address.port, listener.address.host);
     mute.on("error", () => {});
@@ -253,7 +253,7 @@ describe("TLS", () => {
     ).rejects.toMatchObject({ code: "ETIMEDOUT" });
   });
 
-  test("RT-12 a quoted alternative name cannot pass for another", () => {
+  test("RT-12 a quoted subject alternative name cannot inject another name", () => {
     expect(alternativeNames('DNS:a, IP Address:1.2.3.4, URI:x://y/z, DNS:"b, DNS:evil"')).toEqual([
       "a",
       "x://y/z",

@@ -28,7 +28,7 @@ describe("pinoLogger", () => {
     expect(lines).toHaveLength(1);
   });
 
-  test("RT-16 values of telling names never reach a line (FC-172)", () => {
+  test("RT-16 redacts fields whose names suggest a secret (FC-172)", () => {
     const { lines, logger } = capture();
     logger
       .child({ clusterSecret: "s3cr3t" })
@@ -37,7 +37,7 @@ describe("pinoLogger", () => {
     expect(JSON.parse(lines[0] ?? "")).toMatchObject({ auth_token: "[redacted]", ts_: 1 });
   });
 
-  test("RT-15 pretty lines carry message and fields for people", async () => {
+  test("RT-15 the pretty format includes the message and the fields", async () => {
     const { lines, logger } = capture(await linesForPeople({ colors: false }));
     logger.log("error", "e", "Disk is full", { index: 7 });
     expect(lines.join("")).toMatch(/ERROR.*Disk is full[\s\S]*index: 7/);
@@ -45,7 +45,7 @@ describe("pinoLogger", () => {
 });
 
 describe("prometheusMetrics", () => {
-  test("RT-17 a name is made once; registries do not meet; another kind is refused", async () => {
+  test("RT-17 a name maps to one metric per registry, and reusing it for another kind fails", async () => {
     const [one, two] = [prometheusMetrics(), prometheusMetrics()];
     one.counter("c_total", "help").add(2);
     one.counter("c_total", "help").add(3);
@@ -55,7 +55,7 @@ describe("prometheusMetrics", () => {
     expect(() => one.gauge("c_total", "help")).toThrow("c_total");
   });
 
-  test("RT-18 threads merge: counters and histograms add up, an owned gauge keeps its value", async () => {
+  test("RT-18 merging threads sums counters and histograms, and keeps a gauge set by one thread", async () => {
     const [one, two] = [prometheusMetrics(), prometheusMetrics()];
     for (const metrics of [one, two]) {
       metrics.counter("c_total", "help", ["kind"]).add(2, { kind: "a" });
@@ -72,7 +72,7 @@ describe("prometheusMetrics", () => {
 });
 
 describe("eventLoopDelay", () => {
-  test("RT-19 a blocked loop shows, reset forgets it", async () => {
+  test("RT-19 measures a blocked loop, and reset clears it", async () => {
     const delay = eventLoopDelay({ resolutionMs: 1 });
     const turn = () => new Promise<void>((resolve) => void setTimeout(resolve, 5));
     await turn();

@@ -13,7 +13,7 @@ describe("systemTimers", () => {
     await new Promise<void>((resolve) => void systemTimers.soon(resolve));
   });
 
-  test("RT-2 a delay above 2^31-1 ms is chained, not cut to one (FC-184)", () => {
+  test("RT-2 a delay above 2^31-1 ms is chained, not truncated to 1 ms (FC-184)", () => {
     vi.useFakeTimers();
     try {
       let fired = 0;

@@ -10,7 +10,7 @@ const MOUNTS = `22 1 8:1 / / rw,relatime shared:1 - ext4 /dev/sda1 rw
 33 32 0:43 / /mnt/my\\040files/disk rw - xfs /dev/sdb rw
 34 22 0:44 / /gluster rw - fuse.glusterfs host:/vol rw`;
 
-describe("a volume", () => {
+describe("volumes", () => {
   test("RT-43 space is counted in the unit that df uses", () => {
     const folder = tmpdir();
     const [, size, , available] = execFileSync("df", ["-kP", folder], { encoding: "utf8" })
@@ -30,7 +30,7 @@ describe("a volume", () => {
     ["/mnt/my files/a", "fuse.sshfs"],
     ["/mnt/my files/disk/a", undefined],
     ["/gluster/a", undefined],
-  ])("RT-44 whether other machines see a lock in %s follows from its mount", (path, obstacle) => {
+  ])("RT-44 derives from the mount whether other machines see a lock in %s", (path, obstacle) => {
     expect(obstacleAmong(MOUNTS, path)).toBe(obstacle);
   });
 });

@@ -21,11 +21,11 @@ function refusal(text: string): string {
   return expect.unreachable("the frame was accepted");
 }
 
-/** Spelled as no encoder of ours does, so that the general parser reads it. */
+/** A non-canonical encoding, which forces the general parser. */
 const loosely = (body: Uint8Array) => Buffer.concat([Buffer.from(" "), body]);
 
-describe("bytes in messages of ours", () => {
-  it("TR-13 bytes come out as they went in, with the fields beside them, by both ways of reading", () => {
+describe("binary data field", () => {
+  it("TR-13 round-trips the data and the other fields through the fast and the slow path", () => {
     const fields = fc.dictionary(
       fc.string().filter((key) => key !== "data" && key !== "__proto__"),
       fc.oneof(
@@ -62,7 +62,7 @@ describe("bytes in messages of ours", () => {
     }
   });
 
-  it("TR-14 data that is no base64 is refused by name, whatever else is in the frame", () => {
+  it("TR-14 rejects invalid base64, naming the field, whatever else the frame contains", () => {
     for (const data of ['"a"', '"ab=c"', '"a\\u0062cd="', "7", "null", '"YQ=\\n="']) {
       expect(refusal(`{"t":28,"p":{"n":1,"data":${data}}}`), data).toBe("WRONG_SHAPE");
     }
@@ -78,7 +78,7 @@ describe("bytes in messages of ours", () => {
     expect(refusal('{"t":28,"p":{"__proto__":1,"data":"YWJj"}}')).toBe("FORBIDDEN_KEY");
   });
 
-  it("TR-14 a damaged frame is refused or gives one whole message", () => {
+  it("TR-14 a corrupt frame is rejected or decodes to one complete message", () => {
     const body = bodyOf({ id: "a-b", index: 12, data: Buffer.from("some bytes") });
     for (let at = 0; at < body.length; at += 1) {
       for (const byte of [0x00, 0x22, 0x2c, 0x5c, 0x7d, 0x41]) {
@@ -94,7 +94,7 @@ describe("bytes in messages of ours", () => {
   });
 });
 
-describe("entries of our kinds", () => {
+describe("entries with a kind", () => {
   const entry = (more: string) =>
     '{"t":3,"p":{"term":2,"leader_id":"a","leader_addr":"b","prev_log_index":0,"prev_log_term":0,' +
     `"entries":[{"index":1,"term":2,${more}}],"leader_commit":0,"x":{"round":1}}}`;
@@ -104,7 +104,7 @@ describe("entries of our kinds", () => {
     return loose.payload as { entries: { kind?: string; command: Uint8Array | null }[]; x: object };
   };
 
-  it("TR-9 both ways of reading give the same entry, extras included", () => {
+  it("TR-9 the fast and the slow path decode the same entry, including extensions", () => {
     const config = '{"voters":[{"id":"n}\\"1"}],"n":{"m":[]}}';
     const read = both(entry(`"kind":"config","command":${config}`));
     expect(Buffer.from(read.entries[0]?.command as Uint8Array).toString()).toBe(config);
@@ -114,7 +114,7 @@ describe("entries of our kinds", () => {
     expect(both(entry('"kind":"marker","command":[1]')).entries[0]?.kind).toBe("marker");
   });
 
-  it("TR-5 TR-14 what is wrong inside them is refused by both ways", () => {
+  it("TR-5 TR-14 both paths reject invalid contents", () => {
     const wrong: readonly (readonly [string, string])[] = [
       ['"kind":"config","command":{"n":9007199254740993}', "UNSAFE_INTEGER"],
       ['"kind":"config","command":{"__proto__":1}', "FORBIDDEN_KEY"],

@@ -39,13 +39,13 @@ function command(size: number, type = 1) {
 }
 
 describe("codec against captured frames", () => {
-  it.each(VECTORS)("TR-4 %s comes back to the same bytes", (_, hex) => {
+  it.each(VECTORS)("TR-4 %s round-trips to the same bytes", (_, hex) => {
     const body = Buffer.from(hex, "hex").subarray(FRAME_HEADER_BYTES);
     expect(frameOf(decodeEnvelope(body, "exact"))).toBe(hex);
   });
 
   it.each(VECTORS)(
-    "TR-5 %s: unsafe integers are refused by name, else nothing differs (FC-138)",
+    "TR-5 %s: rejects unsafe integers by field name, and otherwise decodes the same (FC-138)",
     (name, hex) => {
       const body = Buffer.from(hex, "hex").subarray(FRAME_HEADER_BYTES);
       if (!HELD_BACK.test(name)) {
@@ -61,7 +61,7 @@ describe("codec against captured frames", () => {
 
   it("TR-4 there are 56 captured frames", () => expect(VECTORS).toHaveLength(56));
 
-  it("TR-6 a captured frame spelled loosely gives the same message", () => {
+  it("TR-6 a non-canonical encoding of a captured frame decodes to the same message", () => {
     for (const [name, hex] of VECTORS) {
       const body = Buffer.from(hex, "hex").subarray(FRAME_HEADER_BYTES);
       const loose = Buffer.concat([json(" "), body.subarray(0, -1), json(' ,"zz":[1]}\n')]);
@@ -70,8 +70,8 @@ describe("codec against captured frames", () => {
   });
 });
 
-describe("lenient reading of codes 1-18", () => {
-  it("TR-6 keys match in any case, unknown ones are skipped, the last duplicate counts", () => {
+describe("lenient parsing of codes 1-18", () => {
+  it("TR-6 keys are case-insensitive, unknown keys are skipped and the last duplicate wins", () => {
     const text = '{"P":{"VOTER_ID":"a","zz":{"k":[]},"term":1,"Term":2,"voter_id":"b"},"T":2}';
     expect(decode(text)).toEqual({
       type: 2,
@@ -79,7 +79,7 @@ describe("lenient reading of codes 1-18", () => {
     });
   });
 
-  it("TR-6 null and missing fields are zero, nil and empty lists stay apart", () => {
+  it("TR-6 null and missing fields are zero, and nil and empty lists stay distinct", () => {
     expect(decode('{"t":1,"p":{"term":null}}').payload).toEqual({
       term: 0,
       candidate_id: "",
@@ -101,7 +101,7 @@ describe("lenient reading of codes 1-18", () => {
     expect(decodeEnvelope(body).payload).toEqual({ Reason: "a\ufffdb\ufffd" });
   });
 
-  it("TR-6 data as numbers or with line breaks and a padded time become canonical", () => {
+  it("TR-6 canonicalizes data given as numbers or with line breaks, and a padded timestamp", () => {
     const text =
       '{"t":5,"p":[{"Position":1,"Timestamp":2,"Command":{"RequestID":"r","Data":[1,2],' +
       '"Type":1,"Timestamp":"2025-01-02T03:04:05.1200Z"}}]}';
@@ -133,7 +133,7 @@ describe("lenient reading of codes 1-18", () => {
 });
 
 describe("nanoseconds", () => {
-  it("TR-8 every 64-bit timestamp survives both ways (FC-138)", () => {
+  it("TR-8 round-trips every 64-bit timestamp (FC-138)", () => {
     fc.assert(
       fc.property(fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n }), (ns) => {
         const heartbeat = { NodeID: "a", Role: "primary", WALPosition: 1, Timestamp: String(ns) };
@@ -154,7 +154,7 @@ describe("nanoseconds", () => {
   });
 });
 
-describe("messages in our own spelling", () => {
+describe("canonical messages", () => {
   const count = fc.oneof(fc.nat(1_000), fc.maxSafeNat());
   const text = fc.oneof(fc.constant("n-1"), fc.string({ unit: "grapheme" }), fc.string());
   const response = fc.record(
@@ -170,7 +170,7 @@ describe("messages in our own spelling", () => {
   );
   const type = MessageType.appendEntriesResponse;
 
-  it("TR-9 come out as they went in", () => {
+  it("TR-9 round-trip unchanged", () => {
     fc.assert(
       fc.property(response, count, (payload, id) => {
         expect(decodeEnvelope(bodyOf({ type, id, payload }))).toEqual({ type, id, payload });
@@ -178,7 +178,7 @@ describe("messages in our own spelling", () => {
     );
   });
 
-  it("TR-7 with a wrong byte are read, or refused, as in any other spelling", () => {
+  it("TR-7 with a corrupt byte, decode or fail the same on the fast and the slow path", () => {
     const outcome = (body: Uint8Array) => {
       try {
         return decodeEnvelope(body);
@@ -191,7 +191,7 @@ describe("messages in our own spelling", () => {
     const property = fc.property(response, fc.nat(), wrong, (payload, at, byte) => {
       const body = bodyOf({ type, payload });
       body[at % body.length] = byte;
-      // A space before it keeps a message from the quick way.
+      // A leading space forces the slow path.
       expect(outcome(body)).toEqual(outcome(Buffer.concat([json(" "), body])));
     });
     fc.assert(property, { numRuns: 2_000 });
@@ -199,7 +199,7 @@ describe("messages in our own spelling", () => {
 });
 
 describe("commands as bytes", () => {
-  it("TR-9 what was encoded once is what comes out, and is what encoding again would give", () => {
+  it("TR-9 passes an encoded command through unchanged, and re-encoding gives the same bytes", () => {
     const sizes = fc.array(fc.record({ bytes: fc.uint8Array({ maxLength: 60 }), id: fc.string() }));
     fc.assert(
       fc.property(sizes, (list) => {
@@ -218,7 +218,7 @@ describe("commands as bytes", () => {
     );
   });
 
-  it("TR-9 entries of our own kinds and the extra field pass", () => {
+  it("TR-9 round-trips entries with a kind, and the extension field", () => {
     const entries = [
       { index: 1, term: 1, kind: "noop", command: null },
       { index: 2, term: 1, kind: "config", command: new Uint8Array(json('{"voters":["a"]}')) },
@@ -238,7 +238,7 @@ describe("commands as bytes", () => {
     }
   });
 
-  it("TR-10 what cannot be encoded is refused by name, before anything is sent", () => {
+  it("TR-10 rejects an unencodable message before sending, naming the field", () => {
     const bad = message([{ index: 2 ** 53, term: 1, command: null }]);
     expect(() => encodeFrame({ type: 3, payload: bad })).toThrow(/appendEntries.entries.index/);
     expect(() => encodeFrame({ type: 7, payload: { NodeID: "a" } })).toThrow(/heartbeat.Role/);
@@ -275,7 +275,7 @@ describe("hostile payloads of any code", () => {
     },
   );
 
-  it("TR-12 __proto__ is refused however it is spelled; other keys are plain data (FC-175)", () => {
+  it("TR-12 rejects __proto__ in any spelling, and treats other keys as plain data (FC-175)", () => {
     for (const key of ["__proto__", "\\u005f_proto__"]) {
       expect(refusal(`{"t":36,"p":{"${key}":{"admin":true}}}`).code).toBe("FORBIDDEN_KEY");
       expect(refusal(`{"t":1,"p":{"${key}":{"admin":true}}}`).code).toBe("FORBIDDEN_KEY");
@@ -285,7 +285,7 @@ describe("hostile payloads of any code", () => {
     expect(({} as { admin?: boolean }).admin).toBeUndefined();
   });
 
-  it("TR-5 an unsafe integer in a message of ours is refused with its path (FC-138)", () => {
+  it("TR-5 rejects an unsafe integer in a schemaless message, with its path (FC-138)", () => {
     expect(refusal('{"t":36,"p":{"a":[{"b":9007199254740993}]}}').field).toBe("p.a[0].b");
     expect(refusal('{"t":36,"p":{"b":1e300}}').code).toBe("UNSAFE_INTEGER");
     expect(decode('{"t":36,"p":{"b":9007199254740991,"c":0.1234567890123456789}}').payload).toEqual(
@@ -296,7 +296,7 @@ describe("hostile payloads of any code", () => {
     );
   });
 
-  it("TR-13 any JSON of ours survives", () => {
+  it("TR-13 round-trips arbitrary JSON", () => {
     fc.assert(
       fc.property(fc.jsonValue({ maxDepth: 5 }), fc.nat(), (value, id) => {
         const text = JSON.stringify(value);
@@ -308,7 +308,7 @@ describe("hostile payloads of any code", () => {
     );
   });
 
-  it("TR-14 flipped bytes are refused or give a whole message, never anything else (FC-140)", () => {
+  it("TR-14 a frame with flipped bytes is rejected or decodes to a complete message (FC-140)", () => {
     const entries = [1, 2, 3].map((index) => ({ index, term: 1, command: command(30) }));
     const bodies = [
       ...VECTORS.map(([, hex]) => Buffer.from(hex, "hex").subarray(4)),

@@ -22,7 +22,7 @@ function parse(stream: Uint8Array, cuts: readonly number[]): string[] {
 }
 
 describe("frame parser", () => {
-  it("TR-1 frames come out the same however the bytes are cut (FC-131)", () => {
+  it("TR-1 emits the same frames for any chunk boundaries (FC-131)", () => {
     const bodies = fc.array(fc.uint8Array({ minLength: 1, maxLength: 300 }), { maxLength: 12 });
     fc.assert(
       fc.property(bodies, fc.array(fc.nat(), { maxLength: 40 }), (list, cuts) => {
@@ -39,7 +39,7 @@ describe("frame parser", () => {
     expect(parse(stream, every)).toEqual(list.map((b) => b.toString("hex")));
   });
 
-  it("TR-1 a character cut between chunks arrives whole (FC-133)", () => {
+  it("TR-1 reassembles a character split between chunks (FC-133)", () => {
     const parser = new FrameParser();
     const stream = frame(Buffer.from('{"k":"😀"}'));
     const seen: string[] = [];
@@ -75,7 +75,7 @@ describe("frame parser", () => {
   it.each([
     ["GET / HTTP/1.1", /speaks HTTP/],
     ["\x16\x03\x01\x02\x00\x01", /speaks TLS/],
-  ])("TR-2 a caller with another protocol is told from a damaged frame: %j", (text, said) => {
+  ])("TR-2 distinguishes another protocol from a corrupt frame: %j", (text, said) => {
     const parser = new FrameParser();
     expect(() => parser.push(Buffer.from(text, "latin1"), () => {})).toThrow(said);
   });
@@ -91,7 +91,7 @@ describe("frame parser", () => {
     expect(bytes).toBe(FRAME_BYTES_MAX);
   });
 
-  it("TR-3 memory follows the bytes that came, not the length promised (FC-132)", () => {
+  it("TR-3 allocates for the bytes received, not the declared length (FC-132)", () => {
     const parser = new FrameParser();
     const header = new Uint8Array(4);
     writeFrameHeader(header, FRAME_BYTES_MAX);
@@ -100,7 +100,7 @@ describe("frame parser", () => {
     expect(parser.heldBytes).toBeLessThan(300_000);
   });
 
-  it("TR-3 a stopped parser gives out nothing more of its chunk", () => {
+  it("TR-3 a stopped parser emits no more frames from its chunk", () => {
     const parser = new FrameParser();
     const seen: number[] = [];
     parser.push(Buffer.concat([frame(Buffer.from("a")), frame(Buffer.from("b"))]), (body) => {

@@ -13,7 +13,9 @@ import { TransportContext } from "./context.js";
 import { bodyOf, encodeForLink, Link, type Seals } from "./link.js";
 import { Seal, TAG_BYTES } from "./seal.js";
 
-/** A stream that collects what is written, takes it or not, and gives what the test pushes. */
+/**
+ * A fake stream that records writes, can signal backpressure, and delivers what the test pushes.
+ */
 class Pipe implements Stream {
   readonly remote = "10.0.0.1:7688";
   readonly peerNames = [];
@@ -51,7 +53,7 @@ const seals = (): Seals => ({
 
 function make(): { link: Link; pipe: Pipe; rejected: string[]; timers: (() => void)[] } {
   const rejected: string[] = [];
-  // Counters start at zero for each reason: only what is counted is a rejection.
+  // Each reason's counter is initialized with 0, which is not a rejection.
   const add = (count: number, labels?: Readonly<Record<string, unknown>>) => {
     if (count > 0) rejected.push(String(labels?.reason));
   };
@@ -80,7 +82,7 @@ const message = (id: number, payload: string) => encodeForLink({ type: 36, id, p
 const idOf = (json: Uint8Array) => decodeEnvelope(json).id;
 const turn = () => new Promise<void>((resolve) => queueMicrotask(resolve));
 
-/** A sealed record of these bytes, as the peer would make it. */
+/** Builds an authenticated record as the peer would. */
 function record(peer: Seal, content: Uint8Array): Buffer {
   const bytes = Buffer.alloc(4 + content.length + TAG_BYTES);
   writeFrameHeader(bytes, bytes.length - 4);
@@ -90,7 +92,7 @@ function record(peer: Seal, content: Uint8Array): Buffer {
 }
 
 describe("link", () => {
-  it("TR-35 small frames of one turn share a write and a tag, in order", async () => {
+  it("TR-35 coalesces the small frames of one tick into one write and tag, in order", async () => {
     const { link, pipe } = make();
     link.open({ onBody: () => {} }, seals());
     for (let id = 1; id <= 100; id++) link.send(message(id, "small"));
@@ -104,7 +106,7 @@ describe("link", () => {
     expect(ids).toEqual(Array.from({ length: 100 }, (_, i) => i + 1));
   });
 
-  it("TR-24 a large frame does not wait for the end of the turn, and is written in pieces", () => {
+  it("TR-24 writes a large frame immediately, in chunks", () => {
     const { link, pipe } = make();
     link.open({ onBody: () => {} }, undefined);
     link.send(message(1, "x".repeat(300_000)));
@@ -113,7 +115,7 @@ describe("link", () => {
   });
 
   it.each([seals, () => undefined])(
-    "TR-44 what the system does not take waits, counted, and goes out in order (FC-136)",
+    "TR-44 queues and counts frames under backpressure, and sends them in order (FC-136)",
     async (keys) => {
       const { link, pipe } = make();
       link.open({ onBody: () => {} }, keys());
@@ -139,7 +141,7 @@ describe("link", () => {
     },
   );
 
-  it("TR-35 what was sent before the keys is not sealed, even when it could not leave", async () => {
+  it("TR-35 frames queued before the keys were set are sent without a MAC, even if delayed", async () => {
     const { link, pipe } = make();
     pipe.takes = false;
     link.send(message(1, "first"));
@@ -173,7 +175,7 @@ describe("link", () => {
     expect(pipe.destroyed).toBe(true);
   });
 
-  it("TR-3 frames behind one that closes the link are not delivered, whatever carries them", () => {
+  it("TR-3 delivers no frames after one that closes the link, whatever record carries them", () => {
     for (const keys of [seals(), undefined]) {
       const { link, pipe } = make();
       const ids: unknown[] = [];
@@ -193,7 +195,7 @@ describe("link", () => {
     }
   });
 
-  it("TR-32 many or large frames before the proof close the link", () => {
+  it("TR-32 too many or too large frames before authentication close the link", () => {
     const frame = bodyOf(message(1, "x".repeat(20_000)));
     const header = Buffer.alloc(4);
     writeFrameHeader(header, frame.length);
@@ -207,7 +209,7 @@ describe("link", () => {
     expect(many.rejected).toEqual(["protocol"]);
   });
 
-  it("TR-41 a link whose full socket goes on emptying is alive, and is given up once it does not", () => {
+  it("TR-41 a link is alive while its full socket drains, and is closed when that stops", () => {
     const { link, pipe, timers } = make();
     link.open({ onBody: () => {} }, undefined);
     pipe.pendingBytes = 10_000;
@@ -222,7 +224,7 @@ describe("link", () => {
     expect(timers).toEqual([]);
   });
 
-  it("TR-41 a link that hears nothing is given up, however much its socket has room for", () => {
+  it("TR-41 closes a link that receives nothing, even if its socket accepts writes", () => {
     const { link, timers } = make();
     link.open({ onBody: () => {} }, undefined);
     for (let n = 0; n < 3; n++) {
@@ -233,7 +235,7 @@ describe("link", () => {
     expect(link.closedBy).toBe("no sign of life");
   });
 
-  it("TR-41 an interval in which both sides sent something needs no further sign of life", () => {
+  it("TR-41 needs no ping in an interval with traffic in both directions", () => {
     const { link, pipe, timers } = make();
     const quiet: boolean[] = [];
     const sealable = message(2, "x");
@@ -253,7 +255,7 @@ describe("link", () => {
     expect(quiet).toEqual([false, true, true, true]);
   });
 
-  it("TR-22 whoever asks after the end is told at once, and opening does nothing", () => {
+  it("TR-22 a closed link notifies late listeners immediately and ignores open", () => {
     const { link, pipe } = make();
     pipe.handlers?.onClose(new Error("ECONNRESET"));
     const reasons: string[] = [];

@@ -20,8 +20,8 @@ function claim(instance: string, lane: LaneName = "normal", cluster = "c"): Omit
   return { peer: parseNodeId("a") as Session["peer"], cluster, lane, instance };
 }
 
-describe("places", () => {
-  it("TR-43 the newest link of a peer and lane counts, the older is closed (FC-134)", () => {
+describe("connection slots", () => {
+  it("TR-43 keeps the newest link per peer and lane, and closes the older (FC-134)", () => {
     const places = new Places();
     const [first, second, urgent] = [link(), link(), link()];
     expect(places.claim(claim("1"), first)).toBe(true);
@@ -30,7 +30,7 @@ describe("places", () => {
     expect([first.closed, second.closed, urgent.closed]).toEqual([true, false, false]);
   });
 
-  it("TR-36 a displaced process gets its place back only when the other is gone", () => {
+  it("TR-36 a displaced process regains its slot only after the other disconnects", () => {
     const places = new Places();
     const [first, second, third] = [link(), link(), link()];
     places.claim(claim("old"), first);
@@ -42,7 +42,7 @@ describe("places", () => {
     expect(places.claim(claim("new"), link())).toBe(true);
   });
 
-  it("TR-47 nodes of one name in different clusters do not take each other's place", () => {
+  it("TR-47 nodes with the same id in different clusters do not displace each other", () => {
     const places = new Places();
     const [first, second] = [link(), link()];
     expect(places.claim(claim("1", "normal", "x"), first)).toBe(true);
@@ -50,7 +50,7 @@ describe("places", () => {
     expect(first.closed).toBe(false);
   });
 
-  it("TR-36 of three processes of one name only the last stays", () => {
+  it("TR-36 keeps only the last of three processes with the same id", () => {
     const places = new Places();
     const links = [link(), link(), link()];
     for (const [i, made] of links.entries()) places.claim(claim(`${i}`), made);
@@ -60,7 +60,7 @@ describe("places", () => {
     expect(links.map((l) => l.closed)).toEqual([true, true, true]);
   });
 
-  it("TR-36 the memory of displaced processes is bounded", () => {
+  it("TR-36 the list of displaced processes is bounded", () => {
     const places = new Places();
     for (let n = 0; n < 100; n++) expect(places.claim(claim(`${n}`), link())).toBe(true);
     expect(places.claim(claim("98"), link())).toBe(false);

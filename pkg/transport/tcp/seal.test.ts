@@ -18,14 +18,14 @@ const opened = (seal: Seal, bytes: Uint8Array) => {
   return text === undefined ? undefined : Buffer.from(text).toString();
 };
 
-describe("seal", () => {
-  it("TR-35 records open in the order they were closed in, whatever their number", () => {
+describe("record MAC", () => {
+  it("TR-35 verifies any number of records in the order they were signed", () => {
     const [near, far] = [new Seal(key), new Seal(key)];
     for (let n = 0; n < 300; n++)
       expect(opened(far, sealed(near, `record ${n}`))).toBe(`record ${n}`);
   });
 
-  it("TR-35 a repeated, dropped or reordered record does not open (FC-174)", () => {
+  it("TR-35 rejects a replayed, dropped or reordered record (FC-174)", () => {
     const near = new Seal(key);
     const [first, second, third] = ["a", "b", "c"].map((text) => sealed(near, text));
     const repeated = new Seal(key);
@@ -37,7 +37,7 @@ describe("seal", () => {
     expect(opened(dropped, third as Buffer)).toBeUndefined();
   });
 
-  it("TR-35 every flipped bit and every shortened record is found (FC-140)", () => {
+  it("TR-35 detects every flipped bit and every truncated record (FC-140)", () => {
     const good = sealed(new Seal(key), "{}");
     for (let bit = 0; bit < good.length * 8; bit++) {
       const bent = Buffer.from(good);
@@ -49,7 +49,7 @@ describe("seal", () => {
     }
   });
 
-  it("TR-35 the other direction, connection or secret has another key: reflected records do not open (FC-174)", () => {
+  it("TR-35 keys differ by direction, connection and secret, so reflected records are rejected (FC-174)", () => {
     const secret = Buffer.from("a secret of the whole cluster");
     const transcript = transcriptOf(Buffer.from("hello"), Buffer.from("reply"));
     const later = transcriptOf(Buffer.from("hello"), Buffer.from("another reply"));
@@ -69,7 +69,7 @@ describe("seal", () => {
     ]);
   });
 
-  it("TR-30 proofs of different lengths are compared without an exception", () => {
+  it("TR-30 compares proofs of different lengths without throwing", () => {
     expect(sameBytes(Buffer.from("a"), Buffer.from("ab"))).toBe(false);
     expect(sameBytes(Buffer.from("ab"), Buffer.from("ab"))).toBe(true);
   });
