@@ -85,10 +85,10 @@ describe("configured files", () => {
       const early = await certificate(2, 9);
       cases.push([old.cert, old.private, "NORNICDB_CLUSTER_TLS_CERT_FILE: the certificate in"]);
       cases.push([old.cert, old.private, " expired at "]);
-      cases.push([early.cert, early.private, " is valid from "]);
+      cases.push([early.cert, early.private, " is not valid before "]);
       cases.push([good.cert, old.private, "NORNICDB_CLUSTER_TLS_KEY_FILE: "]);
       cases.push([good.cert, "no key", "is not a private key in PEM"]);
-      cases.push(["no certificate", good.private, "holds no certificate in PEM"]);
+      cases.push(["no certificate", good.private, "contains no PEM certificate"]);
       for (const [cert, key, said] of cases) expect(tls(cert, key).problems).toContain(said);
     });
 

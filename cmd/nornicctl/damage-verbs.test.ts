@@ -51,7 +51,7 @@ test("NC-30 drops unrecoverable records and their edges only with --accept-loss"
   expect(await damage("repair")).toMatchObject({ exit: 2, damaged: ['node "b"'], lost: [] });
   const { exit, sound, lost, things } = await damage("repair", "--accept-loss");
   expect({ exit, sound, things }).toEqual({ exit: 0, sound: true, things: 1 });
-  const remembered = "the memory of earlier requests and changes";
+  const remembered = "the idempotency cache and the change history";
   expect([...lost].sort()).toEqual(['edge "ab"', 'node "b"', remembered]);
 });
 

@@ -87,7 +87,7 @@ describe("nornicctl explain", () => {
     const handed = event(-12 * MINUTE, "became_follower", 3, "handed over to n1");
     const n3 = { ...ACCOUNTS.n3, failovers: [ACCOUNTS.n3.failovers[0], handed] };
     const out = await explained({ n1: { silent: "n1 did not answer" }, n2, n3 }, "failover");
-    expect(out).toContain("  n1 does not answer; its own log may say more.\n");
+    expect(out).toContain("  n1 does not answer; check its log.\n");
     expect(out).toContain("next: start n1\n");
     expect(out).not.toContain("n3 says");
   });
@@ -97,7 +97,7 @@ describe("nornicctl explain", () => {
     const n1 = { ...ACCOUNTS.n1, health: health("n1", { isLeader: true }), failovers: [planned] };
     const first = { ...ACCOUNTS.n2, health: health("n2"), failovers: [] };
     const out = await explained({ n1, n2: first, n3: ACCOUNTS.n3 }, "failover");
-    expect(out).toContain("The members remember no failover.");
+    expect(out).toContain("No member has recorded a failover.");
     expect(out).toContain("n2 handed over to n1; this was planned, and nothing was lost.");
   });
 
@@ -129,9 +129,9 @@ describe("nornicctl explain", () => {
     const silent = { silent: "b did not answer: it is away" };
     const a = { health: health("a", { mode: "ha_standby" }), http: "http://127.0.0.1:7474" };
     const out = await explained({ a, b: silent }, "leader");
-    expect(out).toContain("No node leads: writes wait.\n  b does not answer.\n");
+    expect(out).toContain("There is no leader: writes are blocked.\n  b does not answer.\n");
     expect(out).toContain(
-      "next: start b; or, if it stays away: nornicctl --endpoint http://127.0.0.1:7474 promote\n",
+      "next: start b; or, if that is not possible: nornicctl --endpoint http://127.0.0.1:7474 promote\n",
     );
   });
 
@@ -142,13 +142,13 @@ describe("nornicctl explain", () => {
     ];
     const n2 = { ...ACCOUNTS.n2, health: health("n2", { isLeader: true, peers }) };
     const away = await explained({ ...ACCOUNTS, n2, n3: { silent: "no" } }, "lag");
-    expect(away).toContain("n1 lacks 7 entries: it is copying everything.");
-    expect(away).toContain("n3 has not answered for 4 s: it is stopped, or cannot be reached.");
+    expect(away).toContain("n1 is 7 entries behind: it is receiving a snapshot.");
+    expect(away).toContain("n3 has not answered for 4 s: it is stopped or unreachable.");
     const lags = (more: object, pace: readonly object[] = []) =>
       explained({ ...ACCOUNTS, n1: { ...ACCOUNTS.n1, health: health("n1", more), pace } }, "lag");
-    expect(await lags({})).toContain("No node lags.");
+    expect(await lags({})).toContain("No node is lagging.");
     const slow = await lags({ lagEntries: 5 }, [minute(-1, { syncs: 2, syncMs: 800 })]);
-    expect(slow).toContain("n1 lacks 5 entries: its disk is slow, a sync takes 400 ms.");
+    expect(slow).toContain("n1 is 5 entries behind: its disk is slow, an fsync takes 400 ms.");
     expect(slow).toContain("next: nornicctl doctor, on its machine");
     expect(await lags({ lagEntries: 5, appliedIndex: 4 })).toContain("still applying them");
   });
@@ -157,8 +157,8 @@ describe("nornicctl explain", () => {
     const older = { older: true };
     const n1 = { health: health("n1", { leaderId: "n2" }), failovers: [], pace: [] };
     const leader = await explained({ n1, n2: older }, "leader");
-    expect(leader).toContain("n2 leads. Its version is too old to say since when.");
-    expect(await explained({ n1, n2: older }, "lag")).toContain("No node lags.");
+    expect(leader).toContain("n2 is the leader. Its version is too old to report since when.");
+    expect(await explained({ n1, n2: older }, "lag")).toContain("No node is lagging.");
     expect(await explained({ n1, n2: older }, "writes")).toContain("no writes in the last 5 min");
   });
 
@@ -167,7 +167,7 @@ describe("nornicctl explain", () => {
     const eu = health("n2", { mode: "multi_region", isLeader: true, regions: [us] });
     const out = await explained({ n2: { health: eu } }, "lag");
     expect(out).toContain(
-      "region us lacks 3 changes, the oldest of them 9 s old: it does not answer.",
+      "region us is 3 changes behind, the oldest is 9 s old: it does not answer.",
     );
     expect(out).toContain("next: nornicctl region status\n");
   });

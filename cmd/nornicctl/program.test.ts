@@ -77,7 +77,7 @@ describe("untrusted responses", () => {
     });
     const reading = textOf(new Response(endless), "http://n1.example");
     await expect(reading).rejects.toThrow(
-      "http://n1.example answers with more than 67108864 bytes",
+      "the response of http://n1.example exceeds 67108864 bytes",
     );
     expect(chunks).toBeLessThan(70);
   });
@@ -185,7 +185,7 @@ describe("online subcommands", () => {
     const { out } = await run(["history", "--limit", "1", "--endpoint", url]);
     expect(out).toBe(
       "1970-01-01T00:00:00.000Z  writes set aside  not in b's log; 7 entries (epoch 3)\n" +
-        "\nsince the start\nnothing has happened yet\n",
+        "\nsince the start\nno events yet\n",
     );
     const json = await run(["history", "--json", "--endpoint", url]);
     expect(JSON.parse(json.out)).toMatchObject({ failovers, events: [] });
@@ -241,7 +241,7 @@ describe("online subcommands", () => {
     expect((await run(["status", "--endpoint", url, "--ca-file", caFile])).exit).toBe(0);
     expect((await run(["status", "--endpoint", url], { NORNICDB_CA_FILE: caFile })).exit).toBe(0);
     const unknown = await run(["status", "--endpoint", url]);
-    expect([unknown.exit, unknown.err]).toEqual([3, expect.stringContaining("by --ca-file or")]);
+    expect([unknown.exit, unknown.err]).toEqual([3, expect.stringContaining("with --ca-file or")]);
     const missing = await run(["status", "--endpoint", url, "--ca-file", "/not/there"]);
     expect([missing.exit, missing.err]).toEqual([
       78,
@@ -252,7 +252,7 @@ describe("online subcommands", () => {
       "--endpoint",
       (await serve(node(WELL))).replace("p", "ps"),
     ]);
-    expect(secure.err).toContain("begin --endpoint with http://");
+    expect(secure.err).toContain("try --endpoint with http://");
   });
 
   it("NC-3 reports a server that is not a nornicd node", async () => {

@@ -42,7 +42,7 @@ it("NC-16 sends region admin commands with their arguments", async () => {
   const missing = [{ region: "us", missing: 2 }];
   const { asked, ctl } = await node({ promoted: "eu", epoch: 4, missing, was: "us", region: "eu" });
   expect((await ctl("region", "promote")).out).toBe(
-    "region eu is promoted, as number 4\nus: 2 changes are missing here\n",
+    "region eu is promoted, in epoch 4\nus: 2 changes are missing here\n",
   );
   expect((await ctl("region", "give-up", "us")).out).toBe("region us was given up\n");
   expect((await ctl("region", "readmit", "us")).out).toContain("is readmitted");

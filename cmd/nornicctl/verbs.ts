@@ -163,7 +163,7 @@ export async function verify(client: Client, io: Io): Promise<Answer> {
       ? `equal ${at}: all stored data matches its checksums\n`
       : `different ${at}: ${differing} of ${show(body.shards)} shards of the stored data do not match their checksums\n` +
         "next: in a cluster or pair, nornicctl reseed ID copies the data of another node;\n" +
-        "\x20 on a standalone node, stop it, keep a copy of its data directory, and restore a snapshot\n";
+        "  on a standalone node, stop it, keep a copy of its data directory, and restore a snapshot\n";
   return {
     exit: body.equal ? EXIT.ok : EXIT.problemFound,
     json: { endpoint: client.endpoint, ...body },

@@ -340,7 +340,7 @@ describe("loadConfig", () => {
       renderProblems(loadConfig({ env: { ...CLUSTER, ...secret, ...more } }).warnings);
     const reachable = { NORNICDB_CLUSTER_BIND_ADDR: "192.0.2.1:7688" };
     expect(warningsOf(reachable)).toContain(
-      "NORNICDB_CLUSTER_SECRET: proves who is calling and encrypts nothing",
+      "NORNICDB_CLUSTER_SECRET: authenticates peers but encrypts nothing",
     );
     expect(warningsOf({})).toBe("");
   });
@@ -351,7 +351,7 @@ describe("loadConfig", () => {
       renderProblems(loadConfig({ env: { ...env, ...more } }).warnings);
     expect(warningsOf({})).toBe("");
     expect(warningsOf({ NORNICDB_AUTH: "u:p" })).toBe(
-      "NORNICDB_AUTH: has no effect beside NORNICDB_AUTH_TOKENS_FILE: only its tokens are taken; keep one",
+      "NORNICDB_AUTH: has no effect when NORNICDB_AUTH_TOKENS_FILE is set: only its tokens are accepted; keep one",
     );
   });
 

@@ -166,7 +166,7 @@ function checkReachability(v: Values, report: Report, name: (s: SettingName) => 
   if (secret && !v["cluster.tls.enabled"]) {
     const place = v["cluster.secret"] === null ? "cluster.secret_file" : "cluster.secret";
     const sentence =
-      "authenticates peers but encrypts nothing: anyone on the network path can read all\x20" +
+      "authenticates peers but encrypts nothing: anyone on the network path can read all " +
       `writes; ${name("cluster.tls.enabled")}=true encrypts them`;
     report(place, sentence, true);
   }

@@ -533,7 +533,7 @@ export const SETTINGS = {
   "cluster.tls.min_version": setting(
     choice("1.2", "1.3"),
     "1.2",
-    "Oldest TLS spoken.",
+    "Minimum TLS version between nodes.",
     LIVE_CLUSTERED,
   ),
   "cluster.tls.cipher_suites": setting(

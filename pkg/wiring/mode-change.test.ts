@@ -113,7 +113,7 @@ describe("mode changes", () => {
     log.append([entry(1, "command"), entry(2, "command")]);
     expect(check(standalone)).not.toThrow();
     expect(check(raft(true))).not.toThrow();
-    expect(check(raft(true, "n2", "n3"))).toThrow(/up to entry 2 that no cluster has/);
+    expect(check(raft(true, "n2", "n3"))).toThrow(/up to entry 2 that belongs to no cluster/);
     expect(check(raft(false))).toThrow(/joining a cluster would delete it/);
   });
 
@@ -136,7 +136,7 @@ describe("mode changes", () => {
     const { log, check, raft } = await open();
     await log.reset({ index: 5 as LogIndex, term: 1 as Term });
     expect(check(raft(false))).not.toThrow();
-    expect(check(raft(true, "n2", "n3"))).toThrow(/that no cluster has/);
+    expect(check(raft(true, "n2", "n3"))).toThrow(/that belongs to no cluster/);
   });
 
   it("WI-5 standalone data may become a primary but never a standby (FC-161)", async () => {
@@ -157,27 +157,27 @@ describe("mode changes", () => {
       expect(check(raft(true))).not.toThrow();
       expect(check(pair(true))).not.toThrow();
       expect(check(pair(false))).not.toThrow();
-      expect(check(raft(true, "n2", "n3"))).toThrow(/that no cluster has/);
+      expect(check(raft(true, "n2", "n3"))).toThrow(/that belongs to no cluster/);
       expect(check(raft(false))).toThrow(/joining a cluster would delete it/);
-      expect(check(standalone)).toThrow(/one of a primary and its standbys/);
+      expect(check(standalone)).toThrow(/a node of a standby pair/);
     }
   });
 
   it("WI-5 a standby may not bootstrap, but may join with a prefix of its primary's log (FC-161)", async () => {
     const { check, standalone, raft, wasOfPair } = await open();
     wasOfPair(3, 3, "n2");
-    expect(check(raft(true))).toThrow(/not the last primary's, which was n2 in epoch 3/);
+    expect(check(raft(true))).toThrow(/not belong to the last primary, which was n2 in epoch 3/);
     expect(check(raft(false))).not.toThrow();
-    expect(check(standalone)).toThrow(/one of a primary and its standbys/);
+    expect(check(standalone)).toThrow(/a node of a standby pair/);
   });
 
   it("WI-5 a node without an entry of the newest epoch may neither bootstrap nor join with its log (FC-161)", async () => {
     for (const holder of ["n2", "n1", null]) {
       const { check, standalone, raft, wasOfPair } = await open();
       wasOfPair(3, 4, holder);
-      expect(check(raft(true))).toThrow(/not the last primary's, which was .+ in epoch 4/);
+      expect(check(raft(true))).toThrow(/not belong to the last primary, which was .+ in epoch 4/);
       expect(check(raft(false))).toThrow(/joining a cluster would delete it/);
-      expect(check(standalone)).toThrow(/one of a primary and its standbys/);
+      expect(check(standalone)).toThrow(/a node of a standby pair/);
     }
   });
 });

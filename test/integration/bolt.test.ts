@@ -134,7 +134,7 @@ it("BO-29 a second node on a machine goes on without Bolt where nobody chose its
   });
   const environment = { NORNICDB_BOLT_ENABLED: "true" };
   const node = await startNornicd({ dataDir: path.join(folder, "second"), environment });
-  expect(node.log()).toContain("Bolt is off: 127.0.0.1:7687 is taken. Set NORNICDB_BOLT_ADDR");
+  expect(node.log()).toContain("Bolt is off: 127.0.0.1:7687 is in use. Set NORNICDB_BOLT_ADDR");
   expect((await fetch(`${node.url}/livez`)).status).toBe(200);
   await node.kill("SIGTERM");
   other.close();

@@ -184,7 +184,7 @@ describe("WI-10 a failed start of the server changes no byte", () => {
     ["regions-eu1", {}, /one of several regions/],
     ["regions-eu1", member("raft"), /one of several regions/],
     ["raft-n1", {}, /a member of cluster/],
-    ["pair-p1", {}, /one of a primary and its standbys/],
+    ["pair-p1", {}, /a node of a standby pair/],
     ["standalone-killed", REGION, /SQL/],
   ])("in the wrong mode: %s with %j", (name, environment, cause) =>
     expectRefusal(unpackReleased("12f5ee3", name, newFolder()), environment, cause),

@@ -164,7 +164,7 @@ describe("what a pair tells its operators", () => {
     await pair.write("a", "x");
     await pair.streams("b");
     const { out, err } = await nornicctl("b", "reseed", "b");
-    expect(out, err).toContain("b has a new copy of all data");
+    expect(out, err).toContain("b was reseeded from a snapshot");
     expect(await pair.has("b", "x")).toBe(true);
     const refused = await nornicctl("a", "reseed", "a");
     expect(refused.err).toMatch(/a leads, .*\nnext: .*nornicctl step-down/);

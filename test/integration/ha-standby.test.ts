@@ -310,7 +310,7 @@ describe("a pair of processes", () => {
       await alone.kill("SIGTERM");
     }
     await pair.start("a", "primary");
-    await expect(pair.start("b", "standby")).rejects.toThrow(/that no pair has/);
+    await expect(pair.start("b", "standby")).rejects.toThrow(/that belongs to no pair/);
     pair.wipe("b");
     await pair.start("b", "standby");
     await pair.streams("b");

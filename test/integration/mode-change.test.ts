@@ -69,7 +69,7 @@ it("WI-5 the same directories are served alone, then by a pair, then by a raft c
   await expect(startAs("a", { NORNICDB_CLUSTER_MODE: "standalone" })).rejects.toThrow(
     /one of a primary and its standbys/,
   );
-  await expect(join("b", true)).rejects.toThrow(/is not the last primary's/);
+  await expect(join("b", true)).rejects.toThrow(/does not belong to the last primary/);
 
   const first = await join("a", true);
   await until("the founder leads", async () => (await ask(`${first.url}/leader`)).status === 200);

@@ -58,7 +58,7 @@ it("NC-14 the last node of a lost quorum becomes the only voter with all it has,
 
   const done = await recover("--yes");
   expect([done.code, done.err]).toEqual([0, ""]);
-  expect(done.out).toContain(`${last} is the only voter from index ${told.last.index + 1}`);
+  expect(done.out).toContain(`${last} is the only voter as of index ${told.last.index + 1}`);
   await cluster.start(last, FOUNDERS);
   expect(await cluster.leader()).toBe(last);
   expect(await has(last, "kept")).toBe(true);

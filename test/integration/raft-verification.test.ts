@@ -121,7 +121,7 @@ describe("rows of a stopped node's SQLite file were changed", () => {
       NORNICCTL,
       ...["--endpoint", cluster.node(other).url, "reseed", victim],
     ]);
-    expect(out, err).toContain(`${victim} has a new copy of all data`);
+    expect(out, err).toContain(`${victim} was reseeded from a snapshot`);
     isWriting = false;
     expect(await writing).toBeGreaterThan(0);
     const log = cluster.node(victim).log();

@@ -110,7 +110,7 @@ describe("mutual TLS between two processes", () => {
       const { right, failed, message } = await client.burst({ count: 1, inFlight: 1 });
       expect(right).toBe(0);
       expect(Object.keys(failed)).toEqual(["DISCONNECTED"]);
-      expect(message).toContain("it may have refused this node's certificate");
+      expect(message).toContain("it may have rejected this node's certificate");
       expect((await untilRejected(server, "tls")).handled).toBe(0);
     },
   );

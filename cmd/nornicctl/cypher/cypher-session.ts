@@ -185,7 +185,7 @@ export class CypherSession {
     },
     ":help": {
       usage: "",
-      help: "prints this",
+      help: "prints this help",
       run: () => {
         const rows = Object.entries(this.#commands).map(([name, { usage, help }]) => [
           `${name} ${usage}`.trim(),

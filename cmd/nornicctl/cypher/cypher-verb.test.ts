@@ -74,7 +74,7 @@ it("NC-42 preserves parameter types and evaluates expressions", async () => {
   ]);
   expect(out.split("\n")[3]).toBe('| 2 | 1.0 | "01234" | [1, "a"] | 2026-02-01 |');
   const wrong = await cypher(["RETURN 1", "--param", "=1"]);
-  expect([wrong.exit, wrong.err]).toEqual([64, expect.stringContaining("it has no name")]);
+  expect([wrong.exit, wrong.err]).toEqual([64, expect.stringContaining("the name is missing")]);
 });
 
 it("NC-40 stops at the first failing statement and reports its position", async () => {

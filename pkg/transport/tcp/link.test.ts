@@ -219,7 +219,7 @@ describe("link", () => {
     }
     expect(link.closed).toBe(false);
     for (let n = 0; n < 3; n++) timers.shift()?.();
-    expect(link.closedBy).toBe("no sign of life");
+    expect(link.closedBy).toBe("the peer stopped responding");
     expect(pipe.destroyed).toBe(true);
     expect(timers).toEqual([]);
   });
@@ -232,7 +232,7 @@ describe("link", () => {
       link.send(message(n, "x"));
       timers.shift()?.();
     }
-    expect(link.closedBy).toBe("no sign of life");
+    expect(link.closedBy).toBe("the peer stopped responding");
   });
 
   it("TR-41 needs no ping in an interval with traffic in both directions", () => {
