@@ -8,11 +8,11 @@ import {
 
 /** Next step for an operator when no replica repairs the corruption. */
 export const CORRUPTION_HINT =
-  "read from another node; on a node alone, stop it and run nornicctl damage list";
+  "read from another node; on a standalone node, stop it and run nornicctl damage list";
 
 /** The error for stored data that no longer matches what was written. */
 export function corruptionError(subject: string, cause?: unknown): StateMachineError {
-  const message = `${subject} is damaged on this node's disk`;
+  const message = `${subject} is corrupt on this node's disk`;
   return new StateMachineError("STORAGE_DAMAGED", message, { cause });
 }
 

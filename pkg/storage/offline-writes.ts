@@ -55,6 +55,6 @@ export function toOperationResult(outcome: Outcome): OperationResult {
 export function ownedByLog(): ReplicationError {
   return new ReplicationError(
     "READ_ONLY",
-    "a log drives this storage; write through its replicator",
+    "this storage is driven by a log; write through its replicator",
   );
 }

@@ -66,7 +66,7 @@ export async function openRegionStorage(options: RegionStorageOptions): Promise<
   if (options.threads === "worker" && (options.resolver ?? options.rules) !== undefined) {
     throw new ReplicationError(
       "INVALID",
-      'a resolver is a function, which cannot cross to another thread: open the storage with threads "single"',
+      'a resolver function cannot be passed to a worker thread: open the storage with threads "single"',
     );
   }
   if (options.threads === "worker") checkStorageThreads();

@@ -74,7 +74,7 @@ export class EntryReader {
       this.#cursor = { sequence, index: next, offset: resume };
       return full ? undefined : next;
     }
-    throw damaged(this.#nameOf(sequence), end, `entry ${next} is not there any more`);
+    throw damaged(this.#nameOf(sequence), end, `entry ${next} is missing or invalid`);
   }
 
   /** Closes the open file and resets the cursor. Call before segments are truncated or removed. */

@@ -13,12 +13,12 @@ export function logMeters(metrics: Metrics): LogMeters {
   return {
     syncSeconds: metrics.histogram(
       "nornicdb_wal_fsync_duration_seconds",
-      "Time one sync of the write-ahead log took.",
+      "Duration of one fsync of the write-ahead log.",
       SECONDS,
     ),
     batchEntries: metrics.histogram(
       "nornicdb_wal_batch_entries",
-      "Entries that one sync of the write-ahead log made durable.",
+      "Entries made durable by one fsync of the write-ahead log.",
       ENTRIES,
     ),
     position: metrics.gauge(

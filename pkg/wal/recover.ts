@@ -50,13 +50,18 @@ async function cutTail(
   const cutBytes =
     gone.reduce((sum, segment) => sum + segment.sizeBytes, 0) +
     (removeFrom > problem.at ? bad.sizeBytes - problem.offset : 0);
-  logger.log("warn", "wal_tail_cut", "the log ended in writes that never became durable; cut", {
-    segment: bad.name,
-    offset: problem.offset,
-    cutBytes,
-    lastIndex: walk.map.lastIndex,
-    reason: problem.reason,
-  });
+  logger.log(
+    "warn",
+    "wal_tail_cut",
+    "Truncated a torn tail: the last writes to the log never became durable",
+    {
+      segment: bad.name,
+      offset: problem.offset,
+      cutBytes,
+      lastIndex: walk.map.lastIndex,
+      reason: problem.reason,
+    },
+  );
   for (const segment of gone.reverse()) {
     fileSystem.remove(segment.path);
     await fileSystem.syncDirectory(directory);

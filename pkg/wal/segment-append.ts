@@ -81,7 +81,7 @@ export class SegmentAppend {
       file.write(bytes, position);
     } catch (cause) {
       if (!isNoSpace(cause) || !holds(file, bytes, position)) throw cause;
-      throw new Error("the disk took a write and then said that it is full", { cause });
+      throw new Error("a complete write reported a full disk", { cause });
     }
   }
 }

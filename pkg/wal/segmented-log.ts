@@ -271,7 +271,7 @@ export class SegmentedLog implements LogStore {
     if (this.#closing !== undefined) throw closedError();
     if (from <= this.#map.base.index) {
       const first = this.#map.base.index + 1;
-      throw new LogError("COMPACTED", `entry ${from} was dropped, the log begins at ${first}`);
+      throw new LogError("COMPACTED", `entry ${from} was compacted; the log begins at ${first}`);
     }
     const last = Math.min(to, this.#map.lastIndex);
     const gathering = { entries: [] as Entry[], bytesLeft: bytesMax };
@@ -298,7 +298,10 @@ export class SegmentedLog implements LogStore {
     if (this.#closing !== undefined) throw closedError();
     invariant(!this.#exclusive, "nothing is written during a reset");
     if (this.#cutPending) {
-      throw new LogError("LOG_FULL", "the disk was full and the cut is not durable yet; try again");
+      throw new LogError(
+        "LOG_FULL",
+        "the disk was full, and the rollback of the failed append is not durable yet; try again",
+      );
     }
   }
 
@@ -319,11 +322,11 @@ export class SegmentedLog implements LogStore {
     try {
       this.#active.file.truncate(this.#active.sizeBytes);
     } catch (error) {
-      return this.#fail("the disk is full and what was written could not be cut back", error);
+      return this.#fail("the disk is full and the partial write could not be truncated", error);
     }
     this.#cutPending = true;
     this.#syncs.request().catch(() => {});
-    this.#logger.log("warn", "wal_full", "no space for the log; nothing was added", {
+    this.#logger.log("warn", "wal_full", "No disk space for the log; nothing was appended", {
       segment: this.#active.name,
     });
     return toLogError("no space for the log", cause);
@@ -390,9 +393,14 @@ export class SegmentedLog implements LogStore {
       });
     } catch (error) {
       if (!isNoSpace(error)) throw error;
-      this.#logger.log("warn", "wal_full", "no space for a new segment; the old one goes on", {
-        segment: before.name,
-      });
+      this.#logger.log(
+        "warn",
+        "wal_full",
+        "No disk space for a new segment; the current one keeps growing",
+        {
+          segment: before.name,
+        },
+      );
       return undefined;
     }
     this.#older.push(toSegment(before));

@@ -79,10 +79,10 @@ export function listSegments(fileSystem: FileSystem, directory: string): Segment
 }
 
 export function damaged(segment: string, offset: number, reason: string): LogError {
-  const hint = `stop the node, copy its data directory, then either empty the directory and let the node be seeded by its peers, or, when there is no peer, type: nornicctl wal verify --cut ${segment}:${offset} (entries from there on are lost)`;
+  const hint = `stop the node and back up its data directory. Then empty the directory so that its peers reseed it or, without peers, run: nornicctl wal verify --cut ${segment}:${offset} (entries from there on are lost)`;
   return new LogError(
     "LOG_DAMAGED",
-    `the log is damaged in segment ${segment} at byte ${offset}: ${reason}`,
+    `the log is corrupt in segment ${segment} at byte ${offset}: ${reason}`,
     { segment, offset, hint },
   );
 }
@@ -120,8 +120,8 @@ export function walkLog(
   }
 }
 
-const BAD_HEADER = "the segment header is not intact";
-const BAD_RECORD = "the record there is not intact";
+const BAD_HEADER = "the segment header is invalid";
+const BAD_RECORD = "the record is invalid";
 
 class Walker {
   readonly #buffer = new ScanBuffer(LOG_LIMITS.scanBytes);
@@ -213,14 +213,17 @@ class Walker {
     const before = segments[at - 1] as Segment;
     const expected = before.sequence + 1;
     if (header.sequence !== expected) {
-      return { offset: 0, reason: `the segment number ${expected} before it is missing` };
+      return { offset: 0, reason: `the preceding segment, number ${expected}, is missing` };
     }
     if (header.previousBytes !== before.sizeBytes) {
       const had = `${before.sizeBytes} instead of ${header.previousBytes} bytes`;
-      return { offset: 0, reason: `the segment ${before.name} before it has ${had}` };
+      return { offset: 0, reason: `the preceding segment ${before.name} has ${had}` };
     }
     if (header.base.index !== map.lastIndex || header.base.term !== map.lastTerm) {
-      return { offset: 0, reason: "it does not follow the last entry of the segment before it" };
+      return {
+        offset: 0,
+        reason: "the segment does not follow the last entry of the preceding one",
+      };
     }
     return undefined;
   }
@@ -236,7 +239,7 @@ class Walker {
     });
     if (end !== segment.sizeBytes) return { offset: end, reason };
     if (end === HEADER_BYTES)
-      return { offset: end, reason: "the hard state at its head is missing" };
+      return { offset: end, reason: "the segment does not begin with a hard state" };
     return undefined;
   }
 
@@ -255,15 +258,17 @@ class Walker {
       );
     }
     const isState = type === RECORD_TYPES.hardState || type === RECORD_TYPES.seal;
-    if (record.offset === HEADER_BYTES && !isState) return "the hard state at its head is missing";
+    if (record.offset === HEADER_BYTES && !isState)
+      return "the segment does not begin with a hard state";
     const kind = entryKind(type);
     if (kind !== undefined) {
       if (index !== map.lastIndex + 1) return `entry ${index} follows entry ${map.lastIndex}`;
-      if (term < map.lastTerm) return `entry ${index} falls back to term ${term}`;
+      if (term < map.lastTerm) return `the term decreases to ${term} at entry ${index}`;
       map.add(segment.sequence, index, term, record.offset);
       if (kind === "config") map.markConfig();
     } else if (type === RECORD_TYPES.truncate) {
-      if (index > map.lastIndex) return `a cut at ${index} lies behind entry ${map.lastIndex}`;
+      if (index > map.lastIndex)
+        return `a truncation at ${index} is beyond the last entry, ${map.lastIndex}`;
       map.truncate(index, term);
     } else {
       walk.hardState = decodeHardState(record);
@@ -283,16 +288,16 @@ class Walker {
       return "the head of the first segment is always durable";
     const own = findProof(this.#files[at] as File, this.#buffer, offset, offset + 1);
     if (own !== undefined) {
-      return `the record at byte ${own} was written when everything up to there was durable`;
+      return `the record at byte ${own} shows that these bytes had been synced`;
     }
     for (let later = at + 1; later < segments.length; later += 1) {
       const { name } = segments[later] as Segment;
       if (later >= at + 2 && this.#headers[later] !== undefined) {
-        return `segment ${name} was begun when this one was durable`;
+        return `segment ${name} was created after this one had been synced`;
       }
       const found = findProof(this.#files[later] as File, this.#buffer, 0, HEADER_BYTES);
       if (found !== undefined) {
-        return `the record at byte ${found} of segment ${name} was written when this one was durable`;
+        return `the record at byte ${found} of segment ${name} shows that this segment had been synced`;
       }
     }
     return undefined;
@@ -303,7 +308,7 @@ function refuseForeign(name: string, header: SegmentHeader, identity: Identity |
   if (header.version > FORMAT_VERSION) {
     throw new LogError(
       "LOG_FOREIGN",
-      `segment ${name} has format version ${header.version}, this program knows ${FORMAT_VERSION}; start the newer program`,
+      `segment ${name} has format version ${header.version}, this program supports ${FORMAT_VERSION}; start the newer version`,
       { segment: name },
     );
   }

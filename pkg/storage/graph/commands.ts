@@ -47,7 +47,7 @@ export function encodeOperations(operations: readonly Operation[]): EncodedOpera
 
 function checkNumbers(value: unknown, name: string): void {
   if (typeof value === "number" && !Number.isFinite(value)) {
-    throw new ReplicationError("INVALID", `${name}: ${value} is no number that JSON can hold`, {
+    throw new ReplicationError("INVALID", `${name}: ${value} cannot be represented in JSON`, {
       field: name,
       hint: `store { "$float": "${value}" }, which needs format level 2`,
     });
@@ -82,7 +82,7 @@ function encoded(text: string): EncodedOperations {
   if (data.length > STORAGE_LIMITS.commandBytesMax) {
     throw new ReplicationError(
       "TOO_LARGE",
-      `the command takes ${data.length} bytes; ${STORAGE_LIMITS.commandBytesMax} are allowed`,
+      `the command has ${data.length} bytes; the limit is ${STORAGE_LIMITS.commandBytesMax}`,
       { field: "ops", hint: "split it into several commands" },
     );
   }

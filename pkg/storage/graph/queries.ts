@@ -29,7 +29,7 @@ export function checkApplied(applied: Position, atLeast: Position): void {
   if (applied.index >= atLeast.index) return;
   throw new ReplicationError(
     "LAGGING",
-    `entry ${atLeast.index} is asked for, ${applied.index} is applied`,
+    `the read requires entry ${atLeast.index}, but only entry ${applied.index} is applied`,
   );
 }
 
@@ -39,7 +39,7 @@ export function toLaggingError(error: unknown, atLeast: Position): unknown {
   return new ReplicationError(
     "LAGGING",
     `entry ${atLeast.index} is in the log, but cannot be read while the disk is full`,
-    { retryAfterMs: 1_000, hint: "make space, or read with consistency=ONE and no bookmark" },
+    { retryAfterMs: 1_000, hint: "free disk space, or read with consistency=ONE and no bookmark" },
     { cause: error },
   );
 }
@@ -53,14 +53,10 @@ export function decodeCursor(cursor: string | undefined): string {
 }
 
 export function invalidCursor(): ReplicationError {
-  return new ReplicationError(
-    "INVALID",
-    "cursor is not one that a page of this question came with",
-    {
-      field: "cursor",
-      hint: "begin again without a cursor",
-    },
-  );
+  return new ReplicationError("INVALID", "the cursor does not belong to this query", {
+    field: "cursor",
+    hint: "start again without a cursor",
+  });
 }
 
 function encodeCursor(id: string): string {
@@ -149,8 +145,11 @@ export async function checkBookmark(
   if (isOfHistory(after, (await storage.histories?.(at)) ?? [])) return;
   throw new ReplicationError(
     "INVALID",
-    `after: the bookmark is of entry ${after.index}, from before this store was restored`,
-    { field: "after", hint: "read without it; that answer has a bookmark to go on with" },
+    `after: the bookmark refers to entry ${after.index}, from before this store was restored`,
+    {
+      field: "after",
+      hint: "read without the bookmark, and continue with the one in that response",
+    },
   );
 }
 
@@ -166,8 +165,11 @@ export async function checkNotLost(
   if (after === undefined || !isLost(after, (await storage.forks?.(at)) ?? [])) return;
   throw new ReplicationError(
     "INVALID",
-    `after: the bookmark is of entry ${after.index}, which was lost in a failover`,
-    { field: "after", hint: "read without it; that answer has a bookmark to go on with" },
+    `after: the bookmark refers to entry ${after.index}, which was lost in a failover`,
+    {
+      field: "after",
+      hint: "read without the bookmark, and continue with the one in that response",
+    },
   );
 }
 
@@ -197,10 +199,10 @@ function otherHistoryError({ index, term }: Position): ReplicationError {
   const what = term === 0 ? `index ${index} may be` : `entry ${index} of term ${term} is`;
   return new ReplicationError(
     "COMPACTED",
-    `after: ${what} from before this store was restored, so it does not say what is new here`,
+    `after: ${what} from before this store was restored, so changes cannot resume there`,
     {
       field: "after",
-      hint: "read the whole graph again and go on from the bookmark of that; then pass on the bookmark of the last change, not its index",
+      hint: "read the whole graph again and resume from that read's bookmark; then pass the bookmark of the last change, not its index",
     },
   );
 }
@@ -209,7 +211,7 @@ function lostInFailoverError({ index }: Position): ReplicationError {
   return new ReplicationError(
     "COMPACTED",
     `after: entry ${index} was lost in a failover, so changes that were already delivered are undone`,
-    { field: "after", hint: "read the whole graph again and go on from the bookmark of that" },
+    { field: "after", hint: "read the whole graph again and resume from that read's bookmark" },
   );
 }
 
@@ -217,8 +219,8 @@ function checkRetained(after: LogIndex, floor: number): void {
   if (after >= floor) return;
   throw new ReplicationError(
     "COMPACTED",
-    `changes after ${after} are not all kept; the oldest that are begin after ${floor}`,
-    { hint: "read the whole graph again, then go on from its position" },
+    `changes after ${after} are no longer retained; the oldest available follow entry ${floor}`,
+    { hint: "read the whole graph again and resume from that read's bookmark" },
   );
 }
 

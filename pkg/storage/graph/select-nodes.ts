@@ -39,7 +39,7 @@ export function selectNodes(candidates: Iterable<NodeRecord>, query: NodeQuery):
  */
 export function remainingIds({ ids = [], orderBy, count, cursor }: NodeQuery): readonly string[] {
   if (ids.length > STORAGE_LIMITS.pageMax) {
-    const message = `ids: at most ${STORAGE_LIMITS.pageMax} are read at once`;
+    const message = `ids: at most ${STORAGE_LIMITS.pageMax} ids can be read at once`;
     throw new ReplicationError("INVALID", message, { field: "ids" });
   }
   const all = [...new Set(ids)];

@@ -337,7 +337,7 @@ function checkNumber(value: number, at: At, path: string[], budget: Budget): voi
     throw invalid(
       at(path.join(".")),
       "is a whole number beyond 2^53 - 1",
-      "send it as a text, so that it is not rounded",
+      "send it as a string to avoid rounding",
     );
   }
 }

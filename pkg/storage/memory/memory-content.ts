@@ -61,7 +61,10 @@ export function repairMemory(
   const { sums } = totals.result();
   if (proof?.some((sum, shard) => sum !== sums[shard]) === true) {
     for (const { key } of records) replace(store, key, before.get(key));
-    throw new StateMachineError("STORAGE_DAMAGED", "the content would not be what was applied");
+    throw new StateMachineError(
+      "STORAGE_DAMAGED",
+      "the repair was rolled back: the digest would still differ from the applied state",
+    );
   }
   for (const record of recordsOf(store)) {
     const hash = hashOf(record);

@@ -39,12 +39,12 @@ export function decodeSnapshot(bytes: Buffer): { store: MemoryStore; state: Engi
   const end = text.lastIndexOf('["end",');
   const body = text.slice(0, Math.max(end, 0));
   if (text.slice(body.length) !== `${JSON.stringify(["end", hash("sha256", body, "hex")])}\n`) {
-    throw new StateMachineError("SNAPSHOT_INVALID", "the snapshot is cut short or damaged");
+    throw new StateMachineError("SNAPSHOT_INVALID", "the snapshot is truncated or corrupt");
   }
   const lines = body.trimEnd().split("\n");
   const header = JSON.parse(lines[0] as string);
   if (header[0] !== FORMAT) {
-    throw new StateMachineError("SNAPSHOT_INVALID", `the snapshot is not a ${FORMAT}`);
+    throw new StateMachineError("SNAPSHOT_INVALID", `the snapshot does not have format ${FORMAT}`);
   }
   const store = new MemoryStore();
   for (const line of lines.slice(1)) {

@@ -60,7 +60,7 @@ export class MemoryStorage extends OfflineWrites implements Storage {
     },
     inspect: async (query) => {
       if (this.#snapshot === undefined) {
-        throw new StateMachineError("STORAGE_FAILED", "nothing is fixed");
+        throw new StateMachineError("STORAGE_FAILED", "no content snapshot is open");
       }
       return (await inspectContent(this.#snapshot, query, async () => {})) as never;
     },

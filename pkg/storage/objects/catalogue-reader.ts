@@ -77,7 +77,7 @@ export class CatalogueReader {
     checkLimit(query.limit);
     const after = Number(decodeCursor(query.cursor));
     if (!Number.isSafeInteger(after)) {
-      throw new ReplicationError("INVALID", "cursor is not one that a page came with", {
+      throw new ReplicationError("INVALID", "the cursor does not belong to this query", {
         field: "cursor",
       });
     }

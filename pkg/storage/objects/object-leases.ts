@@ -96,7 +96,7 @@ export class ObjectLeases {
     }
     if (this.#holds.size < LEASES_MAX) return;
     throw new ReplicationError("OVERLOADED", `${LEASES_MAX} objects are leased or pinned`, {
-      hint: "let leases end, or lease for a shorter time",
+      hint: "wait for leases to expire, or use shorter leases",
     });
   }
 }

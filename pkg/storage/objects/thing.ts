@@ -39,7 +39,7 @@ export function fromValue(key: string, value: JsonValue): CatalogueRecord | unde
   if (value === null) return undefined;
   const record = toRecord(value as { readonly [name: string]: JsonValue });
   if (record === undefined || keyOf(record) !== key)
-    throw new Error(`the record of ${key} is wrong`);
+    throw new Error(`the repair record for ${key} is invalid`);
   return record;
 }
 

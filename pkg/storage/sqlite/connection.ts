@@ -152,7 +152,7 @@ export function checkSqliteVersion(version: string): void {
     if (part < least) {
       throw new StateMachineError(
         "STORAGE_FAILED",
-        `SQLite ${version} is too old, ${VERSION_MIN.join(".")} is needed; install the better-sqlite3 that package.json asks for`,
+        `SQLite ${version} is too old, ${VERSION_MIN.join(".")} is needed; install the better-sqlite3 version from package.json`,
       );
     }
   }

@@ -37,7 +37,8 @@ export class ContentView {
       connection.pragma(`cache_size = -${CACHE_KIB}`);
       connection.exec("BEGIN");
       const state = readState(connection);
-      if (state === undefined) throw new StateMachineError("STORAGE_FAILED", "nothing to see yet");
+      if (state === undefined)
+        throw new StateMachineError("STORAGE_FAILED", "the store has no committed state yet");
       this.#connection = connection;
       return state.position;
     } catch (error) {
@@ -89,5 +90,5 @@ export class ContentView {
 }
 
 function releasedError(): StateMachineError {
-  return new StateMachineError("STORAGE_FAILED", "what was fixed has been let go");
+  return new StateMachineError("STORAGE_FAILED", "the content snapshot has been released");
 }

@@ -55,7 +55,7 @@ export function* countOrphanedEntries(
       for (const slice of slicesOf(connection, from, columns)) {
         for (const entry of slice) {
           if (last !== undefined && !follows(last, entry))
-            throw corruptionError(`the order of ${name}`);
+            throw corruptionError(`the key order of ${name}`);
           last = entry;
         }
         entries += counted === "values" ? slice.filter(isCounted).length : slice.length;

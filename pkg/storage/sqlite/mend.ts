@@ -27,7 +27,7 @@ export function selfRepairStore(connection: Connection, found: ContentCheck): re
 function repairFindings(connection: Connection, found: ContentCheck): readonly string[] {
   const repaired: string[] = [];
   if (found.other.length > 0) {
-    if (repairStateRecord(connection)) repaired.push("the record of what is applied");
+    if (repairStateRecord(connection)) repaired.push("the applied-state record");
     repaired.push(...repairAppliedRows(connection));
   }
   for (const key of found.damaged) {
@@ -36,7 +36,7 @@ function repairFindings(connection: Connection, found: ContentCheck): readonly s
   const isGraph = connection.prepare("SELECT 1 FROM sqlite_schema WHERE name = 'node_labels'");
   if (isGraph.get() !== undefined && found.lookUps > 0) {
     rebuildIndexes(connection);
-    repaired.push(`look-ups of ${found.lookUps} things`);
+    repaired.push(`${found.lookUps} secondary index entries`);
   }
   return repaired;
 }

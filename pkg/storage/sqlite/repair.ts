@@ -38,7 +38,7 @@ export function repairStore(
 export function checkExpectedDigest(sums: readonly number[], proof: readonly number[]): void {
   const differing = sums.filter((sum, shard) => sum !== proof[shard]).length;
   if (differing === 0) return;
-  const text = `what was given would not make the content what was applied: ${differing} shards differ`;
+  const text = `the repair was rolled back: ${differing} digest shards would still differ from the applied state`;
   throw new StateMachineError("STORAGE_DAMAGED", text);
 }
 

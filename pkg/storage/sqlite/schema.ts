@@ -93,7 +93,7 @@ function conversionProblem(connection: Connection): string | undefined {
   const hasRows = (space: string) =>
     connection.prepare(`SELECT 1 FROM ${keyspaceTable(space)} LIMIT 1`).get() !== undefined;
   if (!listKeyspaces(connection).some(hasRows)) return undefined;
-  return "the state has SQL tables, which several regions cannot keep; drop them in the mode that it was in";
+  return "the store has SQL tables, which multi_region mode does not support; start in the previous mode and drop them";
 }
 
 /** Files from the first release record no model, and hold a graph. */
@@ -105,7 +105,7 @@ export function storedModel(connection: Connection): unknown {
 function identityProblem(connection: Connection, identity: StoreIdentity): string | undefined {
   const format = readMeta(connection, FORMAT_KEY);
   // Every version writes the format, so a missing one is corruption.
-  if (!Number.isInteger(format)) throw corruptionError("the record of what the file was made for");
+  if (!Number.isInteger(format)) throw corruptionError("the store metadata");
   if (Number(format) < LEVEL_FIRST || Number(format) > LEVEL_NEWEST) {
     return `the state has format ${String(format)}, this program reads ${LEVEL_FIRST} to ${LEVEL_NEWEST}`;
   }
@@ -115,14 +115,14 @@ function identityProblem(connection: Connection, identity: StoreIdentity): strin
   }
   const window = readMeta(connection, "remembered_requests_max");
   // No version writes a non-integer here.
-  if (!Number.isInteger(window)) throw corruptionError("the record of what the file was made for");
+  if (!Number.isInteger(window)) throw corruptionError("the store metadata");
   if (window !== identity.rememberedRequestsMax) {
-    return `the state remembers ${String(window)} requests, the settings say ${identity.rememberedRequestsMax}; it cannot change`;
+    return `the store's idempotency window is ${String(window)} entries and cannot be changed to ${identity.rememberedRequestsMax}`;
   }
   const clusterId = readMeta(connection, "cluster_id");
   if (clusterId !== undefined && identity.clusterId !== undefined) {
     if (clusterId !== identity.clusterId) {
-      return `the state is of cluster "${String(clusterId)}", this node belongs to "${identity.clusterId}"`;
+      return `the store belongs to cluster "${String(clusterId)}", this node to "${identity.clusterId}"`;
     }
   }
   return undefined;
@@ -255,5 +255,5 @@ function parse(text: string) {
 }
 
 function corruptStateError(cause?: unknown) {
-  return corruptionError("the record of what is applied", cause);
+  return corruptionError("the applied-state record", cause);
 }

@@ -55,7 +55,8 @@ export async function copyDatabase(
   const copy = openConnection(target, "write");
   try {
     const state = readState(copy);
-    if (state === undefined) throw new StateMachineError("STORAGE_FAILED", "nothing to copy yet");
+    if (state === undefined)
+      throw new StateMachineError("STORAGE_FAILED", "the store has no committed state yet");
     assertNoCorruption(await checkStore(copy, model, pause));
     copy.pragma("journal_mode = delete");
     return state.position;
@@ -126,13 +127,13 @@ async function snapshotProblem(
     const copy = openConnection(file, "write");
     try {
       const check = copy.pragma("quick_check(1)", { simple: true });
-      if (check !== "ok") return `the snapshot is damaged: ${String(check)}`;
+      if (check !== "ok") return `the snapshot is corrupt: ${String(check)}`;
       const converts = growsFrom !== undefined && storedModel(copy) === growsFrom.name;
       const problem = openProblem(copy, identity, growsFrom?.name);
       if (problem !== undefined) return problem;
       if (readState(copy) === undefined) return "the snapshot holds no state";
       const found = await checkStore(copy, converts ? growsFrom : { check: checkModel }, pause);
-      if (!isSound(found)) return `the snapshot was made of damaged data: ${damageText(found)}`;
+      if (!isSound(found)) return `the snapshot contains corrupt data: ${damageText(found)}`;
       copy.pragma("journal_mode = delete");
       return undefined;
     } finally {

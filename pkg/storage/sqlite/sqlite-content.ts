@@ -143,7 +143,7 @@ export class SqliteContent implements ContentSource<StoredRecord> {
       const rows = slice.all(after) as TableRow[];
       const last = rows.at(-1);
       if (last === undefined) return;
-      if (last.rowid <= after) throw corruptionError(`the order of ${table}`);
+      if (last.rowid <= after) throw corruptionError(`the key order of ${table}`);
       after = last.rowid;
       yield rows.map(({ rowid: _, ...row }) => ({ kind: "t", row: { ...row, space } }));
     }
@@ -167,7 +167,7 @@ export class SqliteContent implements ContentSource<StoredRecord> {
       }
       if (records.length === 0) return;
       // Swapped pages could make the scan loop forever.
-      if (after <= before) throw corruptionError(`the order of ${TABLE[kind]}`);
+      if (after <= before) throw corruptionError(`the key order of ${TABLE[kind]}`);
       yield records;
     }
   }
@@ -185,7 +185,7 @@ export class SqliteContent implements ContentSource<StoredRecord> {
       const last = ids.at(-1) as string;
       ids = next.all(last) as string[];
       if (ids.length > 0 && compareUtf8(ids.at(-1) as string, last) <= 0) {
-        throw corruptionError(`the order of ${TABLE[kind]}`);
+        throw corruptionError(`the key order of ${TABLE[kind]}`);
       }
     }
   }

@@ -105,7 +105,7 @@ export function openWriter<Rules extends StateRules>(
 
 function logRepaired(logger: Logger, repaired: readonly string[]): void {
   if (repaired.length === 0) return;
-  const text = "[storage] Damage was found and put right; look for disk and memory errors";
+  const text = "[storage] Repaired corrupt data; check the machine for disk and memory errors";
   logger.log("warn", "storage_mended", text, { what: repaired.join(", ") });
 }
 
@@ -437,7 +437,11 @@ export class SqliteWriter<Rules extends StateRules> {
       await this.flush();
     } catch (error) {
       if (!this.#owned || !isFull(error)) throw error;
-      this.#warn("storage_behind", "The disk is full: the next start applies the rest", error);
+      this.#warn(
+        "storage_behind",
+        "The disk is full: the remaining entries are applied at the next start",
+        error,
+      );
     }
   }
 
@@ -451,7 +455,8 @@ export class SqliteWriter<Rules extends StateRules> {
       const message = `${path} cannot be replaced: another program is reading it; close that program`;
       throw new StateMachineError("STORAGE_FAILED", message);
     }
-    if (mustBeEmpty) throw new StateMachineError("STORAGE_FULL", `no room to close ${path}`);
+    if (mustBeEmpty)
+      throw new StateMachineError("STORAGE_FULL", `not enough disk space to checkpoint ${path}`);
     return false;
   }
 
@@ -534,7 +539,7 @@ export class SqliteWriter<Rules extends StateRules> {
     if (first === undefined || first.index <= this.applied.index + 1) return;
     throw new StateMachineError(
       "STORAGE_FULL",
-      `the state fell back to entry ${this.applied.index}`,
+      `the state was rolled back to entry ${this.applied.index}`,
     );
   }
 
@@ -603,7 +608,11 @@ export class SqliteWriter<Rules extends StateRules> {
     } catch (error) {
       const failure = toStateMachineError(error, this.#options.path);
       if (!isFull(failure)) throw failure;
-      this.#warn("checkpoint_failed", "The disk is full: the -wal file was not emptied", failure);
+      this.#warn(
+        "checkpoint_failed",
+        "The disk is full: the -wal file was not checkpointed",
+        failure,
+      );
     }
   }
 

@@ -48,8 +48,8 @@ export function encodeRows(command: RowCommand): {
   if (data.length > commandBytesMax || command.rows.length > rowStepsMax) {
     throw new ReplicationError(
       "TOO_LARGE",
-      `the transaction changes ${command.rows.length} rows and entries with ${data.length} bytes; ${rowStepsMax} and ${commandBytesMax} are allowed`,
-      { hint: "write in several transactions" },
+      `the transaction changes ${command.rows.length} rows and constraint entries, ${data.length} bytes in total; the limits are ${rowStepsMax} rows and ${commandBytesMax} bytes`,
+      { hint: "split the write into several transactions" },
     );
   }
   return { type: CommandType.rows, data };

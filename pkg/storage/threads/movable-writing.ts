@@ -167,7 +167,10 @@ export class MigratingWriter implements StorageWriter {
   #invoke<T>(call: WriterCall<T>): Awaitable<T> {
     const writer = this.#local ?? this.#worker;
     if (writer === undefined) {
-      throw new StateMachineError("STORAGE_FAILED", "the writer could not change threads");
+      throw new StateMachineError(
+        "STORAGE_FAILED",
+        "the writer could not migrate to another thread",
+      );
     }
     const result = call(writer);
     return result instanceof Promise ? this.#whileRunning(result) : result;

@@ -142,7 +142,7 @@ function contentOf({ content }: StateMachine): ComparableContent {
 
 function regionsOf({ regions }: StateMachine): RegionLog {
   if (regions !== undefined) return regions;
-  throw new StateMachineError("STORAGE_FAILED", "this state machine is not that of a region");
+  throw new StateMachineError("STORAGE_FAILED", "this state machine does not belong to a region");
 }
 
 /**

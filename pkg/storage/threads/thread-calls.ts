@@ -71,7 +71,7 @@ export class CallClient {
     this.#port = port;
     port.on("message", (reply: Reply) => this.#onReply(reply));
     port.on("close", () =>
-      this.fail(new StateMachineError("STORAGE_FAILED", "the thread is gone")),
+      this.fail(new StateMachineError("STORAGE_FAILED", "the worker thread has exited")),
     );
   }
 

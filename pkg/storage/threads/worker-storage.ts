@@ -413,7 +413,7 @@ export class WorkerStorage extends OfflineWrites implements SqliteStorage, Write
       this.#threadError ??= error;
       this.#onDeath(`${program} thread: ${error.message}`);
     });
-    worker.on("exit", (code) => this.#onDeath(`the ${program} thread ended with ${code}`));
+    worker.on("exit", (code) => this.#onDeath(`the ${program} thread exited with code ${code}`));
     return worker;
   }
 

@@ -40,7 +40,7 @@ export class WorkerWriter implements StorageWriter {
       logger.log(level, event, message, fields),
     );
     this.#worker.on("error", (error) => this.#onDeath(error.message));
-    this.#worker.on("exit", (code) => this.#onDeath(`it ended with ${code}`));
+    this.#worker.on("exit", (code) => this.#onDeath(`exited with code ${code}`));
     this.#control.call("connect", [machine.port1], [machine.port1]).catch(() => {});
     this.machine = connectStateMachine(machine.port2, APPLY_AHEAD_MAX);
   }
