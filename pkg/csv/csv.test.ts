@@ -2,16 +2,16 @@ import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { openQueryRoom, type QueryRoom } from "../../test/support/query-room.js";
+import { openQueryFixture, type QueryFixture } from "../../test/support/query-room.js";
 
 let folder: string;
-let room: QueryRoom;
+let room: QueryFixture;
 
 beforeAll(async () => {
   folder = mkdtempSync(join(tmpdir(), "csv-"));
   mkdirSync(join(folder, "import", "more"), { recursive: true });
   writeFileSync(join(folder, "secret.csv"), "secret\n1\n");
-  room = await openQueryRoom({ importDir: join(folder, "import") });
+  room = await openQueryFixture({ importDir: join(folder, "import") });
 });
 
 afterAll(async () => {
@@ -112,7 +112,7 @@ describe("the import folder", () => {
     for (const url of ["http://127.0.0.1:1/a.csv", "file://host.example/a.csv", "a.csv"]) {
       expect(await refusal(read(url))).toContain("reads files of the import folder alone");
     }
-    const other = await openQueryRoom();
+    const other = await openQueryFixture();
     const found = refusal(other.rows("LOAD CSV FROM 'file:///a.csv' AS row RETURN row"));
     expect(await found).toContain("NORNICDB_IMPORT_DIR");
     await other.close();

@@ -28,21 +28,21 @@ async function world() {
   const { service, replicator } = createTestService(parts, {}, storage);
   const settings = { self: EU, others: [US], strategy: "manual", driftMsMax: 1_000 } as const;
   await replicator.apply(encodeRegionOperation({ op: "settle", settings }));
-  let told = 0;
+  let received = 0;
   /** Writes the node concurrently in both regions. */
   const disagree = async (id: string) => {
     await service.write([{ op: "put_node", id, properties: { x: "eu" } }]);
-    told += 1;
+    received += 1;
     const text = JSON.stringify({
       origin: US,
-      seq: told,
-      clock: [1, told],
+      seq: received,
+      clock: [1, received],
       seen: [],
       things: [{ key: `n:${id}`, life: true, fresh: true, put: [["x", "us"]] }],
       closed: [],
     });
-    const contains = new Map([[US, told]]);
-    const receive = { op: "receive", from: US, upTo: told, contains, texts: [text] } as const;
+    const contains = new Map([[US, received]]);
+    const receive = { op: "receive", from: US, upTo: received, contains, texts: [text] } as const;
     await replicator.apply(encodeRegionOperation(receive));
   };
   return { service, time, metrics, disagree };

@@ -232,14 +232,14 @@ describe("operators", () => {
 
   it("SV-9 history keeps the newest events, and listeners get each one", async () => {
     const { service, replicator } = world({ limits: { historyEventsMax: 2 } });
-    const heard: unknown[] = [];
-    const stop = service.onEvent((event) => heard.push(event));
+    const received: unknown[] = [];
+    const stop = service.onEvent((event) => received.push(event));
     for (const term of [1, 2, 3]) {
       replicator.emit({ kind: "role", role: "leader", term: toTerm(term), at: term });
     }
     stop();
     expect(service.history().map(({ sequence }) => sequence)).toEqual([2, 3]);
-    expect(heard).toHaveLength(3);
+    expect(received).toHaveLength(3);
   });
 
   it("SV-10 verify matches the incremental digest against the rows; commands of other modes are refused", async () => {

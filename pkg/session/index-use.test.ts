@@ -1,11 +1,11 @@
 import { afterEach, beforeEach, expect, it } from "vitest";
 import { seededRandom } from "../../test/support/index.js";
-import { openQueryRoom, type QueryRoom } from "../../test/support/query-room.js";
+import { openQueryFixture, type QueryFixture } from "../../test/support/query-room.js";
 import { systemTimers } from "../runtime/node/index.js";
 
-let room: QueryRoom;
+let room: QueryFixture;
 beforeEach(async () => {
-  room = await openQueryRoom();
+  room = await openQueryFixture();
 });
 afterEach(() => room.close());
 
@@ -112,7 +112,7 @@ it("QU-28 comparisons, prefixes, alternatives, the first rows and parts of an in
 
 it("QU-29 a statement can wait until indexes are filled", async () => {
   await room.close();
-  room = await openQueryRoom({ timers: systemTimers });
+  room = await openQueryFixture({ timers: systemTimers });
   await room.rows("UNWIND range(1, 3000) AS i CREATE (:P {a: i})");
   await room.rows("CREATE INDEX FOR (n:P) ON (n.a)");
   const show = "SHOW INDEXES YIELD state, populationPercent";

@@ -1,10 +1,10 @@
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { allRows, openQueryRoom, type QueryRoom } from "../../test/support/query-room.js";
+import { allRows, openQueryFixture, type QueryFixture } from "../../test/support/query-room.js";
 import { QueryError } from "./index.js";
 
-let room: QueryRoom;
+let room: QueryFixture;
 beforeEach(async () => {
-  room = await openQueryRoom();
+  room = await openQueryFixture();
 });
 afterEach(() => room.close());
 

@@ -1,11 +1,11 @@
 import { afterEach, beforeEach, expect, it } from "vitest";
-import { allRows, openQueryRoom, type QueryRoom } from "../../test/support/query-room.js";
+import { allRows, openQueryFixture, type QueryFixture } from "../../test/support/query-room.js";
 import type { JsonObject } from "../base/index.js";
 import type { RowFormat } from "./index.js";
 
-let room: QueryRoom;
+let room: QueryFixture;
 beforeEach(async () => {
-  room = await openQueryRoom();
+  room = await openQueryFixture();
   await room.rows("UNWIND range(1, 9) AS n CREATE (:Job {n: n, state: 'open'})");
 });
 afterEach(() => room.close());
@@ -65,7 +65,7 @@ it("QU-20 what is too long to be kept is not told as something else", async () =
 });
 
 it("QU-20 beside members of an older version transactions may have a name as well", async () => {
-  const older = await openQueryRoom({ level: 1 });
+  const older = await openQueryFixture({ level: 1 });
   await older.rows("CREATE (:Job {n: 1})", {}, { requestId: "a" });
   await older.rows("MATCH (j:Job {n: 2}) SET j.n = 3", {}, { requestId: "b" });
   await older.rows("MATCH (j:Job) SET j.lock = 1 REMOVE j.lock", {}, { requestId: "c" });

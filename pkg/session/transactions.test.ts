@@ -2,16 +2,16 @@ import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { allRows, openQueryRoom, type QueryRoom } from "../../test/support/query-room.js";
+import { allRows, openQueryFixture, type QueryFixture } from "../../test/support/query-room.js";
 import { silentLogger } from "../runtime/index.js";
 import { systemClock, systemRandom, systemTimers } from "../runtime/node/index.js";
 import { createTestService } from "../service/testing.js";
 import { openSqliteStorage } from "../storage/index.js";
 import { openQueries } from "./index.js";
 
-let room: QueryRoom;
+let room: QueryFixture;
 beforeEach(async () => {
-  room = await openQueryRoom();
+  room = await openQueryFixture();
 });
 afterEach(() => room.close());
 

@@ -1,7 +1,7 @@
 import { execFileSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { openSqlRoom, type SqlRoom } from "../../test/support/sql/sql-room.js";
+import { openSqlFixture, type SqlFixture } from "../../test/support/sql/sql-room.js";
 import { SqlError } from "./errors.js";
 
 /**
@@ -27,9 +27,9 @@ const blocks = readFileSync(FILE, "utf8")
     return { statement, answer, reason, here };
   });
 
-let room: SqlRoom;
+let room: SqlFixture;
 beforeAll(async () => {
-  room = await openSqlRoom();
+  room = await openSqlFixture();
   room.run(TABLES);
 });
 afterAll(() => room.close());

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { damageRows } from "../../test/support/sql/damage-rows.js";
-import { openSqlRoom, type SqlRoom } from "../../test/support/sql/sql-room.js";
+import { corruptRows } from "../../test/support/sql/damage-rows.js";
+import { openSqlFixture, type SqlFixture } from "../../test/support/sql/sql-room.js";
 import { systemClock } from "../runtime/node/index.js";
 import type { Operation } from "../storage/index.js";
 
@@ -25,9 +25,9 @@ const PEOPLE: readonly Operation[] = [
   { op: "put_edge", id: "e2", from: "1", to: "3", type: "LIVES_IN" },
 ];
 
-let room: SqlRoom;
+let room: SqlFixture;
 beforeEach(async () => {
-  room = await openSqlRoom(PEOPLE);
+  room = await openSqlFixture(PEOPLE);
 });
 afterEach(() => room.close());
 
@@ -76,7 +76,7 @@ describe("views", () => {
   });
 
   it("SQ-8 a damaged row ends the statement, and is never part of an answer", () => {
-    damageRows(room.path, "nodes", "properties", "Bob", "Bab");
+    corruptRows(room.path, "nodes", "properties", "Bob", "Bab");
     expect(() => room.show("select name from person")).toThrow(/node 2 is damaged|damaged/);
     expect(() => room.show("select count(*) from nodes")).toThrow(/damaged/);
     expect(room.show("select name from person where _id = '1'")).toBe("Ann");

@@ -1,7 +1,7 @@
 import { execFileSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { openSqlRoom, type SqlRoom } from "../../test/support/sql/sql-room.js";
+import { openSqlFixture, type SqlFixture } from "../../test/support/sql/sql-room.js";
 import { TWO_TABLES, TWO_TABLES_SQL } from "../../test/support/sql/two-tables.js";
 import { SqlError } from "./errors.js";
 
@@ -19,9 +19,9 @@ const blocks = readFileSync(FILE, "utf8")
     return { statement, answer: answer.join("\n") };
   });
 
-let room: SqlRoom;
+let room: SqlFixture;
 beforeAll(async () => {
-  room = await openSqlRoom(TWO_TABLES);
+  room = await openSqlFixture(TWO_TABLES);
 });
 afterAll(() => room.close());
 

@@ -9,7 +9,7 @@ import { Authenticator } from "../../pkg/service/index.js";
 import { ROOT } from "../harness/nornicd.js";
 import { requires } from "../harness/prerequisites.js";
 import { readScenarios, runScenario } from "../support/cypher/tck-scenarios.js";
-import { openQueryRoom } from "../support/query-room.js";
+import { openQueryFixture } from "../support/query-room.js";
 import { graphOf } from "./support/driver-graph.js";
 
 type Testing = typeof import("../../cmd/testing/index.js");
@@ -48,7 +48,7 @@ it(
 
 /** A released server has no procedures of its users: the same parts, with those of the scenario. */
 async function serveWith(procedures: readonly Procedure[]) {
-  const room = await openQueryRoom({ procedures });
+  const room = await openQueryFixture({ procedures });
   const routes = () => ({ writer: null, readers: [], ttlSeconds: 10 });
   const server = new BoltServer({
     runner: new QuerySessions({ queries: room.queries, routes }),

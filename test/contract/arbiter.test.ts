@@ -1,10 +1,9 @@
 import { describe, test } from "vitest";
-import { WitnessWorld } from "../simulation/support/witness-world.js";
+import { WitnessSimulation } from "../simulation/support/witness-world.js";
 import { arbiterContract } from "./arbiter-contract.js";
 
 describe("arbiter contract: witness", () => {
-  test.each(arbiterContract(() => WitnessWorld.open()).map((one) => [one.title, one] as const))(
-    "%s",
-    (_title, one) => one.run(),
-  );
+  test.each(
+    arbiterContract(() => WitnessSimulation.open()).map((one) => [one.title, one] as const),
+  )("%s", (_title, one) => one.run());
 });

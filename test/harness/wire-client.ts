@@ -1,7 +1,7 @@
 import { connect, type Socket } from "node:net";
 import type { NoticeMessage } from "pg-protocol/dist/messages.js";
-import { ask, messageOf } from "../support/sql/bare-connection.js";
-import { type Answer, ResponseDecoder } from "../support/sql/response-decoder.js";
+import { messageOf, requests } from "../support/sql/bare-connection.js";
+import { type DecodedMessage, ResponseDecoder } from "../support/sql/response-decoder.js";
 
 /** `<FC>` stands for that byte. */
 const bytesOf = (text: string): Buffer =>
@@ -31,7 +31,7 @@ function rowOf(content: Buffer): string {
 }
 
 /** @returns undefined for a message that transcripts leave out */
-function describe({ type, content, message }: Answer): string | undefined {
+function describe({ type, content, message }: DecodedMessage): string | undefined {
   switch (type) {
     case "T":
       return `(${shown(content.subarray(2, content.indexOf(0, 2)))})`;
@@ -58,7 +58,7 @@ export class WireClient {
   readonly #socket: Socket;
   readonly #chunks: AsyncIterator<Buffer>;
   readonly #decoder = new ResponseDecoder();
-  #pending: Answer[] = [];
+  #pending: DecodedMessage[] = [];
   /** The response to the startup message. */
   greeting = "";
 
@@ -89,17 +89,17 @@ export class WireClient {
     return this.#exchange([
       messageOf("P", "", cString(text), Buffer.alloc(2)),
       messageOf("B", "", "", format, Buffer.of(0, values.length), ...given, format),
-      ask.execute(),
-      ask.sync(),
+      requests.execute(),
+      requests.sync(),
     ]);
   }
 
   prepare(text: string): Promise<string> {
-    return this.#exchange([ask.parse(text, "prepared"), ask.sync()]);
+    return this.#exchange([requests.parse(text, "prepared"), requests.sync()]);
   }
 
   execute(): Promise<string> {
-    return this.#exchange([ask.bind("", "prepared"), ask.execute(), ask.sync()]);
+    return this.#exchange([requests.bind("", "prepared"), requests.execute(), requests.sync()]);
   }
 
   close(): void {

@@ -2,7 +2,7 @@ import { describe, expect, it } from "vitest";
 import { type NodeId, parseNodeId, toTerm } from "../../pkg/base/index.js";
 import type { Arbiter, LeaseAnswer } from "../../pkg/replication/ports/index.js";
 import { runsOf } from "../support/quick-share.js";
-import { WitnessWorld } from "./support/witness-world.js";
+import { WitnessSimulation } from "./support/witness-world.js";
 
 const COUNT = runsOf(40);
 const SEED = Number(process.env.SIM_SEED ?? 1);
@@ -15,14 +15,14 @@ const ROUND_MS = 50;
  */
 class Candidate {
   readonly id: NodeId;
-  readonly #world: WitnessWorld;
+  readonly #world: WitnessSimulation;
   readonly #arbiter: Arbiter;
   epoch = 0;
   untilMs = Number.NEGATIVE_INFINITY;
   grants = 0;
   #asking = false;
 
-  constructor(world: WitnessWorld, name: string) {
+  constructor(world: WitnessSimulation, name: string) {
     this.id = parseNodeId(name) as NodeId;
     this.#world = world;
     this.#arbiter = world.node(name);
@@ -74,7 +74,7 @@ class Candidate {
  * Injects partitions, power losses and restarts of the witness.
  * @returns whether the witness is running
  */
-async function disturb(world: WitnessWorld, runs: boolean): Promise<boolean> {
+async function disturb(world: WitnessSimulation, runs: boolean): Promise<boolean> {
   const { random, network } = world;
   if (random.chance(1, 20)) {
     const node = ["a", "b", "c"][random.below(3)] as string;
@@ -94,7 +94,7 @@ async function disturb(world: WitnessWorld, runs: boolean): Promise<boolean> {
 }
 
 async function play(seed: number): Promise<{ grants: number; kills: number }> {
-  const world = await WitnessWorld.open(seed);
+  const world = await WitnessSimulation.open(seed);
   world.disk.syncDelayMs = 1 + world.random.below(20);
   const nodes = ["a", "b", "c"].map((name) => new Candidate(world, name));
   const granted: number[] = [];

@@ -21,7 +21,7 @@ const JSON_ROWS: RowFormat = { kind: "json", face: "readable" };
 /**
  * Runs Cypher queries on a real store, with an array in place of the log. Each commit is one entry.
  */
-export async function openQueryRoom({
+export async function openQueryFixture({
   level = LEVEL_NEWEST,
   importDir = null,
   timers,
@@ -41,7 +41,7 @@ export async function openQueryRoom({
   const log = new Entries();
   await storage.applyBatch([log.level(level)]);
   const entries: (readonly Operation[])[] = [];
-  let isForgotten = false;
+  let dropsResponse = false;
   let refuse = (_operations: readonly Operation[]): boolean => false;
 
   const write = async (operations: readonly Operation[], requestId?: string) => {
@@ -55,8 +55,8 @@ export async function openQueryRoom({
       throw new ReplicationError(result?.code ?? "CONFLICT", result?.message ?? "no result");
     }
     entries.push(operations);
-    if (isForgotten) {
-      isForgotten = false;
+    if (dropsResponse) {
+      dropsResponse = false;
       throw new ReplicationError("COMMIT_UNKNOWN", "response dropped by the test");
     }
     const { replayed, value } = result;
@@ -86,8 +86,8 @@ export async function openQueryRoom({
     entries,
     write,
     /** Makes the next commit take effect but fail with `COMMIT_UNKNOWN`. */
-    forgetNext: () => {
-      isForgotten = true;
+    dropNextResponse: () => {
+      dropsResponse = true;
     },
     /** Refuses the commits that match the predicate. */
     refuseIf: (test: (operations: readonly Operation[]) => boolean) => {
@@ -105,7 +105,7 @@ export async function openQueryRoom({
   };
 }
 
-export type QueryRoom = Awaited<ReturnType<typeof openQueryRoom>>;
+export type QueryFixture = Awaited<ReturnType<typeof openQueryFixture>>;
 
 export async function allRows(result: {
   fetch(rowsMax: number): Promise<{

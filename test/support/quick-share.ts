@@ -1,13 +1,13 @@
 /** The quick lane runs one in this many seeds and planted bugs. The slow lane runs all. */
-const PART = process.env.LANE === "quick" ? 8 : 1;
+const SAMPLE_INTERVAL = process.env.LANE === "quick" ? 8 : 1;
 
 /** The number of simulation runs in the current lane. `SIM_COUNT` overrides it. */
 export const runsOf = (all: number): number =>
-  Number(process.env.SIM_COUNT ?? Math.ceil(all / PART));
+  Number(process.env.SIM_COUNT ?? Math.ceil(all / SAMPLE_INTERVAL));
 
 /** Samples equivalent test cases for the current lane. */
 export const someOf = <Case>(all: readonly Case[]): readonly Case[] =>
-  all.filter((_, at) => at % PART === 0);
+  all.filter((_, at) => at % SAMPLE_INTERVAL === 0);
 
 /** Splits `count` seeds, starting at `first`, into at most `parts` chunks of equal size. */
 export function partsOf(

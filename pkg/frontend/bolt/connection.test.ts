@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
 import {
   bytesOf,
-  CHOICE,
-  GREETING,
+  HANDSHAKE,
+  MANIFEST_CHOICE,
   openConnection,
   type Step,
   settle,
@@ -12,7 +12,7 @@ import { negotiateVersion } from "./versions.js";
 
 async function signedIn(limits: Partial<BoltLimits> = {}) {
   const peer = openConnection(limits);
-  peer.stream.push(Buffer.concat([GREETING, CHOICE, bytesOf("hello", "logon")]));
+  peer.stream.push(Buffer.concat([HANDSHAKE, MANIFEST_CHOICE, bytesOf("hello", "logon")]));
   await settle();
   expect(peer.received.splice(0)).toEqual(["SUCCESS", "SUCCESS"]);
   const ask = async (...steps: readonly Step[]) => {
@@ -26,7 +26,11 @@ async function signedIn(limits: Partial<BoltLimits> = {}) {
 describe("handshake and framing", () => {
   it("BO-12 accepts input one byte at a time", async () => {
     const { stream, received } = openConnection();
-    const all = Buffer.concat([GREETING, CHOICE, bytesOf("hello", "logon", "run", "pull")]);
+    const all = Buffer.concat([
+      HANDSHAKE,
+      MANIFEST_CHOICE,
+      bytesOf("hello", "logon", "run", "pull"),
+    ]);
     for (const byte of all) stream.push(Buffer.of(byte));
     await settle();
     expect(received).toEqual(["SUCCESS", "SUCCESS", "SUCCESS", "RECORD", "SUCCESS"]);
@@ -100,7 +104,7 @@ describe("requests", () => {
 
   it("BO-16 a request before authentication fails and closes the connection", async () => {
     const { stream, received } = openConnection();
-    stream.push(Buffer.concat([GREETING, CHOICE, bytesOf("hello", "run", "logon")]));
+    stream.push(Buffer.concat([HANDSHAKE, MANIFEST_CHOICE, bytesOf("hello", "run", "logon")]));
     await settle();
     expect(received).toEqual(["SUCCESS", "FAILURE"]);
     expect(stream.writableEnded).toBe(true);

@@ -1,7 +1,7 @@
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import neo4j, { type Driver } from "neo4j-driver";
 import { afterEach, describe, expect, it } from "vitest";
-import { openQueryRoom } from "../../../test/support/query-room.js";
+import { openQueryFixture } from "../../../test/support/query-room.js";
 import { silentLogger } from "../../runtime/index.js";
 import { systemClock, systemTimers } from "../../runtime/node/index.js";
 import { Authenticator, parseTokens } from "../../service/index.js";
@@ -15,12 +15,12 @@ afterEach(async () => {
 const TOKENS = "write ada writing-0123456789\nread ben reading-0123456789";
 
 async function serve() {
-  const room = await openQueryRoom();
-  opened.push(() => room.close());
-  const { queries } = room;
+  const fixture = await openQueryFixture();
+  opened.push(() => fixture.close());
+  const { queries } = fixture;
   const routes = () => ({ writer: null, readers: [], ttlSeconds: 10 });
   const port = await listen(new QuerySessions({ queries, routes }));
-  return { room, port, connect: (token?: string) => connectTo(port, token) };
+  return { room: fixture, port, connect: (token?: string) => connectTo(port, token) };
 }
 
 async function listen(runner: QueryRunner): Promise<number> {
@@ -47,7 +47,7 @@ function connectTo(port: number, token = "writing-0123456789"): Driver {
 }
 
 /** A proxy that can drop one response with its connection, or close all connections. */
-async function cuttingAnswers(port: number) {
+async function droppingProxy(port: number) {
   const sockets = new Set<Socket>();
   const proxy = createServer((client) => {
     const server = connect(port, "127.0.0.1");
@@ -80,7 +80,7 @@ async function cuttingAnswers(port: number) {
 
 describe("Bolt over real transactions", () => {
   it("BO-22 commits, rolls back, and reads at a bookmark", async () => {
-    const { room, connect } = await serve();
+    const { room: fixture, connect } = await serve();
     const driver = connect();
     const { records, summary } = await driver.executeQuery(
       "CREATE (n:Person {name: $name}) RETURN n, date('1815-12-10') AS born",
@@ -95,17 +95,17 @@ describe("Bolt over real transactions", () => {
     const alone = await session.run("MATCH (n:Person) SET n.seen = 1 RETURN n.name AS name");
     expect(alone.records.map((row) => row.get("name"))).toEqual(["Ada"]);
     expect(session.lastBookmarks()[0]).toMatch(/^nb1:/);
-    expect(room.entries).toHaveLength(2);
+    expect(fixture.entries).toHaveLength(2);
     const plan = (await session.run("EXPLAIN MATCH (n:Person) RETURN n")).summary.plan;
     expect((plan || undefined)?.operatorType.length).toBeGreaterThan(0);
   });
 
   it("BO-23 concurrent increments add up despite write conflicts", async () => {
-    const { room, connect } = await serve();
+    const { room: fixture, connect } = await serve();
     const driver = connect();
     await driver.executeQuery("CREATE (:Counter {n: 0})");
     let refusals = 0;
-    room.refuseIf(() => {
+    fixture.refuseIf(() => {
       refusals += 1;
       return refusals % 3 === 0;
     });
@@ -118,29 +118,29 @@ describe("Bolt over real transactions", () => {
   });
 
   it("BO-23 a conflict that reaches the driver leaves its connection usable (FC-148)", async () => {
-    const { room, connect } = await serve();
+    const { room: fixture, connect } = await serve();
     const session = connect().session();
     await session.run("CREATE (:Job {owner: 'nobody'})");
     const tx = session.beginTransaction();
     await tx.run("MATCH (j:Job) RETURN j.owner");
     await tx.run("MATCH (j:Job) SET j.seen = true");
-    const [created] = room.entries.flat() as { readonly id: string }[];
+    const [created] = fixture.entries.flat() as { readonly id: string }[];
     const id = created?.id ?? "";
-    await room.write([{ op: "patch_node", id, properties: { owner: "ada" } }]);
+    await fixture.write([{ op: "patch_node", id, properties: { owner: "ada" } }]);
     await expect(tx.commit()).rejects.toMatchObject({ retryable: true });
     const { records } = await session.run("MATCH (j:Job) RETURN j.owner AS o, j.seen AS s");
     expect(records[0]?.toObject()).toEqual({ o: "ada", s: null });
   });
 
   it("BO-34 a write conflict on a former leader redirects the driver to the new leader", async () => {
-    const room = await openQueryRoom();
-    opened.push(() => room.close());
+    const fixture = await openQueryFixture();
+    opened.push(() => fixture.close());
     let leader = "a";
     const addresses = new Map<string, string>();
     const reached = new Set<string>();
     for (const id of ["a", "b"]) {
       const sessions = new QuerySessions({
-        queries: room.queries,
+        queries: fixture.queries,
         routes: () => ({
           writer: addresses.get(leader) ?? null,
           writesHere: id === leader,
@@ -168,15 +168,15 @@ describe("Bolt over real transactions", () => {
     await driver.executeQuery("CREATE (:Counter {n: 0})", {}, named);
     expect([...reached]).toEqual(["a"]);
     leader = "b";
-    room.refuseIf(() => !reached.has("b"));
+    fixture.refuseIf(() => !reached.has("b"));
     await driver.executeQuery("MATCH (c:Counter) SET c.n = c.n + 1", {}, named);
     const { records } = await driver.executeQuery("MATCH (c:Counter) RETURN c.n AS n");
     expect(records[0]?.get("n")).toBe(1);
   });
 
   it("BO-26 a commit whose response is lost is applied once under its request id (FC-147)", async () => {
-    const { room, port } = await serve();
-    const cut = await cuttingAnswers(port);
+    const { room: fixture, port } = await serve();
+    const cut = await droppingProxy(port);
     const session = connectTo(cut.port).session();
     let tries = 0;
     await session.executeWrite(
@@ -189,18 +189,18 @@ describe("Bolt over real transactions", () => {
     );
     const { records } = await session.run("MATCH (o:Order) RETURN count(o) AS n");
     expect([tries, records[0]?.get("n")]).toEqual([2, 1]);
-    expect(room.entries.length).toBeGreaterThan(0);
+    expect(fixture.entries.length).toBeGreaterThan(0);
   });
 
   it("BO-26 a commit with an unknown outcome is applied once under its request id", async () => {
-    const { room, connect } = await serve();
+    const { room: fixture, connect } = await serve();
     const session = connect().session();
     const create = { text: "CREATE (o:Order) RETURN 1 AS one" };
-    room.forgetNext();
+    fixture.dropNextResponse();
     await expect(session.executeWrite((tx) => tx.run(create))).rejects.toMatchObject({
       code: "Neo.DatabaseError.Transaction.TransactionCommitFailed",
     });
-    room.forgetNext();
+    fixture.dropNextResponse();
     const metadata = { requestId: "order-2" };
     const { records } = await session.executeWrite((tx) => tx.run(create), { metadata });
     expect(records[0]?.get("one")).toBe(1);
@@ -210,7 +210,7 @@ describe("Bolt over real transactions", () => {
 
   it("BO-27 a client that disconnects in a transaction leaves neither writes nor locks (FC-150)", async () => {
     const { port } = await serve();
-    const cut = await cuttingAnswers(port);
+    const cut = await droppingProxy(port);
     const other = connectTo(port).session();
     await other.run("CREATE (:Job {n: 0})");
     const tx = connectTo(cut.port).session().beginTransaction();

@@ -96,9 +96,9 @@ describe("the official driver", () => {
     const [segment] = found.records[0]?.get("p").segments ?? [];
     expect([segment.start.labels, segment.end.labels]).toEqual([[], ["Person"]]);
     expect(segment.relationship.startNodeElementId).toBe(segment.end.elementId);
-    expect(runner.seen.at(-1)).toMatchObject({ mode: "read", timeoutMs: 1234 });
-    expect(runner.seen.at(-1)?.bookmarks).toEqual([bookmark]);
-    expect(runner.seen.at(-1)?.metadata.get("requestId")).toBe("r1");
+    expect(runner.transactions.at(-1)).toMatchObject({ mode: "read", timeoutMs: 1234 });
+    expect(runner.transactions.at(-1)?.bookmarks).toEqual([bookmark]);
+    expect(runner.transactions.at(-1)?.metadata.get("requestId")).toBe("r1");
   });
 
   it.each([

@@ -141,10 +141,10 @@ it("HT-10 disconnects a stalled listener at eventBytesMax without affecting othe
   const [slow, quick] = [new WebSocket(url), new WebSocket(url)];
   slow.on("error", () => {});
   await Promise.all([once(slow, "message"), once(quick, "message")]);
-  let heard = 0;
+  let received = 0;
   quick.on("message", (data) => {
     // On a slow machine, a lag event may be interleaved.
-    if ((JSON.parse(String(data)) as { kind: string }).kind === "state") heard += 1;
+    if ((JSON.parse(String(data)) as { kind: string }).kind === "state") received += 1;
   });
   const gone = once(slow, "close");
   slow.pause();
@@ -152,7 +152,7 @@ it("HT-10 disconnects a stalled listener at eventBytesMax without affecting othe
   let told = 0;
   for (; told < 400; told += 1) {
     replicator.emit({ kind: "state", state: "ready", reason, at: told });
-    while (heard === told) await once(quick, "message");
+    while (received === told) await once(quick, "message");
   }
   expect(told).toBe(400);
   slow.resume();

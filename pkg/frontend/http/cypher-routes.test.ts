@@ -1,17 +1,17 @@
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { openQueryRoom, type QueryRoom } from "../../../test/support/query-room.js";
+import { openQueryFixture, type QueryFixture } from "../../../test/support/query-room.js";
 import { silentLogger } from "../../runtime/index.js";
 import { systemClock, systemRandom, systemTimers } from "../../runtime/node/index.js";
 import { parseTokens } from "../../service/index.js";
 import { createTestService } from "../../service/testing.js";
 import { createHttpServer, type HttpServer } from "./server.js";
 
-let room: QueryRoom;
+let fixture: QueryFixture;
 let server: HttpServer;
 let base: string;
 
 beforeEach(async () => {
-  room = await openQueryRoom();
+  fixture = await openQueryFixture();
   const { service } = createTestService({
     clock: systemClock,
     timers: systemTimers,
@@ -21,7 +21,7 @@ beforeEach(async () => {
   });
   server = await createHttpServer({
     service,
-    queries: room.queries,
+    queries: fixture.queries,
     address: { host: "127.0.0.1", port: 0 },
     timers: systemTimers,
     random: systemRandom,
@@ -34,7 +34,7 @@ beforeEach(async () => {
 
 afterEach(async () => {
   await server.close();
-  await room.close();
+  await fixture.close();
 });
 
 function ask(path: string, body: unknown, headers: Record<string, string> = {}) {
@@ -92,14 +92,14 @@ it("HT-41 an invalid query is refused with its position, and nothing is written"
     field: "statement",
     detail: expect.stringContaining("line 1, column 10"),
   });
-  expect(room.entries).toEqual([]);
+  expect(fixture.entries).toEqual([]);
 });
 
 it("HT-41 the read role cannot write through a query", async () => {
   const reader = { authorization: "Bearer reader-token-1234567890" };
   const answer = await ask("/query", { statement: "CREATE (n)" }, reader);
   expect(answer.status).toBe(403);
-  expect(room.entries).toEqual([]);
+  expect(fixture.entries).toEqual([]);
   expect((await ask("/query", { statement: "RETURN 1" }, reader)).status).toBe(200);
 });
 
@@ -214,7 +214,9 @@ describe("explicit transactions", () => {
 });
 
 it("HT-3 a query finds the ids that clients strip from a path", async () => {
-  await room.write([".", ".."].map((id) => ({ op: "put_node", id, labels: [], properties: {} })));
+  await fixture.write(
+    [".", ".."].map((id) => ({ op: "put_node", id, labels: [], properties: {} })),
+  );
   const statement = "MATCH (n) WHERE elementId(n) IN $ids RETURN elementId(n) AS id";
   const answer = await ask("/query", { statement, parameters: { ids: [".", "..", "none"] } });
   expect(await answer.json()).toMatchObject({ rows: [["."], [".."]] });

@@ -1,25 +1,25 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import {
-  ask,
   lastCursor,
   messageOf,
+  openAuthenticated,
   openBareConnection,
+  requests,
   STARTUP,
   settle,
-  signIn,
 } from "../../../test/support/sql/bare-connection.js";
-import { openSqlRoom, type SqlRoom } from "../../../test/support/sql/sql-room.js";
+import { openSqlFixture, type SqlFixture } from "../../../test/support/sql/sql-room.js";
 import { readFirstPacket } from "./greeting.js";
 import type { PostgresLimits } from "./limits.js";
 
-let room: SqlRoom;
+let fixture: SqlFixture;
 beforeAll(async () => {
-  room = await openSqlRoom();
+  fixture = await openSqlFixture();
 });
-afterAll(() => room.close());
+afterAll(() => fixture.close());
 
 async function signedIn(limits: Partial<PostgresLimits> = {}) {
-  const peer = await signIn(room, limits);
+  const peer = await openAuthenticated(fixture, limits);
   expect(peer.greeting).toMatch(/^R (S )+K ZI$/);
   const say = async (...messages: readonly Buffer[]) => {
     await peer.send(...messages);
@@ -32,8 +32,8 @@ const three = "select n from generate_series(1, 3) n";
 
 describe("startup and framing", () => {
   it("PW-2 accepts input one byte at a time", async () => {
-    const { stream, letters } = openBareConnection(room);
-    for (const byte of Buffer.concat([STARTUP, ask.query("select 1")]))
+    const { stream, letters } = openBareConnection(fixture);
+    for (const byte of Buffer.concat([STARTUP, requests.query("select 1")]))
       stream.push(Buffer.of(byte));
     await settle();
     expect(letters()).toMatch(/K ZI T D C ZI$/);
@@ -41,8 +41,8 @@ describe("startup and framing", () => {
 
   it("PW-11 a message above the limit ends the connection with an error", async () => {
     const { say, connection } = await signedIn({ messageBytesMax: 100 });
-    expect(await say(ask.query("select 1"))).toBe("T D C ZI");
-    expect(await say(ask.query(`select '${"x".repeat(100)}'`))).toBe("E08P01");
+    expect(await say(requests.query("select 1"))).toBe("T D C ZI");
+    expect(await say(requests.query(`select '${"x".repeat(100)}'`))).toBe("E08P01");
     expect(connection.isClosed).toBe(true);
   });
 
@@ -53,7 +53,7 @@ describe("startup and framing", () => {
   });
 
   it("PW-12 negotiates the protocol version with a newer client", async () => {
-    const { stream, letters } = openBareConnection(room);
+    const { stream, letters } = openBareConnection(fixture);
     stream.push(messageOf("", 196_610, "user", "ann", "_pq_.new", "1", ""));
     await settle();
     expect(letters()).toMatch(/^v R /);
@@ -63,65 +63,82 @@ describe("startup and framing", () => {
 describe("statements", () => {
   it("PW-3 after an error everything is skipped until Sync (FC-152)", async () => {
     const { say } = await signedIn();
-    const failing = [ask.parse("select 1/0"), ask.bind(), ask.execute(), ask.parse("select 1")];
+    const failing = [
+      requests.parse("select 1/0"),
+      requests.bind(),
+      requests.execute(),
+      requests.parse("select 1"),
+    ];
     expect(await say(...failing)).toBe("1 E22012");
-    expect(await say(ask.query("select 1"), ask.execute())).toBe("");
-    expect(await say(ask.sync(), ask.query("select 1"))).toBe("ZI T D C ZI");
+    expect(await say(requests.query("select 1"), requests.execute())).toBe("");
+    expect(await say(requests.sync(), requests.query("select 1"))).toBe("ZI T D C ZI");
   });
 
   it("PW-4 an aborted transaction accepts only its end or a rollback to an earlier savepoint", async () => {
     const { say } = await signedIn();
-    expect(await say(ask.query("begin; savepoint a"))).toBe("C C ZT");
-    expect(await say(ask.query("select nosuch"))).toBe("E42703 ZE");
-    expect(await say(ask.query("select 1"))).toBe("E25P02 ZE");
-    expect(await say(ask.query("rollback to a; select 1"))).toBe("C T D C ZT");
-    expect(await say(ask.query("select 1/0"))).toBe("E22012 ZE");
-    expect(await say(ask.query("commit"))).toBe("C ZI");
+    expect(await say(requests.query("begin; savepoint a"))).toBe("C C ZT");
+    expect(await say(requests.query("select nosuch"))).toBe("E42703 ZE");
+    expect(await say(requests.query("select 1"))).toBe("E25P02 ZE");
+    expect(await say(requests.query("rollback to a; select 1"))).toBe("C T D C ZT");
+    expect(await say(requests.query("select 1/0"))).toBe("E22012 ZE");
+    expect(await say(requests.query("commit"))).toBe("C ZI");
   });
 
   it("PW-9 a portal returns the requested number of rows, until its transaction ends", async () => {
     const { say } = await signedIn();
-    const begun = [ask.parse(three), ask.bind(), ask.describe(), ask.execute(2)];
-    expect(await say(...begun, ask.execute(2), ask.sync())).toBe("1 2 T D D s D C ZI");
-    expect(await say(ask.execute(), ask.sync())).toBe("E34000 ZI");
-    expect(await say(ask.query("begin"), ask.bind("p"), ask.execute(1, "p"), ask.sync())).toBe(
-      "C ZT 2 D s ZT",
+    const begun = [
+      requests.parse(three),
+      requests.bind(),
+      requests.describe(),
+      requests.execute(2),
+    ];
+    expect(await say(...begun, requests.execute(2), requests.sync())).toBe("1 2 T D D s D C ZI");
+    expect(await say(requests.execute(), requests.sync())).toBe("E34000 ZI");
+    expect(
+      await say(
+        requests.query("begin"),
+        requests.bind("p"),
+        requests.execute(1, "p"),
+        requests.sync(),
+      ),
+    ).toBe("C ZT 2 D s ZT");
+    expect(await say(requests.execute(0, "p"), requests.sync(), requests.query("commit"))).toBe(
+      "D D C ZT C ZI",
     );
-    expect(await say(ask.execute(0, "p"), ask.sync(), ask.query("commit"))).toBe("D D C ZT C ZI");
   });
 
   it("PW-9 a cursor returns the requested number of rows", async () => {
     const { say } = await signedIn();
-    expect(await say(ask.query(`declare c cursor for ${three}`))).toBe("E25P01 ZI");
-    expect(await say(ask.query(`begin; declare c cursor for ${three}`))).toBe("C C ZT");
-    expect(await say(ask.query("fetch 2 from c"))).toBe("T D D C ZT");
-    expect(await say(ask.query("fetch all from c; close c; commit"))).toBe("T D C C C ZI");
+    expect(await say(requests.query(`declare c cursor for ${three}`))).toBe("E25P01 ZI");
+    expect(await say(requests.query(`begin; declare c cursor for ${three}`))).toBe("C C ZT");
+    expect(await say(requests.query("fetch 2 from c"))).toBe("T D D C ZT");
+    expect(await say(requests.query("fetch all from c; close c; commit"))).toBe("T D C C C ZI");
   });
 
   it("SQ-7 a long-idle transaction gets a newer snapshot, or fails if its isolation level forbids that", async () => {
     const { say, idle } = await signedIn();
-    expect(await say(ask.query("begin; select 1"))).toBe("C T D C ZT");
+    expect(await say(requests.query("begin; select 1"))).toBe("C T D C ZT");
     idle();
-    expect(await say(ask.query("select 1; commit"))).toBe("T D C C ZI");
-    await say(ask.query("begin isolation level repeatable read; select 1"));
+    expect(await say(requests.query("select 1; commit"))).toBe("T D C C ZI");
+    await say(requests.query("begin isolation level repeatable read; select 1"));
     idle();
-    expect(await say(ask.query("select 1"))).toBe("E25P03 ZE");
-    expect(await say(ask.query("rollback; select 1"))).toBe("C T D C ZI");
+    expect(await say(requests.query("select 1"))).toBe("E25P03 ZE");
+    expect(await say(requests.query("rollback; select 1"))).toBe("C T D C ZI");
   });
 
   it("SQ-7 a transaction fails after a restore replaces its data", async () => {
     const { say } = await signedIn();
-    await say(ask.query("begin; select 1"));
-    room.host.release();
-    expect(await say(ask.query("select 1"))).toBe("E40001 ZE");
-    expect(await say(ask.query("rollback; select 1"))).toBe("C T D C ZI");
+    await say(requests.query("begin; select 1"));
+    fixture.host.release();
+    expect(await say(requests.query("select 1"))).toBe("E40001 ZE");
+    expect(await say(requests.query("rollback; select 1"))).toBe("C T D C ZI");
   });
 
   it("PW-16 COPY sends rows as lines", async () => {
     const { stream, received } = await signedIn();
     const values = "values (1, 'a,b'), (2, null), (3, 'x\ty')";
-    stream.push(ask.query(`copy (${values}) to stdout with (format csv, header)`));
-    stream.push(ask.query(`copy (${values}) to stdout`));
+    stream.push(requests.query(`copy (${values}) to stdout with (format csv, header)`));
+    stream.push(requests.query(`copy (${values}) to stdout`));
     await settle();
     const lines = received.filter(({ type }) => type === "d").map(({ content }) => `${content}`);
     expect(lines.join("")).toBe('column1,column2\n1,"a,b"\n2,\n3,x\ty\n1\ta,b\n2\t\\N\n3\tx\\ty\n');
@@ -129,10 +146,12 @@ describe("statements", () => {
 
   it("PW-13 refuses an unsupported setting, and a rollback undoes SET", async () => {
     const { say, received, stream } = await signedIn();
-    expect(await say(ask.query("set timezone = 'Europe/Berlin'"))).toBe("E0A000 ZI");
-    expect(await say(ask.query("set nosuch = 1"))).toBe("E42704 ZI");
-    expect(await say(ask.query("begin; set statement_timeout = '5s'; rollback"))).toBe("C C C ZI");
-    stream.push(ask.query("show statement_timeout"));
+    expect(await say(requests.query("set timezone = 'Europe/Berlin'"))).toBe("E0A000 ZI");
+    expect(await say(requests.query("set nosuch = 1"))).toBe("E42704 ZI");
+    expect(await say(requests.query("begin; set statement_timeout = '5s'; rollback"))).toBe(
+      "C C C ZI",
+    );
+    stream.push(requests.query("show statement_timeout"));
     await settle();
     expect(`${received[1]?.content.subarray(6)}`).toBe("0");
   });
@@ -142,7 +161,7 @@ describe("slow and disconnected clients", () => {
   it("PW-15 disconnects a client that stops reading", async () => {
     const { connection, clock, stopTaking, stream } = await signedIn({ sendBytes: 1_000 });
     stopTaking();
-    stream.push(ask.query("select repeat('x', 1000) from generate_series(1, 1000) n"));
+    stream.push(requests.query("select repeat('x', 1000) from generate_series(1, 1000) n"));
     await settle();
     clock.nowMs = 59_000;
     connection.check(clock.nowMs);
@@ -155,9 +174,9 @@ describe("slow and disconnected clients", () => {
   it("PW-15 stops reading while the input buffer is full", async () => {
     const { stream, stopTaking } = await signedIn({ sendBytes: 1_000, waitingBytesMax: 2_000 });
     stopTaking();
-    stream.push(ask.query("select repeat('x', 20000) from generate_series(1, 10) n"));
+    stream.push(requests.query("select repeat('x', 20000) from generate_series(1, 10) n"));
     await settle();
-    stream.push(ask.query(`select '${"x".repeat(3_000)}'`));
+    stream.push(requests.query(`select '${"x".repeat(3_000)}'`));
     await settle();
     expect(stream.isPaused()).toBe(true);
   });
@@ -165,13 +184,13 @@ describe("slow and disconnected clients", () => {
   it("PW-17 a disconnect cancels the statement and releases its snapshot", async () => {
     const { connection, stopTaking, stream } = await signedIn({ sendBytes: 1_000 });
     stopTaking();
-    stream.push(ask.query("select repeat('x', 1000) from generate_series(1, 1000) n"));
+    stream.push(requests.query("select repeat('x', 1000) from generate_series(1, 1000) n"));
     await settle();
     const cursor = lastCursor();
-    expect(room.host.next(cursor, 1)).toMatchObject({ value: { rows: 1 } });
+    expect(fixture.host.next(cursor, 1)).toMatchObject({ value: { rows: 1 } });
     connection.close();
     await settle();
-    expect(room.host.next(cursor, 1)).toMatchObject({ failed: { code: "34000" } });
+    expect(fixture.host.next(cursor, 1)).toMatchObject({ failed: { code: "34000" } });
   });
 
   it("PW-14 an idle client receives an error at shutdown", async () => {

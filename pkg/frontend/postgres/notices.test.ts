@@ -1,14 +1,17 @@
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { type Answer, signIn } from "../../../test/support/sql/bare-connection.js";
-import { openSqlRoom, type SqlRoom } from "../../../test/support/sql/sql-room.js";
+import {
+  type DecodedMessage,
+  openAuthenticated,
+} from "../../../test/support/sql/bare-connection.js";
+import { openSqlFixture, type SqlFixture } from "../../../test/support/sql/sql-room.js";
 
-let room: SqlRoom;
+let fixture: SqlFixture;
 beforeAll(async () => {
-  room = await openSqlRoom();
+  fixture = await openSqlFixture();
 });
-afterAll(() => room.close());
+afterAll(() => fixture.close());
 
-function textOf({ type, content }: Answer): string {
+function textOf({ type, content }: DecodedMessage): string {
   const text = content.toString();
   if (type === "A") return `${text.slice(4, -1).replace("\0", ":")}`;
   if (type === "E") return `E${/(?:^|\0)C(\w{5})\0/.exec(text)?.[1]}`;
@@ -16,13 +19,13 @@ function textOf({ type, content }: Answer): string {
 }
 
 async function signedIn(node: { leads?: boolean; hasTables?: boolean } = {}) {
-  const peer = await signIn(room, {}, { kind: "none" }, node);
-  const heard = () => peer.received.splice(0).map(textOf).join(" ");
+  const peer = await openAuthenticated(fixture, {}, { kind: "none" }, node);
+  const received = () => peer.received.splice(0).map(textOf).join(" ");
   const say = async (...texts: readonly string[]) => {
     await peer.send(...texts);
-    return heard();
+    return received();
   };
-  return { ...peer, say, heard };
+  return { ...peer, say, heard: received };
 }
 
 it("PW-24 delivers a client's own notifications before its statement ends, and others on arrival", async () => {

@@ -1,19 +1,24 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from "vitest";
-import { ask, messageOf, settle, signIn } from "../../../test/support/sql/bare-connection.js";
-import { openSqlRoom, type SqlRoom } from "../../../test/support/sql/sql-room.js";
+import {
+  messageOf,
+  openAuthenticated,
+  requests,
+  settle,
+} from "../../../test/support/sql/bare-connection.js";
+import { openSqlFixture, type SqlFixture } from "../../../test/support/sql/sql-room.js";
 
-let room: SqlRoom;
+let fixture: SqlFixture;
 beforeAll(async () => {
-  room = await openSqlRoom();
+  fixture = await openSqlFixture();
 });
-afterAll(() => room.close());
+afterAll(() => fixture.close());
 beforeEach(() => {
-  room.run("drop table if exists acc; create table acc (id int primary key, n int not null)");
-  room.run("insert into acc values (1, 10), (2, 20)");
+  fixture.run("drop table if exists acc; create table acc (id int primary key, n int not null)");
+  fixture.run("insert into acc values (1, 10), (2, 20)");
 });
 
 async function signedIn(node: { leads?: boolean; hasTables?: boolean } = {}) {
-  const peer = await signIn(room, {}, { kind: "none" }, node);
+  const peer = await openAuthenticated(fixture, {}, { kind: "none" }, node);
   const say = async (...messages: readonly (Buffer | string)[]) => {
     await peer.send(...messages);
     return peer.letters();
@@ -21,8 +26,13 @@ async function signedIn(node: { leads?: boolean; hasTables?: boolean } = {}) {
   return { ...peer, say };
 }
 
-const run = (text: string) => [ask.parse(text), ask.bind(), ask.describe(), ask.execute()];
-const state = () => room.show("select id, n from acc order by id").replaceAll("\n", " ");
+const run = (text: string) => [
+  requests.parse(text),
+  requests.bind(),
+  requests.describe(),
+  requests.execute(),
+];
+const state = () => fixture.show("select id, n from acc order by id").replaceAll("\n", " ");
 
 describe("a transaction", () => {
   it("SQ-14 reads its own writes, and publishes them at commit", async () => {
@@ -51,7 +61,7 @@ describe("a transaction", () => {
   it("SQ-14 is refused with 40001 when another node has changed its rows", async () => {
     const { say } = await signedIn();
     await say("begin", "update acc set n = n + 1");
-    room.run("update acc set n = 0 where id = 2");
+    fixture.run("update acc set n = 0 where id = 2");
     expect(await say("commit")).toBe("E40001 ZI");
     expect(state()).toBe("1|10 2|0");
   });
@@ -109,10 +119,10 @@ describe("implicit transactions", () => {
   it("PW-19 extended-protocol statements commit atomically at Sync", async () => {
     const { say } = await signedIn();
     const parts = [...run("delete from acc"), ...run("insert into acc values (1, 1) returning id")];
-    expect(await say(...parts, ask.sync())).toBe("1 2 n C 1 2 T D C ZI");
+    expect(await say(...parts, requests.sync())).toBe("1 2 n C 1 2 T D C ZI");
     expect(state()).toBe("1|1");
     const broken = [...run("delete from acc"), ...run("insert into acc values (1, null)")];
-    expect(await say(...broken, ask.sync())).toBe("1 2 n C 1 2 n E23502 ZI");
+    expect(await say(...broken, requests.sync())).toBe("1 2 n C 1 2 n E23502 ZI");
     expect(state()).toBe("1|1");
   });
 
@@ -120,7 +130,7 @@ describe("implicit transactions", () => {
     const { say } = await signedIn();
     expect(await say(...run("delete from acc where id = 1"))).toBe("1 2 n");
     expect(state()).toBe("1|10 2|20");
-    expect(await say(ask.sync())).toBe("C ZI");
+    expect(await say(requests.sync())).toBe("C ZI");
     expect(state()).toBe("2|20");
   });
 });
@@ -134,7 +144,7 @@ describe("COPY … FROM STDIN", () => {
     await say("create table if not exists copied (a int, b text, c text[])");
     expect(await say("copy copied from stdin")).toBe("G");
     expect(await say(data("1\tx\\ty\\\\\t{a,b}\n2"), data("\t\\N\t\\N\n\\.\n"), end)).toBe("C ZI");
-    expect(room.show("select * from copied order by a")).toBe("1|x\ty\\|{a,b}\n2|NULL|NULL");
+    expect(fixture.show("select * from copied order by a")).toBe("1|x\ty\\|{a,b}\n2|NULL|NULL");
     await say("drop table copied");
   });
 
@@ -162,7 +172,7 @@ it("PW-20 a follower refuses writes unless the session enables forwarding", asyn
 it("SQ-16 multi-region mode refuses CREATE TABLE and gives the reason", async () => {
   const { say, received, stream } = await signedIn({ hasTables: false });
   expect(await say("create table more (a int)")).toBe("E0A000 ZI");
-  stream.push(ask.query("create table more (a int)"));
+  stream.push(requests.query("create table more (a int)"));
   await settle();
   expect(`${received[0]?.content}`).toContain("not supported with several regions");
 });
@@ -184,7 +194,7 @@ describe("an error after a commit", () => {
   it("says that the statement was committed if its rows are lost", async () => {
     const { send, received, letters } = await signedIn();
     const failed = { code: "57014", message: "its thread was ended", details: {} };
-    const next = vi.spyOn(room.host, "next").mockReturnValueOnce({ failed });
+    const next = vi.spyOn(fixture.host, "next").mockReturnValueOnce({ failed });
     await send("insert into acc values (3, 30) returning n");
     next.mockRestore();
     expect(`${received[1]?.content}`).toContain("the statement was committed (INSERT 0 1)");

@@ -29,8 +29,8 @@ test("MR-43 a write that comes before the founding waits for it, and is told to 
   await us?.write([put("late")]);
   await world.everywhere("early");
   await world.everywhere("late");
-  expect(eu?.said("region_settled")).toBe(1);
-  expect(eu?.said("region_needs_copy")).toBe(0);
+  expect(eu?.countLogged("region_settled")).toBe(1);
+  expect(eu?.countLogged("region_needs_copy")).toBe(0);
 });
 
 test("MR-43 a leader whose configuration says something else settles the region anew", async () => {
@@ -52,11 +52,11 @@ test("MR-44 regions of three nodes each, with equal names, reach each other thro
   await follower?.write([put("b")]);
   await world.everywhere("b");
   const leader = await world.leader(EU);
-  await leader.seesAs(US, { state: "streaming", lagEntries: 0 });
+  await leader.awaitRegionHealth(US, { state: "streaming", lagEntries: 0 });
   const { regions, region } = await leader.health();
   expect(region).toBe(EU);
   expect(regions?.[0]?.address).toMatch(/^us-\d:7688$/);
-  await follower?.seesAs(EU, { state: "unknown", lagEntries: 0 });
+  await follower?.awaitRegionHealth(EU, { state: "unknown", lagEntries: 0 });
 });
 
 test("MR-44 a region goes on through its other nodes when the one that was told is gone", async () => {
@@ -67,7 +67,7 @@ test("MR-44 a region goes on through its other nodes when the one that was told 
   await (await world.leader(US)).stop();
   await eu.write([put("b")]);
   await world.everywhere("b");
-  expect(eu.said("node_failed")).toBe(0);
+  expect(eu.countLogged("node_failed")).toBe(0);
 });
 
 test("MR-44 a leader that does not serve yet sends nobody to itself by another address", async () => {
@@ -84,7 +84,7 @@ test("MR-44 a leader that does not serve yet sends nobody to itself by another a
   const found = new Set<string | null | undefined>();
   for (let look = 0; look < 40; look += 1) {
     await world.run(new Promise<void>((next) => void world.time.after(50, next)));
-    found.add(((await world.run(eu?.sees(US) as never)) as { address: string }).address);
+    found.add(((await world.run(eu?.regionHealth(US) as never)) as { address: string }).address);
   }
   expect([...found]).toEqual(["us-1:7688"]);
 });
@@ -128,15 +128,15 @@ test("MR-49 a region with another strategy or list is refused, and both say why"
   const world = await started([EU, US], 1, { us: { strategy: "manual" } });
   const [eu, us] = world.nodes;
   await eu?.write([put("a")]);
-  await eu?.seesAs(US, { state: "refused" });
-  expect(await world.run(eu?.sees(US) as never)).toMatchObject({
+  await eu?.awaitRegionHealth(US, { state: "refused" });
+  expect(await world.run(eu?.regionHealth(US) as never)).toMatchObject({
     reason: expect.stringMatching(/CONFLICT_STRATEGY is manual there and last_write_wins here/),
   });
-  expect(us?.said("region_disagrees")).toBe(1);
+  expect(us?.countLogged("region_disagrees")).toBe(1);
   expect(await us?.has("a")).toBe(false);
   await us?.restart({});
   await world.everywhere("a");
-  await eu?.seesAs(US, { state: "streaming", reason: null });
+  await eu?.awaitRegionHealth(US, { state: "streaming", reason: null });
 });
 
 test("MR-50 a promotion is part of every region's state, and late writes of another are merged (FC-118)", async () => {
@@ -172,8 +172,8 @@ test("MR-51 a region that was given up is told nothing until it is readmitted", 
   expect(await eu?.order("give up region", { region: "us" })).toMatchObject({ given_up: true });
   await eu?.write([put("b")]);
   await us?.write([put("c")]);
-  await us?.seesAs(EU, { state: "refused" });
-  expect(await world.run(eu?.sees(US) as never)).toMatchObject({ state: "given_up" });
+  await us?.awaitRegionHealth(EU, { state: "refused" });
+  expect(await world.run(eu?.regionHealth(US) as never)).toMatchObject({ state: "given_up" });
   await expect(eu?.order("give up region", { region: "mars" })).rejects.toMatchObject({
     code: "NOT_FOUND",
   });
@@ -219,7 +219,7 @@ test("MR-43 MR-51 a copy takes no write until it is adopted, then goes on from w
   await world.everywhere("b");
   await world.everywhere("c");
   expect(await us?.has("a")).toBe(true);
-  await eu?.seesAs(US, { state: "streaming", lagEntries: 0 });
+  await eu?.awaitRegionHealth(US, { state: "streaming", lagEntries: 0 });
 });
 
 test("MR-52 the leader measures how far the others are behind, and whose clock is ahead", async () => {
@@ -231,7 +231,7 @@ test("MR-52 the leader measures how far the others are behind, and whose clock i
   world.cut(EU, US);
   for (const id of ["a", "b", "c"]) await eu?.write([put(id)]);
   await world.time.advance(3_000);
-  const seen = await world.run(eu?.sees(US) as never);
+  const seen = await world.run(eu?.regionHealth(US) as never);
   expect(seen).toMatchObject({ state: "asking", lagEntries: 3, address: "us-1:7688" });
   expect((seen as { clockAheadMs: number }).clockAheadMs).toBeGreaterThan(3_000_000);
   expect(await us?.write([put("still")])).toMatchObject({ durability: "quorum" });
@@ -247,8 +247,8 @@ test("MR-46 a clock that is ahead is reported, and when it is right again", asyn
   const [eu, us] = world.nodes;
   for (const id of ["a", "b", "c"]) await us?.write([put(id)]);
   await world.everywhere("c");
-  expect(eu?.said("region_clock_ahead")).toBe(1);
-  expect(eu?.said("region_clock_back")).toBe(0);
+  expect(eu?.countLogged("region_clock_ahead")).toBe(1);
+  expect(eu?.countLogged("region_clock_back")).toBe(0);
 });
 
 test("MR-51 nobody but a leader of a founded region takes orders about regions", async () => {
@@ -279,12 +279,12 @@ test("MR-53 a region is not founded, and takes no write, before all its members 
   await world.start([first, second] as LabNode[]);
   const leader = await world.leader(EU);
   const write = leader.writing([put("a")]);
-  await world.until(() => leader.said("region_waits") > 0);
+  await world.until(() => leader.countLogged("region_waits") > 0);
   expect(await leader.health()).toMatchObject({
     healthy: false,
     reason: expect.stringMatching(/n3 does not say so/),
   });
-  expect(leader.said("region_settled")).toBe(0);
+  expect(leader.countLogged("region_settled")).toBe(0);
   await world.start([third] as LabNode[]);
   expect(await world.run(write)).toMatchObject({ durability: "quorum" });
   await world.start(world.of(US));
@@ -304,9 +304,9 @@ test("MR-52 a region that is gone is not told to be streaming, though nothing is
   const [eu, us] = world.nodes;
   await eu?.write([put("a")]);
   await world.everywhere("a");
-  await eu?.seesAs(US, { state: "streaming", lagEntries: 0 });
+  await eu?.awaitRegionHealth(US, { state: "streaming", lagEntries: 0 });
   await us?.stop();
-  await eu?.seesAs(US, { state: "asking", lagEntries: 0 });
+  await eu?.awaitRegionHealth(US, { state: "asking", lagEntries: 0 });
   await us?.restart();
-  await eu?.seesAs(US, { state: "streaming" });
+  await eu?.awaitRegionHealth(US, { state: "streaming" });
 });

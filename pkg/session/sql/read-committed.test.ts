@@ -1,10 +1,10 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
-import { settle, signIn } from "../../../test/support/sql/bare-connection.js";
-import { openSqlRoom, type SqlRoom } from "../../../test/support/sql/sql-room.js";
+import { openAuthenticated, settle } from "../../../test/support/sql/bare-connection.js";
+import { openSqlFixture, type SqlFixture } from "../../../test/support/sql/sql-room.js";
 
-let room: SqlRoom;
+let room: SqlFixture;
 beforeAll(async () => {
-  room = await openSqlRoom();
+  room = await openSqlFixture();
 });
 afterAll(() => room.close());
 beforeEach(() => {
@@ -15,7 +15,7 @@ beforeEach(() => {
 });
 
 async function signedIn() {
-  const peer = await signIn(room);
+  const peer = await openAuthenticated(room);
   /** Letters of the answers, and the fields of rows. */
   const heard = () =>
     peer.received

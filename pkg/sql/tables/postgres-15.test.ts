@@ -1,7 +1,7 @@
 import { execFileSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { expect, it } from "vitest";
-import { openSqlRoom, type SqlRoom } from "../../../test/support/sql/sql-room.js";
+import { openSqlFixture, type SqlFixture } from "../../../test/support/sql/sql-room.js";
 import { SqlError } from "../errors.js";
 
 /**
@@ -19,7 +19,7 @@ const blocks = readFileSync(FILE, "utf8")
     return { statement, answer: answer.join("\n") };
   });
 
-function answerOf(room: SqlRoom, statement: string): string {
+function answerOf(room: SqlFixture, statement: string): string {
   try {
     return room.show(statement);
   } catch (error) {
@@ -47,7 +47,7 @@ if (process.env.UPDATE === "1") {
 }
 
 it("SQ-1 statements that write have the answers that PostgreSQL gives", async () => {
-  const room = await openSqlRoom();
+  const room = await openSqlFixture();
   const ours = blocks.map(({ statement }) => ({ statement, answer: answerOf(room, statement) }));
   await room.close();
   expect(blocks.length).toBeGreaterThan(100);

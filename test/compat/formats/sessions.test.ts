@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished } from "vitest";
 import type { RowFormat } from "../../../pkg/session/index.js";
-import { allRows, openQueryRoom } from "../../support/query-room.js";
-import { openSqlRoom } from "../../support/sql/sql-room.js";
+import { allRows, openQueryFixture } from "../../support/query-room.js";
+import { openSqlFixture } from "../../support/sql/sql-room.js";
 import { type Cases, expectFixture } from "./fixture.js";
 import { readStored } from "./state-log.js";
 
@@ -9,7 +9,7 @@ import { readStored } from "./state-log.js";
 const RANDOM_NAME = /[0-9a-z]{11}[0-9a-f]{10}(?![0-9a-z])/g;
 
 it("the cached results of idempotent Cypher requests keep their bytes", async () => {
-  const session = await openQueryRoom();
+  const session = await openQueryFixture();
   onTestFinished(() => session.close());
   const json: RowFormat = { kind: "json", face: "readable" };
   const packStream: RowFormat = { kind: "packstream", elementIds: true, utc: false };
@@ -33,7 +33,7 @@ it("the cached results of idempotent Cypher requests keep their bytes", async ()
 });
 
 it("table definitions, rows, index entries and sequences keep their bytes", async () => {
-  const sql = await openSqlRoom();
+  const sql = await openSqlFixture();
   onTestFinished(() => sql.close());
   sql.run(`
     CREATE SCHEMA app;

@@ -3,8 +3,8 @@ import { systemTimers } from "../../../pkg/runtime/node/index.js";
 import { type SeededRandom, seededRandom } from "../../../pkg/simulation/seeded-random.js";
 import {
   bytesOf,
-  CHOICE,
-  GREETING,
+  HANDSHAKE,
+  MANIFEST_CHOICE,
   openConnection,
   type Step,
   settle,
@@ -16,7 +16,7 @@ const SEED = Number(process.env.SIM_SEED ?? 1);
 const MESSAGES_PER_CONNECTION = 20;
 
 /** Client request sequences, in which any byte may be corrupted. */
-const PLAYS: readonly (readonly Step[])[] = [
+const SCRIPTS: readonly (readonly Step[])[] = [
   ["run", "pull"],
   ["begin", "run", "discard", "commit"],
   ["begin", "run", "rollback"],
@@ -42,20 +42,25 @@ it(`BO-20 ${COUNT} corrupted messages each get a response or a closed connection
   const random = seededRandom(SEED);
   const seen = new Map<string, number>();
   for (let damages = 0; damages < COUNT; ) {
-    const { stream, connection, received, surprises } = openConnection({ messageBytesMax: 10_000 });
-    stream.push(Buffer.concat([GREETING, CHOICE, bytesOf("hello", "logon")]));
+    const {
+      stream,
+      connection,
+      received,
+      surprises: loggedErrors,
+    } = openConnection({ messageBytesMax: 10_000 });
+    stream.push(Buffer.concat([HANDSHAKE, MANIFEST_CHOICE, bytesOf("hello", "logon")]));
     for (let at = 0; at < MESSAGES_PER_CONNECTION && !connection.isClosed; at += 1) {
-      const bytes = bytesOf(...(PLAYS[random.below(PLAYS.length)] as readonly Step[]));
-      const isDamaged = random.chance(1, 2);
-      const sent = isDamaged ? mutate(bytes, random) : bytes;
-      damages += isDamaged ? 1 : 0;
+      const bytes = bytesOf(...(SCRIPTS[random.below(SCRIPTS.length)] as readonly Step[]));
+      const isCorrupted = random.chance(1, 2);
+      const sent = isCorrupted ? mutate(bytes, random) : bytes;
+      damages += isCorrupted ? 1 : 0;
       const cut = random.below(sent.length);
       stream.push(sent.subarray(0, cut));
       stream.push(sent.subarray(cut));
       if (random.chance(1, 3)) await new Promise<void>((done) => systemTimers.soon(done));
     }
     await settle();
-    expect(surprises, `seed ${SEED}, damage ${damages}`).toEqual([]);
+    expect(loggedErrors, `seed ${SEED}, damage ${damages}`).toEqual([]);
     for (const answer of received) seen.set(answer, (seen.get(answer) ?? 0) + 1);
     connection.stop();
   }

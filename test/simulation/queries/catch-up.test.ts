@@ -1,7 +1,7 @@
 import { beforeAll, expect, it } from "vitest";
 import { encodeOperations } from "../../../pkg/storage/index.js";
 import type { Machine } from "./machine.js";
-import { QueriesWorld } from "./world.js";
+import { QueriesSimulation } from "./world.js";
 
 /** A seed that selects `semi_sync`, in which a pair accepts writes without its standby. */
 const SEED = 1;
@@ -19,12 +19,12 @@ beforeAll(async () => {
 it.each(["ha_standby", "multi_region"] as const)(
   "RB-15 %s: a restarted follower is unhealthy until it has the leader's commit",
   async (mode) => {
-    const world = new QueriesWorld(mode, SEED, undefined);
+    const world = new QueriesSimulation(mode, SEED, undefined);
     const machines = world.clusters[0]?.machines as readonly Machine[];
     const replicatorOf = ({ process }: Machine) => process?.queries && process.replicator;
     const story = async () => {
       await world.start();
-      await world.raised();
+      await world.awaitFormatLevel();
       await world.wait(1_000, 1_000);
       const leader = machines.map(replicatorOf).find((one) => one?.isLeader());
       const follower = machines.find((one) => replicatorOf(one) !== leader) as Machine;

@@ -4,32 +4,32 @@ import { type Queries, QueryError, type RowFormat } from "../../../pkg/session/i
 import type { SeededRandom } from "../../support/index.js";
 import { allRows } from "../../support/query-room.js";
 import type { NodeProcess } from "./machine.js";
-import type { Cluster, QueriesWorld } from "./world.js";
+import type { Cluster, QueriesSimulation } from "./world.js";
 
 const JSON_ROWS: RowFormat = { kind: "json", face: "readable" };
 
 /** Sizes of the workload's data. */
 const ACCOUNTS = 4;
 const JOBS = 30;
-const THINGS = 5;
+const MERGE_KEYS = 5;
 const SEATS = 6;
 const SUM = 100;
 
-type Ask = (text: string, parameters?: JsonObject) => Promise<unknown[][]>;
+type RunQuery = (text: string, parameters?: JsonObject) => Promise<unknown[][]>;
 
 /** Counts of operations that were acknowledged, and of those with an unknown outcome. */
 interface Tally {
-  sure: number;
-  maybe: number;
+  acknowledged: number;
+  unknown: number;
 }
-const none = (): Tally => ({ sure: 0, maybe: 0 });
+const none = (): Tally => ({ acknowledged: 0, unknown: 0 });
 
 /** The node's process died during a request, so its outcome is unknown. */
-class Lost extends Error {}
+class ProcessDied extends Error {}
 
 /** Simulated clients that run transactions on one cluster and record the acknowledged outcomes. */
 export class Clients {
-  readonly #world: QueriesWorld;
+  readonly #world: QueriesSimulation;
   readonly #cluster: Cluster;
   readonly #random: SeededRandom;
   readonly #taken: unknown[] = [];
@@ -41,12 +41,12 @@ export class Clients {
    * Per client, the possible values of its profile property: the last acknowledged one and any
    * later unknown ones.
    */
-  readonly #told = new Map<string, number[]>();
+  readonly #profileValues = new Map<string, number[]>();
   /** Maximum think time between transactions, and maximum request latency. */
   readonly #thinkMs: number;
-  readonly #wayMs: number;
+  readonly #latencyMs: number;
   /** Some runs use few transaction types, which increases contention. */
-  readonly #doings: readonly ((name: string) => Promise<void>)[];
+  readonly #workloads: readonly ((name: string) => Promise<void>)[];
   #profile = "";
   #requests = 0;
   /** The latest commit seen. Drivers read at or after it unless bookmarks are disabled. */
@@ -55,24 +55,24 @@ export class Clients {
    * The minimum bookmark of every read, because a lagging standby may not have the initial data
    * yet.
    */
-  #least: Position | undefined;
+  #minBookmark: Position | undefined;
 
-  constructor(world: QueriesWorld, cluster: Cluster) {
+  constructor(world: QueriesSimulation, cluster: Cluster) {
     this.#world = world;
     this.#cluster = cluster;
     this.#random = world.random.fork(`clients-${cluster.name}`);
     this.#thinkMs = this.#random.pick([0, 5, 50]);
-    this.#wayMs = this.#random.pick([1, 5, 20]);
-    const doings = [
+    this.#latencyMs = this.#random.pick([1, 5, 20]);
+    const workloads = [
       this.#add,
       this.#addByReading,
       this.#transfer,
-      this.#take,
+      this.#claimJob,
       this.#merge,
       this.#book,
-      this.#describe,
+      this.#blindWrite,
     ];
-    this.#doings = this.#random.shuffle(doings).slice(0, this.#random.between(1, 4));
+    this.#workloads = this.#random.shuffle(workloads).slice(0, this.#random.between(1, 4));
   }
 
   async prepare(): Promise<void> {
@@ -81,47 +81,47 @@ export class Clients {
       `UNWIND range(1, ${JOBS}) AS id CREATE (:Job {of: $of, id: id, state: 'open'})`,
       "CREATE (:Counter {of: $of, sum: 0}), (:Room {of: $of})",
     ];
-    for (const text of all) await this.#named((ask) => ask(text));
-    const [[id] = []] = await this.#named((ask) =>
-      ask("CREATE (p:Profile {of: $of}) RETURN elementId(p)"),
+    for (const text of all) await this.#withRequestId((query) => query(text));
+    const [[id] = []] = await this.#withRequestId((query) =>
+      query("CREATE (p:Profile {of: $of}) RETURN elementId(p)"),
     );
     this.#profile = String(id);
-    this.#least = this.#bookmark;
+    this.#minBookmark = this.#bookmark;
   }
 
   /** Runs one client for `times` sequential transactions. */
   async work(name: string, times: number): Promise<void> {
     for (let time = 0; time < times; time += 1) {
       await this.#world.wait(0, this.#thinkMs);
-      await this.#random.pick(this.#doings).call(this, name);
+      await this.#random.pick(this.#workloads).call(this, name);
     }
   }
 
   async #add(): Promise<void> {
     const text = "MATCH (c:Counter {of: $of}) SET c.sum = c.sum + 1";
-    count(this.#added, await this.#transact((ask) => ask(text)));
+    count(this.#added, await this.#transact((query) => query(text)));
   }
 
   /** A read-modify-write through the client. */
   async #addByReading(): Promise<void> {
-    const answer = await this.#transact(async (ask) => {
-      const [[sum]] = (await ask("MATCH (c:Counter {of: $of}) RETURN c.sum")) as [[number]];
-      return ask("MATCH (c:Counter {of: $of}) SET c.sum = $sum", { sum: sum + 1 });
+    const result = await this.#transact(async (query) => {
+      const [[sum]] = (await query("MATCH (c:Counter {of: $of}) RETURN c.sum")) as [[number]];
+      return query("MATCH (c:Counter {of: $of}) SET c.sum = $sum", { sum: sum + 1 });
     });
-    count(this.#added, answer);
+    count(this.#added, result);
   }
 
   async #transfer(): Promise<void> {
     const [from, to] = [this.#random.between(1, ACCOUNTS), this.#random.between(1, ACCOUNTS)];
-    await this.#transact(async (ask) => {
-      await ask("MATCH (a:Account {of: $of, id: $from}) SET a.sum = a.sum - 1", { from });
-      return ask("MATCH (a:Account {of: $of, id: $to}) SET a.sum = a.sum + 1", { to });
+    await this.#transact(async (query) => {
+      await query("MATCH (a:Account {of: $of, id: $from}) SET a.sum = a.sum - 1", { from });
+      return query("MATCH (a:Account {of: $of, id: $to}) SET a.sum = a.sum + 1", { to });
     });
   }
 
-  async #take(): Promise<void> {
-    const rows = await this.#transact((ask) =>
-      ask(`MATCH (j:Job {of: $of, state: 'open'}) WITH j LIMIT 1
+  async #claimJob(): Promise<void> {
+    const rows = await this.#transact((query) =>
+      query(`MATCH (j:Job {of: $of, state: 'open'}) WITH j LIMIT 1
            SET j.state = 'taken' RETURN j.id`),
     );
     count(this.#claims, rows, rows?.length);
@@ -130,21 +130,21 @@ export class Clients {
 
   /** Both regions merge the same `Shared` nodes. */
   async #merge(): Promise<void> {
-    const id = this.#random.between(1, THINGS);
-    const answer = await this.#transact(async (ask) => {
-      await ask("MERGE (:Shared {id: $id})", { id });
-      return ask("MERGE (t:Thing {of: $of, id: $id}) SET t.times = coalesce(t.times, 0) + 1", {
+    const id = this.#random.between(1, MERGE_KEYS);
+    const result = await this.#transact(async (query) => {
+      await query("MERGE (:Shared {id: $id})", { id });
+      return query("MERGE (t:Thing {of: $of, id: $id}) SET t.times = coalesce(t.times, 0) + 1", {
         id,
       });
     });
-    count(this.#merged, answer);
+    count(this.#merged, result);
   }
 
   /** Locks the room with a dummy write, as Neo4j users do, then checks for a free seat. */
   async #book(): Promise<void> {
-    const rows = await this.#transact(async (ask) => {
-      await ask("MATCH (r:Room {of: $of}) SET r.lock = true REMOVE r.lock");
-      return ask(
+    const rows = await this.#transact(async (query) => {
+      await query("MATCH (r:Room {of: $of}) SET r.lock = true REMOVE r.lock");
+      return query(
         `MATCH (r:Room {of: $of}) WHERE COUNT { (r)<-[:IN]-() } < ${SEATS}
          CREATE (r)<-[:IN]-(g:Guest {of: $of}) RETURN 1`,
       );
@@ -153,68 +153,71 @@ export class Clients {
   }
 
   /** Blind writes: each client sets its own property of one shared node. */
-  async #describe(name: string): Promise<void> {
-    const values = this.#told.get(name) ?? [];
+  async #blindWrite(name: string): Promise<void> {
+    const values = this.#profileValues.get(name) ?? [];
     const value = (values.at(-1) ?? 0) + 1;
     const text = `MATCH (p) WHERE elementId(p) = $id SET p.${name} = $value`;
-    const answer = await this.#transact((ask) => ask(text, { id: this.#profile, value }));
-    this.#told.set(name, answer === undefined ? [...values, value] : [value]);
+    const result = await this.#transact((query) => query(text, { id: this.#profile, value }));
+    this.#profileValues.set(name, result === undefined ? [...values, value] : [value]);
   }
 
-  #named<T>(work: (ask: Ask) => Promise<T>): Promise<T> {
+  #withRequestId<T>(work: (query: RunQuery) => Promise<T>): Promise<T> {
     this.#requests += 1;
-    return this.#repeat(work, `${this.#cluster.name}${this.#requests}`) as Promise<T>;
+    return this.#retry(work, `${this.#cluster.name}${this.#requests}`) as Promise<T>;
   }
 
   /** @returns undefined if the transaction had no request id and its outcome is unknown */
-  #transact<T>(work: (ask: Ask) => Promise<T>): Promise<T | undefined> {
-    return this.#random.chance(3, 4) ? this.#named(work) : this.#repeat(work, undefined);
+  #transact<T>(work: (query: RunQuery) => Promise<T>): Promise<T | undefined> {
+    return this.#random.chance(3, 4) ? this.#withRequestId(work) : this.#retry(work, undefined);
   }
 
   /** Retries on any running node until the commit is acknowledged, as drivers do. */
-  async #repeat<T>(
-    work: (ask: Ask) => Promise<T>,
+  async #retry<T>(
+    work: (query: RunQuery) => Promise<T>,
     requestId: string | undefined,
   ): Promise<T | undefined> {
-    for (let tries = 1; ; tries += 1) {
-      const place = await this.#somebody();
+    for (let attempts = 1; ; attempts += 1) {
+      const node = await this.#pickNode();
       const attempt = { isCommitting: false };
       try {
-        const answer = await answered(place, this.#once(place.queries, work, requestId, attempt));
+        const result = await unlessDead(
+          node,
+          this.#attempt(node.queries, work, requestId, attempt),
+        );
         this.#world.count("done");
-        return answer;
+        return result;
       } catch (error) {
-        this.#world.count(wordOf(error));
+        this.#world.count(codeOf(error));
         if (requestId === undefined && attempt.isCommitting && isUnknown(error)) return undefined;
-        if (!mayRepeat(error) || tries === TRIES_MAX) {
-          throw new Error(`${requestId} after ${tries} attempts: ${String(error)}`);
+        if (!isRetryable(error) || attempts === ATTEMPTS_MAX) {
+          throw new Error(`${requestId} after ${attempts} attempts: ${String(error)}`);
         }
         await this.#world.wait(5, 200);
       }
     }
   }
 
-  async #once<T>(
+  async #attempt<T>(
     queries: Queries,
-    work: (ask: Ask) => Promise<T>,
+    work: (query: RunQuery) => Promise<T>,
     requestId: string | undefined,
     attempt: { isCommitting: boolean },
   ): Promise<T> {
-    const after = this.#random.chance(1, 2) ? this.#bookmark : this.#least;
+    const after = this.#random.chance(1, 2) ? this.#bookmark : this.#minBookmark;
     const transaction = await queries.begin({ requestId, after });
-    const answer = await work(async (text, parameters = {}) => {
-      await this.#world.wait(0, this.#wayMs);
+    const result = await work(async (text, parameters = {}) => {
+      await this.#world.wait(0, this.#latencyMs);
       const all = { ...parameters, of: this.#cluster.name };
       return allRows(await transaction.run(text, all, JSON_ROWS));
     });
     attempt.isCommitting = true;
     const bookmark = await transaction.commit();
     if (bookmark.index > (this.#bookmark?.index ?? 0)) this.#bookmark = bookmark;
-    return answer;
+    return result;
   }
 
   /** Picks a running node, usually the leader, as drivers do. */
-  async #somebody(): Promise<Place> {
+  async #pickNode(): Promise<OpenProcess> {
     for (;;) {
       const up = this.#cluster.machines.flatMap(({ process }) => (isOpen(process) ? process : []));
       const leader = up.find(({ replicator }) => replicator?.isLeader());
@@ -226,17 +229,17 @@ export class Clients {
 
   /** @returns the differences between the final state and the acknowledged outcomes */
   async check(): Promise<readonly string[]> {
-    this.#least = this.#bookmark;
+    this.#minBookmark = this.#bookmark;
     const problems: string[] = [];
     const expect = async (what: string, text: string, isRight: (row: unknown[]) => boolean) => {
-      const [row = []] = await this.#named((ask) => ask(text));
+      const [row = []] = await this.#withRequestId((query) => query(text));
       if (!isRight(row)) problems.push(`${what}: ${JSON.stringify(row)}`);
     };
-    const { sure, maybe } = this.#added;
+    const { acknowledged, unknown } = this.#added;
     await expect(
-      `counter, ${sure} and ${maybe}`,
+      `counter, ${acknowledged} and ${unknown}`,
       "MATCH (c:Counter {of: $of}) RETURN c.sum",
-      ([sum]) => isOf(sum, this.#added),
+      ([sum]) => isWithin(sum, this.#added),
     );
     const accounts = "MATCH (a:Account {of: $of}) RETURN sum(a.sum)";
     await expect("accounts", accounts, ([sum]) => sum === ACCOUNTS * SUM);
@@ -244,19 +247,25 @@ export class Clients {
     const taken = new Set(this.#taken);
     await expect(`jobs, ${this.#taken}`, jobs, ([ids]) => {
       const known = (ids as unknown[]).filter((id) => taken.has(id));
-      return known.length === this.#taken.length && isOf((ids as unknown[]).length, this.#claims);
+      return (
+        known.length === this.#taken.length && isWithin((ids as unknown[]).length, this.#claims)
+      );
     });
-    const things = `MATCH (t:Thing {of: $of})
+    const mergedQuery = `MATCH (t:Thing {of: $of})
       RETURN coalesce(sum(t.times), 0), count(*) = count(DISTINCT t.id)`;
-    await expect("merged", things, ([times, once]) => isOf(times, this.#merged) && once === true);
+    await expect(
+      "merged",
+      mergedQuery,
+      ([times, once]) => isWithin(times, this.#merged) && once === true,
+    );
     const guests = "MATCH (g:Guest {of: $of}) RETURN count(g)";
     await expect(
       "guests",
       guests,
-      ([found]) => isOf(found, this.#booked) && Number(found) <= SEATS,
+      ([found]) => isWithin(found, this.#booked) && Number(found) <= SEATS,
     );
     await expect("profile", "MATCH (p:Profile {of: $of}) RETURN properties(p)", ([found]) =>
-      [...this.#told].every(([name, values]) =>
+      [...this.#profileValues].every(([name, values]) =>
         values.includes((found as JsonObject)[name] as number),
       ),
     );
@@ -269,32 +278,34 @@ export class Clients {
       "MATCH (n) WITH n ORDER BY elementId(n) RETURN elementId(n), labels(n), properties(n)";
     const edges = `MATCH (a)-[r]->(b) WITH a, r, b ORDER BY elementId(r)
       RETURN elementId(r), type(r), elementId(a), elementId(b), properties(r)`;
-    return JSON.stringify(await this.#named(async (ask) => [await ask(nodes), await ask(edges)]));
+    return JSON.stringify(
+      await this.#withRequestId(async (query) => [await query(nodes), await query(edges)]),
+    );
   }
 }
 
-const TRIES_MAX = 300;
+const ATTEMPTS_MAX = 300;
 
-type Place = NodeProcess & { readonly queries: Queries };
-const isOpen = (process: NodeProcess | undefined): process is Place =>
+type OpenProcess = NodeProcess & { readonly queries: Queries };
+const isOpen = (process: NodeProcess | undefined): process is OpenProcess =>
   process?.queries !== undefined;
 
-function answered<T>({ ended }: NodeProcess, work: Promise<T>): Promise<T> {
+function unlessDead<T>({ ended }: NodeProcess, work: Promise<T>): Promise<T> {
   const gone = ended.promise.then(() => {
-    throw new Lost("the process is gone");
+    throw new ProcessDied("the process is gone");
   });
   return Promise.race([work, gone]);
 }
 
-function count(tally: Tally, answer: unknown, times = 1): void {
-  if (answer === undefined) tally.maybe += 1;
-  else tally.sure += times;
+function count(tally: Tally, result: unknown, times = 1): void {
+  if (result === undefined) tally.unknown += 1;
+  else tally.acknowledged += times;
 }
 
-const isOf = (found: unknown, { sure, maybe }: Tally): boolean =>
-  typeof found === "number" && found >= sure && found <= sure + maybe;
+const isWithin = (found: unknown, { acknowledged, unknown }: Tally): boolean =>
+  typeof found === "number" && found >= acknowledged && found <= acknowledged + unknown;
 
-const REPEATED: ReadonlySet<ErrorCode> = new Set([
+const RETRYABLE_CODES: ReadonlySet<ErrorCode> = new Set([
   "COMMIT_UNKNOWN",
   "NOT_LEADER",
   "NO_LEADER",
@@ -305,14 +316,15 @@ const REPEATED: ReadonlySet<ErrorCode> = new Set([
   "KEY_BLOCKED",
 ]);
 
-const wordOf = (error: unknown): string =>
+const codeOf = (error: unknown): string =>
   error instanceof ReplicationError || error instanceof QueryError ? error.code : String(error);
 
 const isUnknown = (error: unknown): boolean =>
-  error instanceof Lost || (error instanceof ReplicationError && error.outcome === "unknown");
+  error instanceof ProcessDied ||
+  (error instanceof ReplicationError && error.outcome === "unknown");
 
-function mayRepeat(error: unknown): boolean {
-  if (error instanceof Lost) return true;
-  if (error instanceof ReplicationError) return REPEATED.has(error.code);
+function isRetryable(error: unknown): boolean {
+  if (error instanceof ProcessDied) return true;
+  if (error instanceof ReplicationError) return RETRYABLE_CODES.has(error.code);
   return error instanceof QueryError && error.isTransient;
 }

@@ -20,22 +20,22 @@ import {
   type SimNetwork,
   type VirtualTime,
 } from "../../support/index.js";
-import { type Mistake, withMistake } from "./mistakes.js";
+import { type PlantedBug, withPlantedBug } from "./mistakes.js";
 
-interface MachineWorld {
+interface MachineContext {
   readonly time: VirtualTime;
   readonly random: SeededRandom;
   readonly network: SimNetwork;
   /** A real directory, for SQLite. */
   readonly folder: string;
-  readonly mistake: Mistake | undefined;
+  readonly bug: PlantedBug | undefined;
   /** Log entries that a node retains. A follower that lags further gets a snapshot. */
   readonly trailingEntries: number;
   readonly report: (problem: string) => void;
 }
 
 /** Log events that indicate a bug, because this simulation injects no corruption. */
-const NEVER: ReadonlySet<string> = new Set([
+const FORBIDDEN_EVENTS: ReadonlySet<string> = new Set([
   "log_lost",
   "replica_differs",
   "storage_lost",
@@ -59,19 +59,19 @@ export interface NodeProcess {
 export class Machine {
   readonly name: string;
   readonly config: Config;
-  readonly #world: MachineWorld;
+  readonly #context: MachineContext;
   readonly #random: SeededRandom;
   readonly #disk: SimDisk;
-  #lives = 0;
+  #incarnation = 0;
   /** The length of SQLite's -wal file that survives a power failure. */
   #syncedBytes = 0;
   /** The processes of all incarnations, to close at the end. */
   readonly #opened: NodeProcess[] = [];
   process: NodeProcess | undefined;
 
-  constructor(name: string, settings: Readonly<Record<string, string>>, world: MachineWorld) {
+  constructor(name: string, settings: Readonly<Record<string, string>>, world: MachineContext) {
     this.name = name;
-    this.#world = world;
+    this.#context = world;
     this.#random = world.random.fork(`machine-${name}`);
     this.#disk = new SimDisk({ time: world.time, random: this.#random.fork("disk") });
     this.#disk.syncDelayMs = this.#random.below(4);
@@ -82,12 +82,12 @@ export class Machine {
 
   /** The SQLite file of the current incarnation. */
   get #path(): string {
-    return join(this.#world.folder, `${this.name}-${this.#lives}`, "graph.db");
+    return join(this.#context.folder, `${this.name}-${this.#incarnation}`, "graph.db");
   }
 
   boot(): void {
     if (this.process !== undefined) return;
-    const { time, network } = this.#world;
+    const { time, network } = this.#context;
     const clock = time.clock({ skewMs: this.#random.between(-500, 500) });
     const process: NodeProcess = {
       clock,
@@ -97,21 +97,22 @@ export class Machine {
     this.process = process;
     this.#opened.push(process);
     this.#open(process).catch((error: Error) => {
-      if (this.process === process) this.#world.report(`${this.name} does not start: ${error}`);
+      if (this.process === process) this.#context.report(`${this.name} does not start: ${error}`);
     });
   }
 
   async #open(process: NodeProcess): Promise<void> {
     const { clock, network } = process;
-    const { mistake, trailingEntries, report } = this.#world;
+    const { bug, trailingEntries, report } = this.#context;
     const { config } = this;
     const logger: Logger = {
       log: (_level, event, message, fields) => {
-        if (NEVER.has(event)) report(`${this.name}: ${message} ${JSON.stringify(fields)}`);
+        if (FORBIDDEN_EVENTS.has(event))
+          report(`${this.name}: ${message} ${JSON.stringify(fields)}`);
       },
       child: () => logger,
     };
-    const random = this.#random.fork(`life-${this.#lives}`);
+    const random = this.#random.fork(`life-${this.#incarnation}`);
     const world = { clock, timers: clock, random, logger };
     const storage = await this.#openStorage(clock, logger);
     process.storage = storage;
@@ -145,7 +146,7 @@ export class Machine {
       ...world,
       replicator,
       storage,
-      service: withMistake(service, storage, mistake),
+      service: withPlantedBug(service, storage, bug),
       readLevel,
       threads: "single",
       importDir: null,
@@ -186,7 +187,7 @@ export class Machine {
   end(how: "kill" | "power"): void {
     const { process } = this;
     if (process === undefined) return;
-    const { network } = this.#world;
+    const { network } = this.#context;
     this.process = undefined;
     process.clock.halt();
     process.network.end();
@@ -197,7 +198,7 @@ export class Machine {
       this.#disk.kill();
       network.killHost(this.name);
     }
-    this.#takeOver(how);
+    this.#copyFilesForRestart(how);
     process.ended.resolve();
   }
 
@@ -213,9 +214,9 @@ export class Machine {
   /**
    * Copies SQLite's files for the next incarnation, because the dead process still has them open.
    */
-  #takeOver(how: "kill" | "power"): void {
+  #copyFilesForRestart(how: "kill" | "power"): void {
     const before = this.#path;
-    this.#lives += 1;
+    this.#incarnation += 1;
     mkdirSync(join(this.#path, ".."), { recursive: true });
     for (const side of ["", "-wal"]) {
       if (existsSync(`${before}${side}`)) copyFileSync(`${before}${side}`, `${this.#path}${side}`);

@@ -5,7 +5,7 @@ import type { GraphNode, Operation, SqliteStorage } from "../../../pkg/storage/i
 /**
  * Planted bugs in the operations that queries write to the log. The checks must detect each one.
  */
-export const MISTAKES = [
+export const PLANTED_BUGS = [
   "versions unguarded",
   "versions of the last look",
   "things put whole",
@@ -14,34 +14,34 @@ export const MISTAKES = [
   "answers made anew",
   "request ids forgotten",
 ] as const;
-export type Mistake = (typeof MISTAKES)[number];
+export type PlantedBug = (typeof PLANTED_BUGS)[number];
 
 type Writer = Pick<Service, "write" | "allows">;
 
-export function withMistake(
+export function withPlantedBug(
   service: Service,
   storage: SqliteStorage,
-  mistake: Mistake | undefined,
+  bug: PlantedBug | undefined,
 ): Writer {
-  if (mistake === undefined) return service;
+  if (bug === undefined) return service;
   return {
     allows: (feature) => service.allows(feature),
     write: async (operations, options) => {
       const given = operations as readonly Operation[];
-      if (mistake === "request ids forgotten") {
+      if (bug === "request ids forgotten") {
         return service.write(given, { ...options, requestId: undefined });
       }
-      return service.write(await mistaken(given, storage, mistake), options);
+      return service.write(await applyBug(given, storage, bug), options);
     },
   };
 }
 
-async function mistaken(
+async function applyBug(
   operations: readonly Operation[],
   storage: SqliteStorage,
-  mistake: Exclude<Mistake, "request ids forgotten">,
+  bug: Exclude<PlantedBug, "request ids forgotten">,
 ): Promise<readonly Operation[]> {
-  switch (mistake) {
+  switch (bug) {
     case "touches dropped":
       return operations.map((one) =>
         one.op === "touch_node" ? { op: "patch_node", id: one.id, properties: {} } : one,
@@ -54,10 +54,12 @@ async function mistaken(
       return Promise.all(operations.map((one) => guardedNow(one, storage)));
     case "things put whole":
       return Promise.all(
-        operations.map((one) => putWhole(one, (id) => storage.getNode(id, NO_POSITION))),
+        operations.map((one) => asFullOverwrite(one, (id) => storage.getNode(id, NO_POSITION))),
       );
     case "earlier copies put whole":
-      return Promise.all(operations.map((one) => putWhole(one, (id) => earlierCopy(id, storage))));
+      return Promise.all(
+        operations.map((one) => asFullOverwrite(one, (id) => earlierCopy(id, storage))),
+      );
   }
 }
 
@@ -85,7 +87,7 @@ async function earlierCopy(id: string, storage: SqliteStorage): Promise<GraphNod
   return earlier;
 }
 
-async function putWhole(
+async function asFullOverwrite(
   one: Operation,
   read: (id: string) => Promise<GraphNode | undefined>,
 ): Promise<Operation> {

@@ -1,7 +1,7 @@
 import { beforeAll, describe, expect, it } from "vitest";
 import { MODES } from "../../../pkg/simulation/topology.js";
 import { runsOf, someOf } from "../../support/quick-share.js";
-import { MISTAKES, type Mistake } from "./mistakes.js";
+import { PLANTED_BUGS, type PlantedBug } from "./mistakes.js";
 import { runSeed } from "./run.js";
 
 /** `SIM_SEED` sets the first seed, and `SIM_COUNT` the number of runs. */
@@ -43,7 +43,7 @@ describe("concurrent transactions under crashes and partitions", () => {
 });
 
 /** By mode, the first seed to try: one that has exposed the bug before. */
-const PLANTED: Readonly<Record<Mistake, readonly [number | null, number, number, number]>> = {
+const PLANTED: Readonly<Record<PlantedBug, readonly [number | null, number, number, number]>> = {
   "versions unguarded": [1, 1, 1, 1],
   "versions of the last look": [6, 5, 5, 4],
   // On a standalone node, the read barrier and the lock make this variant correct.
@@ -53,18 +53,18 @@ const PLANTED: Readonly<Record<Mistake, readonly [number | null, number, number,
   "answers made anew": [22, 28, 3, 2],
   "request ids forgotten": [22, 2, 9, 6],
 };
-const CASES = MISTAKES.flatMap((mistake) =>
+const CASES = PLANTED_BUGS.flatMap((bug) =>
   MODES.flatMap((mode, at) => {
-    const seed = PLANTED[mistake][at];
-    return typeof seed === "number" ? [[mistake, mode, seed] as const] : [];
+    const seed = PLANTED[bug][at];
+    return typeof seed === "number" ? [[bug, mode, seed] as const] : [];
   }),
 );
 const SEARCHED_MAX = 40;
 
 describe("detects a planted bug", () => {
-  it.each(someOf(CASES))("%s in %s", async (mistake, mode, seed) => {
+  it.each(someOf(CASES))("%s in %s", async (bug, mode, seed) => {
     for (let at = seed; at < seed + SEARCHED_MAX; at += 1)
-      if ((await runSeed(mode, at, mistake)).problems.length > 0) return;
+      if ((await runSeed(mode, at, bug)).problems.length > 0) return;
     expect.unreachable(`${SEARCHED_MAX} seeds do not notice it`);
   });
 });

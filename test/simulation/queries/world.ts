@@ -6,7 +6,7 @@ import { type ModeName, sitesOf, WITNESS } from "../../../pkg/simulation/topolog
 import { type SeededRandom, SimNetwork, seededRandom, VirtualTime } from "../../support/index.js";
 import { settleDisk } from "../support/settle-disk.js";
 import { Machine } from "./machine.js";
-import type { Mistake } from "./mistakes.js";
+import type { PlantedBug } from "./mistakes.js";
 
 export interface Cluster {
   readonly name: string;
@@ -14,7 +14,7 @@ export interface Cluster {
 }
 
 /** The simulated machines of one replication mode, and their fault injection. */
-export class QueriesWorld {
+export class QueriesSimulation {
   readonly time = new VirtualTime({ settle: settleDisk });
   readonly random: SeededRandom;
   readonly clusters: readonly Cluster[];
@@ -25,10 +25,10 @@ export class QueriesWorld {
   readonly #folder = mkdtempSync(join(existsSync("/dev/shm") ? "/dev/shm" : tmpdir(), "queries-"));
   readonly #mayLosePower: boolean;
   /** Maximum interval between two faults in a cluster. */
-  readonly #restMs: number;
-  #isCalm = false;
+  readonly #faultIntervalMs: number;
+  #faultsStopped = false;
 
-  constructor(mode: ModeName, seed: number, mistake: Mistake | undefined) {
+  constructor(mode: ModeName, seed: number, bug: PlantedBug | undefined) {
     const { time } = this;
     const random = seededRandom(`queries-${mode}-${seed}`);
     this.random = random;
@@ -38,13 +38,13 @@ export class QueriesWorld {
     // In `semi_sync` mode, a power failure on the standby could lose acknowledged writes that it
     // held only in memory.
     this.#mayLosePower = mode !== "ha_standby" || syncMode === "sync";
-    this.#restMs = random.pick([100, 300, 1_000]);
+    this.#faultIntervalMs = random.pick([100, 300, 1_000]);
     const world = {
       time,
       random,
       network: this.#network,
       folder: this.#folder,
-      mistake,
+      mistake: bug,
       trailingEntries: random.pick([20, 10_000]),
       report: (problem: string) => void this.problems.push(problem),
     };
@@ -78,22 +78,22 @@ export class QueriesWorld {
    * Waits until the first leader has raised the format level. Below it, queries have weaker
    * guarantees.
    */
-  async raised(): Promise<void> {
+  async awaitFormatLevel(): Promise<void> {
     const isRaised = async ({ process }: Machine) => {
       const format = await process?.storage?.format?.();
       return format !== undefined && format.level === format.newest;
     };
     while (!(await Promise.all(this.#machines.map(isRaised))).every(Boolean)) {
-      await this.wait(LOOK_MS, LOOK_MS);
+      await this.wait(POLL_MS, POLL_MS);
     }
   }
 
   /** Injects crashes and partitions into one cluster while its clients run. */
-  async disturb(cluster: Cluster): Promise<void> {
+  async injectFaults(cluster: Cluster): Promise<void> {
     for (let faults = this.random.between(1, FAULTS_MAX); faults > 0; faults -= 1) {
-      await this.wait(10, this.#restMs);
-      if (this.#isCalm) return;
-      if (cluster.machines.length > 1 && this.random.chance(1, 3)) await this.#cut(cluster);
+      await this.wait(10, this.#faultIntervalMs);
+      if (this.#faultsStopped) return;
+      if (cluster.machines.length > 1 && this.random.chance(1, 3)) await this.#partition(cluster);
       else await this.#kill(cluster);
     }
   }
@@ -113,19 +113,19 @@ export class QueriesWorld {
    * Partitions one machine from the others in one or both directions, and sometimes from the
    * witness too.
    */
-  async #cut({ machines }: Cluster): Promise<void> {
+  async #partition({ machines }: Cluster): Promise<void> {
     const { name } = this.random.pick(machines);
     const others = this.#machines.map((machine) => machine.name).filter((other) => other !== name);
     if (this.random.chance(1, 2)) others.push(WITNESS);
-    const [isDeaf, isMute] = this.random.pick([
+    const [cutsInbound, cutsOutbound] = this.random.pick([
       [true, true],
       [true, false],
       [false, true],
     ] as const);
     const set = (cut: boolean) => {
       for (const other of others) {
-        if (isDeaf) this.#network.setLink(other, name, { cut });
-        if (isMute) this.#network.setLink(name, other, { cut });
+        if (cutsInbound) this.#network.setLink(other, name, { cut });
+        if (cutsOutbound) this.#network.setLink(name, other, { cut });
       }
     };
     this.count("cut");
@@ -134,22 +134,22 @@ export class QueriesWorld {
     set(false);
   }
 
-  calm(): void {
-    this.#isCalm = true;
+  stopFaults(): void {
+    this.#faultsStopped = true;
   }
 
   /**
    * Waits until the nodes of each cluster have equal digests and all clusters have the same graph.
    */
-  async agree(all: readonly { graph(): Promise<string> }[]): Promise<void> {
-    for (let waitedMs = 0; ; waitedMs += LOOK_MS) {
+  async awaitConvergence(all: readonly { graph(): Promise<string> }[]): Promise<void> {
+    for (let waitedMs = 0; ; waitedMs += POLL_MS) {
       const problem = this.#differing() ?? (await differing(all));
       if (problem === undefined) return;
-      if (waitedMs > AGREE_MS_MAX) {
+      if (waitedMs > CONVERGENCE_MS_MAX) {
         this.problems.push(problem);
         return;
       }
-      await this.wait(LOOK_MS, LOOK_MS);
+      await this.wait(POLL_MS, POLL_MS);
     }
   }
 
@@ -169,8 +169,8 @@ export class QueriesWorld {
 
 /** The number of faults is bounded, because a pair without its standby accepts no writes. */
 const FAULTS_MAX = 5;
-const LOOK_MS = 200;
-const AGREE_MS_MAX = 60_000;
+const POLL_MS = 200;
+const CONVERGENCE_MS_MAX = 60_000;
 
 async function differing(
   all: readonly { graph(): Promise<string> }[],

@@ -26,7 +26,7 @@ import {
   type SimNetwork,
   type VirtualTime,
 } from "../../support/index.js";
-import { StateFile, type StorageWitness, SurvivingStorage } from "../support/surviving-storage.js";
+import { StateFile, type StorageObserver, SurvivingStorage } from "../support/surviving-storage.js";
 import {
   type CallFaults,
   type CallHits,
@@ -43,7 +43,7 @@ export type CoreStep = ReturnType<RaftCore["step"]>;
 /** Observes one machine's steps, log lines and failures. */
 export interface Witness {
   onStep(machine: Machine, before: RaftState, input: RaftInput, step: CoreStep): void;
-  storageOf(machine: Machine): StorageWitness;
+  storageOf(machine: Machine): StorageObserver;
   onLine(machine: Machine, event: string, message: string, fields: LogFields): void;
   /** The node reported a failure or could not start. */
   onFailure(machine: Machine, reason: string): void;
@@ -315,7 +315,7 @@ export class Machine {
     process.clock.halt();
     process.storage?.end();
     this.#network?.end();
-    this.#file.fallBack(this.#random);
+    this.#file.crash(this.#random);
     if (how === "power") {
       this.disk.crash();
       network.vanishHost(this.id);

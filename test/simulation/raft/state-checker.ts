@@ -1,6 +1,6 @@
 import { hash } from "node:crypto";
 import type { ApplyResult, Digest, Entry } from "../../../pkg/replication/ports/index.js";
-import type { StorageWitness } from "../support/surviving-storage.js";
+import type { StorageObserver } from "../support/surviving-storage.js";
 import type { CoreChecker } from "./core-checker.js";
 import { isSame } from "./core-checker.js";
 import type { Violations } from "./violation.js";
@@ -23,7 +23,7 @@ export class StateChecker {
     this.#core = core;
   }
 
-  witness(node: string): StorageWitness {
+  witness(node: string): StorageObserver {
     return {
       onApplied: (entries, results, digest) => {
         this.#onApplied(node, entries, results);

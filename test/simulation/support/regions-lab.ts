@@ -63,7 +63,7 @@ const TICKS_MAX = 2_000_000;
 const LIMITS = { ...DEFAULT_LIMITS, commitTimeoutMs: COMMIT_MS, drainTimeoutMs: 1_000 };
 
 type Storage = Awaited<ReturnType<typeof openStorage>>;
-export type Given = Partial<MultiRegionSettings> & {
+export type NodeSettings = Partial<MultiRegionSettings> & {
   readonly skewMs?: number;
   /**
    * The host name that the region's only node uses for itself. Other regions reach it by `name`.
@@ -102,20 +102,20 @@ export class LabNode {
   readonly #lab: RegionsLab;
   readonly #folder = mkdtempSync(join(tmpdir(), "regions-lab-"));
   #disk: SimDisk;
-  #lives = 0;
+  #incarnation = 0;
   #ids = 0;
   clock: NodeTime;
   client: ReplicatorClient;
   storage: Storage | undefined;
-  #given: Given;
+  #settings: NodeSettings;
 
-  constructor(lab: RegionsLab, region: RegionId, at: number, given: Given) {
+  constructor(lab: RegionsLab, region: RegionId, at: number, given: NodeSettings) {
     this.#lab = lab;
     this.region = region;
     // Node ids deliberately repeat across regions.
     this.id = parseNodeId(`n${at}`) as NodeId;
     this.name = `${region}-${at}`;
-    this.#given = given;
+    this.#settings = given;
     this.#disk = new SimDisk({ time: lab.time, random: lab.random.fork(this.name) });
     this.clock = lab.time.clock({ skewMs: given.skewMs ?? 0 });
     this.client = this.#newClient();
@@ -141,9 +141,9 @@ export class LabNode {
   }
 
   async #open(): Promise<OpenChannel> {
-    this.#lives += 1;
+    this.#incarnation += 1;
     const { network, metrics } = this.#lab;
-    const random = this.#lab.random.fork(`${this.name}-${this.#lives}`);
+    const random = this.#lab.random.fork(`${this.name}-${this.#incarnation}`);
     const logger: Logger = {
       log: (_level, event, _message, fields = {}) => void this.lines.push({ event, fields }),
       child: () => logger,
@@ -175,8 +175,8 @@ export class LabNode {
         bootstrap: true,
         founders: this.#lab
           .of(this.region)
-          .map(({ id, name }) => ({ id, address: at(this.#given.innerName ?? name) })),
-        address: at(this.#given.innerName ?? this.name),
+          .map(({ id, name }) => ({ id, address: at(this.#settings.innerName ?? name) })),
+        address: at(this.#settings.innerName ?? this.name),
         electionTimeoutMs: ELECTION_MS,
         heartbeatMs: 40,
         leaderLeaseMs: 100,
@@ -190,7 +190,7 @@ export class LabNode {
       links: transport(`${this.region}.${this.id}`),
       keysOf: keysOfCommand,
       encode: encodeRegionOperation,
-      region: { ...this.#lab.settingsOf(this.region), ...this.#given },
+      region: { ...this.#lab.settingsOf(this.region), ...this.#settings },
     });
     return openDirectChannel({
       ...ports,
@@ -213,9 +213,9 @@ export class LabNode {
   }
 
   /** Restarts the node on the same data with new settings. */
-  async restart(given: Given = {}): Promise<void> {
+  async restart(given: NodeSettings = {}): Promise<void> {
     await this.stop();
-    this.#given = given;
+    this.#settings = given;
     this.clock = this.#lab.time.clock({ skewMs: given.skewMs ?? 0 });
     this.storage = await openStorage(join(this.#folder, "graph.db"));
     this.client = this.#newClient();
@@ -261,14 +261,14 @@ export class LabNode {
     return this.#lab.run(this.client.health());
   }
 
-  async sees(region: RegionId): Promise<RegionHealth | undefined> {
+  async regionHealth(region: RegionId): Promise<RegionHealth | undefined> {
     return (await this.client.health()).regions?.find((other) => other.region === region);
   }
 
   /** Waits until this node's health report for the region matches `expected`. */
-  seesAs(region: RegionId, expected: Partial<RegionHealth>): Promise<void> {
+  awaitRegionHealth(region: RegionId, expected: Partial<RegionHealth>): Promise<void> {
     return this.#lab.eventually(async () => {
-      const seen: Partial<RegionHealth> = (await this.sees(region)) ?? {};
+      const seen: Partial<RegionHealth> = (await this.regionHealth(region)) ?? {};
       return Object.entries(expected).every(
         ([name, value]) => seen[name as keyof RegionHealth] === value,
       );
@@ -280,7 +280,7 @@ export class LabNode {
   }
 
   /** Counts the node's log lines with this event name. */
-  said(event: string): number {
+  countLogged(event: string): number {
     return this.lines.filter((line) => line.event === event).length;
   }
 }
@@ -308,7 +308,7 @@ export class RegionsLab {
   constructor(
     regions: readonly RegionId[],
     nodesEach: number,
-    given: Readonly<Partial<Record<string, Given>>> = {},
+    given: Readonly<Partial<Record<string, NodeSettings>>> = {},
     metrics: Metrics = noMetrics,
   ) {
     this.#regions = regions;
@@ -360,11 +360,11 @@ export class RegionsLab {
 
   /** Polls the condition every 20 ms of simulated time until it holds. */
   async eventually(condition: () => Promise<boolean>): Promise<void> {
-    const isSo = async () => {
+    const poll = async () => {
       while (!(await condition()))
         await new Promise<void>((next) => void this.time.after(20, next));
     };
-    await this.run(isSo());
+    await this.run(poll());
   }
 
   /** Waits for the region to have a leader, and returns it. */

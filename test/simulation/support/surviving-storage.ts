@@ -11,7 +11,7 @@ import { createMemoryStorage, type MemoryStorage } from "../../../pkg/storage/in
 import type { SeededRandom } from "../../support/index.js";
 
 /** Observes every change of the state. */
-export interface StorageWitness {
+export interface StorageObserver {
   onApplied(entries: readonly Entry[], results: readonly ApplyResult[], digest: Digest): void;
   onRestored(digest: Digest): void;
 }
@@ -21,12 +21,12 @@ export interface StorageWitness {
  * survive a crash, and a random prefix of the rest does.
  */
 export class StateFile {
-  #copy: readonly Uint8Array[] = [];
+  #snapshot: readonly Uint8Array[] = [];
   #entries: Entry[] = [];
   #durable = 0;
 
   async load(storage: MemoryStorage): Promise<void> {
-    if (this.#copy.length > 0) await storage.restore(streamOf(this.#copy));
+    if (this.#snapshot.length > 0) await storage.restore(streamOf(this.#snapshot));
     if (this.#entries.length > 0) storage.applyBatch(this.#entries);
   }
 
@@ -38,22 +38,22 @@ export class StateFile {
     this.#durable = this.#entries.length;
   }
 
-  replace(copy: readonly Uint8Array[]): void {
-    this.#copy = copy;
+  replace(snapshot: readonly Uint8Array[]): void {
+    this.#snapshot = snapshot;
     this.#entries = [];
     this.#durable = 0;
   }
 
   /** Simulates a crash: drops a random suffix of the entries that are not durable. */
-  fallBack(random: SeededRandom): void {
+  crash(random: SeededRandom): void {
     this.#entries.length = random.between(this.#durable, this.#entries.length);
     this.#durable = this.#entries.length;
   }
 }
 
-interface Parts {
+interface Deps {
   readonly file: StateFile;
-  readonly witness: StorageWitness;
+  readonly witness: StorageObserver;
   readonly timers: Timers;
   readonly random: SeededRandom;
 }
@@ -64,18 +64,18 @@ interface Parts {
  */
 export class SurvivingStorage implements StateMachine {
   readonly memory = createMemoryStorage();
-  readonly #parts: Parts;
+  readonly #deps: Deps;
   #durable: Position;
   #ended = false;
 
-  private constructor(parts: Parts) {
-    this.#parts = parts;
+  private constructor(deps: Deps) {
+    this.#deps = deps;
     this.#durable = this.memory.getWALPosition();
   }
 
-  static async open(parts: Parts): Promise<SurvivingStorage> {
-    const storage = new SurvivingStorage(parts);
-    await parts.file.load(storage.memory);
+  static async open(deps: Deps): Promise<SurvivingStorage> {
+    const storage = new SurvivingStorage(deps);
+    await deps.file.load(storage.memory);
     storage.#durable = storage.memory.getWALPosition();
     return storage;
   }
@@ -92,8 +92,8 @@ export class SurvivingStorage implements StateMachine {
   applyBatch(entries: readonly Entry[]): readonly ApplyResult[] {
     const results = this.memory.applyBatch(entries);
     if (this.#ended) return results;
-    this.#parts.file.append(entries);
-    this.#parts.witness.onApplied(entries, results, this.memory.digest());
+    this.#deps.file.append(entries);
+    this.#deps.witness.onApplied(entries, results, this.memory.digest());
     return results;
   }
 
@@ -103,11 +103,11 @@ export class SurvivingStorage implements StateMachine {
 
   /** Randomly simulates a checkpoint since the last call. */
   durablePosition(): Position {
-    return this.#parts.random.chance(2, 3) ? this.flush() : this.#durable;
+    return this.#deps.random.chance(2, 3) ? this.flush() : this.#durable;
   }
 
   flush(): Position {
-    if (!this.#ended) this.#parts.file.makeDurable();
+    if (!this.#ended) this.#deps.file.makeDurable();
     this.#durable = this.memory.getWALPosition();
     return this.#durable;
   }
@@ -121,13 +121,13 @@ export class SurvivingStorage implements StateMachine {
   }
 
   async restore(chunks: AsyncIterable<Uint8Array>): Promise<Position> {
-    const { file, witness, timers, random } = this.#parts;
-    const copy: Uint8Array[] = [];
-    for await (const chunk of chunks) copy.push(chunk);
+    const { file, witness, timers, random } = this.#deps;
+    const snapshot: Uint8Array[] = [];
+    for await (const chunk of chunks) snapshot.push(chunk);
     await delay(timers, random.below(20));
-    const position = await this.memory.restore(streamOf(copy));
+    const position = await this.memory.restore(streamOf(snapshot));
     if (this.#ended) return position;
-    file.replace(copy);
+    file.replace(snapshot);
     this.#durable = position;
     witness.onRestored(this.memory.digest());
     await delay(timers, random.below(20));
@@ -139,6 +139,6 @@ export class SurvivingStorage implements StateMachine {
   }
 }
 
-async function* streamOf(copy: readonly Uint8Array[]): AsyncIterable<Uint8Array> {
-  yield* copy;
+async function* streamOf(snapshot: readonly Uint8Array[]): AsyncIterable<Uint8Array> {
+  yield* snapshot;
 }

@@ -30,12 +30,12 @@ export const NO_CALL_FAULTS: CallFaults = {
  * Message types that are never duplicated, because they rely on the connection's at-most-once
  * delivery.
  */
-const ONCE: ReadonlySet<number> = new Set([MessageType.forward, MessageType.order]);
+const AT_MOST_ONCE: ReadonlySet<number> = new Set([MessageType.forward, MessageType.order]);
 
 /** Counts of the faults actually injected. */
 export type CallHits = Record<"lost_question" | "lost_answer" | "doubled" | "late", number>;
 
-interface Parts {
+interface Deps {
   readonly transport: Transport;
   readonly timers: Timers;
   readonly random: SeededRandom;
@@ -45,18 +45,18 @@ interface Parts {
 
 /** Wraps a real transport, and drops, duplicates and reorders its calls. */
 export class UnreliableTransport implements Transport {
-  readonly #parts: Parts;
+  readonly #deps: Deps;
 
-  constructor(parts: Parts) {
-    this.#parts = parts;
+  constructor(deps: Deps) {
+    this.#deps = deps;
   }
 
   listen(handler: RequestHandler) {
-    return this.#parts.transport.listen(handler);
+    return this.#deps.transport.listen(handler);
   }
 
   connect(peer: Parameters<Transport["connect"]>[0]): PeerConnection {
-    const connection = this.#parts.transport.connect(peer);
+    const connection = this.#deps.transport.connect(peer);
     return {
       address: connection.address,
       isConnected: () => connection.isConnected(),
@@ -66,7 +66,7 @@ export class UnreliableTransport implements Transport {
   }
 
   close(): Promise<void> {
-    return this.#parts.transport.close();
+    return this.#deps.transport.close();
   }
 
   async #call(
@@ -74,19 +74,19 @@ export class UnreliableTransport implements Transport {
     message: PeerMessage,
     options: CallOptions,
   ): Promise<PeerMessage> {
-    const { random, timers, hits } = this.#parts;
-    const faults = this.#parts.faults();
+    const { random, timers, hits } = this.#deps;
+    const faults = this.#deps.faults();
     if (random.chance(...faults.late)) {
       hits.late += 1;
       await delay(timers, random.below(faults.lateMsMax + 1));
     }
     if (random.chance(...faults.loss)) {
-      const asked = random.chance(1, 2);
-      hits[asked ? "lost_answer" : "lost_question"] += 1;
-      if (asked) connection.call(message, options).catch(() => {});
+      const isDelivered = random.chance(1, 2);
+      hits[isDelivered ? "lost_answer" : "lost_question"] += 1;
+      if (isDelivered) connection.call(message, options).catch(() => {});
       return this.#lose(options);
     }
-    if (random.chance(...faults.duplicate) && !ONCE.has(message.type)) {
+    if (random.chance(...faults.duplicate) && !AT_MOST_ONCE.has(message.type)) {
       hits.doubled += 1;
       timers.after(random.below(faults.lateMsMax + 1), () => {
         connection.call(message, options).catch(() => {});
@@ -97,7 +97,7 @@ export class UnreliableTransport implements Transport {
 
   /** Fails a call with either a disconnect or a timeout. */
   async #lose({ timeoutMs, priority, signal }: CallOptions): Promise<PeerMessage> {
-    const { random, timers } = this.#parts;
+    const { random, timers } = this.#deps;
     const breaks = random.chance(1, 2) || priority === "bulk";
     await delay(timers, breaks ? 1 : timeoutMs, signal);
     throw new TransportError(breaks ? "DISCONNECTED" : "TIMEOUT", "lost in transit (simulated)");

@@ -25,7 +25,7 @@ const SECRET = new TextEncoder().encode("a secret of the whole cluster");
 /**
  * A witness and its client nodes on a simulated network and disk. `kill` simulates a power failure.
  */
-export class WitnessWorld implements ArbiterUnderTest {
+export class WitnessSimulation implements ArbiterUnderTest {
   readonly ttlMs = 3_000;
   readonly time = new VirtualTime();
   readonly disk: SimDisk;
@@ -43,8 +43,8 @@ export class WitnessWorld implements ArbiterUnderTest {
     this.network = new SimNetwork({ time: this.time, random: this.random });
   }
 
-  static async open(seed = 11): Promise<WitnessWorld> {
-    const world = new WitnessWorld(seed);
+  static async open(seed = 11): Promise<WitnessSimulation> {
+    const world = new WitnessSimulation(seed);
     await world.start();
     return world;
   }
@@ -55,9 +55,9 @@ export class WitnessWorld implements ArbiterUnderTest {
     const transport = this.#transport(HOST, "own", clock);
     await this.run(
       (async () => {
-        const parts = { clock, timers: clock, metrics: noMetrics, fileSystem: this.disk };
+        const deps = { clock, timers: clock, metrics: noMetrics, fileSystem: this.disk };
         const onFailed = (error: Error) => this.failures.push(error.message);
-        this.register = await LeaseRegister.open({ directory: "/leases", onFailed, ...parts });
+        this.register = await LeaseRegister.open({ directory: "/leases", onFailed, ...deps });
         await transport.listen(witnessHandler(this.register));
       })(),
     );

@@ -41,8 +41,8 @@ export function bytesOf(...steps: readonly Step[]): Buffer {
 }
 
 /** The handshake of a driver that supports manifests, and its choice of Bolt 5.8. */
-export const GREETING = Buffer.from("6060b017000001ff000808050002040400000003", "hex");
-export const CHOICE = Buffer.from("0000080500", "hex");
+export const HANDSHAKE = Buffer.from("6060b017000001ff000808050002040400000003", "hex");
+export const MANIFEST_CHOICE = Buffer.from("0000080500", "hex");
 
 /**
  * Returns one row for every statement. The statement `endless` blocks until the session is reset.
@@ -93,28 +93,28 @@ class OneRowSession implements QuerySession {
 export function openConnection(limits: Partial<BoltLimits> = {}) {
   const session = new OneRowSession();
   const clock = { nowMs: 0, monotonicMs: () => clock.nowMs, wallMs: () => clock.nowMs };
-  const surprises: unknown[] = [];
+  const loggedErrors: unknown[] = [];
   const received: string[] = [];
   const dechunker = new Dechunker();
-  let greetingLeft = 4 + 1 + VERSION_RANGES.length * 4 + 1;
-  let isTaking = true;
-  let taken = () => {};
+  let handshakeRemaining = 4 + 1 + VERSION_RANGES.length * 4 + 1;
+  let isReading = true;
+  let resumeWrite = () => {};
   const stream = new Duplex({
     read() {},
     write(bytes: Buffer, _encoding, done) {
-      const skip = Math.min(greetingLeft, bytes.length);
-      greetingLeft -= skip;
-      if (bytes.length === 2 && greetingLeft === 0) received.push("(alive)");
+      const skip = Math.min(handshakeRemaining, bytes.length);
+      handshakeRemaining -= skip;
+      if (bytes.length === 2 && handshakeRemaining === 0) received.push("(alive)");
       dechunker.read(bytes.subarray(skip), 1e9, (message) => {
         if (message === TOO_LARGE) return;
         received.push(REPLIES[new Unpacker(message).structure().tag] ?? "?");
       });
-      if (isTaking) done();
-      else taken = done;
+      if (isReading) done();
+      else resumeWrite = done;
     },
   });
   const logger = {
-    log: (...line: unknown[]) => void surprises.push(line),
+    log: (...line: unknown[]) => void loggedErrors.push(line),
     child: () => logger,
   };
   const connection = new BoltConnection(stream, {
@@ -130,14 +130,22 @@ export function openConnection(limits: Partial<BoltLimits> = {}) {
     timers: { after: (): Cancel => () => {}, soon: systemTimers.soon },
     logger: logger as never,
   });
-  const stopTaking = () => {
-    isTaking = false;
+  const stopReading = () => {
+    isReading = false;
     return () => {
-      isTaking = true;
-      taken();
+      isReading = true;
+      resumeWrite();
     };
   };
-  return { connection, stream, session, received, clock, surprises, stopTaking };
+  return {
+    connection,
+    stream,
+    session,
+    received,
+    clock,
+    surprises: loggedErrors,
+    stopTaking: stopReading,
+  };
 }
 
 /** Runs the event loop until all work that needs no external input is done. */

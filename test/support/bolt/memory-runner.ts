@@ -23,7 +23,7 @@ export class MemoryRunner implements QueryRunner {
   readonly graph = new MemoryGraph();
   readonly engine = new CypherEngine();
   /** The options of each transaction begun, in order, for assertions. */
-  readonly seen: TransactionOptions[] = [];
+  readonly transactions: TransactionOptions[] = [];
   readonly clients: SessionClient[] = [];
   open = 0;
   table: RoutingTable = { writer: null, readers: [], ttlSeconds: 10 };
@@ -44,11 +44,11 @@ export class MemoryRunner implements QueryRunner {
 
   newId = () => String(this.#ids++);
 
-  commit(draft: WriteSet): string {
+  commit(writeSet: WriteSet): string {
     const { refusal } = this;
     this.refusal = undefined;
     if (refusal !== undefined) throw refusal;
-    this.graph.commit(draft);
+    this.graph.commit(writeSet);
     this.#commits += 1;
     return this.bookmark;
   }
@@ -61,7 +61,7 @@ export class MemoryRunner implements QueryRunner {
 class MemorySession implements QuerySession {
   readonly #runner: MemoryRunner;
   readonly #client: SessionClient;
-  #draft: WriteSet | undefined;
+  #writeSet: WriteSet | undefined;
   #resets = 0;
 
   constructor(runner: MemoryRunner, client: SessionClient) {
@@ -71,8 +71,8 @@ class MemorySession implements QuerySession {
 
   async begin(options: TransactionOptions): Promise<void> {
     for (const bookmark of options.bookmarks) parseBookmark(bookmark, "bookmarks");
-    this.#runner.seen.push(options);
-    this.#draft = new WriteSet(this.#runner.graph);
+    this.#runner.transactions.push(options);
+    this.#writeSet = new WriteSet(this.#runner.graph);
   }
 
   async run(
@@ -81,11 +81,11 @@ class MemorySession implements QuerySession {
     options: TransactionOptions | null,
   ): Promise<QueryResult> {
     if (options !== null) await this.begin(options);
-    const draft = this.#draft as WriteSet;
+    const writeSet = this.#writeSet as WriteSet;
     const query = this.#runner.engine.prepare(text);
     let seed = 1;
     const execution = query.start({
-      writeSet: draft,
+      writeSet,
       parameters,
       clock: { statement: 0n, transaction: 0n },
       random: () => {
@@ -95,7 +95,7 @@ class MemorySession implements QuerySession {
       newId: this.#runner.newId,
     });
     const end = (): QuerySummary => {
-      const bookmark = options === null ? undefined : this.#runner.commit(draft);
+      const bookmark = options === null ? undefined : this.#runner.commit(writeSet);
       const type = query.writes ? (query.columns.length > 0 ? "rw" : "w") : "r";
       return { type, counters: { ...execution.counters }, bookmark };
     };
@@ -136,18 +136,18 @@ class MemorySession implements QuerySession {
   }
 
   async commit(): Promise<string> {
-    const draft = this.#draft as WriteSet;
-    this.#draft = undefined;
-    return this.#runner.commit(draft);
+    const writeSet = this.#writeSet as WriteSet;
+    this.#writeSet = undefined;
+    return this.#runner.commit(writeSet);
   }
 
   async rollback(): Promise<void> {
-    this.#draft = undefined;
+    this.#writeSet = undefined;
   }
 
   async reset(): Promise<void> {
     this.#resets += 1;
-    this.#draft = undefined;
+    this.#writeSet = undefined;
   }
 
   async close(): Promise<void> {

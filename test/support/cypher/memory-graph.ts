@@ -20,21 +20,21 @@ import {
 } from "../../../pkg/values/index.js";
 
 /** Entities sorted by id. */
-class Shelf<T extends { readonly id: string }> {
-  readonly things = new Map<string, T>();
+class SortedEntities<T extends { readonly id: string }> {
+  readonly entities = new Map<string, T>();
   #sorted: readonly T[] | undefined;
 
-  set(thing: T): void {
-    this.things.set(thing.id, thing);
+  set(entity: T): void {
+    this.entities.set(entity.id, entity);
     this.#sorted = undefined;
   }
 
   delete(id: string): void {
-    if (this.things.delete(id)) this.#sorted = undefined;
+    if (this.entities.delete(id)) this.#sorted = undefined;
   }
 
   page({ after, limit }: PageRequest): readonly T[] {
-    this.#sorted ??= [...this.things.values()].sort((a, b) => (a.id < b.id ? -1 : 1));
+    this.#sorted ??= [...this.entities.values()].sort((a, b) => (a.id < b.id ? -1 : 1));
     const sorted = this.#sorted;
     let low = 0;
     let high = after === undefined ? 0 : sorted.length;
@@ -47,16 +47,16 @@ class Shelf<T extends { readonly id: string }> {
   }
 }
 
-function shelfOf<T extends { readonly id: string }>(
-  shelves: Map<string, Shelf<T>>,
+function bucketOf<T extends { readonly id: string }>(
+  buckets: Map<string, SortedEntities<T>>,
   key: string,
-): Shelf<T> {
-  let shelf = shelves.get(key);
-  if (shelf === undefined) {
-    shelf = new Shelf();
-    shelves.set(key, shelf);
+): SortedEntities<T> {
+  let bucket = buckets.get(key);
+  if (bucket === undefined) {
+    bucket = new SortedEntities();
+    buckets.set(key, bucket);
   }
-  return shelf;
+  return bucket;
 }
 
 /** An index treats 1 and 1.0 as equal. */
@@ -67,38 +67,41 @@ const indexKey = (value: Value): string => {
 
 /** An in-memory `GraphSource` that commits write sets directly, in place of the log and storage. */
 export class MemoryGraph implements GraphSource {
-  readonly #nodes = new Shelf<SourceNode>();
-  readonly #edges = new Shelf<SourceEdge>();
-  readonly #byLabel = new Map<string, Shelf<SourceNode>>();
-  readonly #byType = new Map<string, Shelf<SourceEdge>>();
-  readonly #leaving = new Map<string, Shelf<SourceEdge>>();
-  readonly #arriving = new Map<string, Shelf<SourceEdge>>();
-  readonly #indexes: { label: string; property: string; values: Map<string, Shelf<SourceNode>> }[] =
-    [];
+  readonly #nodes = new SortedEntities<SourceNode>();
+  readonly #edges = new SortedEntities<SourceEdge>();
+  readonly #byLabel = new Map<string, SortedEntities<SourceNode>>();
+  readonly #byType = new Map<string, SortedEntities<SourceEdge>>();
+  readonly #outgoing = new Map<string, SortedEntities<SourceEdge>>();
+  readonly #incoming = new Map<string, SortedEntities<SourceEdge>>();
+  readonly #indexes: {
+    label: string;
+    property: string;
+    values: Map<string, SortedEntities<SourceNode>>;
+  }[] = [];
   #version = 0;
 
   addIndex(label: string, property: string): void {
     this.#indexes.push({ label, property, values: new Map() });
-    for (const node of this.#nodes.things.values()) this.#indexValues(node, true);
+    for (const node of this.#nodes.entities.values()) this.#indexValues(node, true);
   }
 
   putNode(id: string, labels: readonly string[], properties: string): void {
-    const before = this.#nodes.things.get(id);
+    const before = this.#nodes.entities.get(id);
     if (before !== undefined) this.#dropNode(before);
     const node = { id, labels, properties, version: this.#version };
     this.#nodes.set(node);
-    for (const label of labels) shelfOf(this.#byLabel, label).set(node);
+    for (const label of labels) bucketOf(this.#byLabel, label).set(node);
     this.#indexValues(node, true);
   }
 
   putEdge(edge: Omit<SourceEdge, "version">): void {
-    const before = this.#edges.things.get(edge.id);
+    const before = this.#edges.entities.get(edge.id);
     if (before !== undefined) this.#dropEdge(before);
     const versioned = { ...edge, version: this.#version };
     this.#edges.set(versioned);
-    shelfOf(this.#byType, edge.type).set(versioned);
-    shelfOf(this.#leaving, edge.from).set(versioned);
-    shelfOf(this.#arriving, edge.to).set(versioned);
+    bucketOf(this.#byType, edge.type).set(versioned);
+    bucketOf(this.#outgoing, edge.from).set(versioned);
+    bucketOf(this.#incoming, edge.to).set(versioned);
   }
 
   #dropNode(node: SourceNode): void {
@@ -110,34 +113,34 @@ export class MemoryGraph implements GraphSource {
   #dropEdge(edge: SourceEdge): void {
     this.#edges.delete(edge.id);
     this.#byType.get(edge.type)?.delete(edge.id);
-    this.#leaving.get(edge.from)?.delete(edge.id);
-    this.#arriving.get(edge.to)?.delete(edge.id);
+    this.#outgoing.get(edge.from)?.delete(edge.id);
+    this.#incoming.get(edge.to)?.delete(edge.id);
   }
 
-  #indexValues(node: SourceNode, isThere: boolean): void {
+  #indexValues(node: SourceNode, isPresent: boolean): void {
     for (const { label, property, values } of this.#indexes) {
       if (!node.labels.includes(label)) continue;
       const value = parseStoredMap(node.properties).get(property);
       if (value === undefined) continue;
-      const shelf = shelfOf(values, indexKey(value));
-      if (isThere) shelf.set(node);
-      else shelf.delete(node.id);
+      const bucket = bucketOf(values, indexKey(value));
+      if (isPresent) bucket.set(node);
+      else bucket.delete(node.id);
     }
   }
 
   /** Applies a transaction's changes under one new version. */
-  commit(draft: WriteSet): void {
+  commit(writeSet: WriteSet): void {
     this.#version += 1;
-    const { nodes, edges } = draft.changes();
-    for (const id of edges.deleted) this.#dropEdge(this.#edges.things.get(id) as SourceEdge);
-    for (const id of nodes.deleted) this.#dropNode(this.#nodes.things.get(id) as SourceNode);
+    const { nodes, edges } = writeSet.changes();
+    for (const id of edges.deleted) this.#dropEdge(this.#edges.entities.get(id) as SourceEdge);
+    for (const id of nodes.deleted) this.#dropNode(this.#nodes.entities.get(id) as SourceNode);
     for (const node of nodes.created) this.#keepNode(node);
-    for (const { id } of nodes.changed) this.#keepNode(draft.node(id) as NodeValue);
+    for (const { id } of nodes.changed) this.#keepNode(writeSet.node(id) as NodeValue);
     for (const { id, from, to, type, properties } of edges.created) {
       this.putEdge({ id, from, to, type, properties: storedText(properties) });
     }
     for (const { id } of edges.changed) {
-      const edge = draft.edge(id);
+      const edge = writeSet.edge(id);
       if (edge === undefined) continue;
       const { from, to, type, properties } = edge;
       this.putEdge({ id, from, to, type, properties: storedText(properties) });
@@ -149,36 +152,36 @@ export class MemoryGraph implements GraphSource {
   }
 
   node(id: string): SourceNode | undefined {
-    return this.#nodes.things.get(id);
+    return this.#nodes.entities.get(id);
   }
 
   edge(id: string): SourceEdge | undefined {
-    return this.#edges.things.get(id);
+    return this.#edges.entities.get(id);
   }
 
-  nodes(place: PageRequest): readonly SourceNode[] {
-    return this.#nodes.page(place);
+  nodes(page: PageRequest): readonly SourceNode[] {
+    return this.#nodes.page(page);
   }
 
-  nodesByLabel(label: string, place: PageRequest): readonly SourceNode[] {
-    return this.#byLabel.get(label)?.page(place) ?? [];
+  nodesByLabel(label: string, page: PageRequest): readonly SourceNode[] {
+    return this.#byLabel.get(label)?.page(page) ?? [];
   }
 
   nodesByValue(
     { label, property, value }: ValueSeek,
-    place: PageRequest,
+    page: PageRequest,
   ): readonly SourceNode[] | undefined {
     const index = this.#indexes.find((one) => one.label === label && one.property === property);
     return index === undefined
       ? undefined
-      : (index.values.get(indexKey(fromStored(JSON.parse(value))))?.page(place) ?? []);
+      : (index.values.get(indexKey(fromStored(JSON.parse(value))))?.page(page) ?? []);
   }
 
-  edgesOf(nodeId: string, filter: EdgeFilter, place: EdgePageRequest): readonly SourceEdge[] {
+  edgesOf(nodeId: string, filter: EdgeFilter, page: EdgePageRequest): readonly SourceEdge[] {
     const { direction, type, other } = filter;
     const whole = { limit: Number.POSITIVE_INFINITY };
-    const leaving = direction === "in" ? [] : (this.#leaving.get(nodeId)?.page(whole) ?? []);
-    const arriving = (direction === "out" ? undefined : this.#arriving.get(nodeId))?.page(whole);
+    const leaving = direction === "in" ? [] : (this.#outgoing.get(nodeId)?.page(whole) ?? []);
+    const arriving = (direction === "out" ? undefined : this.#incoming.get(nodeId))?.page(whole);
     const incoming = (arriving ?? []).filter(({ from }) => direction === "in" || from !== nodeId);
     const fits = (edge: SourceEdge, end: string) =>
       (type === undefined || edge.type === type) && (other === undefined || end === other);
@@ -189,33 +192,31 @@ export class MemoryGraph implements GraphSource {
       into.sort((a, b) => compareUtf8(a.from, b.from) || compareUtf8(a.id, b.id));
     }
     const all = [...out, ...into];
-    const from = place.after === undefined ? 0 : all.indexOf(place.after) + 1;
-    return all.slice(from, from + place.limit);
+    const from = page.after === undefined ? 0 : all.indexOf(page.after) + 1;
+    return all.slice(from, from + page.limit);
   }
 
-  edges(type: string | undefined, place: PageRequest): readonly SourceEdge[] {
-    return type === undefined
-      ? this.#edges.page(place)
-      : (this.#byType.get(type)?.page(place) ?? []);
+  edges(type: string | undefined, page: PageRequest): readonly SourceEdge[] {
+    return type === undefined ? this.#edges.page(page) : (this.#byType.get(type)?.page(page) ?? []);
   }
 
   countNodes(label?: string): number {
-    return (label === undefined ? this.#nodes : this.#byLabel.get(label))?.things.size ?? 0;
+    return (label === undefined ? this.#nodes : this.#byLabel.get(label))?.entities.size ?? 0;
   }
 
   countEdges(type?: string): number {
-    return (type === undefined ? this.#edges : this.#byType.get(type))?.things.size ?? 0;
+    return (type === undefined ? this.#edges : this.#byType.get(type))?.entities.size ?? 0;
   }
 
   labels(): readonly string[] {
     return [...this.#byLabel]
-      .flatMap(([label, { things }]) => (things.size > 0 ? [label] : []))
+      .flatMap(([label, { entities }]) => (entities.size > 0 ? [label] : []))
       .sort();
   }
 
   edgeTypes(): readonly string[] {
     return [...this.#byType]
-      .flatMap(([type, { things }]) => (things.size > 0 ? [type] : []))
+      .flatMap(([type, { entities }]) => (entities.size > 0 ? [type] : []))
       .sort();
   }
 
@@ -224,9 +225,11 @@ export class MemoryGraph implements GraphSource {
   }
 
   propertyKeys(): readonly string[] {
-    const keys = (things: Iterable<{ readonly properties: string }>): string[] =>
-      [...things].flatMap(({ properties }) => [...(parseStoredMap(properties) as ValueMap).keys()]);
-    const all = [...keys(this.#nodes.things.values()), ...keys(this.#edges.things.values())];
+    const keys = (entities: Iterable<{ readonly properties: string }>): string[] =>
+      [...entities].flatMap(({ properties }) => [
+        ...(parseStoredMap(properties) as ValueMap).keys(),
+      ]);
+    const all = [...keys(this.#nodes.entities.values()), ...keys(this.#edges.entities.values())];
     return [...new Set(all)].sort();
   }
 
@@ -265,11 +268,11 @@ export class MemoryGraph implements GraphSource {
   inventory(): Readonly<
     Record<"nodes" | "relationships" | "labels" | "properties", ReadonlySet<string>>
   > {
-    const nodes = [...this.#nodes.things.values()];
-    const edges = [...this.#edges.things.values()];
-    const properties = [...nodes, ...edges].flatMap((thing) =>
-      [...parseStoredMap(thing.properties)].map(
-        ([key, value]) => `${"from" in thing ? "e" : "n"}${thing.id} ${key} ${storedText(value)}`,
+    const nodes = [...this.#nodes.entities.values()];
+    const edges = [...this.#edges.entities.values()];
+    const properties = [...nodes, ...edges].flatMap((entity) =>
+      [...parseStoredMap(entity.properties)].map(
+        ([key, value]) => `${"from" in entity ? "e" : "n"}${entity.id} ${key} ${storedText(value)}`,
       ),
     );
     return {

@@ -18,7 +18,7 @@ const CORPUS = [
 ];
 
 /** Tokens that mutations insert. */
-const PIECES = (
+const FRAGMENTS = (
   "( ) [ ] { } , . : | & ! - -> <- <> = + * / % ^ .. 1 -1 0 1.5 'a' '' null true n m x $p * MATCH " +
   "WHERE WITH RETURN CREATE MERGE SET DELETE REMOVE UNWIND AS ORDER BY SKIP LIMIT DISTINCT OPTIONAL " +
   "CALL EXISTS COUNT COLLECT UNION ALL IN IS NOT NULL AND OR XOR CASE WHEN THEN ELSE END count(*) " +
@@ -27,7 +27,7 @@ const PIECES = (
 ).split(" ");
 
 /** A seeded query fuzzer: the same seed produces the same queries. */
-export class Mutations {
+export class QueryFuzzer {
   #state: number;
 
   constructor(
@@ -81,8 +81,8 @@ export class Mutations {
       const at = this.below(parts.length);
       const kind = this.below(4);
       if (kind === 0) parts.splice(at, 1 + this.below(3));
-      else if (kind === 1) parts.splice(at, 0, ` ${this.#pick(PIECES)} `);
-      else if (kind === 2) parts[at] = ` ${this.#pick(PIECES)} `;
+      else if (kind === 1) parts.splice(at, 0, ` ${this.#pick(FRAGMENTS)} `);
+      else if (kind === 2) parts[at] = ` ${this.#pick(FRAGMENTS)} `;
       else parts.splice(at, 0, ...parts.slice(at, at + 1 + this.below(6)));
     }
     return parts.join("");
@@ -170,13 +170,13 @@ const ADVANCES_MAX = 2_000;
  * @returns the queries that threw anything other than a CypherError
  */
 export function findCrashes(seed: number, count: number): readonly string[] {
-  const mutations = new Mutations(CORPUS, seed);
+  const fuzzer = new QueryFuzzer(CORPUS, seed);
   const engine = new CypherEngine();
   const crashes: string[] = [];
   let session = smallGraph(engine);
   for (let at = 0; at < count; at += 1) {
     if (at % 50 === 0) session = smallGraph(engine);
-    const query = mutations.next();
+    const query = fuzzer.next();
     try {
       const context = session.context(new Map([["p", 1]]));
       const execution = engine.prepare(query).start(context);

@@ -31,9 +31,9 @@ export class Session {
     } = {},
   ) {}
 
-  context(parameters: ValueMap, draft = new WriteSet(this.graph)): QueryContext {
+  context(parameters: ValueMap, writeSet = new WriteSet(this.graph)): QueryContext {
     return {
-      writeSet: draft,
+      writeSet,
       parameters,
       clock: { statement: NOW, transaction: NOW },
       random: () => {
@@ -50,7 +50,7 @@ export class Session {
 
   run(text: string, parameters: ValueMap = new Map()): QueryResult {
     const context = this.context(parameters);
-    const { writeSet: draft } = context;
+    const { writeSet } = context;
     const query = this.engine.prepare(text);
     const execution = query.start(context);
     const rows: (readonly Value[])[] = [];
@@ -61,11 +61,11 @@ export class Session {
       if (progress === "row") rows.push(execution.row);
       if (progress === "pause") pauses += 1;
       if (progress === "commit") {
-        this.graph.commit(draft);
-        draft.reset(this.graph);
+        this.graph.commit(writeSet);
+        writeSet.reset(this.graph);
       }
     }
-    this.graph.commit(draft);
+    this.graph.commit(writeSet);
     return { columns: query.columns, rows, execution, pauses };
   }
 }

@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
 import { type SeededRandom, seededRandom } from "../../../pkg/simulation/seeded-random.js";
-import { hasOrder } from "./brute-force.js";
+import { isLinearizableByBruteForce } from "./brute-force.js";
 import { checkLinearizability, type Operation } from "./index.js";
-import { mutateHistory, randomHistory, wildHistory } from "./random-history.js";
+import { arbitraryHistory, mutateHistory, randomHistory } from "./random-history.js";
 
 const HISTORIES = 2000;
 const WILD = 10_000;
@@ -29,7 +29,7 @@ describe("against brute force", () => {
   it(`LN-1 the checker accepts ${HISTORIES} histories of a correct register`, () => {
     for (let seed = 0; seed < HISTORIES; seed += 1) {
       const history = smallHistory(seededRandom(`correct ${seed}`));
-      expect(hasOrder(history), `seed ${seed}`).toBe(true);
+      expect(isLinearizableByBruteForce(history), `seed ${seed}`).toBe(true);
       expect(checkLinearizability(history).text, `seed ${seed}`).toMatch(/^linearizable/);
     }
   });
@@ -40,7 +40,7 @@ describe("against brute force", () => {
       const random = seededRandom(`changed ${seed}`);
       let history = smallHistory(random);
       for (let i = random.between(2, 8); i > 0; i -= 1) history = mutateHistory(random, history);
-      const expected = hasOrder(history) ? "linearizable" : "violation";
+      const expected = isLinearizableByBruteForce(history) ? "linearizable" : "violation";
       const report = checkLinearizability(history);
       expect(report.verdict, `seed ${seed}\n${report.text}`).toBe(expected);
       seen[expected] += 1;
@@ -53,8 +53,8 @@ describe("against brute force", () => {
     const seen = { linearizable: 0, violation: 0 };
     for (let seed = 0; seed < WILD; seed += 1) {
       const random = seededRandom(`wild ${seed}`);
-      const history = wildHistory(random, random.between(3, 7));
-      const expected = hasOrder(history) ? "linearizable" : "violation";
+      const history = arbitraryHistory(random, random.between(3, 7));
+      const expected = isLinearizableByBruteForce(history) ? "linearizable" : "violation";
       const report = checkLinearizability(history, { explainedKeysMax: 0 });
       expect(report.verdict, `seed ${seed}\n${JSON.stringify(history)}`).toBe(expected);
       seen[expected] += 1;

@@ -5,7 +5,7 @@ import type { Operation, Value } from "./operation.js";
  * Practical for one key and about eight operations. It shares no code with the real checker, so
  * each can validate the other.
  */
-export function hasOrder(history: readonly Operation[]): boolean {
+export function isLinearizableByBruteForce(history: readonly Operation[]): boolean {
   const relevant = history.filter(
     ({ outcome }) => outcome.kind !== "refused" && outcome.kind !== "failed",
   );
@@ -79,12 +79,16 @@ function hasVersions(order: readonly Operation[]): boolean {
       const set = outcome.kind === "mismatch" ? current?.isNot : current?.is;
       set?.add(operation.expect.version);
     }
-    const told = "version" in outcome ? outcome.version : undefined;
-    if (operation.call === "read" && told !== undefined) current?.is.add(told);
+    const reported = "version" in outcome ? outcome.version : undefined;
+    if (operation.call === "read" && reported !== undefined) current?.is.add(reported);
     if (!changes(operation)) continue;
     const after: Value | null = valueAfter([operation]);
-    const isRepeat = after === value && told === undefined;
-    versions.push({ isRepeat, is: new Set(told === undefined ? [] : [told]), isNot: new Set() });
+    const isRepeat = after === value && reported === undefined;
+    versions.push({
+      isRepeat,
+      is: new Set(reported === undefined ? [] : [reported]),
+      isNot: new Set(),
+    });
     value = after;
   }
   return canBeAssigned(versions);

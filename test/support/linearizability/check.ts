@@ -1,4 +1,4 @@
-import { type Explanation, explain, type Judge } from "./explain.js";
+import { type Explanation, explain, type Oracle } from "./explain.js";
 import { type Operation, validateOperation } from "./operation.js";
 import { toProblem } from "./problem.js";
 import { Search, type SearchResult } from "./search.js";
@@ -69,11 +69,11 @@ export function checkLinearizability(
     if (result.answer === "violation") violated.push(key);
   }
   for (const key of violated.slice(0, bounds.explainedKeysMax)) {
-    explanations.push(explain(byKey.get(key) ?? [], new BoundedJudge(bounds)));
+    explanations.push(explain(byKey.get(key) ?? [], new BoundedOracle(bounds)));
   }
-  const facts = { keys: byKey.size, operations: history.length, violated, undecided, explanations };
+  const info = { keys: byKey.size, operations: history.length, violated, undecided, explanations };
   const verdict = verdictOf(violated, undecided);
-  return { verdict, ...facts, steps, text: textOf(verdict, facts) };
+  return { verdict, ...info, steps, text: textOf(verdict, info) };
 }
 
 function search(
@@ -89,7 +89,7 @@ function search(
  * Treats a search that exceeds its budget as "not violated", which only makes the explanation less
  * minimal.
  */
-class BoundedJudge implements Judge {
+class BoundedOracle implements Oracle {
   readonly #bounds: CheckLimits;
   #stepsLeft: number;
   #wasCutShort = false;
@@ -99,12 +99,12 @@ class BoundedJudge implements Judge {
     this.#stepsLeft = bounds.explanationStepsMax;
   }
 
-  get isSpent(): boolean {
+  get isExhausted(): boolean {
     return this.#stepsLeft <= 0;
   }
 
   get wasCutShort(): boolean {
-    return this.#wasCutShort || this.isSpent;
+    return this.#wasCutShort || this.isExhausted;
   }
 
   isViolated(operations: readonly Operation[]): boolean {
@@ -136,15 +136,15 @@ const NAMED_MAX = 20;
 
 function textOf(
   verdict: Verdict,
-  facts: Pick<CheckReport, "keys" | "operations" | "violated" | "undecided" | "explanations">,
+  info: Pick<CheckReport, "keys" | "operations" | "violated" | "undecided" | "explanations">,
 ): string {
-  const lines = [`${verdict}: ${facts.operations} operations on ${facts.keys} keys`];
+  const lines = [`${verdict}: ${info.operations} operations on ${info.keys} keys`];
   const name = (what: string, keys: readonly string[]) => {
     if (keys.length === 0) return;
     const more = keys.length > NAMED_MAX ? ` and ${keys.length - NAMED_MAX} more` : "";
     lines.push(`${what}: ${keys.slice(0, NAMED_MAX).join(", ")}${more}`);
   };
-  name("violated keys", facts.violated);
-  name("undecided keys (a limit was reached)", facts.undecided);
-  return [lines.join("\n"), ...facts.explanations.map(({ text }) => text)].join("\n\n");
+  name("violated keys", info.violated);
+  name("undecided keys (a limit was reached)", info.undecided);
+  return [lines.join("\n"), ...info.explanations.map(({ text }) => text)].join("\n\n");
 }

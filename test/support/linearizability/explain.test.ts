@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { seededRandom } from "../../../pkg/simulation/seeded-random.js";
-import { hasOrder } from "./brute-force.js";
+import { isLinearizableByBruteForce } from "./brute-force.js";
 import { checkLinearizability, type Explanation, type Operation } from "./index.js";
 import { mutateHistory, randomHistory } from "./random-history.js";
 
@@ -123,16 +123,27 @@ describe("explanations", () => {
       if (explanation === undefined) continue;
       violations += 1;
       const { last, core } = explanation;
-      expect(hasOrder(knownAt(history, last.returnedAt)), `prefix of seed ${seed}`).toBe(false);
+      expect(
+        isLinearizableByBruteForce(knownAt(history, last.returnedAt)),
+        `prefix of seed ${seed}`,
+      ).toBe(false);
       const earlier = history.filter(({ returnedAt }) => returnedAt < last.returnedAt);
       const before = Math.max(-1, ...earlier.map(({ returnedAt }) => returnedAt));
-      expect(hasOrder(knownAt(history, before)), `before the prefix of seed ${seed}`).toBe(true);
+      expect(
+        isLinearizableByBruteForce(knownAt(history, before)),
+        `before the prefix of seed ${seed}`,
+      ).toBe(true);
       expect(core.length).toBeGreaterThan(0);
       const prefix = knownAt(history, last.returnedAt);
-      expect(hasOrder(onlyCertain(prefix, core)), `core of seed ${seed}`).toBe(false);
+      expect(isLinearizableByBruteForce(onlyCertain(prefix, core)), `core of seed ${seed}`).toBe(
+        false,
+      );
       for (const one of core) {
         const rest = core.filter((other) => other !== one);
-        expect(hasOrder(onlyCertain(prefix, rest)), `core of seed ${seed} without one`).toBe(true);
+        expect(
+          isLinearizableByBruteForce(onlyCertain(prefix, rest)),
+          `core of seed ${seed} without one`,
+        ).toBe(true);
       }
     }
     expect(violations).toBe(150);

@@ -18,37 +18,37 @@ export interface Explanation {
 }
 
 /** Checks sub-histories of one key within a step budget. */
-export interface Judge {
+export interface Oracle {
   /** True only for a definite violation. An undecided search gives false. */
   isViolated(operations: readonly Operation[]): boolean;
   /** True once the budget is exhausted. */
-  readonly isSpent: boolean;
+  readonly isExhausted: boolean;
   /** True if a search was, or may have been, undecided. */
   readonly wasCutShort: boolean;
 }
 
 /** @param operations - the history of one key, known not to be linearizable */
-export function explain(operations: readonly Operation[], judge: Judge): Explanation {
-  const { prefix, last } = smallestPrefix(operations, judge);
-  const core = smallestCore(prefix, judge).sort((a, b) => a.invokedAt - b.invokedAt);
-  const isSmallest = !judge.wasCutShort;
-  const facts = { key: last.key, prefixOperations: prefix.length, last, core, isSmallest };
-  return { ...facts, text: textOf(facts, operations) };
+export function explain(operations: readonly Operation[], oracle: Oracle): Explanation {
+  const { prefix, last } = smallestPrefix(operations, oracle);
+  const core = smallestCore(prefix, oracle).sort((a, b) => a.invokedAt - b.invokedAt);
+  const isSmallest = !oracle.wasCutShort;
+  const info = { key: last.key, prefixOperations: prefix.length, last, core, isSmallest };
+  return { ...info, text: textOf(info, operations) };
 }
 
 /** Linearizability is prefix-closed, so binary search finds the shortest violating prefix. */
 function smallestPrefix(
   operations: readonly Operation[],
-  judge: Judge,
+  oracle: Oracle,
 ): { readonly prefix: readonly Operation[]; readonly last: Operation } {
   const returns = operations
-    .filter(isCertain)
+    .filter(isDefinite)
     .sort((a, b) => a.returnedAt - b.returnedAt || a.invokedAt - b.invokedAt);
   let low = 0;
   let high = returns.length - 1;
   while (low < high) {
     const middle = (low + high) >> 1;
-    if (judge.isViolated(until(operations, returns[middle]!.returnedAt))) high = middle;
+    if (oracle.isViolated(until(operations, returns[middle]!.returnedAt))) high = middle;
     else low = middle + 1;
   }
   const last = returns[low]!;
@@ -70,7 +70,7 @@ function open(operation: Operation): Operation[] {
 }
 
 /** Removes an operation's response and its precondition, which keeps the search small. */
-function released(operation: Operation): Operation[] {
+function relaxed(operation: Operation): Operation[] {
   const { call, key, client, invokedAt, returnedAt } = operation;
   if (call === "read" || operation.outcome.kind === "mismatch") return [];
   const rest = { key, client, invokedAt, returnedAt } as const;
@@ -79,7 +79,7 @@ function released(operation: Operation): Operation[] {
   return [{ call: "write", ...rest, value: operation.value, outcome }];
 }
 
-function isCertain({ outcome }: Operation): boolean {
+function isDefinite({ outcome }: Operation): boolean {
   return outcome.kind !== "unknown" && outcome.kind !== "refused" && outcome.kind !== "failed";
 }
 
@@ -87,16 +87,16 @@ function isCertain({ outcome }: Operation): boolean {
  * Delta debugging: removes responses in ever smaller groups while the rest remains contradictory.
  * Early responses go first, because the contradiction is usually near the end of the prefix.
  */
-function smallestCore(prefix: readonly Operation[], judge: Judge): Operation[] {
-  let core = prefix.filter(isCertain).sort((a, b) => a.returnedAt - b.returnedAt);
+function smallestCore(prefix: readonly Operation[], oracle: Oracle): Operation[] {
+  let core = prefix.filter(isDefinite).sort((a, b) => a.returnedAt - b.returnedAt);
   for (let size = core.length >> 1; size >= 1; size >>= 1) {
-    for (let at = 0; at < core.length && !judge.isSpent; ) {
+    for (let at = 0; at < core.length && !oracle.isExhausted; ) {
       const rest = [...core.slice(0, at), ...core.slice(at + size)];
       const kept = new Set(rest);
       const weaker = prefix.flatMap((operation) =>
-        !isCertain(operation) || kept.has(operation) ? [operation] : released(operation),
+        !isDefinite(operation) || kept.has(operation) ? [operation] : relaxed(operation),
       );
-      if (judge.isViolated(weaker)) core = rest;
+      if (oracle.isViolated(weaker)) core = rest;
       else at += size;
     }
   }
@@ -105,8 +105,8 @@ function smallestCore(prefix: readonly Operation[], judge: Judge): Operation[] {
 
 const CORE_LINES_MAX = 40;
 
-function textOf(facts: Omit<Explanation, "text">, all: readonly Operation[]): string {
-  const { key, prefixOperations, last, core, isSmallest } = facts;
+function textOf(info: Omit<Explanation, "text">, all: readonly Operation[]): string {
+  const { key, prefixOperations, last, core, isSmallest } = info;
   const width = `${Math.max(...core.map(({ returnedAt }) => returnedAt))}`.length;
   const hint = hintFor(last, all);
   const more = core.length - CORE_LINES_MAX;
@@ -144,7 +144,7 @@ function hintFor(last: Operation, all: readonly Operation[]): string | undefined
 
 /** Formats an operation, without its timestamps. */
 export function describe(operation: Operation): string {
-  return `${operation.client} ${callOf(operation)} → ${answerOf(operation)}`;
+  return `${operation.client} ${callOf(operation)} → ${outcomeOf(operation)}`;
 }
 
 function callOf(operation: Operation): string {
@@ -169,7 +169,7 @@ function callOf(operation: Operation): string {
   }
 }
 
-function answerOf({ outcome }: Operation): string {
+function outcomeOf({ outcome }: Operation): string {
   const version = "version" in outcome && outcome.version !== undefined ? outcome.version : null;
   const at = version === null ? "" : ` at version ${version}`;
   switch (outcome.kind) {

@@ -37,4 +37,10 @@ export {
   type Write,
 } from "./operation.js";
 export { checkPresence, type PresenceInput, type PresenceReport } from "./presence.js";
-export { clockOrder, countedOrder, HistoryRecorder, type Order, type Pending } from "./recorder.js";
+export {
+  HistoryRecorder,
+  logicalTimestamps,
+  monotonicTimestamps,
+  type Pending,
+  type TimestampSource,
+} from "./recorder.js";

@@ -51,9 +51,9 @@ export function toProblem(history: readonly Operation[]): Problem {
   const given = all.filter((operation) => operation !== undefined);
   const valueCount = identities.size + 2;
   const producers = producersOf(given, valueCount);
-  settleWhatWasSeen(given, producers);
-  nameWhatVersionsMean(given);
-  const operations = withoutIdle(given, producers, valueCount).sort(
+  confirmObservedWrites(given, producers);
+  resolveVersionsToValues(given);
+  const operations = withoutIrrelevant(given, producers, valueCount).sort(
     (a, b) => a.source.invokedAt - b.source.invokedAt,
   );
   const events = eventsOf(operations);
@@ -88,7 +88,7 @@ function producersOf(operations: readonly Guarded[], valueCount: number): Produc
  * Observing a value proves that its only writer took effect, and at which version. That writer's
  * precondition then held too, which may prove another write, so the worklist grows during the loop.
  */
-function settleWhatWasSeen(operations: readonly Guarded[], producers: Producers): void {
+function confirmObservedWrites(operations: readonly Guarded[], producers: Producers): void {
   const certain = operations.filter(({ optional }) => !optional);
   for (const { needValue, needVersion, negated } of certain) {
     const producer = needValue > ABSENT && !negated ? producers[needValue] : undefined;
@@ -101,7 +101,7 @@ function settleWhatWasSeen(operations: readonly Guarded[], producers: Producers)
 }
 
 /** Turns a precondition on a known version into one on the value written at that version. */
-function nameWhatVersionsMean(operations: readonly Guarded[]): void {
+function resolveVersionsToValues(operations: readonly Guarded[]): void {
   const assigned = new Map<number, number>();
   for (const { version, sets } of operations) if (version > 0) assigned.set(version, sets);
   for (const operation of operations) {
@@ -115,7 +115,7 @@ function nameWhatVersionsMean(operations: readonly Guarded[]): void {
  * writes if no response depends on the register merely holding a value. If one does, all unobserved
  * values are merged into one.
  */
-function withoutIdle(
+function withoutIrrelevant(
   operations: readonly Guarded[],
   producers: Producers,
   valueCount: number,
@@ -126,14 +126,14 @@ function withoutIdle(
     if (needValue !== NONE) named[needValue] = 1;
     anyValueCounts ||= needPresent || negated || (needVersion > 0 && needValue === NONE);
   }
-  const nameless = valueCount - 1;
+  const unobservedValue = valueCount - 1;
   const kept: Guarded[] = [];
   for (const operation of operations) {
     const { sets, needValue, optional } = operation;
     if (optional && needValue > ABSENT && producers[needValue] === undefined) continue;
     if (optional && sets > ABSENT && named[sets] === 0 && producers[sets] !== null) {
       if (!anyValueCounts) continue;
-      operation.sets = nameless;
+      operation.sets = unobservedValue;
     }
     kept.push(operation);
   }
@@ -221,9 +221,9 @@ function twinsOf(operations: readonly Guarded[]): Int32Array {
   return Int32Array.from(operations, (operation, i) => {
     if (!operation.optional) return NONE;
     const { needValue, needPresent, needVersion, sets } = operation;
-    const likeness = `${needValue},${needPresent},${needVersion},${sets}`;
-    const twin = latest.get(likeness) ?? NONE;
-    latest.set(likeness, i);
+    const signature = `${needValue},${needPresent},${needVersion},${sets}`;
+    const twin = latest.get(signature) ?? NONE;
+    latest.set(signature, i);
     return twin;
   });
 }

@@ -93,12 +93,12 @@ class RandomRegister {
 
   #finish(client: number, request: Request): void {
     this.#requests[client] = undefined;
-    const operation = answered(request.operation, this.#now);
+    const operation = completed(request.operation, this.#now);
     if (!request.isUnknown) {
       this.#history.push(operation);
       return;
     }
-    this.#history.push(unanswered(operation));
+    this.#history.push(timedOut(operation));
     this.#abandoned.push(request);
   }
 
@@ -147,10 +147,11 @@ class RandomRegister {
     const { operation } = request;
     const cell = this.#cell(request.key);
     const mutable = operation as { outcome: Operation["outcome"] };
-    const told = this.#random.chance(this.#options.versionPercent, 100);
+    const reportsVersion = this.#random.chance(this.#options.versionPercent, 100);
     if (operation.call === "read") {
       const { value, version } = cell;
-      if (value !== null) mutable.outcome = { kind: "value", value, ...(told ? { version } : {}) };
+      if (value !== null)
+        mutable.outcome = { kind: "value", value, ...(reportsVersion ? { version } : {}) };
       return;
     }
     if (operation.call === "cas" && !holds(operation.expect, cell)) {
@@ -163,7 +164,7 @@ class RandomRegister {
     cell.value = operation.call === "delete" ? null : operation.value;
     mutable.outcome = {
       kind: "done",
-      ...(told ? { version: cell.version } : {}),
+      ...(reportsVersion ? { version: cell.version } : {}),
       ...(operation.call === "delete" && this.#random.chance(1, 2) ? { existed } : {}),
     };
   }
@@ -183,11 +184,11 @@ function holds(expect: Expectation, { value, version }: Cell): boolean {
   return expect.exists === (value !== null);
 }
 
-function answered(operation: Operation, returnedAt: number): Operation {
+function completed(operation: Operation, returnedAt: number): Operation {
   return { ...operation, returnedAt };
 }
 
-function unanswered(operation: Operation): Operation {
+function timedOut(operation: Operation): Operation {
   if (operation.call === "read")
     return { ...operation, outcome: { kind: "failed", reason: "timeout" } };
   return { ...operation, outcome: { kind: "unknown", reason: "timeout" } };
@@ -233,7 +234,7 @@ function mutate(random: SeededRandom, operation: Operation, other: Operation): O
  * Generates heavily overlapping operations with random responses. Most such histories are not
  * linearizable, and the rest have unusual linearizations.
  */
-export function wildHistory(random: SeededRandom, operations: number): Operation[] {
+export function arbitraryHistory(random: SeededRandom, operations: number): Operation[] {
   const isVersioned = random.chance(1, 2);
   const unknownPercent = random.pick([10, 40, 70]);
   return Array.from({ length: operations }, (_, i) => {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { VirtualTime } from "../../../pkg/simulation/virtual-time.js";
-import { checkLinearizability, clockOrder, HistoryRecorder } from "./index.js";
+import { checkLinearizability, HistoryRecorder, monotonicTimestamps } from "./index.js";
 
 describe("HistoryRecorder", () => {
   it("LN-13 records invocations and responses in one order", () => {
@@ -88,8 +88,8 @@ describe("HistoryRecorder", () => {
   it("LN-13 clients of several processes share the monotonic clock", async () => {
     const time = new VirtualTime();
     const [here, there] = [
-      new HistoryRecorder(clockOrder(time)),
-      new HistoryRecorder(clockOrder(time)),
+      new HistoryRecorder(monotonicTimestamps(time)),
+      new HistoryRecorder(monotonicTimestamps(time)),
     ];
     await time.advance(1);
     const write = here.write("c1", "k", "a");

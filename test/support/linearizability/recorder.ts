@@ -11,10 +11,10 @@ import type {
 } from "./operation.js";
 
 /** A source of non-decreasing integer timestamps. */
-export type Order = () => number;
+export type TimestampSource = () => number;
 
 /** A logical clock, which is exact for clients within one process. */
-export function countedOrder(): Order {
+export function logicalTimestamps(): TimestampSource {
   let count = 0;
   return () => {
     count += 1;
@@ -26,11 +26,11 @@ export function countedOrder(): Order {
  * Microseconds of the monotonic clock, for clients in several processes on one machine. Equal
  * timestamps count as concurrent, which can hide a violation but never causes a false positive.
  */
-export function clockOrder(clock: Clock): Order {
+export function monotonicTimestamps(clock: Clock): TimestampSource {
   return () => Math.floor(clock.monotonicMs() * 1000);
 }
 
-const STILL_OPEN = "still in flight";
+const IN_FLIGHT = "still in flight";
 
 /** An operation in flight. End it exactly once, with the outcome that the client observed. */
 export interface Pending<Call extends Operation> {
@@ -46,12 +46,12 @@ export interface Pending<Call extends Operation> {
  * the old request to take effect at any later time.
  */
 export class HistoryRecorder {
-  readonly #order: Order;
+  readonly #now: TimestampSource;
   readonly #ended: Operation[] = [];
   readonly #open = new Map<symbol, () => Operation>();
 
-  constructor(order: Order = countedOrder()) {
-    this.#order = order;
+  constructor(order: TimestampSource = logicalTimestamps()) {
+    this.#now = order;
   }
 
   /** The number of operations in flight. */
@@ -60,7 +60,7 @@ export class HistoryRecorder {
   }
 
   read(client: string, key: string): Pending<Read> {
-    return this.#start<Read>({ kind: "failed", reason: STILL_OPEN }, (rest) => ({
+    return this.#start<Read>({ kind: "failed", reason: IN_FLIGHT }, (rest) => ({
       call: "read",
       key,
       client,
@@ -69,7 +69,7 @@ export class HistoryRecorder {
   }
 
   write(client: string, key: string, value: Value): Pending<Write> {
-    return this.#start<Write>({ kind: "unknown", reason: STILL_OPEN }, (rest) => ({
+    return this.#start<Write>({ kind: "unknown", reason: IN_FLIGHT }, (rest) => ({
       call: "write",
       key,
       client,
@@ -85,7 +85,7 @@ export class HistoryRecorder {
     expect: Expectation,
     value: Value | null,
   ): Pending<CompareAndSet> {
-    return this.#start<CompareAndSet>({ kind: "unknown", reason: STILL_OPEN }, (rest) => ({
+    return this.#start<CompareAndSet>({ kind: "unknown", reason: IN_FLIGHT }, (rest) => ({
       call: "cas",
       key,
       client,
@@ -96,7 +96,7 @@ export class HistoryRecorder {
   }
 
   delete(client: string, key: string): Pending<Delete> {
-    return this.#start<Delete>({ kind: "unknown", reason: STILL_OPEN }, (rest) => ({
+    return this.#start<Delete>({ kind: "unknown", reason: IN_FLIGHT }, (rest) => ({
       call: "delete",
       key,
       client,
@@ -115,10 +115,10 @@ export class HistoryRecorder {
     unanswered: Call["outcome"],
     operation: (rest: Pick<Call, "invokedAt" | "returnedAt" | "outcome">) => Call,
   ): Pending<Call> {
-    const invokedAt = this.#order();
+    const invokedAt = this.#now();
     const id = Symbol("operation");
     const close = (outcome: Call["outcome"]) =>
-      operation({ invokedAt, returnedAt: this.#order(), outcome });
+      operation({ invokedAt, returnedAt: this.#now(), outcome });
     this.#open.set(id, () => close(unanswered));
     return {
       end: (outcome) => {

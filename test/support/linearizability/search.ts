@@ -19,12 +19,12 @@ export interface SearchResult {
  * A choice point at the return of an operation that is not yet linearized: the saved state and the
  * candidates tried.
  */
-interface Choice {
+interface ChoicePoint {
   readonly position: number;
   readonly waiting: number;
   readonly state: RegisterState;
   readonly versionsPassed: number;
-  readonly isIdle: boolean;
+  readonly isUnobserved: boolean;
   readonly trailLength: number;
   pass: Pass;
   cursor: number;
@@ -46,22 +46,22 @@ type Pass = 0 | 1 | 2 | 3 | 4;
 export class Search {
   readonly #problem: Problem;
   readonly #limits: SearchLimits;
-  readonly #placed: Uint8Array;
+  readonly #linearized: Uint8Array;
   readonly #next: Int32Array;
   readonly #previous: Int32Array;
   readonly #readersLeft: Int32Array;
   /** The undo stack: `i` means that operation i was linearized, and `~i` that it was invoked. */
   readonly #trail: number[] = [];
-  readonly #choices: Choice[] = [];
+  readonly #choices: ChoicePoint[] = [];
   /** By configuration: the sets of unused optional operations with which it was a dead end. */
   readonly #deadEnds = new Map<string, (readonly number[])[]>();
   #deadEndCount = 0;
   /** The sentinel of the circular list of operations that are invoked but not yet linearized. */
-  readonly #ring: number;
+  readonly #sentinel: number;
   #state: RegisterState = INITIAL_STATE;
   #versionsPassed = 0;
   /** True if the last linearized operation was optional and nothing has observed its effect yet. */
-  #isIdle = false;
+  #isUnobserved = false;
   #position = 0;
   #steps = 0;
 
@@ -69,10 +69,10 @@ export class Search {
     const count = problem.operations.length;
     this.#problem = problem;
     this.#limits = limits;
-    this.#placed = new Uint8Array(count);
+    this.#linearized = new Uint8Array(count);
     this.#next = new Int32Array(count + 1);
     this.#previous = new Int32Array(count + 1);
-    this.#ring = count;
+    this.#sentinel = count;
     this.#next[count] = count;
     this.#previous[count] = count;
     this.#readersLeft = Int32Array.from(problem.readers);
@@ -86,7 +86,7 @@ export class Search {
         const { stepsMax, deadEndsMax } = this.#limits;
         if (this.#steps > stepsMax || this.#deadEndCount > deadEndsMax)
           return this.#end("undecided");
-        if (!this.#giveUp()) return this.#end("violation");
+        if (!this.#backtrack()) return this.#end("violation");
       }
       if (this.#steps > this.#limits.stepsMax) return this.#end("undecided");
     }
@@ -107,11 +107,11 @@ export class Search {
     for (; this.#position < events.length; this.#position += 1) {
       const event = events[this.#position]!;
       if (event < 0) {
-        if (this.#placed[~event] === 0) return true;
+        if (this.#linearized[~event] === 0) return true;
         continue;
       }
       this.#append(event);
-      if (this.#fitsAsItIs(operations[event]!)) this.#place(event);
+      if (this.#isSatisfiedRead(operations[event]!)) this.#linearize(event);
     }
     return false;
   }
@@ -123,10 +123,10 @@ export class Search {
       waiting,
       state: this.#state,
       versionsPassed: this.#versionsPassed,
-      isIdle: this.#isIdle,
+      isUnobserved: this.#isUnobserved,
       trailLength: this.#trail.length,
       pass: this.#isHopeless(waiting) || this.#isDeadEnd() ? 4 : 0,
-      cursor: this.#ring,
+      cursor: this.#sentinel,
     });
   }
 
@@ -138,7 +138,7 @@ export class Search {
     const { operations } = this.#problem;
     const { needValue, negated } = operations[waiting]!;
     if (needValue === NONE || negated || needValue === this.#state.value) return false;
-    for (let i = this.#first(); i !== this.#ring; i = this.#after(i)) {
+    for (let i = this.#first(); i !== this.#sentinel; i = this.#after(i)) {
       if (operations[i]!.sets === needValue) return false;
     }
     return true;
@@ -156,14 +156,14 @@ export class Search {
       if (candidate === NONE) return false;
       const after = this.#tryStep(candidate);
       if (after === undefined) continue;
-      this.#place(candidate);
+      this.#linearize(candidate);
       this.#state = after;
-      this.#placeAllThatFit();
+      this.#linearizeReadOnly();
       return true;
     }
   }
 
-  #nextCandidate(choice: Choice): number {
+  #nextCandidate(choice: ChoicePoint): number {
     const { operations, twin } = this.#problem;
     const { waiting } = choice;
     if (choice.pass === 0) {
@@ -174,14 +174,14 @@ export class Search {
     while (choice.pass < 4) {
       choice.cursor = this.#after(choice.cursor);
       const candidate = choice.cursor;
-      if (candidate === this.#ring) {
+      if (candidate === this.#sentinel) {
         choice.pass = (choice.pass + 1) as Pass;
         continue;
       }
       const { sets, optional } = operations[candidate]!;
       const pass = wanted !== NONE && sets === wanted ? 1 : optional ? 3 : 2;
       const earlierTwin = twin[candidate]!;
-      const isSpare = earlierTwin !== NONE && this.#placed[earlierTwin] === 0;
+      const isSpare = earlierTwin !== NONE && this.#linearized[earlierTwin] === 0;
       if (candidate !== waiting && pass === choice.pass && !isSpare) return candidate;
     }
     return NONE;
@@ -191,7 +191,7 @@ export class Search {
    * Abandons the latest choice point.
    * @returns whether an earlier one remains
    */
-  #giveUp(): boolean {
+  #backtrack(): boolean {
     const choice = this.#choices.pop();
     invariant(choice !== undefined, "backtracking requires an open choice point");
     this.#rememberDeadEnd(choice);
@@ -200,7 +200,7 @@ export class Search {
     this.#undoTo(before.trailLength);
     this.#state = before.state;
     this.#versionsPassed = before.versionsPassed;
-    this.#isIdle = before.isIdle;
+    this.#isUnobserved = before.isUnobserved;
     this.#position = before.position;
     return true;
   }
@@ -216,7 +216,7 @@ export class Search {
     if (after === undefined) return undefined;
     if (operation.optional && after === this.#state) return undefined;
     if (operation.sets === NONE) return after;
-    if (this.#isIdle && isUnconditional(operation)) return undefined;
+    if (this.#isUnobserved && isUnconditional(operation)) return undefined;
     if (operation.version > 0 && byVersion[this.#versionsPassed] !== index) return undefined;
     const upcoming = byVersion[this.#versionsPassed + (operation.version > 0 ? 1 : 0)];
     if (upcoming !== undefined && after.version >= operations[upcoming]!.version) return undefined;
@@ -241,24 +241,24 @@ export class Search {
       const other = blocks[i]!;
       this.#steps += 1;
       if (other.firstReturn >= lastInvoke) return false;
-      if (i !== at && this.#placed[other.producer] === 0) return true;
+      if (i !== at && this.#linearized[other.producer] === 0) return true;
     }
     return false;
   }
 
-  #fitsAsItIs(operation: Guarded): boolean {
+  #isSatisfiedRead(operation: Guarded): boolean {
     return operation.sets === NONE && step(this.#state, operation) === this.#state;
   }
 
-  #placeAllThatFit(): void {
+  #linearizeReadOnly(): void {
     const { operations } = this.#problem;
-    for (let i = this.#first(); i !== this.#ring; i = this.#after(i)) {
-      if (this.#fitsAsItIs(operations[i]!)) this.#place(i);
+    for (let i = this.#first(); i !== this.#sentinel; i = this.#after(i)) {
+      if (this.#isSatisfiedRead(operations[i]!)) this.#linearize(i);
     }
   }
 
   #first(): number {
-    return this.#after(this.#ring);
+    return this.#after(this.#sentinel);
   }
 
   /** Counts every step through the list, so that the step limit bounds the time. */
@@ -268,21 +268,21 @@ export class Search {
   }
 
   #append(index: number): void {
-    const last = this.#previous[this.#ring]!;
+    const last = this.#previous[this.#sentinel]!;
     this.#next[last] = index;
     this.#previous[index] = last;
-    this.#next[index] = this.#ring;
-    this.#previous[this.#ring] = index;
+    this.#next[index] = this.#sentinel;
+    this.#previous[this.#sentinel] = index;
     this.#trail.push(~index);
   }
 
-  #place(index: number): void {
+  #linearize(index: number): void {
     this.#unlink(index);
-    this.#placed[index] = 1;
+    this.#linearized[index] = 1;
     this.#trail.push(index);
     this.#countReader(index, -1);
     const { version, optional } = this.#problem.operations[index]!;
-    this.#isIdle = optional;
+    this.#isUnobserved = optional;
     if (version > 0) this.#versionsPassed += 1;
   }
 
@@ -295,7 +295,7 @@ export class Search {
       }
       this.#next[this.#previous[undone]!] = undone;
       this.#previous[this.#next[undone]!] = undone;
-      this.#placed[undone] = 0;
+      this.#linearized[undone] = 0;
       this.#countReader(undone, 1);
     }
   }
@@ -316,22 +316,22 @@ export class Search {
     if (this.#deadEndCount === 0) return false;
     const known = this.#deadEnds.get(this.#configuration());
     if (known === undefined) return false;
-    const spare = this.#spareOptional();
+    const spare = this.#unusedOptional();
     return known.some((more) => {
       this.#steps += more.length;
       return includesAll(more, spare);
     });
   }
 
-  #rememberDeadEnd(choice: Choice): void {
+  #rememberDeadEnd(choice: ChoicePoint): void {
     this.#undoTo(choice.trailLength);
     this.#state = choice.state;
     this.#position = choice.position;
-    this.#isIdle = choice.isIdle;
+    this.#isUnobserved = choice.isUnobserved;
     const configuration = this.#configuration();
     const known = this.#deadEnds.get(configuration);
-    if (known === undefined) this.#deadEnds.set(configuration, [this.#spareOptional()]);
-    else known.push(this.#spareOptional());
+    if (known === undefined) this.#deadEnds.set(configuration, [this.#unusedOptional()]);
+    else known.push(this.#unusedOptional());
     this.#deadEndCount += 1;
   }
 
@@ -342,19 +342,19 @@ export class Search {
   #configuration(): string {
     const { operations } = this.#problem;
     const { value, version, exact, not } = this.#state;
-    const flags = (exact ? 1 : 0) + (this.#isIdle ? 2 : 0);
+    const flags = (exact ? 1 : 0) + (this.#isUnobserved ? 2 : 0);
     let text = `${this.#position},${value},${version},${flags},${not.join(";")}:`;
-    for (let i = this.#first(); i !== this.#ring; i = this.#after(i)) {
+    for (let i = this.#first(); i !== this.#sentinel; i = this.#after(i)) {
       if (!operations[i]!.optional) text += `${i},`;
     }
     return text;
   }
 
   /** The pending optional operations, in invocation order. */
-  #spareOptional(): number[] {
+  #unusedOptional(): number[] {
     const { operations } = this.#problem;
     const spare: number[] = [];
-    for (let i = this.#first(); i !== this.#ring; i = this.#after(i)) {
+    for (let i = this.#first(); i !== this.#sentinel; i = this.#after(i)) {
       if (operations[i]!.optional) spare.push(i);
     }
     return spare;

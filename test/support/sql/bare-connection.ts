@@ -6,8 +6,8 @@ import { systemRandom, systemTimers } from "../../../pkg/runtime/node/index.js";
 import { type AuthenticationPolicy, Authenticator } from "../../../pkg/service/index.js";
 import type { SqlHost } from "../../../pkg/session/sql/sql-host.js";
 import { SqlSession } from "../../../pkg/session/sql/sql-session.js";
-import { type Answer, ResponseDecoder } from "./response-decoder.js";
-import type { SqlRoom } from "./sql-room.js";
+import { type DecodedMessage, ResponseDecoder } from "./response-decoder.js";
+import type { SqlFixture } from "./sql-room.js";
 
 /**
  * Builds a frontend message from its type byte and null-terminated strings, 32-bit integers or raw
@@ -31,7 +31,7 @@ function int32(value: number): Buffer {
 const NONE = Buffer.alloc(2);
 
 export const STARTUP = messageOf("", 196_608, "user", "ann", "database", "nornic", "");
-export const ask = {
+export const requests = {
   query: (text: string) => messageOf("Q", text),
   parse: (text: string, name = "") => messageOf("P", name, text, NONE),
   bind: (portal = "", statement = "") => messageOf("B", portal, statement, NONE, NONE, NONE),
@@ -48,10 +48,10 @@ let sessions = 1_000;
 export const lastCursor = () => cursors;
 
 /** Creates SQL sessions whose worker calls run on the fixture in this thread. */
-function sqlOf(room: SqlRoom, waits: Set<() => void>, hasTables: boolean) {
+function sqlOf(fixture: SqlFixture, waits: Set<() => void>, hasTables: boolean) {
   const run = (method: string, args: readonly unknown[]) =>
-    (room.host[method as keyof SqlHost] as (...given: readonly unknown[]) => unknown)(...args);
-  const place = {
+    (fixture.host[method as keyof SqlHost] as (...given: readonly unknown[]) => unknown)(...args);
+  const worker = {
     isLost: false,
     held: 0,
     call: async <T>(method: string, ...args: readonly unknown[]) => run(method, args) as T,
@@ -59,11 +59,11 @@ function sqlOf(room: SqlRoom, waits: Set<() => void>, hasTables: boolean) {
     end: async () => {},
   };
   return {
-    notices: room.notices,
+    notices: fixture.notices,
     openSession: () => {
       sessions += 1;
       return new SqlSession({
-        threads: { pick: () => place },
+        threads: { pick: () => worker },
         clock: { monotonicMs: () => 0, wallMs: () => 0 },
         timers: {
           after: (_delayMs, run) => {
@@ -73,10 +73,10 @@ function sqlOf(room: SqlRoom, waits: Set<() => void>, hasTables: boolean) {
           soon: systemTimers.soon,
         },
         ready: async () => {},
-        replicate: async (command) => room.replicate(command),
-        locks: room.locks,
-        written: room.written,
-        supply: { of: async (sequence) => room.numbersOf(sequence) },
+        replicate: async (command) => fixture.replicate(command),
+        locks: fixture.locks,
+        written: fixture.written,
+        supply: { of: async (sequence) => fixture.numbersOf(sequence) },
         hasTables,
         id: sessions,
         onClose: () => {},
@@ -90,34 +90,34 @@ function sqlOf(room: SqlRoom, waits: Set<() => void>, hasTables: boolean) {
   };
 }
 
-export type { Answer };
+export type { DecodedMessage };
 
 /**
  * Opens a PostgreSQL connection without a socket. Push requests into `stream`; responses appear in
  * `received`.
  */
 export function openBareConnection(
-  room: SqlRoom,
+  fixture: SqlFixture,
   limits: Partial<PostgresLimits> = {},
   policy: AuthenticationPolicy = { kind: "none" },
   { leads = true, hasTables = true } = {},
 ) {
-  const received: Answer[] = [];
-  const surprises: unknown[] = [];
+  const received: DecodedMessage[] = [];
+  const loggedErrors: unknown[] = [];
   const clock = { nowMs: 0, monotonicMs: () => clock.nowMs, wallMs: () => clock.nowMs };
-  const logger = { log: (...line: unknown[]) => void surprises.push(line), child: () => logger };
+  const logger = { log: (...line: unknown[]) => void loggedErrors.push(line), child: () => logger };
   const decoder = new ResponseDecoder();
-  let isTaking = true;
+  let isReading = true;
   const stream = new Duplex({
     read() {},
     write(more: Buffer, _encoding, done) {
-      for (const answer of decoder.push(more)) received.push(answer);
-      if (isTaking) done();
+      for (const response of decoder.push(more)) received.push(response);
+      if (isReading) done();
     },
   });
   const waits = new Set<() => void>();
   const connection = new PostgresConnection(stream, {
-    sql: sqlOf(room, waits, hasTables),
+    sql: sqlOf(fixture, waits, hasTables),
     authenticator: new Authenticator(policy, clock),
     isReplica: async () => !leads,
     isLeader: () => leads,
@@ -136,7 +136,7 @@ export function openBareConnection(
     connection,
     stream,
     received,
-    surprises,
+    surprises: loggedErrors,
     clock,
     /** Fires all the session's timers, as if it had been idle for a long time. */
     idle: () => {
@@ -144,7 +144,7 @@ export function openBareConnection(
       waits.clear();
     },
     stopTaking: () => {
-      isTaking = false;
+      isReading = false;
     },
     /**
      * Drains the responses as type letters, with the SQLSTATE after `E` and the transaction state
@@ -155,10 +155,10 @@ export function openBareConnection(
 }
 
 /** Opens a bare connection and completes its startup. `send` sends a string as a simple query. */
-export async function signIn(...given: Parameters<typeof openBareConnection>) {
+export async function openAuthenticated(...given: Parameters<typeof openBareConnection>) {
   const peer = openBareConnection(...given);
   const send = async (...messages: readonly (Buffer | string)[]) => {
-    const bytes = messages.map((one) => (typeof one === "string" ? ask.query(one) : one));
+    const bytes = messages.map((one) => (typeof one === "string" ? requests.query(one) : one));
     peer.stream.push(Buffer.concat(bytes));
     await settle();
   };
@@ -166,7 +166,7 @@ export async function signIn(...given: Parameters<typeof openBareConnection>) {
   return { ...peer, send, greeting: peer.letters() };
 }
 
-function lettersOf({ type, message }: Answer): string {
+function lettersOf({ type, message }: DecodedMessage): string {
   if (type === "Z") return `Z${(message as ReadyForQueryMessage).status}`;
   return type === "E" ? `E${(message as DatabaseError).code}` : type;
 }

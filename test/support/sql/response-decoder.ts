@@ -1,7 +1,7 @@
 import type { BackendMessage } from "pg-protocol/dist/messages.js";
 import { Parser } from "pg-protocol/dist/parser.js";
 
-export interface Answer {
+export interface DecodedMessage {
   readonly type: string;
   /** For exact comparisons, and for encodings other than UTF-8. */
   readonly content: Buffer;
@@ -14,15 +14,15 @@ export class ResponseDecoder {
   #pending: Buffer = Buffer.alloc(0);
 
   /** @returns the messages that these bytes complete */
-  push(bytes: Buffer): Answer[] {
-    const answers: Answer[] = [];
+  push(bytes: Buffer): DecodedMessage[] {
+    const messages: DecodedMessage[] = [];
     this.#pending = Buffer.concat([this.#pending, bytes]);
     // The parser overwrites the buffers that it is given.
     this.#parser.parse(Buffer.from(bytes), (message) => {
       const [type, end] = [this.#pending.toString("latin1", 0, 1), 1 + message.length];
-      answers.push({ type, content: this.#pending.subarray(5, end), message });
+      messages.push({ type, content: this.#pending.subarray(5, end), message });
       this.#pending = this.#pending.subarray(end);
     });
-    return answers;
+    return messages;
   }
 }

@@ -51,7 +51,7 @@ const ENVIRONMENT: SqlEnvironment = {
 export type TextRow = readonly (string | null)[];
 
 /** Runs SQL on a real store, in this thread. */
-export async function openSqlRoom(operations: readonly Operation[] = []) {
+export async function openSqlFixture(operations: readonly Operation[] = []) {
   const folder = mkdtempSync(join(tmpdir(), "sql-"));
   const storage = await openSqliteStorage({ path: join(folder, "graph.db"), threads: "single" });
   const log = new Entries();
@@ -85,7 +85,7 @@ export async function openSqlRoom(operations: readonly Operation[] = []) {
   const numbersOf = (sequence: string, from?: bigint): SharedNumbers => {
     const shared = known.get(sequence) ?? new SharedArrayBuffer(16);
     known.set(sequence, shared);
-    const found = settledValue(host.sequence(sequence));
+    const found = unwrapResponse(host.sequence(sequence));
     const { next, version } = { ...found, next: from ?? found.next };
     const data = JSON.stringify([String(next + 32n)]);
     replicate({ rows: [{ space: "sequences", key: sequence, data, if: { version } }] });
@@ -93,12 +93,12 @@ export async function openSqlRoom(operations: readonly Operation[] = []) {
     return shared;
   };
 
-  const writing = (asked: OpenRequest): SqlWriting => {
+  const writing = (statementRequest: OpenRequest): SqlWriting => {
     let drawing: Pick<WriteRequest, "drawn" | "numbers"> = { drawn: {}, numbers: {} };
     for (;;) {
-      const answer = host.write({ ...asked, ...drawing, isAgain: false, busy: [] });
-      if (!("missing" in answer)) return settledValue(answer);
-      const { sequence, drawn, from } = answer.missing;
+      const response = host.write({ ...statementRequest, ...drawing, isAgain: false, busy: [] });
+      if (!("missing" in response)) return unwrapResponse(response);
+      const { sequence, drawn, from } = response.missing;
       const again = from === undefined ? [] : [...(drawn[sequence] ?? []), from];
       drawing = {
         drawn: from === undefined ? drawn : { ...drawn, [sequence]: again },
@@ -107,7 +107,7 @@ export async function openSqlRoom(operations: readonly Operation[] = []) {
     }
   };
 
-  const parse = (text: string) => settledValue(host.parse(text));
+  const parse = (text: string) => unwrapResponse(host.parse(text));
 
   /** Runs the statements and returns the rows of the last one as strings. */
   const run = (text: string, ...given: readonly (string | null)[]): readonly TextRow[] => {
@@ -125,14 +125,14 @@ export async function openSqlRoom(operations: readonly Operation[] = []) {
         environment: ENVIRONMENT,
         cancel,
       };
-      const asked = { ...request, given: { values, formats: [], resultFormats: [] } };
+      const statementRequest = { ...request, given: { values, formats: [], resultFormats: [] } };
       let whole: SqlBatch | undefined;
       if (statement.action.kind === "write") {
-        const { command } = writing(asked);
+        const { command } = writing(statementRequest);
         if (command !== null) replicate(command);
-      } else whole = settledValue(host.open(asked)).whole;
+      } else whole = unwrapResponse(host.open(statementRequest)).whole;
       for (let isLast = false; !isLast; ) {
-        const batch = whole ?? settledValue(host.next(cursors, 0));
+        const batch = whole ?? unwrapResponse(host.next(cursors, 0));
         rows.push(...readRows(Buffer.from(batch.bytes)));
         isLast = batch.isLast;
       }
@@ -165,7 +165,7 @@ export async function openSqlRoom(operations: readonly Operation[] = []) {
       const [statement] = parse(text) as [SqlStatement];
       const where = { session: 1, isInView: false, isRenewed: false, environment: ENVIRONMENT };
       const request = { ...where, statement, cancel };
-      const { columns } = settledValue(host.describe(request));
+      const { columns } = unwrapResponse(host.describe(request));
       return (columns ?? []).map(({ name, typeOid }) => {
         const type = typeOfOid(typeOid);
         return { name, type: type === undefined ? "?" : factsOf(type).title };
@@ -185,13 +185,13 @@ export async function openSqlRoom(operations: readonly Operation[] = []) {
   };
 }
 
-export type SqlRoom = Awaited<ReturnType<typeof openSqlRoom>>;
+export type SqlFixture = Awaited<ReturnType<typeof openSqlFixture>>;
 
-export function settledValue<T>(answer: SqlAnswer<T>): T {
-  if ("value" in answer) return answer.value;
-  if ("missing" in answer)
-    throw new Error(`no cached values for the sequence ${answer.missing.sequence}`);
-  const { code, message, details } = answer.failed;
+export function unwrapResponse<T>(response: SqlAnswer<T>): T {
+  if ("value" in response) return response.value;
+  if ("missing" in response)
+    throw new Error(`no cached values for the sequence ${response.missing.sequence}`);
+  const { code, message, details } = response.failed;
   throw new SqlError(code, message, details);
 }
 
