@@ -1,4 +1,4 @@
-import { inWords } from "../../pkg/base/index.js";
+import { formatList } from "../../pkg/base/index.js";
 import { type Cluster, commandAt, type Kept, leaderOf } from "./accounts.js";
 import { timeText } from "./answer.js";
 import { type Explanation, spanText } from "./explanation.js";
@@ -71,7 +71,7 @@ export function explainLeader(cluster: Cluster): Explanation {
 /** Explains a cluster without a leader: the unreachable members, and how to restore writes. */
 function nobody({ mode, members }: Cluster): Pick<Explanation, "lines" | "next"> {
   const silent = members.filter((member) => member.silent !== undefined);
-  const names = inWords(silent.map(({ id }) => id));
+  const names = formatList(silent.map(({ id }) => id));
   const disks = silent.length > 1 ? "their disks are" : "its disk is";
   const lines = ["There is no leader: writes are blocked."];
   if (silent.length > 0) lines.push(`${names} ${silent.length > 1 ? "do" : "does"} not answer.`);

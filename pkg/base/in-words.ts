@@ -1,4 +1,4 @@
 /** Formats a list for a message: `a, b and c`. */
-export function inWords(names: readonly string[]): string {
+export function formatList(names: readonly string[]): string {
   return names.length < 2 ? names.join() : `${names.slice(0, -1).join(", ")} and ${names.at(-1)}`;
 }

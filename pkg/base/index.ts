@@ -26,7 +26,7 @@ export {
   toTerm,
 } from "./ids.js";
 export { InFlightMap } from "./in-flight-map.js";
-export { inWords } from "./in-words.js";
+export { formatList } from "./in-words.js";
 export { InvariantViolation, invariant, unreachable } from "./invariant.js";
 export type { Awaitable, JsonObject, JsonValue } from "./json.js";
 export {
@@ -38,7 +38,7 @@ export {
 } from "./json-integers.js";
 export {
   beginsHistory,
-  isOfHistory,
+  belongsToHistory,
   isTermOfNewHistory,
   type NewHistory,
   termOfNewHistory,

@@ -7,8 +7,8 @@ export class InvariantViolation extends Error {
  * Asserts an internal invariant. Enabled in production.
  * @throws InvariantViolation, which only `cmd` and the simulator may catch
  */
-export function invariant(condition: boolean, whatHolds: string): asserts condition {
-  if (!condition) throw new InvariantViolation(`invariant violated: ${whatHolds}`);
+export function invariant(condition: boolean, description: string): asserts condition {
+  if (!condition) throw new InvariantViolation(`invariant violated: ${description}`);
 }
 
 /** Exhaustiveness check for a `switch`: compiles only if every member of the union has a case. */

@@ -3,9 +3,9 @@ import type { Position, Term } from "./ids.js";
 /**
  * Only histories that began with a restore have terms this high: the first is a Unix time in ms.
  */
-const TERMS_FROM = 1_000_000_000_000;
+const NEW_HISTORY_TERM_MIN = 1_000_000_000_000;
 /** A gap between terms that elections and promotions never produce. */
-const TERMS_BETWEEN = 10_000;
+const NEW_HISTORY_TERM_GAP = 10_000;
 
 /**
  * The start of a new history, like a PostgreSQL timeline. One begins when a log continues from a
@@ -20,16 +20,16 @@ export interface NewHistory {
 
 /** @returns the first term of a new history, which no entry of another history has */
 export function termOfNewHistory(known: Term, nowMs: number): Term {
-  return Math.max(known + TERMS_BETWEEN, nowMs, TERMS_FROM) as Term;
+  return Math.max(known + NEW_HISTORY_TERM_GAP, nowMs, NEW_HISTORY_TERM_MIN) as Term;
 }
 
 export function isTermOfNewHistory(term: number): boolean {
-  return term >= TERMS_FROM;
+  return term >= NEW_HISTORY_TERM_MIN;
 }
 
 /** @param before - position of the previous entry */
 export function beginsHistory({ term }: Pick<Position, "term">, before: Position): boolean {
-  return term >= TERMS_FROM && term - before.term >= TERMS_BETWEEN;
+  return term >= NEW_HISTORY_TERM_MIN && term - before.term >= NEW_HISTORY_TERM_GAP;
 }
 
 /**
@@ -37,7 +37,10 @@ export function beginsHistory({ term }: Pick<Position, "term">, before: Position
  * original history.
  * @param histories - the histories that began in this log, oldest first
  */
-export function isOfHistory({ index, term }: Position, histories: readonly NewHistory[]): boolean {
-  if (term >= TERMS_FROM && histories.length === 0) return false;
+export function belongsToHistory(
+  { index, term }: Position,
+  histories: readonly NewHistory[],
+): boolean {
+  if (term >= NEW_HISTORY_TERM_MIN && histories.length === 0) return false;
   return histories.every((one) => term >= one.term === index >= one.first);
 }

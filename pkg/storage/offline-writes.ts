@@ -52,7 +52,7 @@ export function toOperationResult(outcome: Outcome): OperationResult {
   return (outcome.value as unknown as readonly OperationResult[])[0] as OperationResult;
 }
 
-export function ownedByLog(): ReplicationError {
+export function drivenByLogError(): ReplicationError {
   return new ReplicationError(
     "READ_ONLY",
     "this storage is driven by a log; write through its replicator",

@@ -58,7 +58,7 @@ export function segmentHead(start: SegmentStart): Uint8Array {
 }
 
 /** Creates the next segment in a rotation. The file may be visible before its head is durable. */
-export function beginSegment(
+export function createNextSegment(
   fileSystem: FileSystem,
   directory: string,
   start: SegmentStart,
@@ -83,18 +83,18 @@ export function beginSegment(
  * place only after its head is durable, so an invalid head always means corruption.
  * @throws LogError `LOG_FULL`: the log is unchanged
  */
-export async function beginAlone(
+export async function createInitialSegment(
   fileSystem: FileSystem,
   directory: string,
   start: SegmentStart,
 ): Promise<ActiveSegment> {
   const name = segmentName(start.sequence, start.base.index + 1);
   const path = join(directory, name);
-  const draft = `${path}.tmp`;
-  if (fileSystem.exists(draft)) fileSystem.remove(draft);
+  const temporaryPath = `${path}.tmp`;
+  if (fileSystem.exists(temporaryPath)) fileSystem.remove(temporaryPath);
   const head = segmentHead(start);
   try {
-    const fresh = fileSystem.open(draft, "create");
+    const fresh = fileSystem.open(temporaryPath, "create");
     try {
       fresh.write(head, 0);
       await fresh.sync();
@@ -104,7 +104,7 @@ export async function beginAlone(
   } catch (error) {
     throw isNoSpace(error) ? toLogError("no space for a segment", error) : error;
   }
-  fileSystem.rename(draft, path);
+  fileSystem.rename(temporaryPath, path);
   await fileSystem.syncDirectory(directory);
   const file = fileSystem.open(path, "write");
   const { sequence } = start;
@@ -112,7 +112,7 @@ export async function beginAlone(
 }
 
 /** The recovered state with which a log is opened. */
-export interface Opened {
+export interface RecoveredLog {
   readonly map: LogMap;
   readonly hardState: HardState;
   readonly older: Segment[];

@@ -6,10 +6,10 @@ import { entryKind, RECORD_BYTES } from "./format.js";
 import { LOG_LIMITS } from "./limits.js";
 import type { LogMap } from "./log-map.js";
 import { ScanBuffer, scanRecords } from "./segment-scan.js";
-import { damaged } from "./walk-log.js";
+import { corruptLogError } from "./walk-log.js";
 
 /** The entries collected by a read. The first entry may take `bytesLeft` below zero. */
-export interface Gathering {
+export interface ReadBatch {
   readonly entries: Entry[];
   bytesLeft: number;
 }
@@ -35,12 +35,12 @@ export class EntryReader {
    * @returns the next index to read; undefined if the byte limit was reached
    * @throws LogError `LOG_DAMAGED`
    */
-  gather(map: LogMap, from: number, to: number, into: Gathering): number | undefined {
-    const place = map.locate(from);
-    const last = Math.min(to, place.lastInRun);
-    const { sequence } = place;
-    let next = place.index;
-    let start = place.offset;
+  readInto(map: LogMap, from: number, to: number, into: ReadBatch): number | undefined {
+    const location = map.locate(from);
+    const last = Math.min(to, location.lastInRun);
+    const { sequence } = location;
+    let next = location.index;
+    let start = location.offset;
     const cursor = this.#cursor;
     if (cursor.sequence === sequence && cursor.index <= from && cursor.index > next) {
       next = cursor.index;
@@ -74,7 +74,7 @@ export class EntryReader {
       this.#cursor = { sequence, index: next, offset: resume };
       return full ? undefined : next;
     }
-    throw damaged(this.#nameOf(sequence), end, `entry ${next} is missing or invalid`);
+    throw corruptLogError(this.#nameOf(sequence), end, `entry ${next} is missing or invalid`);
   }
 
   /** Closes the open file and resets the cursor. Call before segments are truncated or removed. */

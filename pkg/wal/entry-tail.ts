@@ -1,5 +1,5 @@
 import type { Entry } from "../replication/ports/index.js";
-import type { Gathering } from "./entry-reader.js";
+import type { ReadBatch } from "./entry-reader.js";
 import { LOG_LIMITS } from "./limits.js";
 
 /**
@@ -40,7 +40,7 @@ export class EntryTail {
   }
 
   /** Appends cached entries to `into` until `to` or the byte limit. Requires `from >= first`. */
-  gather(from: number, to: number, into: Gathering): void {
+  readInto(from: number, to: number, into: ReadBatch): void {
     for (let index = from; index <= to; index += 1) {
       const entry = this.#entries[this.#head + index - this.#first] as Entry;
       if (entry.payload.length > into.bytesLeft && into.entries.length > 0) return;

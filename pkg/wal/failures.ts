@@ -12,7 +12,7 @@ export function toLogError(message: string, cause: unknown): LogError {
 }
 
 /** The error after which the log accepts no more writes. */
-export function brokenError(message: string, cause: unknown, segment: string): LogError {
+export function fatalError(message: string, cause: unknown, segment: string): LogError {
   const text = cause instanceof Error ? cause.message : String(cause);
   const full = `${message}: ${text}; the process must exit, and recovers the log at its next start`;
   return new LogError("LOG_FAILED", full, { segment }, { cause });

@@ -18,7 +18,7 @@ export {
   cutLog,
   firstIndexOf,
   type LogInfo,
-  type LogPlace,
+  type LogLocation,
   type LogProblem,
   type SegmentInfo,
   verifyLog,

@@ -4,9 +4,9 @@ import { type HardState, LogError } from "../replication/ports/index.js";
 import type { FileSystem } from "../runtime/index.js";
 import { parseSegmentName, type SegmentHeader } from "./format.js";
 import { LOG_LIMITS } from "./limits.js";
-import { listSegments, type Segment, type Walk, walkLog } from "./walk-log.js";
+import { type LogScan, listSegments, type Segment, scanLog } from "./walk-log.js";
 
-export interface LogPlace {
+export interface LogLocation {
   readonly directory: string;
   readonly fileSystem: FileSystem;
 }
@@ -46,7 +46,7 @@ export interface LogInfo {
 }
 
 /** The log's first index according to its file names; undefined if there is no log. */
-export function firstIndexOf({ directory, fileSystem }: LogPlace): number | undefined {
+export function firstIndexOf({ directory, fileSystem }: LogLocation): number | undefined {
   if (!fileSystem.exists(directory)) return undefined;
   const firsts = fileSystem
     .list(directory)
@@ -60,25 +60,25 @@ export function firstIndexOf({ directory, fileSystem }: LogPlace): number | unde
  * @throws LogError `LOG_LOCKED` if a process has the log open; `LOG_FOREIGN` for a newer format
  */
 export function verifyLog(
-  place: LogPlace,
+  location: LogLocation,
   onSegment: (segment: string, sizeBytes: number) => void = () => {},
 ): LogInfo {
-  return withLock(place, () => {
-    const all = listSegments(place.fileSystem, place.directory);
+  return withLock(location, () => {
+    const all = listSegments(location.fileSystem, location.directory);
     const headers: [Segment, SegmentHeader][] = [];
     const note = (segment: Segment, header: SegmentHeader | undefined) => {
       onSegment(segment.name, segment.sizeBytes);
       if (header !== undefined) headers.push([segment, header]);
     };
-    return describe(walkLog(place.fileSystem, all, undefined, note, true), headers);
+    return describe(scanLog(location.fileSystem, all, undefined, note, true), headers);
   });
 }
 
-function describe(walk: Walk, headers: readonly [Segment, SegmentHeader][]): LogInfo {
-  const { map, hardState, problem } = walk;
-  const found = problem === undefined ? [] : [problem, ...walk.further];
+function describe(scan: LogScan, headers: readonly [Segment, SegmentHeader][]): LogInfo {
+  const { map, hardState, problem } = scan;
+  const found = problem === undefined ? [] : [problem, ...scan.laterProblems];
   const problems = found.map(({ at, offset, reason, proof }): LogProblem => {
-    const segment = (walk.segments[at] as Segment).name;
+    const segment = (scan.segments[at] as Segment).name;
     return proof === undefined
       ? { segment, offset, reason, kind: "torn" }
       : { segment, offset, reason: `${reason}; ${proof}`, kind: "damage" };
@@ -95,17 +95,17 @@ function describe(walk: Walk, headers: readonly [Segment, SegmentHeader][]): Log
     firstIndex: map.base.index + 1,
     base: map.base,
     last: map.last,
-    sizeBytes: walk.segments.reduce((sum, segment) => sum + segment.sizeBytes, 0),
+    sizeBytes: scan.segments.reduce((sum, segment) => sum + segment.sizeBytes, 0),
     hardState,
-    state: stateOf(walk, problems[0]),
+    state: stateOf(scan, problems[0]),
     problems,
   };
 }
 
-function stateOf(walk: Walk, problem: LogProblem | undefined): LogInfo["state"] {
-  if (walk.segments.length === 0) return "empty";
+function stateOf(scan: LogScan, problem: LogProblem | undefined): LogInfo["state"] {
+  if (scan.segments.length === 0) return "empty";
   if (problem !== undefined) return problem.kind === "damage" ? "damaged" : "torn";
-  return walk.sealed ? "clean" : "open-ended";
+  return scan.sealed ? "clean" : "open-ended";
 }
 
 export interface CutAt {
@@ -122,14 +122,14 @@ export interface CutAt {
  * @returns the paths of the `.cut` files
  * @throws LogError `LOG_LOCKED`; `LOG_DAMAGED` if the segment is missing or nothing would remain
  */
-export async function cutLog(place: LogPlace, cutAt: CutAt): Promise<readonly string[]> {
-  const { fileSystem, directory } = place;
-  const lock = takeLock(place);
+export async function cutLog(location: LogLocation, cutAt: CutAt): Promise<readonly string[]> {
+  const { fileSystem, directory } = location;
+  const lock = takeLock(location);
   try {
     const segments = listSegments(fileSystem, directory);
     const at = segments.findIndex(({ name }) => name === cutAt.segment);
-    const whole = at === 0 && parseSegmentName(cutAt.segment) !== undefined;
-    if (at < 0 || (whole && cutAt.offset === 0)) {
+    const isFirstSegment = at === 0 && parseSegmentName(cutAt.segment) !== undefined;
+    if (at < 0 || (isFirstSegment && cutAt.offset === 0)) {
       throw new LogError(
         "LOG_DAMAGED",
         at < 0
@@ -137,26 +137,26 @@ export async function cutLog(place: LogPlace, cutAt: CutAt): Promise<readonly st
           : "cutting the first segment at byte 0 would leave nothing; empty the directory instead",
       );
     }
-    const kept: string[] = [];
+    const saved: string[] = [];
     for (const segment of segments.slice(at).reverse()) {
       const from = segment.name === cutAt.segment ? cutAt.offset : 0;
-      kept.push(await keepTail(fileSystem, segment.path, from));
+      saved.push(await saveTail(fileSystem, segment.path, from));
       await fileSystem.syncDirectory(directory);
       if (from === 0) fileSystem.remove(segment.path);
       else await truncate(fileSystem, segment.path, from);
       await fileSystem.syncDirectory(directory);
     }
-    return kept;
+    return saved;
   } finally {
     lock.release();
   }
 }
 
-async function keepTail(fileSystem: FileSystem, path: string, from: number): Promise<string> {
-  let side = `${path}.${from}.cut`;
-  for (let n = 2; fileSystem.exists(side); n += 1) side = `${path}.${from}.${n}.cut`;
+async function saveTail(fileSystem: FileSystem, path: string, from: number): Promise<string> {
+  let cutPath = `${path}.${from}.cut`;
+  for (let n = 2; fileSystem.exists(cutPath); n += 1) cutPath = `${path}.${from}.${n}.cut`;
   const source = fileSystem.open(path, "read");
-  const target = fileSystem.open(side, "create");
+  const target = fileSystem.open(cutPath, "create");
   try {
     const buffer = new Uint8Array(LOG_LIMITS.scanBytes);
     for (let at = from, count = 1; count > 0; at += count) {
@@ -168,7 +168,7 @@ async function keepTail(fileSystem: FileSystem, path: string, from: number): Pro
     source.close();
     target.close();
   }
-  return side;
+  return cutPath;
 }
 
 async function truncate(fileSystem: FileSystem, path: string, sizeBytes: number): Promise<void> {
@@ -181,7 +181,7 @@ async function truncate(fileSystem: FileSystem, path: string, sizeBytes: number)
   }
 }
 
-function takeLock({ fileSystem, directory }: LogPlace) {
+function takeLock({ fileSystem, directory }: LogLocation) {
   try {
     return fileSystem.lock(join(directory, "LOCK"));
   } catch (cause) {
@@ -191,8 +191,8 @@ function takeLock({ fileSystem, directory }: LogPlace) {
   }
 }
 
-function withLock<T>(place: LogPlace, body: () => T): T {
-  const lock = takeLock(place);
+function withLock<T>(location: LogLocation, body: () => T): T {
+  const lock = takeLock(location);
   try {
     return body();
   } finally {

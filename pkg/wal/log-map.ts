@@ -14,7 +14,7 @@ interface Run {
 type TermRun = LogOutline["terms"][number];
 
 /** The offset at which to start scanning for an entry, and the last index of its run. */
-export interface Place {
+export interface EntryLocation {
   readonly sequence: number;
   /** Index of the entry at `offset`, at or before the requested one. */
   readonly index: number;
@@ -123,7 +123,7 @@ export class LogMap {
     return { terms, configs: [...this.#configs] };
   }
 
-  locate(index: number): Place {
+  locate(index: number): EntryLocation {
     const run = this.#runs[lastAtOrBelow(this.#runs.length, (i) => this.#runs[i]!.first <= index)];
     invariant(run !== undefined && index <= run.last, "a live entry lies in a run");
     const slot = lastAtOrBelow(run.indexes.length, (i) => run.indexes[i]! <= index);

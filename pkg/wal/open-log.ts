@@ -2,7 +2,7 @@ import { join } from "node:path";
 import { NO_POSITION } from "../base/index.js";
 import { LogError } from "../replication/ports/index.js";
 import type { FileLock, FileSystem } from "../runtime/index.js";
-import { type ActiveSegment, beginAlone } from "./active-segment.js";
+import { type ActiveSegment, createInitialSegment } from "./active-segment.js";
 import { toLogError } from "./failures.js";
 import { recoverLog } from "./recover.js";
 import { SegmentedLog, type SegmentedLogOptions } from "./segmented-log.js";
@@ -19,26 +19,29 @@ export async function openSegmentedLog(options: SegmentedLogOptions): Promise<Se
   await fileSystem.makeDirectory(directory);
   const lock = takeLock(fileSystem, directory);
   try {
-    const walk = await recoverLog(fileSystem, directory, identity, logger);
+    const scan = await recoverLog(fileSystem, directory, identity, logger);
     for (const name of fileSystem.list(directory)) {
       if (name.endsWith(".log.tmp")) fileSystem.remove(join(directory, name));
     }
-    const newest = walk.segments.at(-1);
+    const newest = scan.segments.at(-1);
     let active: ActiveSegment;
     if (newest === undefined) {
       const start = { identity, sequence: 1, base: NO_POSITION, previousBytes: 0, reset: false };
-      active = await beginAlone(fileSystem, directory, { ...start, hardState: NO_HARD_STATE });
+      active = await createInitialSegment(fileSystem, directory, {
+        ...start,
+        hardState: NO_HARD_STATE,
+      });
     } else {
       const file = fileSystem.open(newest.path, "write");
       const { sequence, name, path, sizeBytes } = newest;
       active = { sequence, name, path, file, sizeBytes, durableBytes: sizeBytes };
     }
     return new SegmentedLog(options, identity, lock, {
-      map: walk.map,
-      hardState: walk.hardState,
-      older: walk.segments.slice(0, -1),
+      map: scan.map,
+      hardState: scan.hardState,
+      older: scan.segments.slice(0, -1),
       active,
-      sealed: walk.sealed,
+      sealed: scan.sealed,
     });
   } catch (error) {
     lock.release();

@@ -40,6 +40,6 @@ export function assertHardState(now: HardState, next: HardState): void {
 }
 
 /** Whether two hard states differ at most in the commit index, which a node can relearn. */
-export function isSamePromise(one: HardState, other: HardState): boolean {
+export function differsOnlyInCommit(one: HardState, other: HardState): boolean {
   return one.term === other.term && one.votedFor === other.votedFor && one.epoch === other.epoch;
 }

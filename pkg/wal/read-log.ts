@@ -1,8 +1,8 @@
 import type { Entry, LogStore } from "../replication/ports/index.js";
-import { EntryReader, type Gathering } from "./entry-reader.js";
-import type { LogPlace } from "./inspect.js";
+import { EntryReader, type ReadBatch } from "./entry-reader.js";
+import type { LogLocation } from "./inspect.js";
 import { LOG_LIMITS } from "./limits.js";
-import { assertNoDamage, listSegments, type Segment, walkLog } from "./walk-log.js";
+import { assertNotCorrupt, listSegments, type Segment, scanLog } from "./walk-log.js";
 
 /** A read-only view of a log, in the state that recovery would produce. */
 export interface LogView
@@ -16,20 +16,20 @@ export interface LogView
  * @param clusterId - if omitted, the log of any cluster is accepted
  * @throws LogError `LOG_DAMAGED` | `LOG_FOREIGN`, as opening the log would
  */
-export function readLog({ directory, fileSystem }: LogPlace, clusterId?: string): LogView {
+export function readLog({ directory, fileSystem }: LogLocation, clusterId?: string): LogView {
   const segments = fileSystem.exists(directory) ? listSegments(fileSystem, directory) : [];
   const identity = clusterId === undefined ? undefined : { clusterId, group: 0 };
-  const walk = walkLog(fileSystem, segments, identity);
-  assertNoDamage(walk);
-  const { map, hardState } = walk;
+  const scan = scanLog(fileSystem, segments, identity);
+  assertNotCorrupt(scan);
+  const { map, hardState } = scan;
   const nameOf = (sequence: number) =>
     (segments.find((segment) => segment.sequence === sequence) as Segment).name;
   function* batches(from: number, to: number, bytesMax: number): Iterable<Entry[]> {
     const reader = new EntryReader(fileSystem, directory, nameOf);
     try {
       for (let next = Math.max(from, map.base.index + 1); next <= to; ) {
-        const batch: Gathering = { entries: [], bytesLeft: bytesMax };
-        reader.gather(map, next, to, batch);
+        const batch: ReadBatch = { entries: [], bytesLeft: bytesMax };
+        reader.readInto(map, next, to, batch);
         next += batch.entries.length;
         yield batch.entries;
       }

@@ -2,13 +2,13 @@ import type { FileSystem, Logger } from "../runtime/index.js";
 import { HEADER_BYTES } from "./format.js";
 import { LOG_LIMITS } from "./limits.js";
 import {
-  assertNoDamage,
+  assertNotCorrupt,
   type Identity,
+  type LogScan,
   listSegments,
   type Problem,
   type Segment,
-  type Walk,
-  walkLog,
+  scanLog,
 } from "./walk-log.js";
 
 /**
@@ -21,34 +21,34 @@ export async function recoverLog(
   directory: string,
   identity: Identity,
   logger: Logger,
-): Promise<Walk> {
-  const walk = walkLog(fileSystem, listSegments(fileSystem, directory), identity);
-  const { problem } = walk;
-  assertNoDamage(walk);
-  for (const segment of walk.voided) {
+): Promise<LogScan> {
+  const scan = scanLog(fileSystem, listSegments(fileSystem, directory), identity);
+  const { problem } = scan;
+  assertNotCorrupt(scan);
+  for (const segment of scan.superseded) {
     fileSystem.remove(segment.path);
     await fileSystem.syncDirectory(directory);
   }
-  if (problem !== undefined) await cutTail(fileSystem, directory, walk, problem, logger);
+  if (problem !== undefined) await truncateTornTail(fileSystem, directory, scan, problem, logger);
   // A durable mark in the last segment covers all earlier ones, so at most two need a rewrite.
-  const unproven = walk.segments.at(-1)?.provenBytes === 0 ? 2 : 1;
-  for (const segment of walk.segments.slice(-unproven)) await rewriteTail(fileSystem, segment);
+  const unproven = scan.segments.at(-1)?.provenBytes === 0 ? 2 : 1;
+  for (const segment of scan.segments.slice(-unproven)) await rewriteTail(fileSystem, segment);
   await fileSystem.syncDirectory(directory);
-  return walk;
+  return scan;
 }
 
-async function cutTail(
+async function truncateTornTail(
   fileSystem: FileSystem,
   directory: string,
-  walk: Walk,
+  scan: LogScan,
   problem: Problem,
   logger: Logger,
 ): Promise<void> {
-  const bad = walk.segments[problem.at] as Segment;
+  const bad = scan.segments[problem.at] as Segment;
   const removeFrom = problem.offset <= HEADER_BYTES ? problem.at : problem.at + 1;
-  const gone = walk.segments.splice(removeFrom);
+  const removed = scan.segments.splice(removeFrom);
   const cutBytes =
-    gone.reduce((sum, segment) => sum + segment.sizeBytes, 0) +
+    removed.reduce((sum, segment) => sum + segment.sizeBytes, 0) +
     (removeFrom > problem.at ? bad.sizeBytes - problem.offset : 0);
   logger.log(
     "warn",
@@ -58,11 +58,11 @@ async function cutTail(
       segment: bad.name,
       offset: problem.offset,
       cutBytes,
-      lastIndex: walk.map.lastIndex,
+      lastIndex: scan.map.lastIndex,
       reason: problem.reason,
     },
   );
-  for (const segment of gone.reverse()) {
+  for (const segment of removed.reverse()) {
     fileSystem.remove(segment.path);
     await fileSystem.syncDirectory(directory);
   }

@@ -80,13 +80,13 @@ export class SegmentAppend {
     try {
       file.write(bytes, position);
     } catch (cause) {
-      if (!isNoSpace(cause) || !holds(file, bytes, position)) throw cause;
+      if (!isNoSpace(cause) || !containsBytes(file, bytes, position)) throw cause;
       throw new Error("a complete write reported a full disk", { cause });
     }
   }
 }
 
-function holds(file: File, bytes: Uint8Array, position: number): boolean {
+function containsBytes(file: File, bytes: Uint8Array, position: number): boolean {
   const found = new Uint8Array(bytes.length);
   return file.read(found, position) === bytes.length && Buffer.compare(found, bytes) === 0;
 }

@@ -76,7 +76,7 @@ export function scanRecords(
  * Searches every byte offset from `from` for a valid record that was written after at least
  * `durable` bytes of this segment had been synced.
  */
-export function findProof(
+export function findDurabilityProof(
   file: File,
   buffer: ScanBuffer,
   from: number,

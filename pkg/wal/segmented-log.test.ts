@@ -4,7 +4,7 @@ import {
   DIRECTORY,
   entry,
   hardState,
-  newWorld,
+  newLogFixture,
   openLog,
   sameHardState,
   text,
@@ -24,7 +24,7 @@ const all = (log: SegmentedLog) => log.read(log.firstIndex, log.last.index, 1e9)
 
 describe("durability", () => {
   test("LG-1 an entry is durable when its sync returns, not before (FC-007) (FC-008)", async () => {
-    const log = await openLog(newWorld(1));
+    const log = await openLog(newLogFixture(1));
     log.append(some(1, 3));
     expect(log.durableIndex).toBe(0);
     expect(await log.sync()).toBe(3);
@@ -32,7 +32,7 @@ describe("durability", () => {
   });
 
   test("LG-2 callers during a sync share the next one, which covers what they appended", async () => {
-    const log = await openLog(newWorld(1));
+    const log = await openLog(newLogFixture(1));
     log.append(some(1, 1));
     const first = log.sync();
     await Promise.resolve();
@@ -45,10 +45,10 @@ describe("durability", () => {
   });
 
   test("LG-3 a failed sync rejects every waiter and fails the log (FC-035) (FC-043)", async () => {
-    const world = newWorld(1);
-    const log = await openLog(world);
+    const fixture = newLogFixture(1);
+    const log = await openLog(fixture);
     log.append(some(1, 1));
-    world.disk.failNextSync("EIO");
+    fixture.disk.failNextSync("EIO");
     const first = log.sync();
     await expect(first).rejects.toMatchObject({ code: "LOG_FAILED" });
     await expect(log.sync()).rejects.toMatchObject({ code: "LOG_FAILED" });
@@ -58,50 +58,50 @@ describe("durability", () => {
   });
 
   test("LG-8 a full disk refuses the append, and the log resumes when space is freed (FC-036)", async () => {
-    const world = newWorld(1);
-    const log = await openLog(world);
+    const fixture = newLogFixture(1);
+    const log = await openLog(fixture);
     log.append(some(1, 2));
     await log.sync();
-    world.disk.failNextWrite("ENOSPC");
+    fixture.disk.failNextWrite("ENOSPC");
     expect(() => log.append(some(3, 2))).toThrow(expect.objectContaining({ code: "LOG_FULL" }));
     expect(log.last.index).toBe(2);
     await log.sync();
     log.append(some(3, 1));
     await log.close();
-    const again = await openLog(world);
+    const again = await openLog(fixture);
     expect(all(again)).toEqual(some(1, 3).map(text));
   });
 
   test("LG-16 close seals the log, is idempotent, and refuses later calls (FC-190)", async () => {
-    const world = newWorld(1);
-    const log = await openLog(world);
+    const fixture = newLogFixture(1);
+    const log = await openLog(fixture);
     log.append(some(1, 2));
     expect(log.close()).toBe(log.close());
     await log.close();
     expect(() => log.append(some(3, 1))).toThrow(expect.objectContaining({ code: "LOG_CLOSED" }));
-    world.disk.crash();
-    expect(verifyLog({ directory: DIRECTORY, fileSystem: world.disk }).state).toBe("clean");
+    fixture.disk.crash();
+    expect(verifyLog({ directory: DIRECTORY, fileSystem: fixture.disk }).state).toBe("clean");
   });
 });
 
 describe("entries with a hard state", () => {
   async function counted() {
-    const world = newWorld(1);
+    const fixture = newLogFixture(1);
     const written: number[] = [];
-    const fileSystem = withFiles(world.disk, (file) => ({
+    const fileSystem = withFiles(fixture.disk, (file) => ({
       write: (source, position) => {
         written.push(source.length);
         file.write(source, position);
       },
     }));
-    const log = await openLog(world, { fileSystem });
+    const log = await openLog(fixture, { fileSystem });
     log.extend(hardState(1, 0, "a"), some(1, 2));
     await log.sync();
-    return { world, log, written };
+    return { world: fixture, log, written };
   }
 
   test("LG-20 uses one write, and omits an unchanged hard state", async () => {
-    const { world, log, written } = await counted();
+    const { world: fixture, log, written } = await counted();
     written.length = 0;
     log.append(some(3, 1));
     log.extend(hardState(1, 0, "a"), some(4, 1));
@@ -112,23 +112,23 @@ describe("entries with a hard state", () => {
     expect(more).toBeGreaterThan(same);
     expect(log.read(at(5), at(5), 1).map(text)).toEqual(some(5, 1).map(text));
     await log.sync();
-    world.disk.crash({ keepPercent: 0 });
-    const again = await openLog(world);
+    fixture.disk.crash({ keepPercent: 0 });
+    const again = await openLog(fixture);
     expect(all(again)).toEqual(some(1, 5).map(text));
     expect(again.hardState).toEqual(hardState(1, 2, "a"));
   });
 
   test("LG-20 saves a new term, vote or epoch even if there is no space for the entries", async () => {
-    const { world, log } = await counted();
+    const { world: fixture, log } = await counted();
     const next = hardState(2, 1, "b", 1);
-    world.disk.capacityBytes = world.disk.capacityBytes - world.disk.freeBytes() + 100;
+    fixture.disk.capacityBytes = fixture.disk.capacityBytes - fixture.disk.freeBytes() + 100;
     expect(() => log.extend(next, some(3, 3, 2))).toThrow(
       expect.objectContaining({ code: "LOG_FULL" }),
     );
     expect([log.hardState, log.last.index]).toEqual([next, 2]);
     await log.sync();
-    world.disk.crash({ keepPercent: 0 });
-    const again = await openLog(world);
+    fixture.disk.crash({ keepPercent: 0 });
+    const again = await openLog(fixture);
     expect([again.hardState, again.last.index]).toEqual([next, 2]);
   });
 
@@ -143,36 +143,36 @@ describe("entries with a hard state", () => {
 
 describe("refusals", () => {
   test("LG-13 a second open fails with LOG_LOCKED (FC-041)", async () => {
-    const world = newWorld(1);
-    await openLog(world);
-    await expect(openLog(world)).rejects.toMatchObject({ code: "LOG_LOCKED" });
+    const fixture = newLogFixture(1);
+    await openLog(fixture);
+    await expect(openLog(fixture)).rejects.toMatchObject({ code: "LOG_LOCKED" });
   });
 
   test("LG-13 a log of another cluster or group is LOG_FOREIGN and names both (FC-050)", async () => {
-    const world = newWorld(1);
-    await (await openLog(world)).close();
-    const other = openLog(world, { clusterId: "other" });
+    const fixture = newLogFixture(1);
+    await (await openLog(fixture)).close();
+    const other = openLog(fixture, { clusterId: "other" });
     await expect(other).rejects.toThrow(/"test-cluster".*"other"/);
-    await expect(openLog(world, { group: 7 })).rejects.toMatchObject({ code: "LOG_FOREIGN" });
+    await expect(openLog(fixture, { group: 7 })).rejects.toMatchObject({ code: "LOG_FOREIGN" });
   });
 
   test("LG-13 a newer format or record type is LOG_FOREIGN, and nothing is changed (FC-050)", async () => {
-    const world = newWorld(1);
-    const log = await openLog(world);
+    const fixture = newLogFixture(1);
+    const log = await openLog(fixture);
     log.append(some(1, 2));
     await log.close();
-    const [name] = world.disk.list(DIRECTORY);
+    const [name] = fixture.disk.list(DIRECTORY);
     const path = `${DIRECTORY}/${name}`;
-    const original = world.disk.snapshotFiles().get(path) as Uint8Array;
+    const original = fixture.disk.snapshotFiles().get(path) as Uint8Array;
     const refused = async (bytes: Uint8Array, message: RegExp) => {
-      const file = world.disk.open(path, "write");
+      const file = fixture.disk.open(path, "write");
       file.truncate(0);
       file.write(bytes, 0);
-      const place = { directory: DIRECTORY, fileSystem: world.disk };
-      await expect(openLog(world)).rejects.toMatchObject({ code: "LOG_FOREIGN" });
-      await expect(openLog(world)).rejects.toThrow(message);
+      const place = { directory: DIRECTORY, fileSystem: fixture.disk };
+      await expect(openLog(fixture)).rejects.toMatchObject({ code: "LOG_FOREIGN" });
+      await expect(openLog(fixture)).rejects.toThrow(message);
       expect(() => verifyLog(place)).toThrow(message);
-      expect(world.disk.snapshotFiles().get(path)).toEqual(bytes);
+      expect(fixture.disk.snapshotFiles().get(path)).toEqual(bytes);
     };
     const header = decodeHeader(original) as SegmentHeader;
     const newer = original.slice();
@@ -184,7 +184,7 @@ describe("refusals", () => {
   });
 
   test("LG-9 LG-12 never truncates a committed entry or retracts a vote", async () => {
-    const log = await openLog(newWorld(1));
+    const log = await openLog(newLogFixture(1));
     log.append(some(1, 5));
     log.saveHardState(hardState(2, 3, "a"));
     expect(() => log.truncateSuffix(at(3))).toThrow(InvariantViolation);
@@ -193,27 +193,27 @@ describe("refusals", () => {
   });
 
   test("LG-17 trailing zeros are not parsed as records (FC-045)", async () => {
-    const world = newWorld(1);
-    const log = await openLog(world);
+    const fixture = newLogFixture(1);
+    const log = await openLog(fixture);
     log.append(some(1, 1));
     await log.close();
-    const path = [...world.disk.snapshotFiles().keys()].find((name) => name.endsWith(".log"));
-    const file = world.disk.open(path as string, "write");
+    const path = [...fixture.disk.snapshotFiles().keys()].find((name) => name.endsWith(".log"));
+    const file = fixture.disk.open(path as string, "write");
     file.write(new Uint8Array(4_096), file.sizeBytes());
-    const again = await openLog(world);
+    const again = await openLog(fixture);
     expect(all(again)).toEqual(some(1, 1).map(text));
   });
 });
 
 describe("segments", () => {
   async function filled() {
-    const world = newWorld(1);
-    const log = await openLog(world);
+    const fixture = newLogFixture(1);
+    const log = await openLog(fixture);
     for (let from = 1; from <= 60; from += 5) {
       log.append(some(from, 5));
       await log.sync();
     }
-    return { world, log };
+    return { world: fixture, log };
   }
 
   test("LG-10 LG-14 dropping a prefix keeps entries that share a segment with later ones", async () => {
@@ -230,10 +230,10 @@ describe("segments", () => {
   });
 
   test("LG-14 reading from disk equals reading from memory, and stops at the byte limit", async () => {
-    const { world, log } = await filled();
+    const { world: fixture, log } = await filled();
     const inMemory = all(log);
     await log.close();
-    const again = await openLog(world);
+    const again = await openLog(fixture);
     expect(all(again)).toEqual(inMemory);
     for (let from = 1; from <= 60; from += 1) {
       expect(again.read(at(from), at(60), 1).map((e) => e.index)).toEqual([from]);
@@ -243,7 +243,7 @@ describe("segments", () => {
   });
 
   test("LG-14 the entry cache is bounded, and older entries are read from disk", async () => {
-    const log = await openLog(newWorld(1), { segmentBytesMax: 64 * 1024 * 1024 });
+    const log = await openLog(newLogFixture(1), { segmentBytesMax: 64 * 1024 * 1024 });
     const bytes = LOG_LIMITS.tailBytesMax / 4;
     const large = (index: number) => entry(index, 1, `${index}`.padEnd(bytes, "x"));
     for (let index = 1; index <= 9; index += 1) log.append([large(index)]);
@@ -265,7 +265,7 @@ describe("segments", () => {
   });
 
   test("LG-19 the outline lists term starts and config entries, also after reopening", async () => {
-    const { world, log } = await filled();
+    const { world: fixture, log } = await filled();
     const start = log.last;
     const entry = (offset: number, term: number, kind: Entry["kind"]): Entry => ({
       index: at(start.index + offset),
@@ -285,23 +285,23 @@ describe("segments", () => {
     await log.sync();
     await log.truncatePrefix(at(start.index - 10));
     await log.close();
-    const again = await openLog(world);
+    const again = await openLog(fixture);
     expect(again.outline().configs.at(-1)).toBe(start.index + 1);
     expect(again.outline().terms.at(-1)).toEqual(terms[0]);
     expect(again.outline().terms[0]?.first).toBe(again.firstIndex);
   });
 
   test("LG-6 a read detects corruption that occurred while the log was open", async () => {
-    const { world, log } = await filled();
+    const { world: fixture, log } = await filled();
     await log.close();
-    const again = await openLog(world);
-    const first = world.disk.list(DIRECTORY)[0] as string;
-    world.disk.corrupt(`${DIRECTORY}/${first}`, 400, 3);
+    const again = await openLog(fixture);
+    const first = fixture.disk.list(DIRECTORY)[0] as string;
+    fixture.disk.corrupt(`${DIRECTORY}/${first}`, 400, 3);
     expect(() => all(again)).toThrow(expect.objectContaining({ code: "LOG_DAMAGED" }));
   });
 
   test("LG-11 a reset restarts the log at its position, also after reopening", async () => {
-    const { world, log } = await filled();
+    const { world: fixture, log } = await filled();
     await log.reset({ index: at(100), term: toTerm(4) });
     expect([log.firstIndex, log.last, log.hardState.commit]).toEqual([
       101,
@@ -310,13 +310,13 @@ describe("segments", () => {
     ]);
     log.append(some(101, 2, 4));
     await log.close();
-    const again = await openLog(world);
+    const again = await openLog(fixture);
     expect(all(again)).toEqual(some(101, 2, 4).map(text));
     expect(again.termAt(at(100))).toBe(4);
   });
 
   test("LG-11 a reset keeps the commit index unless another history replaces the log", async () => {
-    const { world, log } = await filled();
+    const { world: fixture, log } = await filled();
     log.saveHardState({ ...log.hardState, commit: log.last.index });
     const { index, term } = log.last;
     const earlier = { index: at(index - 3), term };
@@ -326,17 +326,17 @@ describe("segments", () => {
     expect(log.hardState.commit).toBe(earlier.index);
     log.saveHardState({ ...log.hardState, commit: at(index - 3) });
     await log.close();
-    const again = await openLog(world);
+    const again = await openLog(fixture);
     expect([again.hardState.commit, again.last]).toEqual([earlier.index, earlier]);
   });
 
   test("LG-5 LG-15 corruption is refused, reported by verify, and cut only on request, with a backup", async () => {
-    const { world, log } = await filled();
+    const { world: fixture, log } = await filled();
     await log.close();
-    const place = { directory: DIRECTORY, fileSystem: world.disk };
-    const second = world.disk.list(DIRECTORY)[1] as string;
-    world.disk.corrupt(`${DIRECTORY}/${second}`, 700, 0);
-    await expect(openLog(world)).rejects.toMatchObject({
+    const place = { directory: DIRECTORY, fileSystem: fixture.disk };
+    const second = fixture.disk.list(DIRECTORY)[1] as string;
+    fixture.disk.corrupt(`${DIRECTORY}/${second}`, 700, 0);
+    await expect(openLog(fixture)).rejects.toMatchObject({
       code: "LOG_DAMAGED",
       details: { segment: second, hint: expect.stringContaining("--cut") },
     });
@@ -346,31 +346,31 @@ describe("segments", () => {
     expect(problem).toMatchObject({ segment: second, kind: "damage" });
     const kept = await cutLog(place, { segment: second, offset: problem?.offset ?? 0 });
     expect(kept.length).toBeGreaterThan(1);
-    const again = await openLog(world);
+    const again = await openLog(fixture);
     expect(again.last.index).toBe(info.last.index);
     expect(all(again)).toEqual(some(1, info.last.index).map(text));
   });
 });
 
 test("LG-15 verify continues after a problem, lists all of them, and reports progress", async () => {
-  const world = newWorld(1);
-  const log = await openLog(world);
+  const fixture = newLogFixture(1);
+  const log = await openLog(fixture);
   for (let from = 1; from <= 60; from += 5) {
     log.append(some(from, 5));
     await log.sync();
   }
   await log.close();
-  const names = world.disk.list(DIRECTORY).filter((name) => name.endsWith(".log"));
+  const names = fixture.disk.list(DIRECTORY).filter((name) => name.endsWith(".log"));
   const bad: readonly (readonly [number, number])[] = [
     [0, 400],
     [0, 1_200],
     [1, 100],
     [2, 700],
   ];
-  for (const [at, offset] of bad) world.disk.corrupt(`${DIRECTORY}/${names[at]}`, offset, 0);
-  const before = world.disk.snapshotFiles();
+  for (const [at, offset] of bad) fixture.disk.corrupt(`${DIRECTORY}/${names[at]}`, offset, 0);
+  const before = fixture.disk.snapshotFiles();
   const seen: string[] = [];
-  const info = verifyLog({ directory: DIRECTORY, fileSystem: world.disk }, (name) =>
+  const info = verifyLog({ directory: DIRECTORY, fileSystem: fixture.disk }, (name) =>
     seen.push(name),
   );
   expect(seen).toEqual(names);
@@ -381,7 +381,7 @@ test("LG-15 verify continues after a problem, lists all of them, and reports pro
     expect(info.problems[i]?.offset).toBeLessThanOrEqual(offset);
     expect(offset - (info.problems[i]?.offset ?? 0)).toBeLessThan(300);
   }
-  expect(world.disk.snapshotFiles()).toEqual(before);
+  expect(fixture.disk.snapshotFiles()).toEqual(before);
 });
 
 type Op =
@@ -412,8 +412,8 @@ const ops: fc.Arbitrary<Op> = fc.oneof(
 test("LG-7 LG-9 LG-14 any sequence of operations matches an array model", async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(ops, { maxLength: 40 }), async (steps) => {
-      const world = newWorld("model");
-      let log = await openLog(world, { segmentBytesMax: 600 });
+      const fixture = newLogFixture("model");
+      let log = await openLog(fixture, { segmentBytesMax: 600 });
       let model: Entry[] = [];
       let state: HardState = hardState(0, 0, null);
       for (const step of steps) {
@@ -442,7 +442,7 @@ test("LG-7 LG-9 LG-14 any sequence of operations matches an array model", async 
           await log.sync();
         } else {
           await log.close();
-          log = await openLog(world, { segmentBytesMax: 600 });
+          log = await openLog(fixture, { segmentBytesMax: 600 });
         }
         expect(all(log)).toEqual(model.slice(log.base.index).map(text));
         expect(sameHardState(log.hardState, state)).toBe(true);

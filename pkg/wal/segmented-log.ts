@@ -16,19 +16,19 @@ import {
 import type { Clock, FileLock, FileSystem, Logger, Metrics } from "../runtime/index.js";
 import {
   type ActiveSegment,
-  beginAlone,
-  beginSegment,
-  type Opened,
+  createInitialSegment,
+  createNextSegment,
+  type RecoveredLog,
   toSegment,
 } from "./active-segment.js";
 import { EntryReader } from "./entry-reader.js";
 import { EntryTail } from "./entry-tail.js";
-import { brokenError, closedError, toLogError } from "./failures.js";
+import { closedError, fatalError, toLogError } from "./failures.js";
 import { RECORD_TYPES } from "./format.js";
 import { LOG_LIMITS } from "./limits.js";
 import type { LogMap } from "./log-map.js";
-import { type LogMeters, logMeters } from "./log-meters.js";
-import { assertEntries, assertHardState, isSamePromise } from "./preconditions.js";
+import { createLogMetrics, type LogMetrics } from "./log-meters.js";
+import { assertEntries, assertHardState, differsOnlyInCommit } from "./preconditions.js";
 import { RecordBatch } from "./record-batch.js";
 import { addEntries, addHardState, carryCommit, SegmentAppend } from "./segment-append.js";
 import { SyncQueue } from "./sync-queue.js";
@@ -59,13 +59,13 @@ export class SegmentedLog implements LogStore {
   readonly #directory: string;
   readonly #logger: Logger;
   readonly #clock: Clock;
-  readonly #meters: LogMeters;
+  readonly #metrics: LogMetrics;
   readonly #identity: Identity;
   readonly #segmentBytesMax: number;
   readonly #segmentEntriesMax: number;
   /** The last index and the time at which this process last started a segment. */
   #lastRotation = { index: 0, atMs: Number.NEGATIVE_INFINITY };
-  #segmentWanted = false;
+  #rotationRequested = false;
   readonly #lock: FileLock;
   readonly #map: LogMap;
   readonly #tail = new EntryTail();
@@ -80,32 +80,37 @@ export class SegmentedLog implements LogStore {
   #syncing = 0;
   readonly #syncs = new SyncQueue(() => this.#syncOnce());
   /** A failed write was truncated. Appends are refused until a later sync makes that durable. */
-  #cutPending = false;
+  #rollbackPending = false;
   #failure: LogError | undefined;
   #sealed: boolean;
   #closing: Promise<void> | undefined;
   #exclusive = false;
 
-  constructor(options: SegmentedLogOptions, identity: Identity, lock: FileLock, opened: Opened) {
+  constructor(
+    options: SegmentedLogOptions,
+    identity: Identity,
+    lock: FileLock,
+    recovered: RecoveredLog,
+  ) {
     this.#fileSystem = options.fileSystem;
     this.#directory = options.directory;
     this.#logger = options.logger;
     this.#clock = options.clock;
-    this.#meters = logMeters(options.metrics);
+    this.#metrics = createLogMetrics(options.metrics);
     this.#identity = identity;
     this.#segmentBytesMax = options.segmentBytesMax ?? LOG_LIMITS.segmentBytes;
     this.#segmentEntriesMax = options.segmentEntriesMax || Number.POSITIVE_INFINITY;
     this.#lock = lock;
-    this.#map = opened.map;
-    this.#older = opened.older;
-    this.#active = opened.active;
-    this.#hardState = opened.hardState;
-    this.#durable = opened.map.lastIndex;
-    this.#sealed = opened.sealed;
+    this.#map = recovered.map;
+    this.#older = recovered.older;
+    this.#active = recovered.active;
+    this.#hardState = recovered.hardState;
+    this.#durable = recovered.map.lastIndex;
+    this.#sealed = recovered.sealed;
     this.#reader = new EntryReader(options.fileSystem, options.directory, (sequence) =>
       this.#nameOf(sequence),
     );
-    this.#meters.position.set(this.#durable);
+    this.#metrics.position.set(this.#durable);
   }
 
   get firstIndex(): LogIndex {
@@ -131,7 +136,7 @@ export class SegmentedLog implements LogStore {
     this.#checkOpen();
     assertEntries(entries, this.#map.last, this.#active.sizeBytes);
     if (entries.length === 0) return;
-    this.#take(
+    this.#indexEntries(
       entries,
       this.#write((to) => addEntries(to, entries)),
     );
@@ -146,7 +151,7 @@ export class SegmentedLog implements LogStore {
 
   extend(state: HardState, entries: readonly Entry[]): void {
     const before = this.#hardState;
-    if (!isSamePromise(before, state)) {
+    if (!differsOnlyInCommit(before, state)) {
       this.saveHardState(state);
       this.append(entries);
       return;
@@ -159,10 +164,10 @@ export class SegmentedLog implements LogStore {
       return addEntries(to, entries);
     });
     this.#hardState = state;
-    this.#take(entries, offsets);
+    this.#indexEntries(entries, offsets);
   }
 
-  #take(entries: readonly Entry[], offsets: readonly number[]): void {
+  #indexEntries(entries: readonly Entry[], offsets: readonly number[]): void {
     for (const [i, entry] of entries.entries()) {
       this.#map.add(this.#active.sequence, entry.index, entry.term, offsets[i] as number);
       if (entry.kind === "config") this.#map.markConfig();
@@ -218,21 +223,21 @@ export class SegmentedLog implements LogStore {
 
   async beginSegment(): Promise<void> {
     this.#checkOpen();
-    this.#segmentWanted = true;
+    this.#rotationRequested = true;
     await this.sync();
   }
 
   async reset(base: Position, committed?: LogIndex): Promise<void> {
     this.#checkOpen();
     invariant(!this.#exclusive, "one reset at a time");
-    if (this.#syncs.isRunning || this.#cutPending) await this.sync();
+    if (this.#syncs.isRunning || this.#rollbackPending) await this.sync();
     this.#checkOpen();
     this.#exclusive = true;
     try {
       const old = this.#active;
       const commit = toLogIndex(Math.max(committed ?? this.#hardState.commit, base.index));
       const hardState = { ...this.#hardState, commit };
-      this.#active = await beginAlone(this.#fileSystem, this.#directory, {
+      this.#active = await createInitialSegment(this.#fileSystem, this.#directory, {
         identity: this.#identity,
         sequence: old.sequence + 1,
         base,
@@ -249,7 +254,7 @@ export class SegmentedLog implements LogStore {
       this.#reader.forget();
       this.#durable = base.index;
       this.#sealed = false;
-      this.#meters.position.set(base.index);
+      this.#metrics.position.set(base.index);
       await this.#removeAll(drop);
     } catch (error) {
       if (error instanceof LogError && error.code === "LOG_FULL") throw error;
@@ -274,14 +279,14 @@ export class SegmentedLog implements LogStore {
       throw new LogError("COMPACTED", `entry ${from} was compacted; the log begins at ${first}`);
     }
     const last = Math.min(to, this.#map.lastIndex);
-    const gathering = { entries: [] as Entry[], bytesLeft: bytesMax };
+    const batch = { entries: [] as Entry[], bytesLeft: bytesMax };
     let next: number | undefined = from;
     const tailFirst = this.#tail.first;
     while (next !== undefined && next <= last && next < tailFirst) {
-      next = this.#reader.gather(this.#map, next, Math.min(last, tailFirst - 1), gathering);
+      next = this.#reader.readInto(this.#map, next, Math.min(last, tailFirst - 1), batch);
     }
-    if (next !== undefined) this.#tail.gather(next, last, gathering);
-    return gathering.entries;
+    if (next !== undefined) this.#tail.readInto(next, last, batch);
+    return batch.entries;
   }
 
   close(): Promise<void> {
@@ -297,7 +302,7 @@ export class SegmentedLog implements LogStore {
     if (this.#failure !== undefined) throw this.#failure;
     if (this.#closing !== undefined) throw closedError();
     invariant(!this.#exclusive, "nothing is written during a reset");
-    if (this.#cutPending) {
+    if (this.#rollbackPending) {
       throw new LogError(
         "LOG_FULL",
         "the disk was full, and the rollback of the failed append is not durable yet; try again",
@@ -313,18 +318,18 @@ export class SegmentedLog implements LogStore {
       append.finish();
       return result;
     } catch (error) {
-      throw this.#cutBack(error);
+      throw this.#rollBackAppend(error);
     }
   }
 
-  #cutBack(cause: unknown): LogError {
+  #rollBackAppend(cause: unknown): LogError {
     if (!isNoSpace(cause)) return this.#fail("a write to the log failed", cause);
     try {
       this.#active.file.truncate(this.#active.sizeBytes);
     } catch (error) {
       return this.#fail("the disk is full and the partial write could not be truncated", error);
     }
-    this.#cutPending = true;
+    this.#rollbackPending = true;
     this.#syncs.request().catch(() => {});
     this.#logger.log("warn", "wal_full", "No disk space for the log; nothing was appended", {
       segment: this.#active.name,
@@ -342,10 +347,10 @@ export class SegmentedLog implements LogStore {
   }
 
   async #syncActive(): Promise<LogIndex> {
-    const cut = this.#cutPending;
-    const rotated = !cut && (this.#segmentWanted || this.#isSegmentFull());
+    const isRollback = this.#rollbackPending;
+    const rotated = !isRollback && (this.#rotationRequested || this.#isSegmentFull());
     if (rotated) {
-      this.#segmentWanted = false;
+      this.#rotationRequested = false;
       this.#lastRotation = { index: this.#map.lastIndex, atMs: this.#clock.monotonicMs() };
     }
     const closed = rotated ? this.#rotate() : undefined;
@@ -360,14 +365,14 @@ export class SegmentedLog implements LogStore {
     await active.file.sync();
     if (rotated) await this.#fileSystem.syncDirectory(this.#directory);
     if (this.#failure !== undefined) throw this.#failure;
-    this.#meters.syncSeconds.observe((this.#clock.monotonicMs() - startMs) / 1000);
+    this.#metrics.syncSeconds.observe((this.#clock.monotonicMs() - startMs) / 1000);
     if (this.#syncing > this.#durable) {
-      this.#meters.batchEntries.observe(this.#syncing - this.#durable);
+      this.#metrics.batchEntries.observe(this.#syncing - this.#durable);
     }
     active.durableBytes = sizeBytes;
     this.#durable = this.#syncing;
-    if (cut) this.#cutPending = false;
-    this.#meters.position.set(this.#durable);
+    if (isRollback) this.#rollbackPending = false;
+    this.#metrics.position.set(this.#durable);
     return this.#durable as LogIndex;
   }
 
@@ -383,7 +388,7 @@ export class SegmentedLog implements LogStore {
   #rotate(): ActiveSegment | undefined {
     const before = this.#active;
     try {
-      this.#active = beginSegment(this.#fileSystem, this.#directory, {
+      this.#active = createNextSegment(this.#fileSystem, this.#directory, {
         identity: this.#identity,
         sequence: before.sequence + 1,
         base: this.#map.last,
@@ -447,7 +452,7 @@ export class SegmentedLog implements LogStore {
 
   #fail(message: string, cause: unknown): LogError {
     if (this.#failure === undefined) {
-      this.#failure = brokenError(message, cause, this.#active.name);
+      this.#failure = fatalError(message, cause, this.#active.name);
       this.#logger.log("error", "wal_failed", this.#failure.message, {
         segment: this.#active.name,
       });

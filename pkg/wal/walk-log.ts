@@ -15,7 +15,7 @@ import {
 } from "./format.js";
 import { LOG_LIMITS } from "./limits.js";
 import { LogMap } from "./log-map.js";
-import { findProof, readHeader, ScanBuffer, scanRecords } from "./segment-scan.js";
+import { findDurabilityProof, readHeader, ScanBuffer, scanRecords } from "./segment-scan.js";
 
 export interface Segment {
   readonly sequence: number;
@@ -32,17 +32,17 @@ export interface Identity {
 }
 
 /** The result of scanning all segments, up to the first `problem`. */
-export interface Walk {
+export interface LogScan {
   readonly map: LogMap;
   hardState: HardState;
   readonly segments: Segment[];
   /** Segments superseded by a later reset. */
-  readonly voided: Segment[];
+  readonly superseded: Segment[];
   /** The last record is a seal, which marks a clean shutdown. */
   sealed: boolean;
   problem?: Problem | undefined;
   /** Problems after the first one. Collected only by an exhaustive scan. */
-  readonly further: Problem[];
+  readonly laterProblems: Problem[];
 }
 
 export interface Problem {
@@ -78,7 +78,7 @@ export function listSegments(fileSystem: FileSystem, directory: string): Segment
   return found.sort((a, b) => a.sequence - b.sequence);
 }
 
-export function damaged(segment: string, offset: number, reason: string): LogError {
+export function corruptLogError(segment: string, offset: number, reason: string): LogError {
   const hint = `stop the node and back up its data directory. Then empty the directory so that its peers reseed it or, without peers, run: nornicctl wal verify --cut ${segment}:${offset} (entries from there on are lost)`;
   return new LogError(
     "LOG_DAMAGED",
@@ -88,10 +88,10 @@ export function damaged(segment: string, offset: number, reason: string): LogErr
 }
 
 /** @throws LogError `LOG_DAMAGED` if the scan ended at corruption rather than at a torn tail */
-export function assertNoDamage({ problem, segments }: Walk): void {
+export function assertNotCorrupt({ problem, segments }: LogScan): void {
   if (problem?.proof === undefined) return;
   const { name } = segments[problem.at] as Segment;
-  throw damaged(name, problem.offset, `${problem.reason}; ${problem.proof}`);
+  throw corruptLogError(name, problem.offset, `${problem.reason}; ${problem.proof}`);
 }
 
 /** Called before a segment's records are read. `header` is undefined if it is invalid. */
@@ -102,19 +102,19 @@ type OnSegment = (segment: Segment, header: SegmentHeader | undefined) => void;
  * of unacknowledged writes or corruption. Read-only.
  * @param exhaustive - continue after the first problem and collect the others
  */
-export function walkLog(
+export function scanLog(
   fileSystem: FileSystem,
   segments: readonly Segment[],
   identity: Identity | undefined,
   onSegment: OnSegment = () => {},
-  thoroughly = false,
-): Walk {
+  exhaustive = false,
+): LogScan {
   const files = segments.map((segment) => fileSystem.open(segment.path, "read"));
   try {
     segments.forEach((segment, i) => {
       segment.sizeBytes = (files[i] as File).sizeBytes();
     });
-    return new Walker(segments, files, identity, onSegment).run(thoroughly);
+    return new LogScanner(segments, files, identity, onSegment).run(exhaustive);
   } finally {
     for (const file of files) file.close();
   }
@@ -123,11 +123,11 @@ export function walkLog(
 const BAD_HEADER = "the segment header is invalid";
 const BAD_RECORD = "the record is invalid";
 
-class Walker {
+class LogScanner {
   readonly #buffer = new ScanBuffer(LOG_LIMITS.scanBytes);
   readonly #files: readonly File[];
   readonly #headers: readonly (SegmentHeader | undefined)[];
-  readonly #walk: Walk;
+  readonly #result: LogScan;
   readonly #onSegment: OnSegment;
 
   constructor(
@@ -148,48 +148,48 @@ class Walker {
     this.#headers = headers.slice(start);
     this.#files = files.slice(start);
     this.#onSegment = onSegment;
-    this.#walk = {
+    this.#result = {
       map: new LogMap(),
       hardState: NO_HARD_STATE,
       segments: all.slice(start),
-      voided: all.slice(0, start),
+      superseded: all.slice(0, start),
       sealed: false,
-      further: [],
+      laterProblems: [],
     };
   }
 
-  run(thoroughly: boolean): Walk {
-    const walk = this.#walk;
-    for (let at = 0; at < walk.segments.length; at += 1) {
-      this.#onSegment(walk.segments[at] as Segment, this.#headers[at]);
-      const found = this.#checkHead(at) ?? this.#scan(at);
+  run(exhaustive: boolean): LogScan {
+    const scan = this.#result;
+    for (let at = 0; at < scan.segments.length; at += 1) {
+      this.#onSegment(scan.segments[at] as Segment, this.#headers[at]);
+      const found = this.#checkHead(at) ?? this.#scanSegment(at);
       if (found === undefined) continue;
-      walk.problem = { at, ...found, proof: this.#prove(at, found.offset) };
-      if (thoroughly) this.#lookFurther(at, found.offset);
+      scan.problem = { at, ...found, proof: this.#findProof(at, found.offset) };
+      if (exhaustive) this.#findLaterProblems(at, found.offset);
       break;
     }
-    return walk;
+    return scan;
   }
 
   /** Finds further problems. After a gap only checksums can be verified, not the entry sequence. */
-  #lookFurther(first: number, offset: number): void {
-    const { segments, further } = this.#walk;
+  #findLaterProblems(first: number, offset: number): void {
+    const { segments, laterProblems } = this.#result;
     for (let at = first; at < segments.length; at += 1) {
       const segment = segments[at] as Segment;
       let from = offset;
       if (at > first) {
         this.#onSegment(segment, this.#headers[at]);
         if (this.#headers[at] === undefined) {
-          further.push({ at, offset: 0, reason: BAD_HEADER, proof: this.#prove(at, 0) });
+          laterProblems.push({ at, offset: 0, reason: BAD_HEADER, proof: this.#findProof(at, 0) });
         }
         from = this.#scanFrom(at, HEADER_BYTES);
-        if (from < segment.sizeBytes) this.#addFurther(at, from);
+        if (from < segment.sizeBytes) this.#addLaterProblem(at, from);
       }
       while (from < segment.sizeBytes) {
-        const intact = findProof(this.#files[at] as File, this.#buffer, from + 1, 0);
+        const intact = findDurabilityProof(this.#files[at] as File, this.#buffer, from + 1, 0);
         if (intact === undefined) break;
         from = this.#scanFrom(at, intact);
-        if (from < segment.sizeBytes) this.#addFurther(at, from);
+        if (from < segment.sizeBytes) this.#addLaterProblem(at, from);
       }
     }
   }
@@ -198,12 +198,17 @@ class Walker {
     return scanRecords(this.#files[at] as File, this.#buffer, offset, () => true);
   }
 
-  #addFurther(at: number, offset: number): void {
-    this.#walk.further.push({ at, offset, reason: BAD_RECORD, proof: this.#prove(at, offset) });
+  #addLaterProblem(at: number, offset: number): void {
+    this.#result.laterProblems.push({
+      at,
+      offset,
+      reason: BAD_RECORD,
+      proof: this.#findProof(at, offset),
+    });
   }
 
   #checkHead(at: number): { offset: number; reason: string } | undefined {
-    const { map, segments } = this.#walk;
+    const { map, segments } = this.#result;
     const header = this.#headers[at];
     if (header === undefined) return { offset: 0, reason: BAD_HEADER };
     if (at === 0) {
@@ -228,14 +233,14 @@ class Walker {
     return undefined;
   }
 
-  #scan(at: number): { offset: number; reason: string } | undefined {
-    const walk = this.#walk;
-    const segment = walk.segments[at] as Segment;
+  #scanSegment(at: number): { offset: number; reason: string } | undefined {
+    const scan = this.#result;
+    const segment = scan.segments[at] as Segment;
     let reason = BAD_RECORD;
     const end = scanRecords(this.#files[at] as File, this.#buffer, HEADER_BYTES, (record) => {
-      const wrong = this.#take(segment, record);
-      if (wrong !== undefined) reason = wrong;
-      return wrong === undefined;
+      const violation = this.#replayRecord(segment, record);
+      if (violation !== undefined) reason = violation;
+      return violation === undefined;
     });
     if (end !== segment.sizeBytes) return { offset: end, reason };
     if (end === HEADER_BYTES)
@@ -246,10 +251,10 @@ class Walker {
   /**
    * Applies a record with a valid checksum. @returns the reason if it violates the log's invariants
    */
-  #take(segment: Segment, record: RecordView): string | undefined {
-    const walk = this.#walk;
+  #replayRecord(segment: Segment, record: RecordView): string | undefined {
+    const scan = this.#result;
     const { type, index, term } = record;
-    const { map } = walk;
+    const { map } = scan;
     if (!isKnownType(type)) {
       throw new LogError(
         "LOG_FOREIGN",
@@ -271,9 +276,9 @@ class Walker {
         return `a truncation at ${index} is beyond the last entry, ${map.lastIndex}`;
       map.truncate(index, term);
     } else {
-      walk.hardState = decodeHardState(record);
+      scan.hardState = decodeHardState(record);
     }
-    walk.sealed = type === RECORD_TYPES.seal;
+    scan.sealed = type === RECORD_TYPES.seal;
     segment.provenBytes = Math.max(segment.provenBytes, record.durableBytes);
     return undefined;
   }
@@ -282,11 +287,11 @@ class Walker {
    * Looks for a later write proving that the invalid bytes had been synced. Without one they are a
    * torn tail.
    */
-  #prove(at: number, offset: number): string | undefined {
-    const { segments } = this.#walk;
+  #findProof(at: number, offset: number): string | undefined {
+    const { segments } = this.#result;
     if (at === 0 && offset <= HEADER_BYTES)
       return "the head of the first segment is always durable";
-    const own = findProof(this.#files[at] as File, this.#buffer, offset, offset + 1);
+    const own = findDurabilityProof(this.#files[at] as File, this.#buffer, offset, offset + 1);
     if (own !== undefined) {
       return `the record at byte ${own} shows that these bytes had been synced`;
     }
@@ -295,7 +300,7 @@ class Walker {
       if (later >= at + 2 && this.#headers[later] !== undefined) {
         return `segment ${name} was created after this one had been synced`;
       }
-      const found = findProof(this.#files[later] as File, this.#buffer, 0, HEADER_BYTES);
+      const found = findDurabilityProof(this.#files[later] as File, this.#buffer, 0, HEADER_BYTES);
       if (found !== undefined) {
         return `the record at byte ${found} of segment ${name} shows that this segment had been synced`;
       }

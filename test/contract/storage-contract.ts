@@ -291,7 +291,7 @@ const CASES: readonly StorageCase[] = [
           put("n7", { v: 1 }, ["M"]),
         ]),
       );
-      const look = async () => {
+      const lookUpAll = async () => {
         const by = (value: PropertyValue) =>
           idsOf(storage, { label: "L", where: [{ property: "v", value }] });
         return [
@@ -304,18 +304,18 @@ const CASES: readonly StorageCase[] = [
         ];
       };
       const expected = [["n1"], ["n2"], ["n3"], ["n4"], ["n5"], ["n1", "n2"]];
-      assert.deepEqual(await look(), expected);
+      assert.deepEqual(await lookUpAll(), expected);
       await apply(storage, log.command([{ op: "create_index", label: "L", property: "v" }]));
-      assert.deepEqual(await look(), expected);
+      assert.deepEqual(await lookUpAll(), expected);
       await apply(
         storage,
         log.command([put("n1", { v: 2 }, ["L"]), put("n7", { v: 1 }, ["L"])]),
         log.command([{ op: "delete_node", id: "n2" }]),
       );
-      assert.deepEqual((await look()).slice(0, 2), [["n7"], []]);
+      assert.deepEqual((await lookUpAll()).slice(0, 2), [["n7"], []]);
       assert.deepEqual(await storage.indexes(await at(storage)), [{ label: "L", property: "v" }]);
       await apply(storage, log.command([{ op: "drop_index", label: "L", property: "v" }]));
-      assert.deepEqual((await look())[0], ["n7"]);
+      assert.deepEqual((await lookUpAll())[0], ["n7"]);
     },
   ],
   [
@@ -340,8 +340,8 @@ const CASES: readonly StorageCase[] = [
         const seen: string[] = [];
         let cursor: string | undefined;
         do {
-          const asked = { label: "L", limit: 2, count: true, ...query, cursor };
-          const page: Page<GraphNode> = await storage.findNodes(asked, await at(storage));
+          const request = { label: "L", limit: 2, count: true, ...query, cursor };
+          const page: Page<GraphNode> = await storage.findNodes(request, await at(storage));
           assert.equal(page.total, 5);
           seen.push(...page.items.map(({ id }) => id));
           cursor = page.cursor;

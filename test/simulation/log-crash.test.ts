@@ -9,11 +9,11 @@ import {
   entry,
   hardState,
   holds,
+  type LogFixture,
   type ModelState,
-  newWorld,
+  newLogFixture,
   openLog,
   sameHardState,
-  type World,
 } from "./log-world.js";
 
 const SEEDS = runsOf(500);
@@ -129,7 +129,7 @@ function extendSome(log: SegmentedLog, history: History, random: SeededRandom): 
   }
 }
 
-function cutSome(log: SegmentedLog, history: History, random: SeededRandom): void {
+function truncateSome(log: SegmentedLog, history: History, random: SeededRandom): void {
   const { hardState: now, baseIndex, entries } = history.now;
   const lowest = Math.max(now.commit, log.base.index) + 1;
   const last = baseIndex + entries.length;
@@ -155,7 +155,7 @@ async function resetLog(log: SegmentedLog, history: History, random: SeededRando
 }
 
 async function step(
-  world: World,
+  fixture: LogFixture,
   log: SegmentedLog,
   history: History,
   random: SeededRandom,
@@ -164,11 +164,11 @@ async function step(
   const dice = random.below(100);
   if (dice < 45) grow(log, history, random);
   else if (dice < 60) saveSome(log, history, random);
-  else if (dice < 68) cutSome(log, history, random);
+  else if (dice < 68) truncateSome(log, history, random);
   else if (dice < 72) await log.truncatePrefix(log.hardState.commit);
   else if (dice < 74) await resetLog(log, history, random);
-  else if (dice < 77) world.disk.failNextWrite("ENOSPC");
-  else if (dice < 78) world.disk.failNextSync("EIO");
+  else if (dice < 77) fixture.disk.failNextWrite("ENOSPC");
+  else if (dice < 78) fixture.disk.failNextSync("EIO");
   else {
     const upTo = history.states.length - 1;
     const synced = log.sync().then(() => history.ack(upTo));
@@ -179,15 +179,18 @@ async function step(
 
 async function run(seed: number, grow: Grow): Promise<void> {
   const random = seededRandom(seed);
-  const world = newWorld(`disk-${seed}`);
+  const fixture = newLogFixture(`disk-${seed}`);
   const history = new History();
-  for (let life = 0; life < 4; life += 1) {
-    const crashing = crashingFileSystem(world.disk, random.between(10, 120));
+  for (let incarnation = 0; incarnation < 4; incarnation += 1) {
+    const crashing = crashingFileSystem(fixture.disk, random.between(10, 120));
     try {
-      const log = await openLog(world, { fileSystem: crashing.fileSystem, segmentBytesMax: 3_000 });
+      const log = await openLog(fixture, {
+        fileSystem: crashing.fileSystem,
+        segmentBytesMax: 3_000,
+      });
       history.restart(log);
       for (let i = random.between(5, 60); i > 0; i -= 1) {
-        await step(world, log, history, random, grow);
+        await step(fixture, log, history, random, grow);
       }
       if (random.chance(1, 4)) {
         const upTo = history.states.length - 1;
@@ -200,9 +203,9 @@ async function run(seed: number, grow: Grow): Promise<void> {
       }
     }
     await settle();
-    world.disk.crash();
+    fixture.disk.crash();
   }
-  const log = await openLog(world, { segmentBytesMax: 3_000 });
+  const log = await openLog(fixture, { segmentBytesMax: 3_000 });
   history.restart(log);
   await log.close();
 }

@@ -7,10 +7,10 @@ import {
   crashingFileSystem,
   entry,
   hardState,
-  newWorld,
+  type LogFixture,
+  newLogFixture,
   openLog,
   text,
-  type World,
 } from "./log-world.js";
 
 const SMALL = { segmentBytesMax: 500 };
@@ -19,9 +19,9 @@ const SMALL = { segmentBytesMax: 500 };
 async function smallLog(
   seed: string,
   closed: boolean,
-): Promise<{ world: World; entries: Entry[] }> {
-  const world = newWorld(seed);
-  const log = await openLog(world, SMALL);
+): Promise<{ world: LogFixture; entries: Entry[] }> {
+  const fixture = newLogFixture(seed);
+  const log = await openLog(fixture, SMALL);
   const add = async (from: number, term: number, count: number) => {
     log.append(
       Array.from({ length: count }, (_, i) => entry(from + i, term, `t${term}-${from + i}`)),
@@ -36,17 +36,17 @@ async function smallLog(
   await add(11, 2, 4);
   const entries = log.read(log.firstIndex, log.last.index, 1e9);
   if (closed) await log.close();
-  world.disk.kill();
-  return { world, entries };
+  fixture.disk.kill();
+  return { world: fixture, entries };
 }
 
 function contents(log: SegmentedLog): string[] {
   return log.read(log.firstIndex, log.last.index, 1e9).map(text);
 }
 
-async function openOrCode(world: World): Promise<SegmentedLog | string> {
+async function openOrCode(fixture: LogFixture): Promise<SegmentedLog | string> {
   try {
-    return await openLog(world, SMALL);
+    return await openLog(fixture, SMALL);
   } catch (error) {
     if (error instanceof LogError) return error.code;
     throw error;
@@ -66,15 +66,15 @@ async function flipEverywhere(
   for (const [path, bytes] of files) {
     const flips = Array.from(bytes, (_, offset) => bitsOf(offset).map((bit) => [offset, bit]));
     for (const [offset, bit] of flips.flat() as [number, number][]) {
-      const world = newWorld("copy");
-      await world.disk.makeDirectory("/data/log");
+      const fixture = newLogFixture("copy");
+      await fixture.disk.makeDirectory("/data/log");
       for (const [name, content] of files) {
-        const file = world.disk.open(name, "create");
+        const file = fixture.disk.open(name, "create");
         file.write(content, 0);
         file.close();
       }
-      world.disk.corrupt(path, offset, bit);
-      const opened = await openOrCode(world);
+      fixture.disk.corrupt(path, offset, bit);
+      const opened = await openOrCode(fixture);
       if (typeof opened === "string") {
         expect(opened).toBe("LOG_DAMAGED");
         outcome.refused = (outcome.refused ?? 0) + 1;
@@ -110,14 +110,14 @@ describe("WAL corruption", () => {
     const files = [...origin.disk.snapshotFiles()].filter(([path]) => path.endsWith(".log"));
     const [lastPath, lastBytes] = files.at(-1) as [string, Uint8Array];
     for (let size = 0; size < lastBytes.length; size += 1) {
-      const world = newWorld("torn-copy");
-      await world.disk.makeDirectory("/data/log");
+      const fixture = newLogFixture("torn-copy");
+      await fixture.disk.makeDirectory("/data/log");
       for (const [name, content] of files) {
-        const file = world.disk.open(name, "create");
+        const file = fixture.disk.open(name, "create");
         file.write(name === lastPath ? content.subarray(0, size) : content, 0);
         file.close();
       }
-      const opened = await openOrCode(world);
+      const opened = await openOrCode(fixture);
       if (typeof opened === "string") throw new Error(`size ${size}: ${opened}`);
       const found = contents(opened);
       expect(found).toEqual(good.slice(0, found.length));
@@ -127,41 +127,44 @@ describe("WAL corruption", () => {
 });
 
 /** Rotates, truncates and drops a prefix. Returns the last index known durable before the crash. */
-async function script(world: World, crashAt: number): Promise<{ certain: number; calls: number }> {
-  const crashing = crashingFileSystem(world.disk, crashAt);
-  let certain = 0;
+async function script(
+  fixture: LogFixture,
+  crashAt: number,
+): Promise<{ certain: number; calls: number }> {
+  const crashing = crashingFileSystem(fixture.disk, crashAt);
+  let durableIndex = 0;
   try {
-    const log = await openLog(world, { ...SMALL, fileSystem: crashing.fileSystem });
+    const log = await openLog(fixture, { ...SMALL, fileSystem: crashing.fileSystem });
     for (let from = 1; from <= 25; from += 4) {
       log.append([0, 1, 2, 3].map((i) => entry(from + i, 1, `${"v".repeat(60)}${from + i}`)));
       await log.sync();
-      certain = from + 3;
+      durableIndex = from + 3;
     }
     log.saveHardState(hardState(2, 12, "b"));
     log.truncateSuffix(toLogIndex(23));
-    certain = 22;
+    durableIndex = 22;
     log.append([entry(23, 2, "new")]);
     await log.sync();
-    certain = 23;
+    durableIndex = 23;
     await log.truncatePrefix(toLogIndex(12));
     await log.close();
   } catch (error) {
     if (!(error instanceof LogError)) throw error;
   }
   await settle();
-  return { certain, calls: crashing.calls() };
+  return { certain: durableIndex, calls: crashing.calls() };
 }
 
 describe("a crash at every file system call", () => {
   test("LG-7 LG-10 the log recovers from a crash at any file system call (FC-037) (FC-046)", async () => {
-    const { calls } = await script(newWorld("all"), Number.MAX_SAFE_INTEGER);
+    const { calls } = await script(newLogFixture("all"), Number.MAX_SAFE_INTEGER);
     expect(calls).toBeGreaterThan(60);
     for (let crashAt = 1; crashAt <= calls; crashAt += 1) {
       for (let variant = 0; variant < 4; variant += 1) {
-        const world = newWorld(`kill-${crashAt}-${variant}`);
-        const { certain } = await script(world, crashAt);
-        const log = await openLog(world, SMALL);
-        expect(log.last.index, `call ${crashAt}`).toBeGreaterThanOrEqual(certain);
+        const fixture = newLogFixture(`kill-${crashAt}-${variant}`);
+        const { certain: durableIndex } = await script(fixture, crashAt);
+        const log = await openLog(fixture, SMALL);
+        expect(log.last.index, `call ${crashAt}`).toBeGreaterThanOrEqual(durableIndex);
         expect(log.base.index).toBeLessThanOrEqual(12);
         for (const e of log.read(log.firstIndex, log.last.index, 1e9)) {
           const expected = e.term === 2 ? "new" : `${"v".repeat(60)}${e.index}`;

@@ -8,26 +8,26 @@ import { runsOf } from "../support/quick-share.js";
 import {
   entry,
   hardState,
-  newWorld,
+  type LogFixture,
+  newLogFixture,
   openLog,
   sameHardState,
   text,
-  type World,
   withFiles,
 } from "./log-world.js";
 
 const SEEDS = runsOf(300);
 
 /** A file system on which the nth next write is partial and fails with ENOSPC. */
-function fillingFileSystem(world: World): {
+function fillingFileSystem(fixture: LogFixture): {
   fileSystem: FileSystem;
   failWrite: (countdown: number) => void;
 } {
   let countdown = 0;
-  const fileSystem = withFiles(world.disk, (file) => ({
+  const fileSystem = withFiles(fixture.disk, (file) => ({
     write: (source, position) => {
       countdown -= 1;
-      if (countdown === 0) world.disk.failNextWrite("ENOSPC");
+      if (countdown === 0) fixture.disk.failNextWrite("ENOSPC");
       file.write(source, position);
     },
   }));
@@ -60,9 +60,9 @@ describe("a full disk followed by a power failure", () => {
     const seen = { refused: 0, taken: 0, cutDurable: 0 };
     for (let seed = 1; seed <= SEEDS; seed += 1) {
       const random = seededRandom(seed);
-      const world = newWorld(`full-${seed}`);
-      const { fileSystem, failWrite } = fillingFileSystem(world);
-      const log = await openLog(world, { fileSystem });
+      const fixture = newLogFixture(`full-${seed}`);
+      const { fileSystem, failWrite } = fillingFileSystem(fixture);
+      const log = await openLog(fixture, { fileSystem });
       const kept = some(1, random.between(1, 4), random.below(2 * SECTOR_BYTES), "kept");
       log.append(kept);
       await log.sync();
@@ -76,8 +76,8 @@ describe("a full disk followed by a power failure", () => {
         await log.sync();
         seen.cutDurable += 1;
       }
-      world.disk.crash();
-      const again = await openLog(world);
+      fixture.disk.crash();
+      const again = await openLog(fixture);
       const found = contents(again);
       const all = refused ? kept : [...kept, ...added];
       expect(found, `seed ${seed}`).toEqual(all.slice(0, found.length).map(text));
@@ -89,16 +89,16 @@ describe("a full disk followed by a power failure", () => {
 
   test("LG-8 a refused append that spans several writes never reappears (FC-036)", async () => {
     for (let seed = 1; seed <= 8; seed += 1) {
-      const world = newWorld(`pieces-${seed}`);
-      const { fileSystem, failWrite } = fillingFileSystem(world);
-      const log = await openLog(world, { fileSystem, segmentBytesMax: 64 * 1024 * 1024 });
+      const fixture = newLogFixture(`pieces-${seed}`);
+      const { fileSystem, failWrite } = fillingFileSystem(fixture);
+      const log = await openLog(fixture, { fileSystem, segmentBytesMax: 64 * 1024 * 1024 });
       const kept = some(1, 2, 10, "kept");
       log.append(kept);
       await log.sync();
       failWrite(2 + (seed % 2));
       expect(isRefused(() => log.append(some(3, 5, 2 * 1024 * 1024, "refused")))).toBe(true);
-      world.disk.crash({ keepPercent: 100, tornPercent: 0 });
-      const again = await openLog(world);
+      fixture.disk.crash({ keepPercent: 100, tornPercent: 0 });
+      const again = await openLog(fixture);
       expect(again.last.index, `seed ${seed}`).toBe(kept.length);
       expect(contents(again)).toEqual(kept.map(text));
     }
@@ -108,37 +108,37 @@ describe("a full disk followed by a power failure", () => {
     const seen = { refused: 0, promised: 0, onlyCommit: 0 };
     for (let seed = 1; seed <= SEEDS; seed += 1) {
       const random = seededRandom(seed);
-      const world = newWorld(`extend-${seed}`);
-      const { fileSystem, failWrite } = fillingFileSystem(world);
-      const log = await openLog(world, { fileSystem });
+      const fixture = newLogFixture(`extend-${seed}`);
+      const { fileSystem, failWrite } = fillingFileSystem(fixture);
+      const log = await openLog(fixture, { fileSystem });
       const kept = some(1, 3, random.below(2 * SECTOR_BYTES), "kept");
       const before = hardState(1, 1, "a");
       log.extend(before, kept);
       await log.sync();
-      const isPromise = random.chance(1, 3);
-      const next = isPromise ? hardState(2, 3, "b") : hardState(1, random.between(2, 3), "a");
+      const isNewTerm = random.chance(1, 3);
+      const next = isNewTerm ? hardState(2, 3, "b") : hardState(1, random.between(2, 3), "a");
       const count = random.pick([1, 1, 1, 2, 9]);
       const added = some(4, count, random.below(SECTOR_BYTES), "refused");
-      failWrite(random.between(1, isPromise ? 2 : 1));
+      failWrite(random.between(1, isNewTerm ? 2 : 1));
       expect(
         isRefused(() => log.extend(next, added)),
         `seed ${seed}`,
       ).toBe(true);
       seen.refused += 1;
       expect(contents(log)).toEqual(kept.map(text));
-      const told = log.hardState;
-      expect([before, next].some((state) => sameHardState(told, state))).toBe(true);
-      if (isPromise && sameHardState(told, next)) seen.promised += 1;
+      const reported = log.hardState;
+      expect([before, next].some((state) => sameHardState(reported, state))).toBe(true);
+      if (isNewTerm && sameHardState(reported, next)) seen.promised += 1;
       const isCut = random.chance(1, 4);
       if (isCut) await log.sync();
-      world.disk.crash({ keepPercent: random.pick([50, 100, 100]), tornPercent: 0 });
-      const again = await openLog(world);
+      fixture.disk.crash({ keepPercent: random.pick([50, 100, 100]), tornPercent: 0 });
+      const again = await openLog(fixture);
       expect(contents(again), `seed ${seed}`).toEqual(kept.map(text));
       const found = again.hardState;
-      if (isCut) expect(found, `seed ${seed}`).toEqual(told);
+      if (isCut) expect(found, `seed ${seed}`).toEqual(reported);
       else if (!sameHardState(found, before)) {
         expect(found, `seed ${seed}`).toEqual(next);
-        if (isPromise) expect(told, `seed ${seed}`).toEqual(next);
+        if (isNewTerm) expect(reported, `seed ${seed}`).toEqual(next);
         else {
           expect(count, `seed ${seed}`).toBe(1);
           seen.onlyCommit += 1;
@@ -160,36 +160,36 @@ describe("a full disk followed by a power failure", () => {
       [[2, 2, 2], 4],
     ];
     for (const [each, write] of cases) {
-      const world = newWorld(`large-${each}-${write}`);
-      const { fileSystem, failWrite } = fillingFileSystem(world);
-      const log = await openLog(world, { fileSystem, segmentBytesMax: 64 * mib });
+      const fixture = newLogFixture(`large-${each}-${write}`);
+      const { fileSystem, failWrite } = fillingFileSystem(fixture);
+      const log = await openLog(fixture, { fileSystem, segmentBytesMax: 64 * mib });
       const kept = some(1, 2, 10, "kept");
       log.extend(hardState(1, 0, "a"), kept);
       await log.sync();
       const added = each.map((n, at) => entry(3 + at, 1, "large".padEnd(n * mib)));
       failWrite(write);
       expect(isRefused(() => log.extend(hardState(1, 2, "a"), added))).toBe(true);
-      world.disk.crash({ keepPercent: 100, tornPercent: 0 });
-      const again = await openLog(world, { segmentBytesMax: 64 * mib });
+      fixture.disk.crash({ keepPercent: 100, tornPercent: 0 });
+      const again = await openLog(fixture, { segmentBytesMax: 64 * mib });
       expect(sizes(again)).toEqual(kept.map(size));
       again.extend(hardState(1, 2, "a"), added);
       await again.sync();
-      world.disk.crash({ keepPercent: 0 });
-      expect(sizes(await openLog(world))).toEqual([...kept, ...added].map(size));
+      fixture.disk.crash({ keepPercent: 0 });
+      expect(sizes(await openLog(fixture))).toEqual([...kept, ...added].map(size));
     }
   });
 
   test("LG-3 ENOSPC after a complete write fails the log, because the write may survive", async () => {
     for (const count of [1, 2]) {
-      const world = newWorld("late");
+      const fixture = newLogFixture("late");
       let isFull = false;
-      const fileSystem = withFiles(world.disk, (file) => ({
+      const fileSystem = withFiles(fixture.disk, (file) => ({
         write: (source, position) => {
           file.write(source, position);
           if (isFull) throw Object.assign(new Error("full"), { code: "ENOSPC" });
         },
       }));
-      const log = await openLog(world, { fileSystem });
+      const log = await openLog(fixture, { fileSystem });
       isFull = true;
       expect(() => log.append(some(1, count, 10, "entry"))).toThrow(
         expect.objectContaining({ code: "LOG_FAILED" }),
@@ -199,46 +199,46 @@ describe("a full disk followed by a power failure", () => {
 
   test("LG-8 LG-12 a refused hard state never reappears", async () => {
     for (let seed = 1; seed <= SEEDS; seed += 1) {
-      const world = newWorld(`state-${seed}`);
-      const { fileSystem, failWrite } = fillingFileSystem(world);
-      const log = await openLog(world, { fileSystem });
+      const fixture = newLogFixture(`state-${seed}`);
+      const { fileSystem, failWrite } = fillingFileSystem(fixture);
+      const log = await openLog(fixture, { fileSystem });
       const voted = hardState(3, 0, "a");
       log.saveHardState(voted);
       await log.sync();
       failWrite(1 + (seed % 2));
       const refused = isRefused(() => log.saveHardState(hardState(4, 0, "b")));
-      world.disk.crash();
-      const { hardState: found } = await openLog(world);
+      fixture.disk.crash();
+      const { hardState: found } = await openLog(fixture);
       if (refused) expect(sameHardState(found, voted), `seed ${seed}`).toBe(true);
     }
   });
 
   test("LG-8 a rotation without free space is retried later, and a crash leaves no gap", async () => {
     for (let seed = 1; seed <= SEEDS; seed += 1) {
-      const world = newWorld(`rotate-${seed}`);
-      const { fileSystem, failWrite } = fillingFileSystem(world);
+      const fixture = newLogFixture(`rotate-${seed}`);
+      const { fileSystem, failWrite } = fillingFileSystem(fixture);
       const options = { fileSystem, segmentBytesMax: 400 };
-      const log = await openLog(world, options);
+      const log = await openLog(fixture, options);
       const entries = some(1, 12, 60, "entry");
       log.append(entries.slice(0, 8));
       failWrite(1);
       await log.sync();
-      const segments = () => world.disk.list("/data/log").filter((name) => name.endsWith(".log"));
+      const segments = () => fixture.disk.list("/data/log").filter((name) => name.endsWith(".log"));
       expect(segments().length).toBe(1);
       log.append(entries.slice(8));
       if (seed % 3 > 0) await log.sync();
       if (seed % 3 > 1) expect(segments().length).toBe(2);
-      world.disk.crash();
-      const found = contents(await openLog(world, { segmentBytesMax: 400 }));
+      fixture.disk.crash();
+      const found = contents(await openLog(fixture, { segmentBytesMax: 400 }));
       expect(found.length, `seed ${seed}`).toBeGreaterThanOrEqual(seed % 3 > 0 ? 12 : 8);
       expect(found).toEqual(entries.slice(0, found.length).map(text));
     }
   });
 
   test("LG-8 LG-11 a reset without free space changes nothing and can be retried", async () => {
-    const world = newWorld("reset");
-    const { fileSystem, failWrite } = fillingFileSystem(world);
-    const log = await openLog(world, { fileSystem });
+    const fixture = newLogFixture("reset");
+    const { fileSystem, failWrite } = fillingFileSystem(fixture);
+    const log = await openLog(fixture, { fileSystem });
     const entries = some(1, 3, 20, "entry");
     log.append(entries);
     await log.sync();
@@ -246,8 +246,8 @@ describe("a full disk followed by a power failure", () => {
     failWrite(1);
     await expect(log.reset(base)).rejects.toMatchObject({ code: "LOG_FULL" });
     expect(contents(log)).toEqual(entries.map(text));
-    world.disk.kill();
-    const again = await openLog(world);
+    fixture.disk.kill();
+    const again = await openLog(fixture);
     expect(contents(again)).toEqual(entries.map(text));
     await again.reset(base);
     expect(again.last).toEqual(base);
@@ -256,10 +256,10 @@ describe("a full disk followed by a power failure", () => {
 
 describe("a stalled disk", () => {
   test("LG-1 appends are acknowledged only after the disk resumes (FC-047)", async () => {
-    const world = newWorld("stalled");
-    const log = await openLog(world);
-    world.disk.stall();
-    world.disk.syncDelayMs = 1;
+    const fixture = newLogFixture("stalled");
+    const log = await openLog(fixture);
+    fixture.disk.stall();
+    fixture.disk.syncDelayMs = 1;
     let acknowledged = 0;
     const waiting: Promise<unknown>[] = [];
     for (let i = 1; i <= 20; i += 1) {
@@ -270,20 +270,20 @@ describe("a stalled disk", () => {
         }),
       );
       await settle();
-      world.time.step();
+      fixture.time.step();
     }
     expect([acknowledged, log.durableIndex]).toEqual([0, 0]);
-    world.disk.unstall();
-    await world.time.run(Promise.all(waiting), { ticksMax: 100 });
+    fixture.disk.unstall();
+    await fixture.time.run(Promise.all(waiting), { ticksMax: 100 });
     expect([acknowledged, log.durableIndex]).toEqual([20, 20]);
   });
 });
 
 describe("write offsets", () => {
   test("LG-18 every write has an explicit offset and overlaps no write in flight (FC-186)", async () => {
-    const world = newWorld("places");
+    const fixture = newLogFixture("places");
     const ends = new Map<string, number>();
-    const fileSystem = withFiles(world.disk, (file, mode) => {
+    const fileSystem = withFiles(fixture.disk, (file, mode) => {
       if (mode === "write") ends.set(file.path, file.sizeBytes());
       return {
         write: (source, position) => {
@@ -298,7 +298,7 @@ describe("write offsets", () => {
         truncate: () => expect.unreachable("nothing is cut while all is well"),
       };
     });
-    const log = await openLog(world, { fileSystem });
+    const log = await openLog(fixture, { fileSystem });
     const waiting: Promise<unknown>[] = [];
     for (let i = 1; i <= 120; i += 3) {
       if (i % 2 === 0) log.append(some(i, 3, 50, "entry"));
@@ -310,6 +310,6 @@ describe("write offsets", () => {
     await Promise.all(waiting);
     await log.close();
     expect(ends.size).toBeGreaterThan(3);
-    expect(contents(await openLog(world)).length).toBe(120);
+    expect(contents(await openLog(fixture)).length).toBe(120);
   });
 });

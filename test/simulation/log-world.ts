@@ -12,19 +12,19 @@ import { SimDisk, seededRandom, VirtualTime } from "../support/index.js";
 
 export const DIRECTORY = "/data/log";
 
-export interface World {
+export interface LogFixture {
   readonly disk: SimDisk;
   readonly time: VirtualTime;
 }
 
-export function newWorld(seed: number | string): World {
+export function newLogFixture(seed: number | string): LogFixture {
   const random = seededRandom(seed);
   const time = new VirtualTime();
   return { disk: new SimDisk({ time, random: random.fork("disk") }), time };
 }
 
 export function openLog(
-  world: World,
+  fixture: LogFixture,
   options: {
     fileSystem?: FileSystem;
     segmentBytesMax?: number;
@@ -35,8 +35,8 @@ export function openLog(
 ): Promise<SegmentedLog> {
   return openSegmentedLog({
     directory: DIRECTORY,
-    fileSystem: world.disk,
-    clock: world.time,
+    fileSystem: fixture.disk,
+    clock: fixture.time,
     logger: silentLogger,
     metrics: noMetrics,
     clusterId: "test-cluster",

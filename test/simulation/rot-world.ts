@@ -37,11 +37,11 @@ import { type SeededRandom, SimDisk, seededRandom, VirtualTime } from "../suppor
 import { type Rot, rot } from "./rot.js";
 
 /** Injected bugs that the checks must detect. Each disables one defence. */
-export type Mistake = "no scrub" | "rows unchecked" | "damage untold";
+export type InjectedBug = "no scrub" | "rows unchecked" | "damage untold";
 
 export interface RotOptions {
   readonly seed: number;
-  readonly mistake?: Mistake | undefined;
+  readonly mistake?: InjectedBug | undefined;
 }
 
 interface Member {
@@ -56,7 +56,7 @@ interface Member {
   applying: boolean;
   isDown: boolean;
   /** When the node's file was corrupted. */
-  hurtMs: number | undefined;
+  corruptedMs: number | undefined;
   /** Commands after this index may have read a stale page, caused by a lost write. */
   staleFrom: number | undefined;
   /** An earlier copy of the file, used to simulate lost writes. */
@@ -64,12 +64,12 @@ interface Member {
 }
 
 /** Corruptions that only one defence each detects or repairs. */
-const WOUNDS = {
+const CORRUPTIONS = {
   rows: `UPDATE nodes SET properties = '{"value":"wrong"}'`,
   "look-ups": "DELETE FROM node_labels",
   history: "UPDATE applied SET effects = '[]'",
 } as const;
-export type Wound = keyof typeof WOUNDS;
+export type Corruption = keyof typeof CORRUPTIONS;
 
 /** Scrub interval, shortened from the default of 15 minutes. */
 const SCRUB_MS = 1_000;
@@ -85,7 +85,7 @@ const CATCH_UP_STEPS = 100;
  * Simulates bit rot on three real stores that apply one log, with scrubbing, repair and snapshot
  * transfer. Clients read continuously and compare each result with a model at the node's position.
  */
-export class RotWorld {
+export class BitRotCluster {
   readonly time = new VirtualTime();
   readonly random: SeededRandom;
   readonly members = new Map<NodeId, Member>();
@@ -95,7 +95,7 @@ export class RotWorld {
   readonly #options: RotOptions;
   readonly #folder = mkdtempSync(join(existsSync("/dev/shm") ? "/dev/shm" : tmpdir(), "rot-"));
   readonly #log: Entry[] = [];
-  readonly #truth = createMemoryStorage();
+  readonly #model = createMemoryStorage();
   /** The values of each key, with the index at which each was written. */
   readonly #history = new Map<string, { readonly index: number; readonly value: string }[]>();
   readonly #commands = new Entries();
@@ -111,23 +111,23 @@ export class RotWorld {
     this.random = seededRandom(options.seed);
   }
 
-  static async make(options: RotOptions): Promise<RotWorld> {
-    const world = new RotWorld(options);
+  static async make(options: RotOptions): Promise<BitRotCluster> {
+    const cluster = new BitRotCluster(options);
     for (const name of ["n1", "n2", "n3"]) {
       const id = name as NodeId;
-      const disk = new SimDisk({ time: world.time, random: world.random.fork(id) });
-      const path = join(world.#folder, `${id}.db`);
-      const opened = await world.#open(id, path, disk);
+      const disk = new SimDisk({ time: cluster.time, random: cluster.random.fork(id) });
+      const path = join(cluster.#folder, `${id}.db`);
+      const opened = await cluster.#open(id, path, disk);
       const member = { id, path, disk, applied: 0, applying: false };
       const fresh = { isDown: false, hurtMs: undefined, staleFrom: undefined, earlier: undefined };
-      world.members.set(id, { ...member, ...fresh, ...opened });
+      cluster.members.set(id, { ...member, ...fresh, ...opened });
     }
-    for (const { verification, scrubbing } of world.members.values()) {
+    for (const { verification, scrubbing } of cluster.members.values()) {
       verification.start();
       if (options.mistake !== "no scrub") scrubbing.start();
     }
-    world.#tick();
-    return world;
+    cluster.#tick();
+    return cluster;
   }
 
   /** Opens a store as a server does at startup. */
@@ -140,8 +140,8 @@ export class RotWorld {
       return open();
     });
     const [snapshot, restore] = [storage.snapshot.bind(storage), storage.restore.bind(storage)];
-    storage.snapshot = () => this.#atDisk(snapshot());
-    storage.restore = (chunks) => this.#atDisk(restore(chunks));
+    storage.snapshot = () => this.#withRealIo(snapshot());
+    storage.restore = (chunks) => this.#withRealIo(restore(chunks));
     const logger: Logger = {
       log: (level, event, _text, fields) => {
         const at = Math.round(time.monotonicMs());
@@ -168,7 +168,7 @@ export class RotWorld {
   }
 
   /** Pauses virtual time during real disk I/O. */
-  async #atDisk<T>(work: Promise<T>): Promise<T> {
+  async #withRealIo<T>(work: Promise<T>): Promise<T> {
     this.#busy += 1;
     try {
       return await work;
@@ -209,27 +209,27 @@ export class RotWorld {
         close: async () => {},
         call: (message) => this.#call(id, to, message),
       }),
-      sendCopy: (to, copy) => this.#sendCopy(to, copy),
+      sendCopy: (to, snapshot) => this.#sendSnapshot(to, snapshot),
       handOver: () => this.elect(id),
       verifyAtLeader: async (leader) => this.#member(leader).verification.verify(),
       fail: (error) => this.violations.push(`${id} failed: ${String(error)}`),
     };
   }
 
-  async #sendCopy(to: NodeId, copy: SnapshotReader): Promise<void> {
+  async #sendSnapshot(to: NodeId, snapshot: SnapshotReader): Promise<void> {
     const chunks: Uint8Array[] = [];
     const read = async () => {
-      for await (const chunk of copy.chunks()) chunks.push(chunk);
-      await copy.close();
+      for await (const chunk of snapshot.chunks()) chunks.push(chunk);
+      await snapshot.close();
     };
-    await this.#atDisk(read());
+    await this.#withRealIo(read());
     await this.#wait(this.random.between(1, 200));
     // The transfer was checksummed, but the received file can still rot on disk.
     const last = chunks.at(-1);
     if (last !== undefined && this.random.chance(1, 8))
       rot(Buffer.from(last.buffer), "bit", this.random);
     const arrived: ArrivedCopy = {
-      index: copy.position.index,
+      index: snapshot.position.index,
       chunks: async function* () {
         yield* chunks;
       },
@@ -246,9 +246,11 @@ export class RotWorld {
   async #call(from: NodeId, to: NodeId, message: PeerMessage): Promise<PeerMessage> {
     await this.#wait(this.random.between(1, 4));
     if (this.#member(to).isDown || this.#member(from).isDown) throw new Error("down");
-    const answer = await this.#member(to).verification.handle(JSON.parse(JSON.stringify(message)));
+    const response = await this.#member(to).verification.handle(
+      JSON.parse(JSON.stringify(message)),
+    );
     await this.#wait(this.random.between(1, 4));
-    return JSON.parse(JSON.stringify(answer)) as PeerMessage;
+    return JSON.parse(JSON.stringify(response)) as PeerMessage;
   }
 
   /** Elects another leader, possibly a corrupt node: elections do not consider data. */
@@ -261,14 +263,14 @@ export class RotWorld {
     const index = toLogIndex(this.#log.length + 1);
     const entry = { index, term: toTerm(1), kind, payload };
     this.#log.push(entry);
-    this.#truth.applyBatch([entry]);
+    this.#model.applyBatch([entry]);
     for (const member of this.members.values()) this.#applySoon(member);
     return index;
   }
 
   async #write(op: Operation & { readonly id: string }): Promise<void> {
     const index = this.#append("command", this.#commands.command([op]).payload);
-    const value = JSON.stringify(await this.#truth.getNode(op.id, NO_POSITION)) ?? "none";
+    const value = JSON.stringify(await this.#model.getNode(op.id, NO_POSITION)) ?? "none";
     const known = this.#history.get(op.id) ?? [];
     this.#history.set(op.id, [...known, { index, value }]);
   }
@@ -328,36 +330,36 @@ export class RotWorld {
   }
 
   async #read(member: Member): Promise<void> {
-    const { id, state, storage, scrubbing, verification, isDown, hurtMs } = member;
+    const { id, state, storage, scrubbing, verification, isDown, corruptedMs } = member;
     if (isDown || state.lost !== undefined) return;
     const key = `k${this.random.below(KEYS)}`;
     const { index } = await storage.getWALPosition();
     let seen: string;
     try {
-      const node = await this.#answer(storage, key);
+      const node = await this.#readNode(storage, key);
       seen = JSON.stringify(node) ?? "none";
     } catch (error) {
       if (error instanceof ReplicationError && error.code === "STORAGE_FAILED") return;
       throw error;
     }
     const known = this.#history.get(key) ?? [];
-    const right = known.findLast((one) => one.index <= index)?.value ?? "none";
-    if (seen === right) return;
+    const expected = known.findLast((one) => one.index <= index)?.value ?? "none";
+    if (seen === expected) return;
     const nowMs = this.time.monotonicMs();
-    const what = `${id} answers ${seen} for ${key} at ${index}, not ${right}`;
+    const what = `${id} answers ${seen} for ${key} at ${index}, not ${expected}`;
     // A stale row has a valid hash, so it and any update of it stay wrong until the next scrub.
     const { version = 0 } = seen === "none" ? {} : (JSON.parse(seen) as { version?: number });
     const isOfOld = member.staleFrom !== undefined && version > member.staleFrom;
     const isChanged = seen !== "none" && !isOfOld && !known.some(({ value }) => value === seen);
     if (isChanged) this.violations.push(`changed: ${what}`);
-    else if (hurtMs === undefined) this.violations.push(`spread: ${what}`);
+    else if (corruptedMs === undefined) this.violations.push(`spread: ${what}`);
     const looksHealthy = scrubbing.damage === undefined && verification.quarantine() === undefined;
-    if (looksHealthy && hurtMs !== undefined && nowMs > hurtMs + SCRUBBED_MS) {
-      this.violations.push(`unnoticed since ${hurtMs} ms, now ${nowMs}: ${what}`);
+    if (looksHealthy && corruptedMs !== undefined && nowMs > corruptedMs + SCRUBBED_MS) {
+      this.violations.push(`unnoticed since ${corruptedMs} ms, now ${nowMs}: ${what}`);
     }
   }
 
-  async #answer(storage: SqliteStorage, key: string): Promise<unknown> {
+  async #readNode(storage: SqliteStorage, key: string): Promise<unknown> {
     if (this.#options.mistake !== "rows unchecked") return storage.getNode(key, NO_POSITION);
     const file = new Database(storage.path, { readonly: true });
     try {
@@ -374,13 +376,13 @@ export class RotWorld {
   }
 
   /** Whether the third node still has its data. Without it no replica could supply a repair. */
-  isThirdWhole(...two: readonly NodeId[]): boolean {
+  isThirdIntact(...two: readonly NodeId[]): boolean {
     const third = [...this.members.values()].find(({ id }) => !two.includes(id));
     return third !== undefined && third.state.lost === undefined;
   }
 
   /** Saves a copy of the node's file, as the source of stale pages. */
-  async remember(id: NodeId): Promise<void> {
+  async saveEarlierFile(id: NodeId): Promise<void> {
     const member = this.#member(id);
     await this.#stop(member);
     member.earlier = readFileSync(member.path);
@@ -388,7 +390,7 @@ export class RotWorld {
   }
 
   /** Stops the node, corrupts or deletes its file, and restarts it. */
-  async hurt(id: NodeId, kind: Rot | Wound | "empty"): Promise<string> {
+  async corrupt(id: NodeId, kind: Rot | Corruption | "empty"): Promise<string> {
     const member = this.#member(id);
     await this.#stop(member);
     let done = "emptied";
@@ -398,18 +400,18 @@ export class RotWorld {
       this.#base = { index: toLogIndex(Math.min(...applied)), term: toTerm(1) };
       if (this.#base.index === 0) this.#base = NO_POSITION;
       rmSync(member.path);
-      member.hurtMs = undefined;
-    } else if (kind in WOUNDS) {
+      member.corruptedMs = undefined;
+    } else if (kind in CORRUPTIONS) {
       const file = new Database(member.path);
-      file.exec(WOUNDS[kind as Wound]);
+      file.exec(CORRUPTIONS[kind as Corruption]);
       file.close();
       done = kind;
-      member.hurtMs = this.time.monotonicMs();
+      member.corruptedMs = this.time.monotonicMs();
     } else {
       const bytes = readFileSync(member.path);
       done = rot(bytes, kind as Rot, this.random, member.earlier);
       writeFileSync(member.path, bytes);
-      member.hurtMs = this.time.monotonicMs();
+      member.corruptedMs = this.time.monotonicMs();
       if (kind === "old") member.staleFrom ??= member.applied;
     }
     await this.#start(member);
@@ -438,25 +440,27 @@ export class RotWorld {
     member.isDown = false;
     member.verification.start();
     if (this.#options.mistake !== "no scrub") member.scrubbing.start();
-    if (member.hurtMs !== undefined) member.hurtMs = this.time.monotonicMs();
+    if (member.corruptedMs !== undefined) member.corruptedMs = this.time.monotonicMs();
     this.#applySoon(member);
   }
 
   /** Describes a node that is unhealthy or differs from the model; undefined if there is none. */
-  async unhealed(): Promise<string | undefined> {
+  async findUnhealthy(): Promise<string | undefined> {
     // A verification marker may have just been appended.
     const isBehind = () => [...this.members.values()].some((one) => one.applied < this.#log.length);
     for (let left = CATCH_UP_STEPS; left > 0 && isBehind(); left -= 1) await this.advance(STEP_MS);
-    const right = this.#truth.digest();
+    const expected = this.#model.digest();
     for (const { id, storage, scrubbing, verification } of this.members.values()) {
       const found = await storage.content?.check?.();
-      const unsound = found === undefined || isSound(found) ? undefined : damageText(found);
-      const problem = unsound ?? scrubbing.damage ?? verification.quarantine()?.message;
+      const corruption = found === undefined || isSound(found) ? undefined : damageText(found);
+      const problem = corruption ?? scrubbing.damage ?? verification.quarantine()?.message;
       if (problem !== undefined) return `${id}: ${problem}`;
       const [kept, stored] = [await storage.digest(), await storage.recomputeDigest()];
-      if (kept.position.index !== right.position.index) return `${id} is at ${kept.position.index}`;
+      if (kept.position.index !== expected.position.index)
+        return `${id} is at ${kept.position.index}`;
       for (const shards of [kept.shards, stored.shards]) {
-        if (shards.some((sum, at) => sum !== right.shards[at])) return `${id} holds something else`;
+        if (shards.some((sum, at) => sum !== expected.shards[at]))
+          return `${id} holds something else`;
       }
     }
     return undefined;

@@ -18,17 +18,17 @@ afterEach(() => rmSync(folder, { recursive: true }));
 const open = (path: string) => openSqliteStorage({ path, threads: "single" });
 
 /** Calls `observe` before and after each watched file system call. */
-function watchFiles(look: (call: string, target: unknown) => void): () => void {
+function watchFiles(observe: (call: string, target: unknown) => void): () => void {
   const originals = WATCHED.map((name) => [name, fs[name]] as const);
   for (const [name, original] of originals) {
     const call = original as (...args: unknown[]) => unknown;
     Object.assign(fs, {
       [name]: (...args: unknown[]) => {
-        look(name, args[0]);
+        observe(name, args[0]);
         try {
           return call(...args);
         } finally {
-          look(`${name} done`, args[0]);
+          observe(`${name} done`, args[0]);
         }
       },
     });
@@ -63,16 +63,16 @@ test("ST-28 ST-29 a crash during a restore leaves either the old or the new stat
   const before = await storage.digest();
 
   const calls: string[] = [];
-  let looking = false;
+  let isCopying = false;
   const keep = (call: string) => {
-    if (looking) return;
-    looking = true;
+    if (isCopying) return;
+    isCopying = true;
     calls.push(call);
     cpSync(live, join(states, String(calls.length)), {
       recursive: true,
       filter: (file) => !file.includes(".lock"),
     });
-    looking = false;
+    isCopying = false;
   };
   async function* chunks() {
     for await (const chunk of snapshot.chunks()) {

@@ -18,13 +18,13 @@ import { ROTS, type Rot, rot } from "./rot.js";
 const SEEDS = Number(process.env.SIM_COUNT ?? 20);
 const FIRST_SEED = Number(process.env.SIM_SEED ?? 1);
 /** Seeds that once found a bug. */
-const KEPT_SEEDS = [363, 368];
+const REGRESSION_SEEDS = [363, 368];
 const NODES = 120;
 
 let folder: string;
-let whole: Buffer;
+let original: Buffer;
 let earlier: Buffer;
-let truth: Seen;
+let expected: Seen;
 
 interface Seen {
   readonly nodes: readonly (GraphNode | undefined)[];
@@ -36,23 +36,23 @@ interface Seen {
 const open = (path: string) => openSqliteStorage({ path, threads: "single" });
 
 /** Runs every kind of client read. Reads refused because of corruption are omitted. */
-async function look(storage: SqliteStorage): Promise<Partial<Seen>> {
+async function readAll(storage: SqliteStorage): Promise<Partial<Seen>> {
   const seen: { -readonly [name in keyof Seen]?: Seen[name] } = {};
   const ids = Array.from({ length: NODES }, (_, at) => `k${at}`);
-  const nodes = await Promise.all(ids.map((id) => answer(storage.getNode(id, NO_POSITION))));
-  const edges = await Promise.all(ids.map((id) => answer(storage.getEdge(`e${id}`, NO_POSITION))));
+  const nodes = await Promise.all(ids.map((id) => tryRead(storage.getNode(id, NO_POSITION))));
+  const edges = await Promise.all(ids.map((id) => tryRead(storage.getEdge(`e${id}`, NO_POSITION))));
   if (nodes.every((one) => one !== REFUSED)) seen.nodes = nodes as Seen["nodes"];
   if (edges.every((one) => one !== REFUSED)) seen.edges = edges as Seen["edges"];
-  const found = await answer(storage.findNodes({ label: "Person", limit: 1_000 }, NO_POSITION));
+  const found = await tryRead(storage.findNodes({ label: "Person", limit: 1_000 }, NO_POSITION));
   if (found !== REFUSED) seen.people = found.items.map(({ id }) => id);
-  const changes = await answer(storage.changes(0 as never, 1_000));
+  const changes = await tryRead(storage.changes(0 as never, 1_000));
   if (changes !== REFUSED) seen.changes = JSON.stringify(changes);
   return seen;
 }
 
 const REFUSED = Symbol("refused");
 
-async function answer<T>(read: Promise<T>): Promise<T | typeof REFUSED> {
+async function tryRead<T>(read: Promise<T>): Promise<T | typeof REFUSED> {
   try {
     return await read;
   } catch (error) {
@@ -87,16 +87,16 @@ beforeAll(async () => {
   await storage.applyBatch([
     entries.command([{ op: "create_index", label: "Person", property: "at" }]),
   ]);
-  truth = (await look(storage)) as Seen;
+  expected = (await readAll(storage)) as Seen;
   await storage.close();
-  whole = readFileSync(path);
+  original = readFileSync(path);
 });
 afterAll(() => rmSync(folder, { recursive: true }));
 
 /** Compares booleans, because a full diff would print a megabyte. */
-function expectTruth(seen: Partial<Seen>): void {
+function expectCorrect(seen: Partial<Seen>): void {
   for (const name of ["nodes", "edges", "people", "changes"] as const) {
-    const isRight = JSON.stringify(seen[name]) === JSON.stringify(truth[name]);
+    const isRight = JSON.stringify(seen[name]) === JSON.stringify(expected[name]);
     expect({ name, isRight }).toEqual({ name, isRight: true });
   }
 }
@@ -114,21 +114,21 @@ async function outcomeOf(path: string, kind: Rot): Promise<Outcome> {
   }
   try {
     // Even before a check, a read is correct or refused. Only a stale page can pass as valid.
-    const seen = kind === "old" ? {} : await look(storage);
+    const seen = kind === "old" ? {} : await readAll(storage);
     for (const [at, node] of (seen.nodes ?? []).entries()) {
-      if (node !== undefined) expect(node).toEqual(truth.nodes[at]);
+      if (node !== undefined) expect(node).toEqual(expected.nodes[at]);
     }
     const { content } = storage;
     const found = await content?.check?.();
     if (found === undefined) throw new Error("it can be checked");
     if (isSound(found)) {
-      expectTruth(await look(storage));
+      expectCorrect(await readAll(storage));
       return "sound";
     }
     await content?.mend?.(found);
     const rest = await content?.check?.();
     if (rest === undefined || !isSound(rest)) return "known";
-    expectTruth(await look(storage));
+    expectCorrect(await readAll(storage));
     return "mended";
   } finally {
     await Promise.resolve(storage.close()).catch(() => {});
@@ -140,10 +140,10 @@ test(
   async () => {
     const outcomes = { refused: 0, sound: 0, mended: 0, known: 0 };
     const seeds = Array.from({ length: SEEDS }, (_, at) => FIRST_SEED + at);
-    for (const seed of new Set([...seeds, ...KEPT_SEEDS])) {
+    for (const seed of new Set([...seeds, ...REGRESSION_SEEDS])) {
       const random = seededRandom(seed);
       const path = join(folder, `${seed}.db`);
-      const bytes = Buffer.from(whole);
+      const bytes = Buffer.from(original);
       // Half of the cases are single-bit errors, as on real disks.
       const kind = seed % 2 === 0 ? "bit" : random.pick(ROTS);
       const done = rot(bytes, kind, random, earlier);

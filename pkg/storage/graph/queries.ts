@@ -1,6 +1,6 @@
 import {
+  belongsToHistory,
   isLost,
-  isOfHistory,
   type LogIndex,
   NO_POSITION,
   type Position,
@@ -142,7 +142,7 @@ export async function checkBookmark(
   // A term belongs to exactly one history.
   if (after === undefined || after.index === 0 || after.term === at.term) return;
   await checkNotLost(storage, after, at);
-  if (isOfHistory(after, (await storage.histories?.(at)) ?? [])) return;
+  if (belongsToHistory(after, (await storage.histories?.(at)) ?? [])) return;
   throw new ReplicationError(
     "INVALID",
     `after: the bookmark refers to entry ${after.index}, from before this store was restored`,
@@ -189,7 +189,7 @@ export function checkAfter(
 ): LogIndex {
   const at = typeof after === "number" ? { ...NO_POSITION, index: after } : after;
   const { position = NO_POSITION, changesFrom = 0, histories = [], forks = [] } = state ?? {};
-  if (at.index > 0 && !isOfHistory(at, histories)) throw otherHistoryError(at);
+  if (at.index > 0 && !belongsToHistory(at, histories)) throw otherHistoryError(at);
   if (isLost(after, forks)) throw lostInFailoverError(at);
   checkRetained(at.index, changesFloor({ position, changesFrom }, window));
   return at.index;

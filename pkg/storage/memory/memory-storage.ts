@@ -26,7 +26,7 @@ import { toGraphEdge, toGraphNode } from "../graph/records.js";
 import { needsFullScan, remainingIds, selectNodes } from "../graph/select-nodes.js";
 import { inspectContent } from "../integrity/inspect-content.js";
 import { STORAGE_LIMITS } from "../limits.js";
-import { OfflineWrites, ownedByLog, toOperationResult } from "../offline-writes.js";
+import { drivenByLogError, OfflineWrites, toOperationResult } from "../offline-writes.js";
 import { StateEngine } from "../state-engine.js";
 import type { Storage } from "../storage.js";
 import { MemoryContent, repairMemory } from "./memory-content.js";
@@ -50,7 +50,7 @@ export class MemoryStorage extends OfflineWrites implements Storage {
   #store = new MemoryStore();
   #rules: GraphRules;
   #engine: StateEngine<GraphRules>;
-  #owned = false;
+  #isDrivenByLog = false;
   #closed = false;
   #snapshot: MemoryContent | undefined;
   readonly content: ComparableContent = {
@@ -83,7 +83,7 @@ export class MemoryStorage extends OfflineWrites implements Storage {
 
   applyBatch(entries: readonly Entry[]): readonly ApplyResult[] {
     this.#assertOpen();
-    this.#owned = true;
+    this.#isDrivenByLog = true;
     const results = this.#engine.apply(entries);
     this.#engine.flushRow();
     this.#store.dropApplied(this.#engine.position.index - this.#window);
@@ -108,7 +108,7 @@ export class MemoryStorage extends OfflineWrites implements Storage {
   }
 
   setWALPosition(position: Position): void {
-    if (this.#owned) throw ownedByLog();
+    if (this.#isDrivenByLog) throw drivenByLogError();
     this.#engine.setPosition(position);
   }
 
@@ -238,7 +238,7 @@ export class MemoryStorage extends OfflineWrites implements Storage {
 
   protected writeOffline(command: DecodedCommand) {
     this.#assertOpen();
-    if (this.#owned) throw ownedByLog();
+    if (this.#isDrivenByLog) throw drivenByLogError();
     return toOperationResult(
       this.#engine.write((rules, version) => rules.prepareCommand(command, version)),
     );

@@ -125,12 +125,12 @@ export class SqliteSource implements GraphSource {
     );
   }
 
-  edgesOf(nodeId: string, filter: EdgeFilter, place: EdgePageRequest): readonly SourceEdge[] {
+  edgesOf(nodeId: string, filter: EdgeFilter, page: EdgePageRequest): readonly SourceEdge[] {
     const { direction } = filter;
-    if (direction !== "both") return this.#side(nodeId, filter, direction, place);
-    const { after, limit } = place;
+    if (direction !== "both") return this.#side(nodeId, filter, direction, page);
+    const { after, limit } = page;
     const isPastOut = after !== undefined && after.from !== nodeId;
-    const out = isPastOut ? [] : this.#side(nodeId, filter, "out", place);
+    const out = isPastOut ? [] : this.#side(nodeId, filter, "out", page);
     if (out.length === limit) return out;
     const rest = { limit: limit - out.length, after: isPastOut ? after : undefined };
     return [...out, ...this.#side(nodeId, filter, "in", rest, "AND from_id <> to_id")];
@@ -357,9 +357,9 @@ interface Side {
 function sideSql({ direction, isTyped, hasOther, extraCondition }: Side): string {
   const [own, end] = direction === "out" ? ["from_id", "to_id"] : ["to_id", "from_id"];
   const isOrderedByEnd = isTyped && !hasOther;
-  const place = isOrderedByEnd ? `(${end}, id) > (@end, @id)` : "id > @id";
+  const page = isOrderedByEnd ? `(${end}, id) > (@end, @id)` : "id > @id";
   return `SELECT ${EDGE} FROM edges WHERE ${own} = @node ${isTyped ? "AND type = @type" : ""}
-    ${hasOther ? `AND ${end} = @other` : ""} AND ${place} ${extraCondition}
+    ${hasOther ? `AND ${end} = @other` : ""} AND ${page} ${extraCondition}
     ORDER BY ${isOrderedByEnd ? `${end}, id` : "id"} ${limitedBy("@limit")}`;
 }
 

@@ -16,7 +16,7 @@ import type { Cancel, Logger, Timers } from "../../runtime/index.js";
 import { freeBytes, syncDirectoryNow, syncFileNow } from "../../runtime/node/index.js";
 import { isSqliteCorruption } from "../damage.js";
 import { changesFloor } from "../graph/queries.js";
-import { ownedByLog } from "../offline-writes.js";
+import { drivenByLogError } from "../offline-writes.js";
 import type { Slices } from "../slices.js";
 import {
   type EngineState,
@@ -133,7 +133,7 @@ export class SqliteWriter<Rules extends StateRules> {
   #durable: Position = NO_POSITION;
   #prunedTo = 0;
   #uncommitted = 0;
-  #owned = false;
+  #isDrivenByLog = false;
   #cancelCommit: Cancel | undefined;
   #cancelSync: Cancel | undefined;
   #cancelWork: Cancel | undefined;
@@ -202,7 +202,7 @@ export class SqliteWriter<Rules extends StateRules> {
 
   /** Whether offline writes are uncommitted. They do not advance the position. */
   get hasOfflineWrites(): boolean {
-    return !this.#owned && this.#uncommitted > 0;
+    return !this.#isDrivenByLog && this.#uncommitted > 0;
   }
 
   digest(): Digest {
@@ -248,7 +248,7 @@ export class SqliteWriter<Rules extends StateRules> {
   }
 
   #begin(entries: readonly Entry[]): void {
-    this.#owned = true;
+    this.#isDrivenByLog = true;
     this.#throwFailure();
     this.#throwIfRolledBack(entries[0]);
   }
@@ -342,7 +342,7 @@ export class SqliteWriter<Rules extends StateRules> {
 
   /** @throws ReplicationError `READ_ONLY` once log entries have been applied */
   write(prepare: (rules: Rules, version: number) => Prepared): Outcome {
-    if (this.#owned) throw ownedByLog();
+    if (this.#isDrivenByLog) throw drivenByLogError();
     const outcome = this.#inTransaction(() => this.#engine.write(prepare));
     this.#uncommitted += 1;
     if (this.#uncommitted >= COMMIT_ENTRIES_MAX) this.commit();
@@ -391,7 +391,7 @@ export class SqliteWriter<Rules extends StateRules> {
   }
 
   setPosition(position: Position): void {
-    if (this.#owned) throw ownedByLog();
+    if (this.#isDrivenByLog) throw drivenByLogError();
     this.#ensureTransaction();
     this.#engine.setPosition(position);
     this.commit();
@@ -436,7 +436,7 @@ export class SqliteWriter<Rules extends StateRules> {
     try {
       await this.flush();
     } catch (error) {
-      if (!this.#owned || !isFull(error)) throw error;
+      if (!this.#isDrivenByLog || !isFull(error)) throw error;
       this.#warn(
         "storage_behind",
         "The disk is full: the remaining entries are applied at the next start",

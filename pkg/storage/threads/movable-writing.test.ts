@@ -13,12 +13,12 @@ let storage: MemoryStorage;
 let log: Entries;
 /** The writer's events, in order. */
 let history: string[];
-let writing: MigratingWriter;
+let writer: MigratingWriter;
 /** Indexes of the entries that count as long. */
 let long: Set<number>;
 let sliced: Set<number>;
 /** The error with which the next migration from this thread fails. */
-let obstacle: Error | undefined;
+let migrationError: Error | undefined;
 
 beforeEach(async () => {
   time = new VirtualTime();
@@ -27,22 +27,22 @@ beforeEach(async () => {
   history = [];
   long = new Set();
   sliced = new Set();
-  obstacle = undefined;
-  writing = new MigratingWriter({
+  migrationError = undefined;
+  writer = new MigratingWriter({
     timers: time,
     later: (run) => void time.soon(run),
-    local: () => placeOf("here"),
-    worker: () => placeOf("apart"),
+    local: () => writerIn("here"),
+    worker: () => writerIn("apart"),
     reader: () => ({ content: {} as never, snapshot: () => storage.snapshot() }),
   });
-  await writing.open();
-  writing.share();
+  await writer.open();
+  writer.share();
 });
 
 /** Both writers share one storage, as the real ones open the same file. */
-function placeOf(place: string) {
+function writerIn(thread: string) {
   const apply = (entries: readonly Entry[]) => {
-    history.push(`${place} ${entries.map(({ index }) => index).join()}`);
+    history.push(`${thread} ${entries.map(({ index }) => index).join()}`);
     return storage.applyBatch(entries);
   };
   function* slices(entries: readonly Entry[]) {
@@ -60,24 +60,24 @@ function placeOf(place: string) {
     digest: () => storage.digest(),
     snapshot: () => storage.snapshot(),
     restore: async (chunks) => {
-      history.push(`${place} restores`);
+      history.push(`${thread} restores`);
       return storage.restore(chunks);
     },
     close: () => storage.close(),
   };
   return {
     machine,
-    open: async () => void history.push(`${place} opens`),
+    open: async () => void history.push(`${thread} opens`),
     applyIfShort: (entries: readonly Entry[]) => {
       if (entries.some(({ index }) => long.has(index))) return undefined;
       return entries.some(({ index }) => sliced.has(index)) ? slices(entries) : apply(entries);
     },
     leave: async () => {
-      const thrown = obstacle;
-      obstacle = undefined;
+      const thrown = migrationError;
+      migrationError = undefined;
       if (thrown !== undefined) throw thrown;
       await new Promise<void>((resolve) => void time.after(5, resolve));
-      history.push(`${place} ends`);
+      history.push(`${thread} ends`);
     },
     commit: () => storage.getWALPosition(),
     write: async () => {
@@ -91,7 +91,7 @@ function placeOf(place: string) {
 
 const entries = (count: number) =>
   Array.from({ length: count }, (_, n) => log.command([{ op: "put_node", id: `n${n}` }]));
-const apply = async (batch: readonly Entry[]) => writing.machine.applyBatch(batch);
+const apply = async (batch: readonly Entry[]) => writer.machine.applyBatch(batch);
 
 describe("a writer that shares its thread", () => {
   it("ST-78 applies short batches inline, after the thread's queued work", async () => {
@@ -115,7 +115,7 @@ describe("a writer that shares its thread", () => {
     const applying = apply(entries(1));
     const commitBetween = async () => {
       while (history.at(-1) !== "first slice") await new Promise<void>((go) => void time.soon(go));
-      return writing.commit();
+      return writer.commit();
     };
     const [, committed] = await time.run(Promise.all([applying, commitBetween()]), LIMIT);
     expect(committed).toMatchObject({ index: 1 });
@@ -160,7 +160,7 @@ describe("a writer that shares its thread", () => {
       yield* copy.chunks();
       await ending.promise;
     };
-    const restoring = writing.machine.restore(slow());
+    const restoring = writer.machine.restore(slow());
     await time.advance(60_000);
     expect(history.at(-1)).toBe("apart restores");
     ending.resolve();
@@ -171,11 +171,11 @@ describe("a writer that shares its thread", () => {
 
   it("ST-78 a migration that fails on a full disk is reported, and the writer keeps working", async () => {
     long.add(1);
-    obstacle = new StateMachineError("STORAGE_FULL", "no room");
+    migrationError = new StateMachineError("STORAGE_FULL", "no room");
     const [first] = entries(1);
     const refused = apply([first as Entry]).catch((error: StateMachineError) => error.code);
     expect(await time.run(refused, LIMIT)).toBe("STORAGE_FULL");
-    expect(await writing.machine.getWALPosition()).toMatchObject({ index: 0 });
+    expect(await writer.machine.getWALPosition()).toMatchObject({ index: 0 });
     await time.run(apply([first as Entry]), LIMIT);
     expect(history.at(-1)).toBe("apart 1");
   });

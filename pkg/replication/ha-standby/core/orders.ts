@@ -1,4 +1,4 @@
-import { inWords, type NodeId } from "../../../base/index.js";
+import { formatList, type NodeId } from "../../../base/index.js";
 import { leadershipOf, note, refuse, send, setLead } from "../../core/turn.js";
 import { obstacleOf } from "../../driver/obstacles.js";
 import { lastPosition } from "../../progress/index.js";
@@ -70,7 +70,7 @@ function promoteWhilePrimary(turn: Turn, ticket: number, othersStopped: boolean)
     const silent = possiblyInSync(turn).filter((id) => {
       return s.now - (peers.get(id)?.heardAt ?? 0) >= options.ticks.heartbeatTicks;
     });
-    const names = inWords(silent.length > 0 ? silent : possiblyInSync(turn));
+    const names = formatList(silent.length > 0 ? silent : possiblyInSync(turn));
     const [does, is] = silent.length > 1 ? ["do", "are"] : ["does", "is"];
     const reason = `this node is primary already, but writes wait: ${names} ${does} not answer`;
     const hint = `if ${names} ${is} stopped: nornicctl promote --others-stopped`;
@@ -115,7 +115,7 @@ export function onSwitchover(turn: Turn, input: Of<"switchover">): void {
   }
   const needed = blockingStandbys(turn);
   if (needed.length > 0) {
-    const names = inWords(needed);
+    const names = formatList(needed);
     const reason = `no other node could take over without ${names}, which must have every write; this node stays primary`;
     refuse(turn, [input.ticket], "NO_STANDBY", reason, `start ${names} first`);
     return;

@@ -1,4 +1,4 @@
-import { inWords } from "../../../base/index.js";
+import { formatList } from "../../../base/index.js";
 import { inSeconds, leadershipOf, setLead } from "../../core/turn.js";
 import { tendMembership } from "./changes.js";
 import { onElectionTimeout } from "./election.js";
@@ -52,7 +52,7 @@ function silence(turn: Turn): string {
   const silent = [...leadershipOf(turn).peers]
     .filter(([, peer]) => s.now - peer.heardAt >= electionTicks)
     .map(([id]) => id);
-  return `${inWords(silent)} did not answer for ${inSeconds(turn, electionTicks)}`;
+  return `${formatList(silent)} did not answer for ${inSeconds(turn, electionTicks)}`;
 }
 
 function followerTick(turn: Turn): void {

@@ -1,4 +1,4 @@
-import { inWords, type NodeId } from "../../../../base/index.js";
+import { formatList, type NodeId } from "../../../../base/index.js";
 import { note, send } from "../../../core/turn.js";
 import { lastPosition } from "../../../progress/index.js";
 import type { Fence, PositionQuery } from "../../messages.js";
@@ -181,9 +181,9 @@ function decideForced(turn: Turn, attempt: PromotionAttempt, settled: boolean): 
   }
   const withdrawn = others.flatMap((id) => fenced.get(id) ?? []);
   if (withdrawn.length === 0) {
-    const names = inWords([holder, ...others]);
+    const names = formatList([holder, ...others]);
     return fail(
-      `${holder} may still be primary with the support of ${inWords(others)}; none of them answers`,
+      `${holder} may still be primary with the support of ${formatList(others)}; none of them answers`,
       `if ${names} are stopped: nornicctl promote --force --others-stopped`,
     );
   }

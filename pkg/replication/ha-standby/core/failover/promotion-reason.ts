@@ -1,4 +1,4 @@
-import { inWords, type NodeId, type Position, type Term } from "../../../../base/index.js";
+import { formatList, type NodeId, type Position, type Term } from "../../../../base/index.js";
 import type { LeaseRecord } from "../../../ports/index.js";
 import { lastPosition } from "../../../progress/index.js";
 import type { PromotionAttempt, PromotionReason } from "../state.js";
@@ -37,7 +37,7 @@ export const ARBITER_UNREACHABLE = {
 /** HA-33: fails the attempt, naming the unreachable nodes and the flags that override them. */
 export function failUnreachable(turn: Turn, ids: readonly NodeId[]): Decision {
   const [does, is, have] = ids.length === 1 ? ["does", "is", "it has"] : ["do", "are", "they have"];
-  const names = inWords(ids);
+  const names = formatList(ids);
   const flags = turn.options.arbiter === "peer" ? "--force --others-stopped" : "--force";
   return fail(
     `${names} ${does} not answer and may have newer writes`,
