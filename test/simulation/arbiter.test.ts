@@ -20,7 +20,7 @@ class Candidate {
   epoch = 0;
   untilMs = Number.NEGATIVE_INFINITY;
   grants = 0;
-  #asking = false;
+  #inFlight = false;
 
   constructor(world: WitnessSimulation, name: string) {
     this.id = parseNodeId(name) as NodeId;
@@ -34,7 +34,7 @@ class Candidate {
 
   act(onGrant: (epoch: number) => void): void {
     const { random, ttlMs } = this.#world;
-    if (this.#asking || !random.chance(1, 4)) return;
+    if (this.#inFlight || !random.chance(1, 4)) return;
     const claim = { holder: this.id, epoch: toTerm(this.epoch) };
     if (!this.holds && random.chance(1, 2)) {
       const inSync = ["a", "b", "c"].map((name) => parseNodeId(name) as NodeId);
@@ -56,7 +56,7 @@ class Candidate {
 
   #send(asked: Promise<LeaseAnswer>, onDone: (answer: LeaseAnswer) => void): void {
     const sentMs = this.#world.nowMs();
-    this.#asking = true;
+    this.#inFlight = true;
     asked
       .then((answer) => {
         if (!answer.ok) return;
@@ -65,7 +65,7 @@ class Candidate {
       })
       .catch(() => {})
       .finally(() => {
-        this.#asking = false;
+        this.#inFlight = false;
       });
   }
 }
@@ -74,7 +74,7 @@ class Candidate {
  * Injects partitions, power losses and restarts of the witness.
  * @returns whether the witness is running
  */
-async function disturb(world: WitnessSimulation, runs: boolean): Promise<boolean> {
+async function injectFaults(world: WitnessSimulation, isRunning: boolean): Promise<boolean> {
   const { random, network } = world;
   if (random.chance(1, 20)) {
     const node = ["a", "b", "c"][random.below(3)] as string;
@@ -82,15 +82,15 @@ async function disturb(world: WitnessSimulation, runs: boolean): Promise<boolean
     network.setLink(from as string, to as string, { cut: true });
   }
   if (random.chance(1, 10)) network.setAll({ cut: false, delayMsMax: 1 + random.below(400) });
-  if (runs && random.chance(1, 60)) {
+  if (isRunning && random.chance(1, 60)) {
     await world.kill();
     return false;
   }
-  if (!runs && random.chance(1, 5)) {
+  if (!isRunning && random.chance(1, 5)) {
     await world.start();
     return true;
   }
-  return runs;
+  return isRunning;
 }
 
 async function play(seed: number): Promise<{ grants: number; kills: number }> {
@@ -98,12 +98,12 @@ async function play(seed: number): Promise<{ grants: number; kills: number }> {
   world.disk.syncDelayMs = 1 + world.random.below(20);
   const nodes = ["a", "b", "c"].map((name) => new Candidate(world, name));
   const granted: number[] = [];
-  let runs = true;
+  let isRunning = true;
   let kills = 0;
   for (let round = 0; round < ROUNDS; round += 1) {
-    const ran = runs;
-    runs = await disturb(world, runs);
-    if (ran && !runs) kills += 1;
+    const ran = isRunning;
+    isRunning = await injectFaults(world, isRunning);
+    if (ran && !isRunning) kills += 1;
     for (const node of nodes) {
       node.act((epoch) => granted.push(epoch));
     }

@@ -9,7 +9,7 @@ const BACKOFF_MS = 4_000;
 
 it("HB-5 a refused connection counts only if the peer has sent no request since", async () => {
   const world = new World();
-  const told: string[] = [];
+  const events: string[] = [];
   const primary = world.node("a");
   const standby = new HaPeers({
     transport: world.node("b", { limits: { backoffMinMs: BACKOFF_MS, backoffMaxMs: BACKOFF_MS } }),
@@ -26,14 +26,14 @@ it("HB-5 a refused connection counts only if the peer has sent no request since"
     role: () => "standby",
     term: () => toTerm(1),
     onMessage: () => {},
-    onUnreachable: () => told.push("unreachable"),
-    onGone: () => told.push("gone"),
+    onUnreachable: () => events.push("unreachable"),
+    onGone: () => events.push("gone"),
     onRequest: () => expect.unreachable(),
   });
   const probe = async () => {
     standby.probe();
     await world.time.advance(100);
-    return told.splice(0);
+    return events.splice(0);
   };
   // The standby starts first: its connection is refused, and it backs off before redialing.
   await world.run(standby.listen());

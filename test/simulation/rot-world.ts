@@ -20,7 +20,7 @@ import {
   StateMachineError,
 } from "../../pkg/replication/ports/index.js";
 import {
-  type ArrivedCopy,
+  type IncomingSnapshot,
   ReplaceableState,
   Verification,
 } from "../../pkg/replication/verification/index.js";
@@ -161,7 +161,7 @@ export class BitRotCluster {
       stateMachine: state,
       intervalMs: SCRUB_MS,
       onDamage: (found) => {
-        if (mistake !== "damage untold") verification.setDamage(found);
+        if (mistake !== "damage untold") verification.setCorruption(found);
       },
     });
     return { storage, state, verification, scrubbing };
@@ -209,7 +209,7 @@ export class BitRotCluster {
         close: async () => {},
         call: (message) => this.#call(id, to, message),
       }),
-      sendCopy: (to, snapshot) => this.#sendSnapshot(to, snapshot),
+      sendSnapshot: (to, snapshot) => this.#sendSnapshot(to, snapshot),
       handOver: () => this.elect(id),
       verifyAtLeader: async (leader) => this.#member(leader).verification.verify(),
       fail: (error) => this.violations.push(`${id} failed: ${String(error)}`),
@@ -228,14 +228,14 @@ export class BitRotCluster {
     const last = chunks.at(-1);
     if (last !== undefined && this.random.chance(1, 8))
       rot(Buffer.from(last.buffer), "bit", this.random);
-    const arrived: ArrivedCopy = {
+    const arrived: IncomingSnapshot = {
       index: snapshot.position.index,
       chunks: async function* () {
         yield* chunks;
       },
       done: async () => {},
     };
-    this.#member(to).verification.takeArrived(arrived);
+    this.#member(to).verification.acceptSnapshot(arrived);
     await this.#wait(this.random.between(1, 200));
   }
 

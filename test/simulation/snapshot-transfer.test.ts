@@ -17,7 +17,7 @@ async function world(seed = 1): Promise<SnapshotWorld> {
 }
 
 /** The message with one bit of its data flipped. */
-function damaged(message: PeerMessage): PeerMessage {
+function corrupted(message: PeerMessage): PeerMessage {
   const payload = message.payload as { readonly data?: Uint8Array };
   if (payload.data === undefined) return message;
   const data = Uint8Array.from(payload.data);
@@ -38,7 +38,7 @@ describe("a snapshot transfer", () => {
     const count = w.chunks.length;
     expect(w.chunks).toEqual(Array.from({ length: count }, (_, i) => i));
     expect(count).toBeGreaterThan(50);
-    expect(w.flyingMax).toBe(LIMITS.windowBytes / LIMITS.chunkBytes);
+    expect(w.inFlightMax).toBe(LIMITS.windowBytes / LIMITS.chunkBytes);
     expect(w.stagedFiles()).toEqual([]);
   });
 
@@ -90,21 +90,21 @@ describe("a snapshot transfer", () => {
 
   it("SX-6 resends a chunk that was corrupted in transit (FC-126)", async () => {
     const w = await world();
-    let damage = 0;
+    let corruptions = 0;
     w.fault = (message) => {
-      if (!isChunk(message) || damage >= 3) return message;
-      damage += 1;
-      return damaged(message);
+      if (!isChunk(message) || corruptions >= 3) return message;
+      corruptions += 1;
+      return corrupted(message);
     };
     expect((await w.run(w.send().ended)).kind).toBe("installed");
     w.expectEqual();
-    expect(damage).toBe(3);
+    expect(corruptions).toBe(3);
   });
 
   it("SX-6 SX-14 fails without installing if the link corrupts every chunk", async () => {
     const w = await world();
     const before = w.target.digest();
-    w.fault = damaged;
+    w.fault = corrupted;
     expect(await w.run(w.send().ended)).toEqual({ kind: "failed", reason: "corrupt" });
     expect(w.target.digest()).toEqual(before);
     await w.time.advance(1_000);
@@ -435,7 +435,7 @@ describe("combined faults", () => {
         if (faults > 60 || !random.chance(1, 12)) return message;
         faults += 1;
         const how = random.below(3);
-        return how === 0 ? damaged(message) : how === 1 ? "lost" : "answer_lost";
+        return how === 0 ? corrupted(message) : how === 1 ? "lost" : "answer_lost";
       };
       const sender = w.send();
       let ended: string | undefined;

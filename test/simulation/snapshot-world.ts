@@ -7,7 +7,7 @@ import {
   type SnapshotLimits,
   SnapshotReceiver,
   SnapshotSender,
-  type SnapshotSenderParts,
+  type SnapshotSenderDeps,
 } from "../../pkg/replication/snapshot/index.js";
 import type { LogFields, Logger } from "../../pkg/runtime/index.js";
 import { createMemoryStorage, type MemoryStorage } from "../../pkg/storage/index.js";
@@ -53,13 +53,13 @@ export class SnapshotWorld {
   readonly chunks: number[] = [];
   readonly ids = new Set<string>();
   readonly logged: string[] = [];
-  flyingMax = 0;
+  inFlightMax = 0;
   install = true;
   up = true;
   fault: Fault = (message) => message;
   /** The receiver process's timers, which stop when it crashes. */
   #process: NodeTime = this.time.clock();
-  #flying = 0;
+  #inFlight = 0;
   #senders: SnapshotSender[] = [];
 
   constructor(seed = 1) {
@@ -144,7 +144,7 @@ export class SnapshotWorld {
     else this.disk.kill();
   }
 
-  send(more: Partial<SnapshotSenderParts> = {}): SnapshotSender {
+  send(more: Partial<SnapshotSenderDeps> = {}): SnapshotSender {
     const sender = SnapshotSender.start({
       nodeId: "n1" as NodeId,
       peer: "n2" as NodeId,
@@ -166,12 +166,12 @@ export class SnapshotWorld {
   async #call(message: PeerMessage, options: CallOptions): Promise<PeerMessage> {
     expect(options.priority).toBe("bulk");
     const isChunk = (message.payload as { kind?: string }).kind === "chunk";
-    if (isChunk) this.#flying += 1;
-    this.flyingMax = Math.max(this.flyingMax, this.#flying);
+    if (isChunk) this.#inFlight += 1;
+    this.inFlightMax = Math.max(this.inFlightMax, this.#inFlight);
     try {
       return await this.#cross(message, options);
     } finally {
-      if (isChunk) this.#flying -= 1;
+      if (isChunk) this.#inFlight -= 1;
     }
   }
 

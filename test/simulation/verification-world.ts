@@ -43,13 +43,13 @@ interface WorldNode {
 export class VerificationWorld {
   readonly time = new VirtualTime();
   readonly random: SeededRandom;
-  readonly truth = createMemoryStorage();
+  readonly reference = createMemoryStorage();
   readonly nodes = new Map<NodeId, WorldNode>();
   readonly lines: LogLine[] = [];
   readonly log: Entry[] = [];
   readonly #options: WorldOptions;
   readonly #commands = new Entries();
-  #truthAt = 0;
+  #referenceIndex = 0;
   #lossPercent: number;
   leader = "n1" as NodeId;
 
@@ -119,13 +119,13 @@ export class VerificationWorld {
         close: async () => {},
         call: (message) => this.#call(id, to, message),
       }),
-      sendCopy: async (to, copy) => {
+      sendSnapshot: async (to, copy) => {
         const chunks: Uint8Array[] = [];
         for await (const chunk of copy.chunks()) chunks.push(chunk);
         await copy.close();
         await this.#wait(this.random.between(1, 300));
         const { verification } = this.node(to);
-        verification.takeArrived({
+        verification.acceptSnapshot({
           index: copy.position.index,
           chunks: async function* () {
             yield* chunks;
@@ -221,8 +221,8 @@ export class VerificationWorld {
     const done = () =>
       [...this.nodes.values()].every((node) => node.isDown || node.applied === this.log.length);
     await this.time.runUntil(done, { ticksMax: 200_000 });
-    await this.truth.applyBatch(this.log.slice(this.#truthAt));
-    this.#truthAt = this.log.length;
+    await this.reference.applyBatch(this.log.slice(this.#referenceIndex));
+    this.#referenceIndex = this.log.length;
   }
 
   async verify(at: NodeId = this.leader): Promise<{ readonly [name: string]: JsonValue }> {
@@ -243,7 +243,7 @@ export class VerificationWorld {
   /** The digests of the running nodes and of the reference storage. */
   async digests() {
     await this.settled();
-    const right = await this.truth.digest();
+    const right = await this.reference.digest();
     const found = [];
     for (const { id, storage, isDown } of this.nodes.values()) {
       if (isDown) continue;

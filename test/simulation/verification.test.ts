@@ -9,7 +9,7 @@ import { openSqliteStorage } from "../../pkg/storage/index.js";
 import { VerificationWorld } from "./verification-world.js";
 
 /** Records that the log never wrote, used to make a replica diverge. */
-function strange(keys: readonly string[]): readonly ContentRecord[] {
+function bogusRecords(keys: readonly string[]): readonly ContentRecord[] {
   return keys.map((key) => ({
     key: `n:${key}`,
     value: { kind: "n", id: key, labels: "[]", properties: '{"strange":true}', version: 1 },
@@ -17,7 +17,7 @@ function strange(keys: readonly string[]): readonly ContentRecord[] {
 }
 
 async function diverge(world: VerificationWorld, id: string, keys: readonly string[]) {
-  await world.node(id).storage.content?.repair(strange(keys));
+  await world.node(id).storage.content?.repair(bogusRecords(keys));
 }
 
 async function expectEqual(world: VerificationWorld): Promise<void> {
@@ -62,7 +62,7 @@ describe("VF-6 up to ten records are repaired individually, more by a snapshot",
     await world.settled();
     await world
       .node("n2")
-      .storage.content?.repair([...strange(["a", "extra"]), { key: "n:b", value: null }]);
+      .storage.content?.repair([...bogusRecords(["a", "extra"]), { key: "n:b", value: null }]);
     const report = await world.verify();
     const [first] = report.rounds as never as { dump: string; nodes: { mismatches: unknown }[] }[];
     expect(first?.nodes[1]?.mismatches).toMatchObject([

@@ -1,11 +1,11 @@
 import { describe, expect, it } from "vitest";
 import { type NodeId, parseNodeId, toTerm } from "../../base/index.js";
 import { VirtualTime } from "../../simulation/virtual-time.js";
-import { type ArbiterParts, type ArbiterSettings, openArbiter } from "./open-arbiter.js";
+import { type ArbiterDeps, type ArbiterSettings, openArbiter } from "./open-arbiter.js";
 
 const A = parseNodeId("a") as NodeId;
 const nobody = () => Promise.reject(new Error("nobody is asked"));
-const parts: ArbiterParts = {
+const deps: ArbiterDeps = {
   transport: { listen: nobody, connect: () => expect.unreachable(), close: nobody },
   http: { send: nobody, follow: nobody, close: () => {} },
   timers: new VirtualTime(),
@@ -14,7 +14,7 @@ const settings = { clusterId: "c", addresses: [], leaseTtlMs: 3_000 } as const;
 
 describe("openArbiter", () => {
   it("AR-40 the peer arbiter fails every call and holds no resources", async () => {
-    const peer = openArbiter({ ...settings, kind: "peer" }, parts);
+    const peer = openArbiter({ ...settings, kind: "peer" }, deps);
     const claim = { holder: A, epoch: toTerm(1) };
     for (const call of [
       () => peer.acquire({ candidate: A, epoch: toTerm(0), inSync: [A], ttlMs: 1, force: true }),
@@ -36,7 +36,7 @@ describe("openArbiter", () => {
   ] as [ArbiterSettings["kind"], string[]][])(
     "AR-16 %s with the addresses %j is refused",
     (kind, addresses) => {
-      expect(() => openArbiter({ ...settings, kind, addresses }, parts)).toThrow(/address/);
+      expect(() => openArbiter({ ...settings, kind, addresses }, deps)).toThrow(/address/);
     },
   );
 });

@@ -19,7 +19,7 @@ export interface ArbiterSettings {
   readonly tls?: TlsOptions | undefined;
 }
 
-export interface ArbiterParts {
+export interface ArbiterDeps {
   /** The node's transport, used to reach a witness. The caller closes it. */
   readonly transport: Transport;
   /** Used for etcd, and closed with the arbiter. */
@@ -28,23 +28,23 @@ export interface ArbiterParts {
 }
 
 /** An operation times out after the lease TTL divided by this; a later result would be useless. */
-const OPERATIONS_A_TTL = 3;
+const OPERATIONS_PER_TTL = 3;
 
 /** Connects lazily, so an unreachable arbiter only makes later calls fail. */
-export function openArbiter(settings: ArbiterSettings, parts: ArbiterParts): Arbiter {
+export function openArbiter(settings: ArbiterSettings, deps: ArbiterDeps): Arbiter {
   const { kind, addresses, leaseTtlMs, clusterId, login, tls } = settings;
-  const timeoutMs = Math.max(1, Math.floor(leaseTtlMs / OPERATIONS_A_TTL));
-  const common = { timeoutMs, retryMs: timeoutMs, timers: parts.timers };
+  const timeoutMs = Math.max(1, Math.floor(leaseTtlMs / OPERATIONS_PER_TTL));
+  const common = { timeoutMs, retryMs: timeoutMs, timers: deps.timers };
   if (kind === "witness") {
     const [address, ...others] = addresses;
     if (address === undefined || others.length > 0) {
       throw new RangeError("a witness has exactly one address");
     }
-    return new WitnessArbiter({ ...common, transport: parts.transport, address });
+    return new WitnessArbiter({ ...common, transport: deps.transport, address });
   }
   if (kind === "etcd") {
     if (addresses.length === 0) throw new RangeError("etcd has at least one address");
-    return new EtcdArbiter({ ...common, clusterId, addresses, login, tls, http: parts.http });
+    return new EtcdArbiter({ ...common, clusterId, addresses, login, tls, http: deps.http });
   }
   return peerArbiter();
 }

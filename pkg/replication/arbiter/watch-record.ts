@@ -19,13 +19,13 @@ export class RecordWatch {
   readonly #source: RecordSource;
   readonly #onChange: (record: LeaseRecord) => void;
   readonly #stop = new AbortController();
-  #told: LeaseRecord | undefined;
+  #lastReported: LeaseRecord | undefined;
   #cancelPause: Cancel = () => {};
 
   constructor(source: RecordSource, onChange: (record: LeaseRecord) => void) {
     this.#source = source;
     this.#onChange = onChange;
-    void this.#round();
+    void this.#poll();
   }
 
   stop(): void {
@@ -33,27 +33,27 @@ export class RecordWatch {
     this.#cancelPause();
   }
 
-  async #round(): Promise<void> {
+  async #poll(): Promise<void> {
     const { signal } = this.#stop;
     while (!signal.aborted) {
       try {
         const record = await this.#source.read();
         if (signal.aborted) return;
-        this.#tell(record);
+        this.#report(record);
         await this.#source.untilChange(record, signal);
       } catch {
         if (signal.aborted) return;
         this.#cancelPause = this.#source.timers.after(this.#source.retryMs, () => {
-          void this.#round();
+          void this.#poll();
         });
         return;
       }
     }
   }
 
-  #tell(record: LeaseRecord): void {
-    if (this.#told !== undefined && sameRecord(this.#told, record)) return;
-    this.#told = record;
+  #report(record: LeaseRecord): void {
+    if (this.#lastReported !== undefined && sameRecord(this.#lastReported, record)) return;
+    this.#lastReported = record;
     this.#onChange(record);
   }
 }

@@ -6,7 +6,7 @@ import { ReplicationError } from "../errors.js";
 import type { FailoverLog } from "../failover-log.js";
 import type { ContentCheck, Entry, PeerConnection, PeerMessage } from "../ports/index.js";
 import { CatchUp, type ReplicaPosition } from "../progress/index.js";
-import type { Copies } from "../snapshot/index.js";
+import type { SnapshotTransfers } from "../snapshot/index.js";
 import type { Upgrade } from "../upgrade/index.js";
 import type { Verification, VerificationHost } from "../verification/index.js";
 import type { ModeHost, Order, SettleOrder } from "./mode.js";
@@ -63,7 +63,7 @@ export abstract class PeerMode<State extends PeerState, I> {
   /** The leader known to this node. */
   protected abstract leader(): NodeId | null;
   protected abstract connection(id: NodeId): PeerConnection | undefined;
-  protected abstract copies(): Copies | undefined;
+  protected abstract copies(): SnapshotTransfers | undefined;
   /** The members that verification compares, and which of them are authoritative. */
   protected abstract compared(): ReturnType<VerificationHost["members"]>;
   protected abstract position(): ReplicaPosition;
@@ -175,7 +175,7 @@ export abstract class PeerMode<State extends PeerState, I> {
   }
 
   damaged(found: ContentCheck | undefined): void {
-    this.verification.setDamage(found);
+    this.verification.setCorruption(found);
   }
 
   defect(): string | undefined {
@@ -220,7 +220,7 @@ export abstract class PeerMode<State extends PeerState, I> {
       leader: () => this.leader(),
       applied: () => this.bound().applied().index,
       connection: (id) => this.connection(id),
-      sendCopy: async (to, copy) => {
+      sendSnapshot: async (to, copy) => {
         const copies = this.copies();
         if (copies === undefined) await copy.close();
         else await copies.sendForced(to, copy);

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import type { LogIndex } from "../../base/index.js";
 import { noMetrics } from "../../runtime/index.js";
-import { AppendToSent } from "./append-to-sent.js";
+import { SendLatency } from "./append-to-sent.js";
 
 const at = (index: number) => index as LogIndex;
 
@@ -13,7 +13,7 @@ function make() {
   };
   const histogram = () => ({ observe: (value: number) => void seen.push(value) });
   const clock = { monotonicMs: () => nowMs, wallMs: () => 0 };
-  return { delay: new AppendToSent({ metrics: { ...noMetrics, histogram }, clock }), seen, elapse };
+  return { delay: new SendLatency({ metrics: { ...noMetrics, histogram }, clock }), seen, elapse };
 }
 
 test("HB-50 measures a batch once, from the append of its oldest entry", () => {

@@ -6,7 +6,7 @@ const MARKS_MAX = 1_024;
 const SECONDS = [0.0001, 0.0002, 0.0005, 0.001, 0.002, 0.005, 0.01, 0.05, 0.1, 0.5, 1, 5];
 
 /** Measures the latency from appending an entry on the primary to first sending it to a standby. */
-export class AppendToSent {
+export class SendLatency {
   readonly #clock: Clock;
   readonly #seconds: Histogram;
   /** Unsent appends in ascending order: the log's last index and the time of the append. */
@@ -14,9 +14,9 @@ export class AppendToSent {
   /** The last entry that was sent, or skipped because there was no standby. */
   #sent = 0;
 
-  constructor(parts: { readonly metrics: Metrics; readonly clock: Clock }) {
-    this.#clock = parts.clock;
-    this.#seconds = parts.metrics.histogram(
+  constructor(deps: { readonly metrics: Metrics; readonly clock: Clock }) {
+    this.#clock = deps.clock;
+    this.#seconds = deps.metrics.histogram(
       "nornicdb_ha_append_to_sent_seconds",
       "Time from appending entries to sending their first batch to a standby",
       SECONDS,

@@ -2,32 +2,32 @@ import type { LogIndex, NodeId, Position, Term } from "../../base/index.js";
 import { ReplicationError } from "../errors.js";
 import { type LogStore, MessageType, type PeerMessage } from "../ports/index.js";
 import {
-  Copies,
-  type CopiesHost,
-  type CopiesParts,
   openReceiver,
   type ReceivedSnapshot,
   type SnapshotReceiver,
+  SnapshotTransfers,
+  type SnapshotTransfersDeps,
+  type SnapshotTransfersHost,
 } from "../snapshot/index.js";
-import type { ArrivedCopy } from "../verification/index.js";
+import type { IncomingSnapshot } from "../verification/index.js";
 import { PayloadFields } from "../wire/index.js";
 import type { HaInput } from "./core/effects.js";
-import type { InstallingFile } from "./installing-file.js";
+import type { InstallMarker } from "./installing-file.js";
 
-export interface HaCopiesParts extends CopiesParts {
+export interface HaSnapshotsDeps extends SnapshotTransfersDeps {
   readonly log: LogStore;
-  readonly installing: InstallingFile;
+  readonly installing: InstallMarker;
 }
 
 /** Callbacks from snapshot transfers into the mode. Its `term` is the epoch. */
-export interface HaCopiesHost extends CopiesHost {
+export interface HaSnapshotsHost extends SnapshotTransfersHost {
   input(input: HaInput): void;
   isPrimary(): boolean;
   restored(position: Position): void;
   exclusively(body: () => Promise<void>): Promise<void>;
   fail(error: unknown): void;
   /** @returns true if replica verification took the snapshot for a repair */
-  takeForced(copy: ArrivedCopy): boolean;
+  takeForced(copy: IncomingSnapshot): boolean;
 }
 
 /** Timeout of a whole snapshot transfer. */
@@ -37,22 +37,22 @@ const FULL_SYNC_MS_MAX = 3_600_000;
  * Snapshot transfers for full syncs: sends snapshots as primary, and receives and installs them as
  * standby.
  */
-export class HaCopies extends Copies {
-  readonly #parts: HaCopiesParts;
-  readonly #host: HaCopiesHost;
+export class HaSnapshots extends SnapshotTransfers {
+  readonly #deps: HaSnapshotsDeps;
+  readonly #host: HaSnapshotsHost;
   /** The full sync in flight, if any. */
   #fetching: { readonly from: NodeId; readonly epoch: Term } | undefined;
 
-  private constructor(parts: HaCopiesParts, host: HaCopiesHost, receiver: SnapshotReceiver) {
-    super(parts, host, receiver);
-    this.#parts = parts;
+  private constructor(deps: HaSnapshotsDeps, host: HaSnapshotsHost, receiver: SnapshotReceiver) {
+    super(deps, host, receiver);
+    this.#deps = deps;
     this.#host = host;
   }
 
-  static async open(parts: HaCopiesParts, host: HaCopiesHost): Promise<HaCopies> {
-    let made: HaCopies | undefined;
-    const receiver = await openReceiver(parts, host, (snapshot) => made?.onReceived(snapshot));
-    made = new HaCopies(parts, host, receiver);
+  static async open(deps: HaSnapshotsDeps, host: HaSnapshotsHost): Promise<HaSnapshots> {
+    let made: HaSnapshots | undefined;
+    const receiver = await openReceiver(deps, host, (snapshot) => made?.onReceived(snapshot));
+    made = new HaSnapshots(deps, host, receiver);
     return made;
   }
 
@@ -120,7 +120,7 @@ export class HaCopies extends Copies {
    * Startup completes an install that crashed between the two.
    */
   async install(position: Position): Promise<void> {
-    const { stateMachine, installing, log } = this.#parts;
+    const { stateMachine, installing, log } = this.#deps;
     const snapshot = this.take(position);
     if (snapshot === undefined) return;
     try {

@@ -11,11 +11,11 @@ async function world() {
   const time = new VirtualTime();
   const disk = new SimDisk({ time, random: seededRandom(5) });
   await disk.makeDirectory("/data");
-  const parts = { fileSystem: disk, directory: "/data", clock: time, logger: silentLogger };
+  const deps = { fileSystem: disk, directory: "/data", clock: time, logger: silentLogger };
   const open = (
     answer: Awaited<ReturnType<FailoverPauseHost["others"]>>[number]["answer"] = null,
   ) => {
-    const pause = FailoverPause.open({ ...parts, metrics: noMetrics });
+    const pause = FailoverPause.open({ ...deps, metrics: noMetrics });
     const held: boolean[] = [];
     const others = async () => [{ node: "b" as NodeId, answer }];
     pause.bind({ hold: (on) => held.push(on), others });

@@ -9,9 +9,9 @@ const DAY_MS = 86_400_000;
 /** For a longer pause, set NORNICDB_CLUSTER_HA_AUTO_FAILOVER=false. */
 const PAUSE_MS_MAX = 7 * DAY_MS;
 /** Internal admin command that pauses only the receiving node. The string is sent between nodes. */
-const HERE = "pause failover here";
+const PAUSE_LOCAL_ACTION = "pause failover here";
 
-export interface FailoverPauseParts {
+export interface FailoverPauseDeps {
   readonly fileSystem: FileSystem;
   readonly directory: string;
   readonly clock: Clock;
@@ -24,22 +24,22 @@ export interface FailoverPauseHost {
   hold(paused: boolean): void;
   /** Sends the admin command to every other node. */
   others(
-    order: Order,
+    command: Order,
   ): Promise<readonly { readonly node: NodeId; readonly answer: JsonValue | ReplicationError }[]>;
 }
 
 /** HB-70: an operator's pause of automatic failover. It has a deadline and survives restarts. */
 export class FailoverPause {
-  readonly #parts: FailoverPauseParts;
+  readonly #deps: FailoverPauseDeps;
   readonly #gauge: Gauge;
   /** Wall-clock deadline; 0 if not paused. */
   #untilMs: number;
   #host: FailoverPauseHost | undefined;
 
-  private constructor(parts: FailoverPauseParts, untilMs: number) {
-    this.#parts = parts;
+  private constructor(deps: FailoverPauseDeps, untilMs: number) {
+    this.#deps = deps;
     this.#untilMs = untilMs;
-    this.#gauge = parts.metrics.gauge(
+    this.#gauge = deps.metrics.gauge(
       "nornicdb_failover_paused",
       "1 while an operator has paused automatic failover",
     );
@@ -48,21 +48,21 @@ export class FailoverPause {
   /**
    * An unreadable file counts as no pause: a missing pause is visible to the operator and is safe.
    */
-  static open(parts: FailoverPauseParts): FailoverPause {
-    const path = `${parts.directory}/${FILE}`;
-    if (!parts.fileSystem.exists(path)) return new FailoverPause(parts, 0);
-    const file = parts.fileSystem.open(path, "read");
+  static open(deps: FailoverPauseDeps): FailoverPause {
+    const path = `${deps.directory}/${FILE}`;
+    if (!deps.fileSystem.exists(path)) return new FailoverPause(deps, 0);
+    const file = deps.fileSystem.open(path, "read");
     try {
       const bytes = new Uint8Array(Math.min(file.sizeBytes(), BYTES_MAX));
       file.read(bytes, 0);
       const { until_ms } = JSON.parse(Buffer.from(bytes).toString("utf8"));
-      if (isSafeCount(until_ms)) return new FailoverPause(parts, until_ms);
+      if (isSafeCount(until_ms)) return new FailoverPause(deps, until_ms);
       throw new RangeError("until_ms is missing or invalid");
     } catch (error) {
       const reason = error instanceof Error ? error.message : String(error);
       const text = "[failover] The failover pause file is unreadable; automatic failover is on";
-      parts.logger.log("warn", "failover_pause_unreadable", text, { file: path, reason });
-      return new FailoverPause(parts, 0);
+      deps.logger.log("warn", "failover_pause_unreadable", text, { file: path, reason });
+      return new FailoverPause(deps, 0);
     } finally {
       file.close();
     }
@@ -75,24 +75,25 @@ export class FailoverPause {
 
   bind(host: FailoverPauseHost): void {
     this.#host = host;
-    this.#show();
+    this.#publish();
   }
 
   /** Called periodically to end an expired pause. */
   tick(): void {
-    if (this.#untilMs === 0 || this.#parts.clock.wallMs() < this.#untilMs) return;
+    if (this.#untilMs === 0 || this.#deps.clock.wallMs() < this.#untilMs) return;
     this.#untilMs = 0;
-    this.#show();
+    this.#publish();
     this.#log("failover_resumed", "The pause of automatic failover has expired");
   }
 
   /** The handler of an admin command; undefined if the action is not about pausing failover. */
   work(action: string, args: Order["args"]): (() => Promise<JsonValue>) | undefined {
-    if (action === HERE) return () => this.#set(toUntilMs(args.until_ms, this.#parts.clock));
+    if (action === PAUSE_LOCAL_ACTION)
+      return () => this.#set(toUntilMs(args.until_ms, this.#deps.clock));
     if (action === "pause failover") {
-      return () => this.#everywhere(this.#parts.clock.wallMs() + toPauseMs(args.for_ms));
+      return () => this.#setOnAllNodes(this.#deps.clock.wallMs() + toPauseMs(args.for_ms));
     }
-    if (action === "resume failover") return () => this.#everywhere(0);
+    if (action === "resume failover") return () => this.#setOnAllNodes(0);
     return undefined;
   }
 
@@ -100,10 +101,10 @@ export class FailoverPause {
    * Applies the pause on the other nodes first, then on this one. The result lists the nodes that
    * failed.
    */
-  async #everywhere(untilMs: number): Promise<JsonValue> {
+  async #setOnAllNodes(untilMs: number): Promise<JsonValue> {
     const host = this.#host;
     if (host === undefined) throw new ReplicationError("NO_LEADER", "the node is starting");
-    const others = await host.others({ action: HERE, args: { until_ms: untilMs } });
+    const others = await host.others({ action: PAUSE_LOCAL_ACTION, args: { until_ms: untilMs } });
     await this.#set(untilMs);
     const failed = others.flatMap(({ node, answer }) =>
       answer instanceof ReplicationError ? [{ node: node as string, reason: answer.message }] : [],
@@ -114,7 +115,7 @@ export class FailoverPause {
   async #set(untilMs: number): Promise<JsonValue> {
     await this.#write(untilMs);
     this.#untilMs = untilMs;
-    this.#show();
+    this.#publish();
     if (untilMs === 0) this.#log("failover_resumed", "Automatic failover is on again");
     else {
       const until = new Date(untilMs).toISOString();
@@ -123,17 +124,17 @@ export class FailoverPause {
     return { until: untilMs === 0 ? null : untilMs };
   }
 
-  #show(): void {
+  #publish(): void {
     this.#gauge.set(this.#untilMs === 0 ? 0 : 1);
     this.#host?.hold(this.#untilMs !== 0);
   }
 
   #log(event: string, text: string): void {
-    this.#parts.logger.log("warn", event, `[failover] ${text}`);
+    this.#deps.logger.log("warn", event, `[failover] ${text}`);
   }
 
   async #write(untilMs: number): Promise<void> {
-    const { fileSystem, directory } = this.#parts;
+    const { fileSystem, directory } = this.#deps;
     const path = `${directory}/${FILE}`;
     if (untilMs === 0) {
       if (fileSystem.exists(path)) fileSystem.remove(path);

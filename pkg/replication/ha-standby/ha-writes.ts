@@ -4,25 +4,25 @@ import { ReplicationError } from "../errors.js";
 import { Writes, type WritesParts } from "../forwarding/index.js";
 import type { HaView } from "./core/view.js";
 
-export interface HaWritesParts extends Omit<WritesParts, "leader" | "noLeader"> {
+export interface HaWritesDeps extends Omit<WritesParts, "leader" | "noLeader"> {
   view(): HaView;
   /**
    * Whether the node speaks this implementation's protocol extensions, not just NornicDB's
    * messages.
    */
-  isOurs(node: NodeId): boolean;
+  isExtended(node: NodeId): boolean;
   isConnected(node: NodeId): boolean;
   /** Adds the primary's address to a `NOT_LEADER` error. */
-  located(error: ReplicationError): ReplicationError;
+  withLeader(error: ReplicationError): ReplicationError;
 }
 
 /** HB-21: routes client writes to the primary, forwarding them if this node is a standby. */
 export class HaWrites extends Writes {
-  readonly #parts: HaWritesParts;
+  readonly #deps: HaWritesDeps;
 
-  constructor(parts: HaWritesParts) {
-    super({ ...parts, leader: () => takerOf(parts), noLeader: () => refusalOf(parts) });
-    this.#parts = parts;
+  constructor(deps: HaWritesDeps) {
+    super({ ...deps, leader: () => writablePrimary(deps), noLeader: () => refusalOf(deps) });
+    this.#deps = deps;
   }
 
   /**
@@ -30,7 +30,7 @@ export class HaWrites extends Writes {
    * `NOT_LEADER`.
    */
   override submit(writes: readonly Write[]): void {
-    const { view, isOurs, self, append } = this.#parts;
+    const { view, isExtended: isOurs, self, append } = this.#deps;
     const { leaderId } = view();
     if (leaderId === null || leaderId === self || isOurs(leaderId)) super.submit(writes);
     else append(writes);
@@ -41,13 +41,18 @@ export class HaWrites extends Writes {
  * The node that accepts writes now. Null if none is known, or if the primary is not ready for
  * writes.
  */
-function takerOf({ self, view, isOurs, isConnected }: HaWritesParts): NodeId | null {
+function writablePrimary({
+  self,
+  view,
+  isExtended: isOurs,
+  isConnected,
+}: HaWritesDeps): NodeId | null {
   const { role, leaderId, refusal } = view();
   if (role === "primary") return refusal?.code === "NO_LEADER" ? null : self;
   return leaderId !== null && isOurs(leaderId) && isConnected(leaderId) ? leaderId : null;
 }
 
-function refusalOf({ view, located }: HaWritesParts): ReplicationError {
+function refusalOf({ view, withLeader: located }: HaWritesDeps): ReplicationError {
   const { code, reason } = view().refusal ?? {
     code: "NO_LEADER",
     reason: "no contact with a primary",

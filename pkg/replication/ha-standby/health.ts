@@ -8,7 +8,7 @@ import type { HaCore } from "./core/step.js";
 import type { HaView, StandbyView } from "./core/view.js";
 import type { PeerAddress } from "./peers.js";
 
-export interface HealthParts {
+export interface HealthDeps {
   readonly own: PeerAddress;
   readonly peers: readonly PeerAddress[];
   readonly core: HaCore;
@@ -27,8 +27,8 @@ type HaHealth = ModeHealth &
   Pick<Health, "lagEntries" | "stage" | "inSync" | "splitBrainPossible" | "failoverPausedUntilMs">;
 
 /** Cluster health from this node's point of view. Only the primary knows each standby's lag. */
-export function haHealth(parts: HealthParts): HaHealth {
-  const { own, peers, core, state, lagMs } = parts;
+export function haHealth(deps: HealthDeps): HaHealth {
+  const { own, peers, core, state, lagMs } = deps;
   const view = core.view(state);
   const primary = primaryOf(state, own.id);
   const known = [own, ...peers].find(({ id }) => id === primary);
@@ -40,8 +40,8 @@ export function haHealth(parts: HealthParts): HaHealth {
     stage: view.stage,
     inSync: view.stage === "streaming" && state.follow?.told === true,
     splitBrainPossible: view.splitBrainPossible,
-    failoverPausedUntilMs: parts.pausedUntilMs,
-    peers: peers.map((peer) => peerHealth(parts, view, peer, primary)),
+    failoverPausedUntilMs: deps.pausedUntilMs,
+    peers: peers.map((peer) => peerHealth(deps, view, peer, primary)),
   };
 }
 
@@ -68,12 +68,12 @@ export function primaryOf(state: HaState, self: NodeId): NodeId | null {
 }
 
 function peerHealth(
-  parts: HealthParts,
+  deps: HealthDeps,
   view: HaView,
   peer: PeerAddress,
   primary: NodeId | null,
 ): PeerHealth {
-  const { log, timing, isConnected, nameOf } = parts;
+  const { log, timing, isConnected, nameOf } = deps;
   const { tickMs } = timing;
   const connected = isConnected(peer.id);
   const seen = view.standbys.find(({ id }) => id === peer.id);

@@ -1,14 +1,14 @@
 import { describe, expect, it } from "vitest";
 import { SimDisk, seededRandom, VirtualTime } from "../../../test/support/index.js";
 import { toLogIndex, toTerm } from "../../base/index.js";
-import { InstallingFile } from "./installing-file.js";
+import { InstallMarker } from "./installing-file.js";
 
 const POSITION = { index: toLogIndex(70), term: toTerm(4) };
 
 async function open() {
   const disk = new SimDisk({ time: new VirtualTime(), random: seededRandom(5) });
   await disk.makeDirectory("/data");
-  return { disk, file: new InstallingFile(disk, "/data") };
+  return { disk, file: new InstallMarker(disk, "/data") };
 }
 
 describe("the snapshot install marker", () => {

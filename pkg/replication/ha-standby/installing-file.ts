@@ -9,7 +9,7 @@ const BYTES_MAX = 4_096;
  * A durable marker that a snapshot install is in progress, so that startup can complete it after a
  * crash.
  */
-export class InstallingFile {
+export class InstallMarker {
   readonly #fileSystem: FileSystem;
   readonly #directory: string;
 

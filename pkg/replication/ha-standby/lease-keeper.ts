@@ -4,7 +4,7 @@ import { ReplicationError } from "../errors.js";
 import type { Arbiter, LeaseAnswer, LeaseRecord } from "../ports/index.js";
 import type { ArbiterRequest, HaInput } from "./core/effects.js";
 
-export interface LeaseKeeperParts {
+export interface LeaseKeeperDeps {
   readonly arbiter: Arbiter;
   readonly self: NodeId;
   /** The node's name in the lease record; undefined if it is not known yet. */
@@ -21,7 +21,7 @@ export interface LeaseKeeperParts {
  * names.
  */
 export class LeaseKeeper {
-  readonly #parts: LeaseKeeperParts;
+  readonly #deps: LeaseKeeperDeps;
   readonly #pending = new Set<Promise<void>>();
   /** Names seen in the lease record, including those of nodes that this node has not contacted. */
   readonly #recorded = new Map<NodeId, NodeId>();
@@ -29,43 +29,47 @@ export class LeaseKeeper {
   /** Ensures that each outage is logged once. */
   #unreachable = false;
 
-  constructor(parts: LeaseKeeperParts) {
-    this.#parts = parts;
+  constructor(deps: LeaseKeeperDeps) {
+    this.#deps = deps;
   }
 
   watch(): void {
-    const { arbiter, input } = this.#parts;
+    const { arbiter, input } = this.#deps;
     this.#unwatch = arbiter.watch((record) =>
-      input({ kind: "lease_seen", record: this.#known(record) }),
+      input({ kind: "lease_seen", record: this.#toCoreRecord(record) }),
     );
   }
 
   ask(id: number, request: ArbiterRequest): void {
-    const asked = this.#call(request).then(
-      (answer) => {
-        this.#reached();
-        const { ok, record } = answer;
-        this.#parts.input({ kind: "arbiter", id, answer: { ok, record: this.#known(record) } });
+    const call = this.#call(request).then(
+      (response) => {
+        this.#onReachable();
+        const { ok, record } = response;
+        this.#deps.input({
+          kind: "arbiter",
+          id,
+          answer: { ok, record: this.#toCoreRecord(record) },
+        });
       },
       (error: unknown) => {
-        this.#lost(error);
-        this.#parts.input({ kind: "arbiter", id, answer: null });
+        this.#onUnreachable(error);
+        this.#deps.input({ kind: "arbiter", id, answer: null });
       },
     );
-    this.#pending.add(asked);
-    void asked.finally(() => this.#pending.delete(asked));
+    this.#pending.add(call);
+    void call.finally(() => this.#pending.delete(call));
   }
 
   /** Waits for requests in flight, such as a lease release, before closing the arbiter. */
   async close(): Promise<void> {
     this.#unwatch?.();
     await Promise.allSettled([...this.#pending]);
-    await this.#parts.arbiter.close();
+    await this.#deps.arbiter.close();
   }
 
   async #call(request: ArbiterRequest): Promise<LeaseAnswer> {
-    const { arbiter, ttlMs } = this.#parts;
-    const self = this.#name(this.#parts.self);
+    const { arbiter, ttlMs } = this.#deps;
+    const self = this.#name(this.#deps.self);
     switch (request.op) {
       case "read":
         return { ok: true, record: await arbiter.read() };
@@ -87,13 +91,13 @@ export class LeaseKeeper {
   }
 
   #name(id: NodeId): NodeId {
-    const name = this.#parts.nameOf(id);
+    const name = this.#deps.nameOf(id);
     if (name !== undefined) return name;
     throw new ReplicationError("NO_STANDBY", `the name of ${id} is not known yet`);
   }
 
-  #known(record: LeaseRecord): LeaseRecord {
-    const { idOf } = this.#parts;
+  #toCoreRecord(record: LeaseRecord): LeaseRecord {
+    const { idOf } = this.#deps;
     const holder = record.holder === null ? null : idOf(record.holder);
     const inSync = record.inSync.map((name) => {
       const id = idOf(name);
@@ -103,17 +107,17 @@ export class LeaseKeeper {
     return { ...record, holder, inSync };
   }
 
-  #reached(): void {
+  #onReachable(): void {
     if (!this.#unreachable) return;
     this.#unreachable = false;
-    this.#parts.logger.log("info", "arbiter_back", "[failover] The arbiter answers again");
+    this.#deps.logger.log("info", "arbiter_back", "[failover] The arbiter answers again");
   }
 
-  #lost(error: unknown): void {
+  #onUnreachable(error: unknown): void {
     if (this.#unreachable) return;
     this.#unreachable = true;
     const reason = error instanceof Error ? error.message : String(error);
     const text = "[failover] The arbiter does not answer";
-    this.#parts.logger.log("warn", "arbiter_lost", text, { reason });
+    this.#deps.logger.log("warn", "arbiter_lost", text, { reason });
   }
 }

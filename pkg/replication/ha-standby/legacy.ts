@@ -14,7 +14,7 @@ import { HA_WIRE_LIMITS } from "./wire/index.js";
 const NO_DISK = "nornicdb";
 const EMPTY = new Uint8Array(0);
 
-export interface LegacyParts {
+export interface LegacyAdapterDeps {
   readonly log: LogStore;
   /** Disk id of this node's data directory. */
   readonly disk: string;
@@ -27,13 +27,13 @@ export interface LegacyParts {
  * peer can neither fence this node nor make it promotable, because its messages could be stale
  * duplicates.
  */
-export class Legacy {
-  readonly #parts: LegacyParts;
+export class LegacyAdapter {
+  readonly #deps: LegacyAdapterDeps;
   readonly #acked = new Map<NodeId, LogIndex>();
   #round = 0;
 
-  constructor(parts: LegacyParts) {
-    this.#parts = parts;
+  constructor(deps: LegacyAdapterDeps) {
+    this.#deps = deps;
   }
 
   /** Whether the peer has responded without the protocol extensions. */
@@ -52,9 +52,9 @@ export class Legacy {
   }
 
   /** Converts a NornicDB peer's heartbeat response into a position response. */
-  positionOf(from: NodeId, id: number, answer: PeerMessage): HaMessage {
-    const fields = new PayloadFields(answer.payload ?? {}, "answer");
-    const { log } = this.#parts;
+  positionOf(from: NodeId, id: number, response: PeerMessage): HaMessage {
+    const fields = new PayloadFields(response.payload ?? {}, "answer");
+    const { log } = this.#deps;
     const index = Math.min(fields.index("WALPosition"), log.durableIndex) as LogIndex;
     this.#acked.set(from, index);
     const term = log.termAt(index) ?? log.base.term;
@@ -66,16 +66,16 @@ export class Legacy {
   /**
    * Converts a response without the extension field `x`; undefined if the core has no use for it.
    */
-  answerOf(from: NodeId, asked: HaMessage, answer: PeerMessage): HaMessage | undefined {
-    const fields = new PayloadFields(answer.payload ?? {}, "answer");
-    const { epoch } = asked;
-    const { durableIndex } = this.#parts.log;
+  responseOf(from: NodeId, request: HaMessage, response: PeerMessage): HaMessage | undefined {
+    const fields = new PayloadFields(response.payload ?? {}, "answer");
+    const { epoch } = request;
+    const { durableIndex } = this.#deps.log;
     const known = (name: string) =>
       Math.max(this.#acked.get(from) ?? 0, Math.min(fields.index(name), durableIndex)) as LogIndex;
-    if (asked.kind === "heartbeat" && answer.type === MessageType.heartbeatResponse) {
+    if (request.kind === "heartbeat" && response.type === MessageType.heartbeatResponse) {
       const durable = known("WALPosition");
       this.#acked.set(from, durable);
-      const { at, round } = asked;
+      const { at, round } = request;
       return {
         kind: "heartbeat_response",
         epoch,
@@ -89,12 +89,12 @@ export class Legacy {
         promise: false,
       };
     }
-    if (asked.kind === "wal_batch" && answer.type === MessageType.walBatchResponse) {
+    if (request.kind === "wal_batch" && response.type === MessageType.walBatchResponse) {
       const durable = known("AckedPosition");
       this.#acked.set(from, durable);
       const received = Math.max(durable, known("ReceivedPosition")) as LogIndex;
-      const said = { epoch, disk: NO_DISK, aligned: true, received, durable, gapAt: null };
-      return { kind: "wal_ack", ...said };
+      const positions = { epoch, disk: NO_DISK, aligned: true, received, durable, gapAt: null };
+      return { kind: "wal_ack", ...positions };
     }
     return undefined;
   }
@@ -109,14 +109,14 @@ export class Legacy {
     if (message.type === MessageType.heartbeat) return this.#heartbeat(message, epoch);
     if (message.type === MessageType.walBatch) return this.#batch(message, epoch);
     if (message.type === MessageType.fence) {
-      return { type: MessageType.fenceResponse, payload: { Fenced: !this.#parts.isPrimary() } };
+      return { type: MessageType.fenceResponse, payload: { Fenced: !this.#deps.isPrimary() } };
     }
-    return { type: MessageType.promoteResponse, payload: { Ready: this.#parts.isPrimary() } };
+    return { type: MessageType.promoteResponse, payload: { Ready: this.#deps.isPrimary() } };
   }
 
   /** A WAL batch response with this node's positions. */
-  positions(): PeerMessage {
-    const { last, durableIndex } = this.#parts.log;
+  batchResponse(): PeerMessage {
+    const { last, durableIndex } = this.#deps.log;
     const payload = { AckedPosition: durableIndex, ReceivedPosition: last.index };
     return { type: MessageType.walBatchResponse, payload };
   }
@@ -124,9 +124,9 @@ export class Legacy {
   #heartbeat(message: PeerMessage, epoch: Term): HaMessage | PeerMessage {
     const fields = new PayloadFields(message.payload ?? {}, "heartbeat");
     const index = fields.index("WALPosition");
-    const { log, disk } = this.#parts;
+    const { log, disk } = this.#deps;
     // Do not follow the peer if its log is shorter, or if this node is primary.
-    if (this.#parts.isPrimary() || index < log.last.index) return this.standing(index);
+    if (this.#deps.isPrimary() || index < log.last.index) return this.heartbeatResponse(index);
     this.#round += 1;
     const last = index === log.last.index ? log.last : { index, term: epoch };
     return {
@@ -144,9 +144,13 @@ export class Legacy {
   }
 
   /** A heartbeat response with this node's position and lag. */
-  standing(heard: number, id = "", role = this.#parts.isPrimary() ? "primary" : "standby") {
-    const { durableIndex } = this.#parts.log;
-    const Lag = Math.max(0, heard - durableIndex);
+  heartbeatResponse(
+    primaryIndex: number,
+    id = "",
+    role = this.#deps.isPrimary() ? "primary" : "standby",
+  ) {
+    const { durableIndex } = this.#deps.log;
+    const Lag = Math.max(0, primaryIndex - durableIndex);
     const payload = { NodeID: id, Role: role, WALPosition: durableIndex, Lag };
     return { type: MessageType.heartbeatResponse, payload };
   }
@@ -155,7 +159,7 @@ export class Legacy {
    * Builds an epoch table on the assumption that the peer's log extends the local one in `epoch`.
    */
   #table(index: LogIndex, epoch: Term): EpochTable {
-    const { log } = this.#parts;
+    const { log } = this.#deps;
     const runs = [...log.outline().terms].slice(-HA_WIRE_LIMITS.runsMax);
     const grows = index > log.last.index && epoch > log.last.term;
     const next = { first: toLogIndex(log.last.index + 1), term: epoch };
@@ -163,13 +167,13 @@ export class Legacy {
   }
 
   #batch(message: PeerMessage, epoch: Term): HaMessage | PeerMessage {
-    const { log } = this.#parts;
+    const { log } = this.#deps;
     const items = Array.isArray(message.payload) ? message.payload : [];
     const fresh = items
       .map((item) => toRecord(item, "walBatch"))
       .filter(({ Position }) => Number(Position) > log.last.index);
     const isNext = Number(fresh[0]?.Position) === log.last.index + 1;
-    if (!isNext || this.#parts.isPrimary()) return this.positions();
+    if (!isNext || this.#deps.isPrimary()) return this.batchResponse();
     const entries: Entry[] = [];
     for (const item of fresh) {
       const index = toLogIndex(log.last.index + 1 + entries.length);

@@ -2,12 +2,12 @@ import type { NodeId } from "../../base/index.js";
 import type { Clock, Counter, Gauge, Metrics } from "../../runtime/index.js";
 import type { LogStore } from "../ports/index.js";
 import { lagBytes } from "../progress/index.js";
-import { AppendToSent } from "./append-to-sent.js";
+import { SendLatency } from "./append-to-sent.js";
 import type { HaState } from "./core/state.js";
 import type { HaCore } from "./core/step.js";
 import type { WalBatch } from "./messages.js";
 
-export interface HaMetersParts {
+export interface HaMetricsDeps {
   readonly core: HaCore;
   readonly timing: { readonly tickMs: number };
   readonly metrics: Metrics;
@@ -20,25 +20,25 @@ type Cause = NonNullable<HaState["lead"]>["cause"];
 const CAUSES: readonly Cause[] = ["founding", "restart", "order", "automatic"];
 
 /** Metrics specific to hot standby: failovers, in-sync standbys and replication lag. */
-export class HaMeters {
-  readonly #parts: HaMetersParts;
+export class HaMetrics {
+  readonly #deps: HaMetricsDeps;
   readonly #failovers: Counter;
   readonly #inSync: Gauge;
   readonly #lagEntries: Gauge;
   readonly #lagSeconds: Gauge;
   readonly #lagBytes: Gauge;
-  readonly #appendToSent: AppendToSent;
+  readonly #sendLatency: SendLatency;
   #wasPrimary: boolean | undefined;
-  readonly #told = new Set<NodeId>();
+  readonly #reportedPeers = new Set<NodeId>();
   #lag = 0;
   /** When this standby was last caught up with the primary. */
-  #evenMs: number;
+  #caughtUpMs: number;
 
-  constructor(parts: HaMetersParts) {
-    const { metrics, clock } = parts;
-    this.#parts = parts;
-    this.#appendToSent = new AppendToSent(parts);
-    this.#evenMs = clock.monotonicMs();
+  constructor(deps: HaMetricsDeps) {
+    const { metrics, clock } = deps;
+    this.#deps = deps;
+    this.#sendLatency = new SendLatency(deps);
+    this.#caughtUpMs = clock.monotonicMs();
     this.#failovers = metrics.counter(
       "nornicdb_failovers_total",
       "Times that this node became primary since it started",
@@ -69,11 +69,11 @@ export class HaMeters {
 
   /** Called after every step of the core. */
   follow(lead: HaState["lead"], lagEntries: number): void {
-    const { last } = this.#parts.log;
-    if (lead === null || lead.inSync.length === 0) this.#appendToSent.skip(last.index);
-    else this.#appendToSent.appended(last.index);
+    const { last } = this.#deps.log;
+    if (lead === null || lead.inSync.length === 0) this.#sendLatency.skip(last.index);
+    else this.#sendLatency.appended(last.index);
     this.#lag = lagEntries;
-    if (lagEntries === 0) this.#evenMs = this.#parts.clock.monotonicMs();
+    if (lagEntries === 0) this.#caughtUpMs = this.#deps.clock.monotonicMs();
     if (lead !== null && this.#wasPrimary === false) {
       this.#failovers.add(1, { reason: lead.cause });
     }
@@ -82,12 +82,12 @@ export class HaMeters {
 
   /** Sends a batch and records its append-to-send latency. */
   sending({ prev, entries }: WalBatch, send: () => void): void {
-    this.#appendToSent.sending(prev.index + entries.length, send);
+    this.#sendLatency.sending(prev.index + entries.length, send);
   }
 
   /** Time since this node was last caught up with the primary. */
   lagMs(): number {
-    return this.#lag === 0 ? 0 : this.#parts.clock.monotonicMs() - this.#evenMs;
+    return this.#lag === 0 ? 0 : this.#deps.clock.monotonicMs() - this.#caughtUpMs;
   }
 
   /**
@@ -95,25 +95,25 @@ export class HaMeters {
    * primary.
    */
   measure(state: HaState): void {
-    const { core, log, nameOf, timing } = this.#parts;
+    const { core, log, nameOf, timing } = this.#deps;
     const { standbys } = core.view(state);
     this.#inSync.set(state.lead?.inSync.length ?? 0);
-    if (standbys.length === 0) this.#forget();
+    if (standbys.length === 0) this.#clearPeerGauges();
     for (const { id, hasResponded: isHeard, durable, lagEntries, lagTicks } of standbys) {
       if (!isHeard) continue;
       const peer = nameOf(id);
-      this.#told.add(peer);
+      this.#reportedPeers.add(peer);
       this.#lagEntries.set(lagEntries, { peer });
       this.#lagSeconds.set((lagTicks * timing.tickMs) / 1000, { peer });
       this.#lagBytes.set(lagBytes(log, durable), { peer });
     }
   }
 
-  #forget(): void {
-    for (const peer of this.#told) {
+  #clearPeerGauges(): void {
+    for (const peer of this.#reportedPeers) {
       for (const gauge of [this.#lagEntries, this.#lagSeconds, this.#lagBytes])
         gauge.forget({ peer });
     }
-    this.#told.clear();
+    this.#reportedPeers.clear();
   }
 }

@@ -4,19 +4,19 @@ import type { FailoverLog } from "../failover-log.js";
 import type { Arbiter, LogStore, Transport, VersionGuards } from "../ports/index.js";
 import type { LevelInForce } from "../upgrade/index.js";
 import type { Verification, VerificationHost } from "../verification/index.js";
-import type { HaCopies, HaCopiesHost } from "./copies.js";
+import type { HaSnapshots, HaSnapshotsHost } from "./copies.js";
 import type { HaEffect } from "./core/effects.js";
 import type { HaCore } from "./core/step.js";
 import type { FailoverPause } from "./failover-pause.js";
 import type { PeerAddress } from "./peers.js";
 import type { SalvageFiles } from "./salvage/salvage-files.js";
-import type { StateCopies } from "./salvage/state-copies.js";
+import type { SalvageSnapshots } from "./salvage/state-copies.js";
 
 type SharedKind = "persist" | "apply" | "answer" | "hold" | "settle" | "refuse" | "note";
 /** The effects that the mode executes itself, rather than the shared driver. */
 export type HaOwnEffect = Exclude<HaEffect, { readonly kind: SharedKind }>;
 
-export interface HaModeParts {
+export interface HaModeDeps {
   readonly core: HaCore;
   readonly own: PeerAddress;
   /** This node's authenticated name. Equal to `own.id` if peers are configured by name. */
@@ -35,10 +35,10 @@ export interface HaModeParts {
   readonly arbiter: Arbiter;
   readonly salvage: SalvageFiles;
   readonly guards?: VersionGuards | undefined;
-  readonly states: StateCopies;
+  readonly salvageSnapshots: SalvageSnapshots;
   readonly failovers: FailoverLog;
   readonly pause: FailoverPause;
-  readonly openCopies: (host: HaCopiesHost) => Promise<HaCopies>;
+  readonly openSnapshots: (host: HaSnapshotsHost) => Promise<HaSnapshots>;
   readonly openVerification: (host: VerificationHost) => Verification;
   readonly clock: Clock;
   readonly timers: Timers;
@@ -59,7 +59,7 @@ export interface HaTiming {
   readonly probeMs: number;
   readonly leaseTtlMs: number;
   /** Batching delay for entries that no write waits on; 0 disables batching. */
-  readonly gatherMs: number;
+  readonly batchDelayMs: number;
   /** How long a write waits for a primary before it is refused. */
   readonly patienceMs: number;
   /** Timeout of a write or read that is forwarded to another node. */

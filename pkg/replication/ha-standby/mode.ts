@@ -11,21 +11,21 @@ import { MessageType, type PeerConnection, type PeerMessage } from "../ports/ind
 import type { ReadLevel } from "../replicator.js";
 import { Upgrade } from "../upgrade/index.js";
 import { VERIFY_LIMITS, type Verification } from "../verification/index.js";
-import type { HaCopies } from "./copies.js";
+import type { HaSnapshots } from "./copies.js";
 import type { HaInput } from "./core/effects.js";
 import type { HaState } from "./core/state.js";
 import { HaWrites } from "./ha-writes.js";
 import { haHealth, primaryOf, replicaPosition } from "./health.js";
 import { LeaseKeeper } from "./lease-keeper.js";
-import { HaMeters } from "./meters.js";
-import type { HaModeParts, HaOwnEffect } from "./mode-parts.js";
-import { Names } from "./names.js";
+import { HaMetrics } from "./meters.js";
+import type { HaModeDeps, HaOwnEffect } from "./mode-parts.js";
+import { NodeNames } from "./names.js";
 import { NOTES } from "./notes.js";
-import { HaOrders } from "./orders.js";
+import { HaAdminCommands } from "./orders.js";
 import { HaPeers, type PeerAddress } from "./peers.js";
-import { HaReads, READ_HERE } from "./reads.js";
+import { HaReads, READ_LOCAL_ACTION } from "./reads.js";
 import { SALVAGE_READ_BYTES } from "./salvage/salvage-files.js";
-import { SalvageOrders } from "./salvage-orders.js";
+import { SalvageCommands } from "./salvage-orders.js";
 import { WalStreamer } from "./wal-streamer.js";
 
 /**
@@ -44,34 +44,34 @@ export class HaMode
   implements Mode<HaState, HaInput, HaOwnEffect>
 {
   readonly core: Core<HaState, HaInput, HaOwnEffect>;
-  readonly #parts: HaModeParts;
-  readonly #names: Names;
+  readonly #deps: HaModeDeps;
+  readonly #names: NodeNames;
   readonly #peers: HaPeers;
   readonly #streamer: WalStreamer;
   readonly #lease: LeaseKeeper;
-  protected readonly orders: HaOrders;
+  protected readonly orders: HaAdminCommands;
   readonly #reads: HaReads;
   readonly #writes: HaWrites;
-  readonly #salvage: SalvageOrders;
+  readonly #salvage: SalvageCommands;
   readonly #frontEnds: FrontEnds;
   protected readonly verification: Verification;
   protected readonly upgrade: Upgrade;
-  readonly #meters: HaMeters;
-  #copies: HaCopies | undefined;
+  readonly #metrics: HaMetrics;
+  #snapshots: HaSnapshots | undefined;
   #probeMs: number;
 
-  constructor(parts: HaModeParts) {
-    super(parts);
-    const { clock, timing, own } = parts;
-    this.#parts = parts;
+  constructor(deps: HaModeDeps) {
+    super(deps);
+    const { clock, timing, own } = deps;
+    this.#deps = deps;
     this.core = {
-      ...parts.core,
-      step: (state, input) => this.#names.told(parts.core.step(state, input)),
-      view: (state) => this.#names.view(parts.core.view(state)),
+      ...deps.core,
+      step: (state, input) => this.#names.translate(deps.core.step(state, input)),
+      view: (state) => this.#names.view(deps.core.view(state)),
     };
-    this.#names = new Names({ ...parts, of: () => this.#peers, primary: () => this.leader() });
+    this.#names = new NodeNames({ ...deps, of: () => this.#peers, primary: () => this.leader() });
     this.#probeMs = clock.monotonicMs();
-    this.#meters = new HaMeters({ ...parts, nameOf: (id) => this.#peers.nameOf(id) });
+    this.#metrics = new HaMetrics({ ...deps, nameOf: (id) => this.#peers.nameOf(id) });
     this.#peers = this.#openPeers();
     this.#streamer = this.#openStreamer();
     this.#lease = this.#openLease();
@@ -79,104 +79,104 @@ export class HaMode
       ...timing,
       self: own.id,
       clock,
-      view: () => parts.core.view(this.bound().state()),
-      isOurs: (id) => this.#peers.isOurs(id),
+      view: () => deps.core.view(this.bound().state()),
+      isExtended: (id) => this.#peers.isExtended(id),
       isConnected: (id) => this.#peers.isConnected(id),
-      located: (error) => this.#names.toLeader(error),
+      withLeader: (error) => this.#names.toLeader(error),
       append: (writes) => {
         this.append(writes);
-        this.#streamer.hurry(writes);
+        this.#streamer.flushFor(writes);
       },
       call: (to, message, timeoutMs) => this.call(to, message, timeoutMs),
     });
-    this.#salvage = new SalvageOrders({
-      files: parts.salvage,
-      guards: parts.guards,
+    this.#salvage = new SalvageCommands({
+      files: deps.salvage,
+      guards: deps.guards,
       primary: () => this.leader(),
       offer: (writes) => this.#writes.offer(writes),
     });
     this.#frontEnds = new FrontEnds({
       self: own.id,
-      peers: () => parts.peers.map(({ id }) => id),
+      peers: () => deps.peers.map(({ id }) => id),
       call: (to, message) => this.call(to, message, FRONT_ENDS_CALL_MS),
     });
-    this.orders = new HaOrders({
+    this.orders = new HaAdminCommands({
       self: own.id,
       idOf: (name) => this.#names.idOf(name),
       nameOf: (id) => this.#peers.nameOf(id),
       primary: () => this.leader(),
       term: () => this.bound().view().term,
-      ask: (question, owner) => this.ask(question, owner),
-      call: (to, message, action) => this.call(to, message, this.#orderMs(action)),
+      ask: (request, owner) => this.ask(request, owner),
+      call: (to, message, action) => this.call(to, message, this.#commandTimeoutMs(action)),
       work: (action, args) =>
-        this.#workOf(action, args) ??
-        parts.pause.work(action, args) ??
+        this.#handlerOf(action, args) ??
+        deps.pause.work(action, args) ??
         this.#salvage.work(action, args),
     });
-    this.verification = parts.openVerification(this.verificationHost("switch over"));
+    this.verification = deps.openVerification(this.verificationHost("switch over"));
     this.upgrade = this.#openUpgrade();
     this.#reads = new HaReads({
-      ...parts,
+      ...deps,
       self: own.id,
-      hereMs: timing.retryMs,
+      applyTimeoutMs: timing.retryMs,
       nameOf: (id) => this.#peers.nameOf(id),
       primary: () => this.leader(),
       position: () => this.bound().applied(),
       ask: (owner) => this.ask({ kind: "read" }, owner),
-      order: (node, order) => this.orders.at(node, order),
+      order: (node, command) => this.orders.at(node, command),
       quarantine: () => this.verification.quarantine(),
     });
   }
 
   /** The timeout of an admin command. Verification reads whole replicas, so it gets much longer. */
-  #orderMs(action: string): number {
-    const { retryMs, callTimeoutMs } = this.#parts.timing;
-    if (action === "verify" || action === "reseed") return 2 * VERIFY_LIMITS.answerMsMax;
+  #commandTimeoutMs(action: string): number {
+    const { retryMs, callTimeoutMs } = this.#deps.timing;
+    if (action === "verify" || action === "reseed") return 2 * VERIFY_LIMITS.responseMsMax;
     return action === ACCOUNT ? callTimeoutMs : retryMs;
   }
 
   #openUpgrade(): Upgrade {
     return new Upgrade({
-      self: this.#parts.nodeId,
-      level: this.#parts.level,
-      others: (order) => this.#others(order),
+      self: this.#deps.nodeId,
+      level: this.#deps.level,
+      others: (command) => this.#sendToOthers(command),
       append: (write) => this.append([write]),
     });
   }
 
   /** Sends an admin command to every other node. */
-  #others(order: Order) {
+  #sendToOthers(command: Order) {
     return Promise.all(
-      this.#parts.peers.map(async ({ id }) => ({
+      this.#deps.peers.map(async ({ id }) => ({
         node: this.#peers.nameOf(id),
-        answer: await this.orders.at(id, order),
+        answer: await this.orders.at(id, command),
       })),
     );
   }
 
   #openPeers(): HaPeers {
     return new HaPeers({
-      ...this.#parts,
-      callTimeoutMs: this.#parts.timing.callTimeoutMs,
+      ...this.#deps,
+      callTimeoutMs: this.#deps.timing.callTimeoutMs,
       role: () => this.bound().view().role,
       term: () => this.bound().state().hard.term,
       isPrimary: () => this.bound().state().lead !== null,
       onMessage: (from, body) => this.input({ kind: "message", from, body }),
       onUnreachable: (peer) => this.input({ kind: "unreachable", peer }),
       onGone: (peer) => this.input({ kind: "gone", peer }),
-      onRequest: (from, message) => this.#answer(from, message),
+      onRequest: (from, message) => this.#handleRequest(from, message),
     });
   }
 
   /** Handles the peer requests that bypass the core. */
-  async #answer(from: NodeId, message: PeerMessage): Promise<PeerMessage> {
+  async #handleRequest(from: NodeId, message: PeerMessage): Promise<PeerMessage> {
     switch (message.type) {
       case MessageType.installSnapshot:
         // Undefined during startup.
-        if (this.#copies !== undefined) return this.#copies.handle(from, message);
+        if (this.#snapshots !== undefined) return this.#snapshots.handle(from, message);
         break;
       case MessageType.fullSync:
-        if (this.#copies !== undefined) return this.#copies.serve(from, message);
+        if (this.#snapshots !== undefined) return this.#snapshots.serve(from, message);
         break;
       case MessageType.forward:
         return this.#writes.take(message);
@@ -193,22 +193,22 @@ export class HaMode
 
   #openLease(): LeaseKeeper {
     return new LeaseKeeper({
-      ...this.#parts,
-      self: this.#parts.own.id,
+      ...this.#deps,
+      self: this.#deps.own.id,
       nameOf: (id) => this.#peers.knownNameOf(id),
       idOf: (name) => this.#peers.idOf(name),
-      ttlMs: this.#parts.timing.leaseTtlMs,
+      ttlMs: this.#deps.timing.leaseTtlMs,
       input: (input) => this.input(input),
     });
   }
 
   #openStreamer(): WalStreamer {
     return new WalStreamer({
-      ...this.#parts,
-      ...this.#parts.timing,
+      ...this.#deps,
+      ...this.#deps.timing,
       state: () => this.bound().state(),
-      hasRoom: (to) => this.#peers.hasRoom(to),
-      send: (to, batch) => this.#meters.sending(batch, () => this.#peers.send(to, batch)),
+      hasRoom: (to) => this.#peers.hasCapacity(to),
+      send: (to, batch) => this.#metrics.sending(batch, () => this.#peers.send(to, batch)),
       sent: (input) => this.bound().input(input),
       sentLater: (input) => this.input(input),
     });
@@ -216,7 +216,7 @@ export class HaMode
 
   /** HB-2: a log written in standalone mode counts as this node's own epoch. */
   recovered(applied: Position): HaInput {
-    const { log, own } = this.#parts;
+    const { log, own } = this.#deps;
     const { base, last, hardState } = log;
     const wasAlone = hardState.epoch === 0 && last.index > 0;
     const hard = wasAlone ? { ...hardState, votedFor: own.id } : hardState;
@@ -225,7 +225,7 @@ export class HaMode
 
   async started(): Promise<void> {
     const host = this.bound();
-    this.#copies = await this.#parts.openCopies({
+    this.#snapshots = await this.#deps.openSnapshots({
       input: (input) => this.input(input),
       term: () => host.state().hard.term,
       isPrimary: () => host.state().lead !== null,
@@ -234,11 +234,11 @@ export class HaMode
       restored: (position) => host.restored(position),
       exclusively: (body) => host.exclusively(body),
       fail: (error) => host.fail(error),
-      takeForced: (copy) => this.verification.takeArrived(copy),
+      takeForced: (snapshot) => this.verification.acceptSnapshot(snapshot),
     });
-    this.#parts.pause.bind({
+    this.#deps.pause.bind({
       hold: (on) => this.input({ kind: "pause", on }),
-      others: (order) => this.#others(order),
+      others: (command) => this.#sendToOthers(command),
     });
     await this.#peers.listen();
     this.#lease.watch();
@@ -260,16 +260,16 @@ export class HaMode
         this.#lease.ask(effect.id, effect.request);
         return;
       case "salvage":
-        this.#setAside(effect).catch((error: unknown) => this.bound().fail(error));
+        this.#writeSalvageFile(effect).catch((error: unknown) => this.bound().fail(error));
         return;
       case "full_sync":
-        void this.#copies?.fetch(effect.from, effect.epoch, effect.minIndex);
+        void this.#snapshots?.fetch(effect.from, effect.epoch, effect.minIndex);
         return;
       case "install":
-        void this.#copies?.install(effect.position);
+        void this.#snapshots?.install(effect.position);
         return;
       case "discard_copy":
-        this.#copies?.discard(effect.position);
+        this.#snapshots?.discard(effect.position);
         return;
       default:
         this.bound().tickets.settle(effect);
@@ -277,8 +277,8 @@ export class HaMode
   }
 
   /** HB-30: writes the salvage file. The core truncates the log only after the file is durable. */
-  async #setAside(effect: Extract<HaOwnEffect, { kind: "salvage" }>): Promise<void> {
-    const { own, log, salvage, states, failovers, logger } = this.#parts;
+  async #writeSalvageFile(effect: Extract<HaOwnEffect, { kind: "salvage" }>): Promise<void> {
+    const { own, log, salvage, salvageSnapshots: states, failovers, logger } = this.#deps;
     const { id, from, upTo, epoch, primary, state } = effect;
     const first = { index: from, term: log.termAt(from) ?? log.base.term };
     const origin = { node: own.id, primary, epoch, first, last: upTo };
@@ -303,29 +303,29 @@ export class HaMode
     this.#reads.begin(level, settle);
   }
 
-  order(order: Order, settle: SettleOrder): void {
-    if (this.beginUpgrade(order, settle)) return;
-    if (order.action === ACCOUNTS) {
-      void this.#accounts().then(settle);
+  order(command: Order, settle: SettleOrder): void {
+    if (this.beginUpgrade(command, settle)) return;
+    if (command.action === ACCOUNTS) {
+      void this.#collectDiagnostics().then(settle);
       return;
     }
-    if (order.action !== "front ends") {
-      this.orders.begin(order, settle);
+    if (command.action !== "front ends") {
+      this.orders.begin(command, settle);
       return;
     }
-    void this.#frontEnds.collect(order.args).then((told) => settle(this.#names.byName(told)));
+    void this.#frontEnds.collect(command.args).then((result) => settle(this.#names.byName(result)));
   }
 
   abdicate(): void {
     this.ask({ kind: "switchover", target: null, isApplyStalled: true }, () => {});
   }
 
-  async #accounts(): Promise<JsonValue> {
-    const { own, peers } = this.#parts;
-    const order = { action: ACCOUNT, args: {} };
+  async #collectDiagnostics(): Promise<JsonValue> {
+    const { own, peers } = this.#deps;
+    const command = { action: ACCOUNT, args: {} };
     const ask = async ({ id }: PeerAddress) => ({
       node: id,
-      answer: await this.orders.at(id, order),
+      answer: await this.orders.at(id, command),
     });
     const others = await Promise.all(peers.map(ask));
     return this.#names.byName(toAccounts(own.id, this.account(), others));
@@ -340,16 +340,16 @@ export class HaMode
   }
 
   noted(event: string, cause: string): void {
-    if (NOTES[event]?.kept !== true) return;
-    this.#parts.failovers.record({ event, epoch: this.bound().state().hard.term, cause });
+    if (NOTES[event]?.inHistory !== true) return;
+    this.#deps.failovers.record({ event, epoch: this.bound().state().hard.term, cause });
   }
 
   health(): ModeHealth {
     const health = haHealth({
-      ...this.#parts,
+      ...this.#deps,
       state: this.bound().state(),
-      lagMs: this.#meters.lagMs(),
-      pausedUntilMs: this.#parts.pause.untilMs,
+      lagMs: this.#metrics.lagMs(),
+      pausedUntilMs: this.#deps.pause.untilMs,
       isConnected: (id) => this.#peers.isConnected(id),
       nameOf: (id) => this.#peers.nameOf(id),
     });
@@ -358,14 +358,14 @@ export class HaMode
 
   protected override position() {
     const state = this.bound().state();
-    return replicaPosition(state, this.#parts.core.view(state));
+    return replicaPosition(state, this.#deps.core.view(state));
   }
 
   async beforeCut(upTo: LogIndex): Promise<LogIndex> {
-    const { core, log } = this.#parts;
+    const { core, log } = this.#deps;
     const { retainFrom } = core.view(this.bound().state());
     const kept = Math.max(retainFrom, log.last.index - RETAINED_ENTRIES_MAX);
-    return Math.min(upTo, kept, this.#copies?.neededAfter() ?? upTo) as LogIndex;
+    return Math.min(upTo, kept, this.#snapshots?.neededAfter() ?? upTo) as LogIndex;
   }
 
   /** On shutdown, resolves when the primary's switchover has completed or timed out. */
@@ -379,58 +379,58 @@ export class HaMode
     await this.verification.close();
     this.#peers.close();
     await this.#lease.close();
-    await this.#parts.transport.close();
-    await this.#copies?.close();
+    await this.#deps.transport.close();
+    await this.#snapshots?.close();
   }
 
   protected override compared() {
-    return comparedMembers(this.#parts.own.id, this.#parts.peers, this.leader());
+    return comparedMembers(this.#deps.own.id, this.#deps.peers, this.leader());
   }
 
   protected override leader(): NodeId | null {
-    return primaryOf(this.bound().state(), this.#parts.own.id);
+    return primaryOf(this.bound().state(), this.#deps.own.id);
   }
 
   protected override connection(id: NodeId): PeerConnection | undefined {
     return this.#peers.connection(id);
   }
 
-  protected override copies(): HaCopies | undefined {
-    return this.#copies;
+  protected override copies(): HaSnapshots | undefined {
+    return this.#snapshots;
   }
 
-  #workOf(action: string, args: Order["args"]): (() => Promise<JsonValue>) | undefined {
+  #handlerOf(action: string, args: Order["args"]): (() => Promise<JsonValue>) | undefined {
     if (action === "verify") return () => this.verification.verify();
     if (action === "reseed") {
       return async () => this.verification.reseed(this.orders.nodeOf(args.node_id, "node_id"));
     }
-    if (action === READ_HERE) {
-      return () => this.bound().applyingAtOnce(() => this.#reads.here());
+    if (action === READ_LOCAL_ACTION) {
+      return () => this.bound().applyingAtOnce(() => this.#reads.readLocally());
     }
-    if (action === "failovers") return async () => this.#parts.failovers.list() as never;
+    if (action === "failovers") return async () => this.#deps.failovers.list() as never;
     if (action === ACCOUNT) return async () => ({ ...this.account() }) as never;
     if (action === "front ends") return async () => this.#frontEnds.own;
     if (action === "describe") return async () => ({ ...this.bound().health() }) as never;
-    const told = this.upgrade.tell(action);
-    return told === undefined ? this.upgrade.work(action) : async () => told;
+    const result = this.upgrade.tell(action);
+    return result === undefined ? this.upgrade.work(action) : async () => result;
   }
 
   protected override follow(): void {
     const { lead } = this.bound().state();
-    this.#meters.follow(lead, this.#parts.core.view(this.bound().state()).lagEntries);
+    this.#metrics.follow(lead, this.#deps.core.view(this.bound().state()).lagEntries);
   }
 
   protected override onTick(nowMs: number): void {
     this.#writes.retry();
-    if (nowMs - this.#probeMs < this.#parts.timing.probeMs) return;
+    if (nowMs - this.#probeMs < this.#deps.timing.probeMs) return;
     this.#probeMs = nowMs;
     this.#peers.probe();
   }
 
   protected override onSlowTick(): void {
     this.#peers.sweep();
-    this.#parts.pause.tick();
-    this.#meters.measure(this.bound().state());
+    this.#deps.pause.tick();
+    this.#metrics.measure(this.bound().state());
   }
 }
 
@@ -443,7 +443,7 @@ export function comparedMembers(
   peers: readonly { readonly id: NodeId }[],
   primary: NodeId | null,
 ) {
-  const right = primary ?? self;
-  const learners = [self, ...peers.map(({ id }) => id)].filter((id) => id !== right);
-  return { voters: [right], learners, joint: false };
+  const reference = primary ?? self;
+  const learners = [self, ...peers.map(({ id }) => id)].filter((id) => id !== reference);
+  return { voters: [reference], learners, joint: false };
 }

@@ -5,7 +5,7 @@ import type { HaEffect, HaStep } from "./core/effects.js";
 import type { HaState } from "./core/state.js";
 import type { HaPeers, PeerAddress } from "./peers.js";
 
-export interface NamesParts {
+export interface NodeNamesDeps {
   readonly named: boolean;
   readonly own: PeerAddress;
   readonly peers: readonly PeerAddress[];
@@ -13,30 +13,30 @@ export interface NamesParts {
   primary(): NodeId | null;
 }
 
-type Told = Extract<HaEffect, { kind: "note" | "refuse" }>;
-const isTold = (effect: HaEffect): effect is Told =>
+type TextEffect = Extract<HaEffect, { kind: "note" | "refuse" }>;
+const hasText = (effect: HaEffect): effect is TextEffect =>
   effect.kind === "note" || effect.kind === "refuse";
 
 /**
  * Translates the core's node ids, which may be addresses, into the node names shown to operators.
  */
-export class Names {
-  readonly #parts: NamesParts;
+export class NodeNames {
+  readonly #deps: NodeNamesDeps;
   #seen: { readonly view: CoreView; readonly leader: NodeId; readonly named: CoreView } | undefined;
 
-  constructor(parts: NamesParts) {
-    this.#parts = parts;
+  constructor(deps: NodeNamesDeps) {
+    this.#deps = deps;
   }
 
   /** The id of the node with this name; undefined if it is not a member. */
   idOf(name: NodeId): NodeId | undefined {
-    const { own, peers, of } = this.#parts;
+    const { own, peers, of } = this.#deps;
     return [own, ...peers].find(({ id }) => id === name || of().nameOf(id) === name)?.id;
   }
 
   view(view: CoreView): CoreView {
-    if (this.#parts.named || !view.leaderId) return view;
-    const leader = this.#parts.of().nameOf(view.leaderId);
+    if (this.#deps.named || !view.leaderId) return view;
+    const leader = this.#deps.of().nameOf(view.leaderId);
     if (this.#seen?.view !== view || this.#seen.leader !== leader) {
       this.#seen = { view, leader, named: { ...view, leaderId: leader } };
     }
@@ -44,39 +44,39 @@ export class Names {
   }
 
   /** Replaces node ids with names in the log messages and errors of a step. */
-  told(step: HaStep<HaState>): HaStep<HaState> {
-    if (this.#parts.named || !step.effects.some(isTold)) return step;
+  translate(step: HaStep<HaState>): HaStep<HaState> {
+    if (this.#deps.named || !step.effects.some(hasText)) return step;
     const effects = step.effects.map((effect) => {
-      if (!isTold(effect)) return effect;
-      const reason = this.#inText(effect.reason);
+      if (!hasText(effect)) return effect;
+      const reason = this.#replaceIds(effect.reason);
       if (effect.kind === "note" || effect.hint === undefined) return { ...effect, reason };
-      return { ...effect, reason, hint: this.#inText(effect.hint) };
+      return { ...effect, reason, hint: this.#replaceIds(effect.hint) };
     });
     return { ...step, effects };
   }
 
-  #inText(text: string): string {
-    const { own, peers, of } = this.#parts;
+  #replaceIds(text: string): string {
+    const { own, peers, of } = this.#deps;
     // Longest first: one address may be a prefix of another.
     const ids = [own, ...peers].map(({ id }) => id).sort((a, b) => b.length - a.length);
-    return ids.reduce((said, id) => said.replaceAll(id, of().nameOf(id)), text);
+    return ids.reduce((replaced, id) => replaced.replaceAll(id, of().nameOf(id)), text);
   }
 
   /** Re-keys a per-node result from node ids to node names. */
-  byName(told: JsonValue): JsonValue {
-    if (this.#parts.named) return told;
-    const entries = Object.entries(told as { readonly [id: string]: JsonValue });
+  byName(result: JsonValue): JsonValue {
+    if (this.#deps.named) return result;
+    const entries = Object.entries(result as { readonly [id: string]: JsonValue });
     return Object.fromEntries(
-      entries.map(([id, of]) => [this.#parts.of().nameOf(id as NodeId), of]),
+      entries.map(([id, of]) => [this.#deps.of().nameOf(id as NodeId), of]),
     );
   }
 
   /** HB-21: adds the primary's name and address to a `NOT_LEADER` error. */
   toLeader(error: ReplicationError): ReplicationError {
-    const primary = this.#parts.primary();
-    const address = primary === null ? undefined : this.#parts.of().addressOf(primary);
+    const primary = this.#deps.primary();
+    const address = primary === null ? undefined : this.#deps.of().addressOf(primary);
     if (error.code !== "NOT_LEADER" || primary === null || address === undefined) return error;
-    const leader = { id: this.#parts.of().nameOf(primary), address };
+    const leader = { id: this.#deps.of().nameOf(primary), address };
     return new ReplicationError("NOT_LEADER", error.message, { ...error.details, leader });
   }
 }

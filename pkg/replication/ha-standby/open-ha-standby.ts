@@ -13,16 +13,16 @@ import { FailoverLog } from "../failover-log.js";
 import type { Arbiter, LogStore, StateMachine, Transport, VersionGuards } from "../ports/index.js";
 import type { LevelInForce } from "../upgrade/index.js";
 import { Verification } from "../verification/index.js";
-import { HaCopies } from "./copies.js";
+import { HaSnapshots } from "./copies.js";
 import { DEFAULT_HA_LIMITS, type HaTicks, type SyncMode } from "./core/options.js";
 import { createHaCore } from "./core/step.js";
 import { FailoverPause } from "./failover-pause.js";
-import { InstallingFile } from "./installing-file.js";
+import { InstallMarker } from "./installing-file.js";
 import { HaMode } from "./mode.js";
 import type { HaTiming } from "./mode-parts.js";
 import type { PeerAddress } from "./peers.js";
 import { SalvageFiles } from "./salvage/salvage-files.js";
-import { StateCopies } from "./salvage/state-copies.js";
+import { SalvageSnapshots } from "./salvage/state-copies.js";
 
 /** Operator settings; durations are in milliseconds. */
 export interface HaSettings {
@@ -52,7 +52,7 @@ export interface HaSettings {
   readonly verifySampleRatio?: number | undefined;
 }
 
-export interface OpenHaStandbyParts {
+export interface OpenHaStandbyDeps {
   /** The node's name in the cluster. */
   readonly nodeId: NodeId;
   readonly clusterId: string;
@@ -81,32 +81,32 @@ export interface OpenHaStandbyParts {
  * mode takes ownership of the transport and the arbiter.
  * @throws ReplicationError `STORAGE_FAILED` if one of the mode's files is corrupt
  */
-export async function openHaStandby(parts: OpenHaStandbyParts): Promise<HaMode> {
-  const { settings, log, stateMachine, fileSystem, clock, timers, logger, directory } = parts;
-  const metrics = parts.metrics ?? noMetrics;
-  const installing = new InstallingFile(fileSystem, directory);
+export async function openHaStandby(deps: OpenHaStandbyDeps): Promise<HaMode> {
+  const { settings, log, stateMachine, fileSystem, clock, timers, logger, directory } = deps;
+  const metrics = deps.metrics ?? noMetrics;
+  const installing = new InstallMarker(fileSystem, directory);
   await finishInstall(installing, stateMachine, log);
   const timing = toTiming(settings);
   const salvageFolder = join(directory, "salvage");
   return new HaMode({
-    core: newCore(parts, timing),
-    nodeId: parts.nodeId,
+    core: newCore(deps, timing),
+    nodeId: deps.nodeId,
     own: settings.own,
     peers: settings.peers,
     named: settings.named,
     open: settings.open === true,
-    disk: parts.diskId,
-    level: parts.level,
+    disk: deps.diskId,
+    level: deps.level,
     log,
-    transport: parts.transport,
-    arbiter: parts.arbiter,
+    transport: deps.transport,
+    arbiter: deps.arbiter,
     failovers: FailoverLog.open({ fileSystem, directory, clock, logger }),
     pause: FailoverPause.open({ fileSystem, directory, clock, logger, metrics }),
-    salvage: new SalvageFiles({ ...parts, directory: salvageFolder }),
-    guards: parts.guards,
-    states: new StateCopies({ ...parts, directory: salvageFolder }),
-    openCopies: (host) =>
-      HaCopies.open({ ...parts, directory: join(directory, "incoming"), installing }, host),
+    salvage: new SalvageFiles({ ...deps, directory: salvageFolder }),
+    guards: deps.guards,
+    salvageSnapshots: new SalvageSnapshots({ ...deps, directory: salvageFolder }),
+    openSnapshots: (host) =>
+      HaSnapshots.open({ ...deps, directory: join(directory, "incoming"), installing }, host),
     openVerification: (host) =>
       new Verification(
         {
@@ -130,7 +130,7 @@ export async function openHaStandby(parts: OpenHaStandbyParts): Promise<HaMode> 
   });
 }
 
-function newCore({ settings, diskId }: OpenHaStandbyParts, timing: HaTiming) {
+function newCore({ settings, diskId }: OpenHaStandbyDeps, timing: HaTiming) {
   return createHaCore({
     id: settings.own.id,
     disk: diskId,
@@ -151,7 +151,7 @@ function newCore({ settings, diskId }: OpenHaStandbyParts, timing: HaTiming) {
  * the log.
  */
 async function finishInstall(
-  installing: InstallingFile,
+  installing: InstallMarker,
   stateMachine: StateMachine,
   log: LogStore,
 ): Promise<void> {
@@ -164,26 +164,26 @@ async function finishInstall(
 }
 
 const TICK_MS_MAX = 50;
-const TICKS_A_HEARTBEAT = 5;
+const TICKS_PER_HEARTBEAT = 5;
 /** Missed heartbeats after which a node is out of contact. */
 const CONTACT_HEARTBEATS = 3;
 /** Clock drift between two nodes is assumed to stay below the lease TTL divided by this. */
-const DRIFT_SHARE = 6;
+const DRIFT_DIVISOR = 6;
 const FENCE_MS_MAX = 500;
 const DAMPING_MS = 60_000;
 
 function toTiming(settings: HaSettings): HaTiming {
   const { heartbeatMs, failoverTimeoutMs, leaseTtlMs, retryMs } = settings;
-  const tickMs = Math.max(1, Math.min(TICK_MS_MAX, Math.floor(heartbeatMs / TICKS_A_HEARTBEAT)));
+  const tickMs = Math.max(1, Math.min(TICK_MS_MAX, Math.floor(heartbeatMs / TICKS_PER_HEARTBEAT)));
   const handOverMs = Math.max(1_000, failoverTimeoutMs);
   return {
     tickMs,
-    stallMs: Math.max(5 * tickMs, Math.floor(leaseTtlMs / DRIFT_SHARE)),
+    stallMs: Math.max(5 * tickMs, Math.floor(leaseTtlMs / DRIFT_DIVISOR)),
     callTimeoutMs: Math.max(1_000, failoverTimeoutMs),
     probeMs: Math.max(tickMs, Math.floor(heartbeatMs / 4)),
     leaseTtlMs,
     // Use half of the allowed delay, leaving the rest for late timers.
-    gatherMs: settings.syncMode === "async" ? Math.floor(settings.batchTimeoutMs / 2) : 0,
+    batchDelayMs: settings.syncMode === "async" ? Math.floor(settings.batchTimeoutMs / 2) : 0,
     patienceMs: Math.min(handOverMs, retryMs / 2),
     retryMs,
     handOverMs,
@@ -203,7 +203,7 @@ function toTicks(settings: HaSettings, tickMs: number): HaTicks {
     failoverTicks: Math.max(contactTicks, ticks(failoverTimeoutMs)),
     ttlTicks,
     renewTicks: Math.max(1, Math.min(heartbeatTicks, Math.floor(ttlTicks / 3))),
-    driftTicks: Math.max(2, Math.ceil(ttlTicks / DRIFT_SHARE)),
+    driftTicks: Math.max(2, Math.ceil(ttlTicks / DRIFT_DIVISOR)),
     fenceTicks: ticks(Math.min(FENCE_MS_MAX, failoverTimeoutMs / 4)),
     requestTicks: Math.max(1, Math.ceil(ttlTicks / 3)),
     switchoverTicks: ticks(failoverTimeoutMs),

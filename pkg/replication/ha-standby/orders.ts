@@ -12,7 +12,7 @@ import { ReplicationError } from "../errors.js";
 import type { PeerMessage } from "../ports/index.js";
 import type { HaEffect, HaInput } from "./core/effects.js";
 
-export interface HaOrdersParts {
+export interface HaAdminCommandsDeps {
   readonly self: NodeId;
   /** The id of the member with this name. */
   idOf(name: NodeId): NodeId | undefined;
@@ -21,7 +21,7 @@ export interface HaOrdersParts {
   primary(): NodeId | null;
   term(): Term;
   /** Submits a request to the core. */
-  ask(question: Question<HaInput>, owner: (answer: Done | Refusal) => void): void;
+  ask(request: Question<HaInput>, owner: (response: Done | Refusal) => void): void;
   call(to: NodeId, message: PeerMessage, action: string): Promise<PeerMessage>;
   /** The handler of a command that is not a single core input; undefined for other actions. */
   work(action: string, args: Args): (() => Promise<JsonValue>) | undefined;
@@ -31,67 +31,74 @@ type Args = Order["args"];
 type Done = Extract<HaEffect, { kind: "done" | "read_ready" }>;
 
 /** Admin commands that are forwarded to the primary from any node. */
-const OF_PRIMARY: ReadonlySet<string> = new Set(["switch over", "describe", "verify", "reseed"]);
+const PRIMARY_ACTIONS: ReadonlySet<string> = new Set([
+  "switch over",
+  "describe",
+  "verify",
+  "reseed",
+]);
 const FLAGS = ["force", "others_stopped"] as const;
 
 /** Dispatches admin commands, both from operators and from other nodes. */
-export class HaOrders {
-  readonly #parts: HaOrdersParts;
+export class HaAdminCommands {
+  readonly #deps: HaAdminCommandsDeps;
 
-  constructor(parts: HaOrdersParts) {
-    this.#parts = parts;
+  constructor(deps: HaAdminCommandsDeps) {
+    this.#deps = deps;
   }
 
-  begin(order: Order, settle: SettleOrder): void {
-    const primary = this.#parts.primary();
-    if (!OF_PRIMARY.has(order.action) || primary === this.#parts.self) {
-      this.#carryOut(order, settle);
+  begin(command: Order, settle: SettleOrder): void {
+    const primary = this.#deps.primary();
+    if (!PRIMARY_ACTIONS.has(command.action) || primary === this.#deps.self) {
+      this.#execute(command, settle);
     } else if (primary === null) {
       settle(new ReplicationError("NO_LEADER", "no primary is known", { retryAfterMs: 1_000 }));
     } else {
-      const { nameOf, call } = this.#parts;
-      const ask = (message: PeerMessage) => call(primary, message, order.action);
-      void orderAtLeader(nameOf(primary), order, ask).then(settle);
+      const { nameOf, call } = this.#deps;
+      const send = (message: PeerMessage) => call(primary, message, command.action);
+      void orderAtLeader(nameOf(primary), command, send).then(settle);
     }
   }
 
   /** Runs the command on `node`. Resolves with its result or its error. */
-  at(node: NodeId, order: Order): Promise<Outcome> {
-    const { self, nameOf, call } = this.#parts;
-    if (node === self) return new Promise((settle) => this.#carryOut(order, settle));
-    return orderAt(nameOf(node), order, (message) => call(node, message, order.action));
+  at(node: NodeId, command: Order): Promise<Outcome> {
+    const { self, nameOf, call } = this.#deps;
+    if (node === self) return new Promise((settle) => this.#execute(command, settle));
+    return orderAt(nameOf(node), command, (message) => call(node, message, command.action));
   }
 
   /** Handles a command sent by another node. */
   answer(message: PeerMessage): Promise<PeerMessage> {
-    return answerOrder(message, (order) => this.at(this.#parts.self, order));
+    return answerOrder(message, (command) => this.at(this.#deps.self, command));
   }
 
-  #toOutcome(answer: Done | Refusal): Outcome {
-    if ("refused" in answer) return answer.refused;
-    if (answer.kind === "read_ready") return { index: answer.index, term: this.#parts.term() };
-    const { index, term, already, successor } = answer;
-    const facts = {
+  #toOutcome(response: Done | Refusal): Outcome {
+    if ("refused" in response) return response.refused;
+    if (response.kind === "read_ready") return { index: response.index, term: this.#deps.term() };
+    const { index, term, already, successor } = response;
+    const details = {
       ...(already ? { already } : {}),
-      ...(successor === undefined ? {} : { successor: this.#parts.nameOf(successor) }),
+      ...(successor === undefined ? {} : { successor: this.#deps.nameOf(successor) }),
     };
-    return { index, term, ...facts };
+    return { index, term, ...details };
   }
 
-  #carryOut({ action, args }: Order, settle: SettleOrder): void {
+  #execute({ action, args }: Order, settle: SettleOrder): void {
     try {
-      const work = this.#parts.work(action, args);
-      if (work !== undefined) {
-        work().then(settle, (error: unknown) => settle(toReplicationError(error)));
+      const handler = this.#deps.work(action, args);
+      if (handler !== undefined) {
+        handler().then(settle, (error: unknown) => settle(toReplicationError(error)));
         return;
       }
-      this.#parts.ask(this.#toQuestion(action, args), (answer) => settle(this.#toOutcome(answer)));
+      this.#deps.ask(this.#toCoreRequest(action, args), (response) =>
+        settle(this.#toOutcome(response)),
+      );
     } catch (error) {
       settle(toReplicationError(error));
     }
   }
 
-  #toQuestion(action: string, args: Args): Question<HaInput> {
+  #toCoreRequest(action: string, args: Args): Question<HaInput> {
     if (action === "promote") {
       for (const flag of FLAGS) {
         if (args[flag] !== undefined && typeof args[flag] !== "boolean") {
@@ -116,11 +123,11 @@ export class HaOrders {
   /** @throws ReplicationError `NOT_FOUND` */
   nodeOf(value: JsonValue | undefined, field: string): NodeId {
     const name = typeof value === "string" ? parseNodeId(value) : undefined;
-    const id = name === undefined ? undefined : this.#parts.idOf(name);
+    const id = name === undefined ? undefined : this.#deps.idOf(name);
     if (id !== undefined) return id;
-    const said =
+    const problem =
       typeof value === "string" ? `"${value}" is not a node of this pair` : "must be a node name";
-    throw new ReplicationError("NOT_FOUND", `${field}: ${said}`, {
+    throw new ReplicationError("NOT_FOUND", `${field}: ${problem}`, {
       field,
       hint: "name a standby: nornicctl member list",
     });

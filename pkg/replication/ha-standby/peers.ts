@@ -5,14 +5,14 @@ import { Unanswered } from "../driver/unanswered.js";
 import { ReplicationError } from "../errors.js";
 import type { PeerConnection, PeerMessage, Transport } from "../ports/index.js";
 import { MessageType, TransportError } from "../ports/index.js";
-import { Legacy, type LegacyParts } from "./legacy.js";
+import { LegacyAdapter, type LegacyAdapterDeps } from "./legacy.js";
 import type { HaMessage, PositionQuery } from "./messages.js";
 import {
   type HaSender,
   helloMessage,
+  isExtendedMessage,
   isHaType,
   isHello,
-  isOwnMessage,
   senderOf,
   toHaMessage,
   toPeerMessage,
@@ -23,7 +23,7 @@ export interface PeerAddress {
   readonly address: string;
 }
 
-export interface HaPeersParts extends LegacyParts {
+export interface HaPeersDeps extends LegacyAdapterDeps {
   readonly transport: Transport;
   readonly own: PeerAddress;
   /** This node's authenticated name. */
@@ -49,14 +49,14 @@ export interface HaPeersParts extends LegacyParts {
   onRequest(from: NodeId, message: PeerMessage): Promise<PeerMessage>;
 }
 
-const ANSWER_TO: Readonly<Partial<Record<HaMessage["kind"], HaMessage["kind"]>>> = {
+const RESPONSE_KIND: Readonly<Partial<Record<HaMessage["kind"], HaMessage["kind"]>>> = {
   heartbeat: "heartbeat_response",
   wal_batch: "wal_ack",
   position_query: "position_answer",
   fence: "fence_response",
   promote: "promote_response",
 };
-const ANSWERS: ReadonlySet<string> = new Set(Object.values(ANSWER_TO));
+const RESPONSE_KINDS: ReadonlySet<string> = new Set(Object.values(RESPONSE_KIND));
 
 /**
  * Maps the core's one-way messages onto the transport's request/response calls. A request becomes a
@@ -64,14 +64,14 @@ const ANSWERS: ReadonlySet<string> = new Set(Object.values(ANSWER_TO));
  * pending.
  */
 export class HaPeers {
-  readonly #parts: HaPeersParts;
+  readonly #deps: HaPeersDeps;
   readonly #connections = new Map<NodeId, PeerConnection>();
-  readonly #open: OpenQuestions;
-  readonly #legacy: Legacy;
+  readonly #pending: OpenQuestions;
+  readonly #legacy: LegacyAdapter;
   readonly #unanswered = new Unanswered();
   /** Peers known to support the protocol extensions. */
-  readonly #ours = new Set<NodeId>();
-  readonly #heardLast = new Map<NodeId, number>();
+  readonly #extendedPeers = new Set<NodeId>();
+  readonly #lastHeartbeatIndex = new Map<NodeId, number>();
   readonly #probing = new Set<NodeId>();
   /** When each peer last sent a request. */
   readonly #aliveMs = new Map<NodeId, number>();
@@ -79,14 +79,14 @@ export class HaPeers {
   #nameOfPeer: NodeId | undefined;
   #closed = false;
 
-  constructor(parts: HaPeersParts) {
-    this.#parts = parts;
-    this.#open = new OpenQuestions(parts.clock, parts.callTimeoutMs);
-    this.#legacy = new Legacy(parts);
+  constructor(deps: HaPeersDeps) {
+    this.#deps = deps;
+    this.#pending = new OpenQuestions(deps.clock, deps.callTimeoutMs);
+    this.#legacy = new LegacyAdapter(deps);
   }
 
   async listen(): Promise<void> {
-    const { transport, peers, named } = this.#parts;
+    const { transport, peers, named } = this.#deps;
     await transport.listen((from, message) => this.#onRequest(from, message));
     for (const { id, address } of peers) {
       this.#connections.set(id, transport.connect(named ? { id, address } : { address }));
@@ -94,25 +94,25 @@ export class HaPeers {
   }
 
   addressOf(id: NodeId): string | undefined {
-    return this.#parts.peers.find((peer) => peer.id === id)?.address;
+    return this.#deps.peers.find((peer) => peer.id === id)?.address;
   }
 
   /** The node's name as shown to operators; falls back to its id. */
   nameOf(id: NodeId): NodeId {
-    const { named, own, nodeId } = this.#parts;
+    const { named, own, nodeId } = this.#deps;
     if (named) return id;
     return id === own.id ? nodeId : (this.#nameOfPeer ?? id);
   }
 
   /** Like `nameOf`, but undefined while the name is unknown. */
   knownNameOf(id: NodeId): NodeId | undefined {
-    const { named, own } = this.#parts;
+    const { named, own } = this.#deps;
     return named || id === own.id ? this.nameOf(id) : this.#nameOfPeer;
   }
 
   /** The core's id of the node with this name. */
   idOf(name: NodeId): NodeId {
-    const { named, own, nodeId, peers } = this.#parts;
+    const { named, own, nodeId, peers } = this.#deps;
     if (named) return name;
     return name === nodeId ? own.id : (peers[0]?.id ?? name);
   }
@@ -127,22 +127,22 @@ export class HaPeers {
 
   send(to: NodeId, body: HaMessage): void {
     const unknown = this.#connections.get(to);
-    if (body.kind === "position_query" && unknown !== undefined && !this.isOurs(to)) {
+    if (body.kind === "position_query" && unknown !== undefined && !this.isExtended(to)) {
       void this.#hello(to, unknown, body);
       return;
     }
     const message = this.#encode(to, body);
-    const isAnswer = ANSWERS.has(body.kind);
-    if (isAnswer && this.#open.answer(to, body.kind, message, lastEntry(body))) return;
+    const isResponse = RESPONSE_KINDS.has(body.kind);
+    if (isResponse && this.#pending.answer(to, body.kind, message, lastEntry(body))) return;
     const connection = this.#connections.get(to);
     // A NornicDB peer does not accept unsolicited responses.
-    if (connection === undefined || (isAnswer && this.#legacy.isLegacy(to))) return;
+    if (connection === undefined || (isResponse && this.#legacy.isLegacy(to))) return;
     const settled = body.kind === "wal_batch" ? this.#unanswered.sent(to, body.entries) : undefined;
-    void this.#ask(to, connection, message, body, settled);
+    void this.#call(to, connection, message, body, settled);
   }
 
   /** HB-51: flow control. False while the bytes in flight to the peer are at their limit. */
-  hasRoom(to: NodeId): boolean {
+  hasCapacity(to: NodeId): boolean {
     return this.#unanswered.hasRoom(to);
   }
 
@@ -152,7 +152,7 @@ export class HaPeers {
    */
   probe(): void {
     for (const [id, connection] of this.#connections) {
-      const known = this.isOurs(id) || this.#legacy.isLegacy(id);
+      const known = this.isExtended(id) || this.#legacy.isLegacy(id);
       if ((connection.isConnected() && known) || this.#probing.has(id)) continue;
       this.#probing.add(id);
       void this.#hello(id, connection).finally(() => this.#probing.delete(id));
@@ -160,8 +160,8 @@ export class HaPeers {
   }
 
   /** Whether the peer is known to support the protocol extensions. */
-  isOurs(id: NodeId): boolean {
-    return !this.#parts.open || this.#ours.has(id);
+  isExtended(id: NodeId): boolean {
+    return !this.#deps.open || this.#extendedPeers.has(id);
   }
 
   /**
@@ -169,20 +169,20 @@ export class HaPeers {
    * @param query - a position query to deliver in that protocol
    */
   async #hello(to: NodeId, connection: PeerConnection, query?: PositionQuery): Promise<void> {
-    const { log, callTimeoutMs } = this.#parts;
+    const { log, callTimeoutMs } = this.#deps;
     const message = helloMessage(this.#sender(to), log.last.index);
     try {
       const options = { timeoutMs: callTimeoutMs, priority: "urgent" as const };
-      const answer = await connection.call(message, options);
+      const response = await connection.call(message, options);
       if (this.#closed) return;
-      this.#provenOf(to, senderOf(answer));
-      if (isHello(answer)) {
-        this.#ours.add(to);
+      this.#authenticatedName(to, senderOf(response));
+      if (isHello(response)) {
+        this.#extendedPeers.add(to);
         if (query !== undefined) this.send(to, query);
         return;
       }
-      const position = this.#legacy.positionOf(to, query?.id ?? 0, answer);
-      if (query !== undefined) this.#parts.onMessage(to, position);
+      const position = this.#legacy.positionOf(to, query?.id ?? 0, response);
+      if (query !== undefined) this.#deps.onMessage(to, position);
     } catch (error) {
       if (!(error instanceof ReplicationError)) this.#onLost(to, error);
     }
@@ -190,13 +190,13 @@ export class HaPeers {
 
   /** Called periodically to expire pending requests whose caller has timed out. */
   sweep(): void {
-    this.#open.sweep();
+    this.#pending.sweep();
   }
 
   /** Ends all pending requests. The transport is closed by its owner. */
   close(): void {
     this.#closed = true;
-    this.#open.close();
+    this.#pending.close();
   }
 
   #encode(to: NodeId, body: HaMessage): PeerMessage {
@@ -205,12 +205,12 @@ export class HaPeers {
   }
 
   #sender(to: NodeId): HaSender {
-    const { nodeId, role, clock } = this.#parts;
-    const heardLast = this.#heardLast.get(to) ?? 0;
+    const { nodeId, role, clock } = this.#deps;
+    const heardLast = this.#lastHeartbeatIndex.get(to) ?? 0;
     return { id: nodeId, role: role(), wallMs: clock.wallMs(), heardLast };
   }
 
-  async #ask(
+  async #call(
     to: NodeId,
     connection: PeerConnection,
     message: PeerMessage,
@@ -218,23 +218,23 @@ export class HaPeers {
     onSettled?: () => void,
   ): Promise<void> {
     const priority = body.kind === "wal_batch" ? ("normal" as const) : ("urgent" as const);
-    let answer: PeerMessage;
+    let response: PeerMessage;
     try {
-      answer = await connection.call(message, { timeoutMs: this.#parts.callTimeoutMs, priority });
+      response = await connection.call(message, { timeoutMs: this.#deps.callTimeoutMs, priority });
     } catch (error) {
       onSettled?.();
       this.#onLost(to, error);
       return;
     }
     onSettled?.();
-    if (this.#closed || !isHaType(answer.type)) return;
+    if (this.#closed || !isHaType(response.type)) return;
     try {
-      const isOwn = isOwnMessage(answer);
-      if (isOwn) this.#ours.add(to);
-      const said = isOwn
-        ? toHaMessage(to, answer, this.#provenOf(to, senderOf(answer)))
-        : this.#legacy.answerOf(to, body, answer);
-      if (said !== undefined) this.#parts.onMessage(to, said);
+      const isExtended = isExtendedMessage(response);
+      if (isExtended) this.#extendedPeers.add(to);
+      const decoded = isExtended
+        ? toHaMessage(to, response, this.#authenticatedName(to, senderOf(response)))
+        : this.#legacy.responseOf(to, body, response);
+      if (decoded !== undefined) this.#deps.onMessage(to, decoded);
     } catch (error) {
       if (!(error instanceof ReplicationError)) throw error;
     }
@@ -242,23 +242,23 @@ export class HaPeers {
 
   #onLost(peer: NodeId, error: unknown): void {
     if (this.#closed) return;
-    if (isRefusedSince(this.#aliveMs.get(peer) ?? 0, error)) this.#parts.onGone(peer);
-    else this.#parts.onUnreachable(peer);
+    if (isRefusedSince(this.#aliveMs.get(peer) ?? 0, error)) this.#deps.onGone(peer);
+    else this.#deps.onUnreachable(peer);
   }
 
   /**
    * The sender name that messages from `to` must carry. For a peer configured by address, learns
    * its name and returns null.
    */
-  #provenOf(to: NodeId, name: NodeId | undefined): NodeId | null {
-    if (this.#parts.named) return to;
+  #authenticatedName(to: NodeId, name: NodeId | undefined): NodeId | null {
+    if (this.#deps.named) return to;
     if (name !== undefined) this.#nameOfPeer = name;
     return null;
   }
 
   /** The configured id of the sender; undefined if it is not a peer. */
   #idOf(from: NodeId): NodeId | undefined {
-    const { named, peers } = this.#parts;
+    const { named, peers } = this.#deps;
     if (named) return peers.find(({ id }) => id === from)?.id;
     this.#nameOfPeer = from;
     return peers[0]?.id;
@@ -272,31 +272,31 @@ export class HaPeers {
         field: "NORNICDB_CLUSTER_HA_PEERS",
       });
     }
-    this.#aliveMs.set(from, this.#parts.clock.monotonicMs());
-    if (!isHaType(message.type)) return this.#parts.onRequest(from, message);
-    if (isHello(message)) return this.#greeted(from);
-    const isOwn = isOwnMessage(message);
-    if (isOwn) this.#ours.add(from);
-    const body = isOwn
-      ? toHaMessage(from, message, this.#parts.named ? from : null)
-      : this.#legacy.read(message, this.#parts.term());
-    if (!("kind" in body)) return this.#named(body);
-    if (body.kind === "heartbeat") this.#heardLast.set(from, body.last.index);
-    const kind = ANSWER_TO[body.kind];
+    this.#aliveMs.set(from, this.#deps.clock.monotonicMs());
+    if (!isHaType(message.type)) return this.#deps.onRequest(from, message);
+    if (isHello(message)) return this.#helloResponse(from);
+    const isExtended = isExtendedMessage(message);
+    if (isExtended) this.#extendedPeers.add(from);
+    const body = isExtended
+      ? toHaMessage(from, message, this.#deps.named ? from : null)
+      : this.#legacy.read(message, this.#deps.term());
+    if (!("kind" in body)) return this.#withSender(body);
+    if (body.kind === "heartbeat") this.#lastHeartbeatIndex.set(from, body.last.index);
+    const kind = RESPONSE_KIND[body.kind];
     if (kind === undefined) {
-      this.#parts.onMessage(from, body);
+      this.#deps.onMessage(from, body);
       return TAKEN;
     }
-    const answered = this.#open.ask(from, kind, lastEntry(body));
-    this.#parts.onMessage(from, body);
-    if (isOwn) return answered;
-    const standing = () => this.#standing(message);
-    return answered.then((answer) => (answer === TAKEN ? standing() : answer), standing);
+    const pending = this.#pending.ask(from, kind, lastEntry(body));
+    this.#deps.onMessage(from, body);
+    if (isExtended) return pending;
+    const fallback = () => this.#legacyResponse(message);
+    return pending.then((response) => (response === TAKEN ? fallback() : response), fallback);
   }
 
-  #greeted(from: NodeId): PeerMessage {
-    this.#ours.add(from);
-    const { type, payload } = this.#named(this.#legacy.standing(0));
+  #helloResponse(from: NodeId): PeerMessage {
+    this.#extendedPeers.add(from);
+    const { type, payload } = this.#withSender(this.#legacy.heartbeatResponse(0));
     return { type, payload: { ...(payload as object), x: { hello: true } } as never };
   }
 
@@ -304,15 +304,15 @@ export class HaPeers {
    * A NornicDB peer has no correlation ids, so every request needs a response of the matching type,
    * even after a failure.
    */
-  #standing(message: PeerMessage): PeerMessage {
-    if (message.type === MessageType.walBatch) return this.#legacy.positions();
-    return this.#named(this.#legacy.standing(0));
+  #legacyResponse(message: PeerMessage): PeerMessage {
+    if (message.type === MessageType.walBatch) return this.#legacy.batchResponse();
+    return this.#withSender(this.#legacy.heartbeatResponse(0));
   }
 
-  #named(answer: PeerMessage): PeerMessage {
-    if (answer.type !== MessageType.heartbeatResponse) return answer;
-    const payload = { ...(answer.payload as object), NodeID: this.#parts.nodeId };
-    return { type: answer.type, payload: { ...payload, Role: this.#parts.role() } as never };
+  #withSender(response: PeerMessage): PeerMessage {
+    if (response.type !== MessageType.heartbeatResponse) return response;
+    const payload = { ...(response.payload as object), NodeID: this.#deps.nodeId };
+    return { type: response.type, payload: { ...payload, Role: this.#deps.role() } as never };
   }
 }
 

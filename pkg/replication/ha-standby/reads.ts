@@ -11,18 +11,18 @@ import type { Refusal } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
 import type { ReadLevel } from "../replicator.js";
 
-export interface HaReadsParts {
+export interface HaReadsDeps {
   readonly self: NodeId;
   /** All other nodes. */
   readonly peers: readonly { readonly id: NodeId }[];
   readonly timers: Timers;
   /** How long a node may take to apply the read index of a read at ALL. */
-  readonly hereMs: number;
+  readonly applyTimeoutMs: number;
   nameOf(id: NodeId): NodeId;
   primary(): NodeId | null;
   position(): Position;
   /** Requests a read index from the local core. */
-  ask(owner: (answer: { readonly index: LogIndex } | Refusal) => void): void;
+  ask(owner: (response: { readonly index: LogIndex } | Refusal) => void): void;
   /** Runs an admin command on `node`. */
   order(node: NodeId, order: Order): Promise<JsonValue | ReplicationError>;
   /** The error for strong reads while this replica is quarantined; otherwise undefined. */
@@ -33,43 +33,43 @@ export interface HaReadsParts {
  * Internal command for a read at ALL: the receiver gets a read index and responds once it has
  * applied it.
  */
-export const READ_HERE = "read here";
+export const READ_LOCAL_ACTION = "read here";
 /** Limit on reads at ALL from other nodes that wait for this node to apply. */
-const HERE_MAX = 1_000;
+const WAITING_READS_MAX = 1_000;
 
 type Outcome = Position | ReplicationError;
 
-interface WaitingHere {
+interface WaitingRead {
   readonly index: LogIndex;
   readonly done: (isApplied: boolean) => void;
 }
 
 /** HB-20, HB-22: determines the log position that a read at each consistency level must see. */
 export class HaReads {
-  readonly #parts: HaReadsParts;
-  readonly #waiting = new Set<WaitingHere>();
+  readonly #deps: HaReadsDeps;
+  readonly #waiting = new Set<WaitingRead>();
 
-  constructor(parts: HaReadsParts) {
-    this.#parts = parts;
+  constructor(deps: HaReadsDeps) {
+    this.#deps = deps;
   }
 
   begin(level: ReadLevel, settle: SettleRead): void {
-    const { position, quarantine } = this.#parts;
+    const { position, quarantine } = this.#deps;
     if (level === "ONE" || level === "LOCAL_ONE") {
       settle(position());
       return;
     }
     const quarantined = quarantine();
     if (quarantined !== undefined) settle(quarantined);
-    else if (level === "ALL") void this.#everywhere().then(settle);
+    else if (level === "ALL") void this.#readAtAll().then(settle);
     else this.#confirm(settle);
   }
 
   /**
    * Serves another node's read at ALL: gets a read index, and resolves once it is applied locally.
    */
-  async here(): Promise<JsonValue> {
-    const outcome = this.#parts.quarantine() ?? (await this.#confirmed());
+  async readLocally(): Promise<JsonValue> {
+    const outcome = this.#deps.quarantine() ?? (await this.#confirmed());
     if (outcome instanceof ReplicationError) throw outcome;
     const { index, term } = outcome;
     if (!(await this.#applied(index))) throw lagging(`entry ${index} is not applied here`);
@@ -79,21 +79,21 @@ export class HaReads {
   /** Wakes the reads whose index has been applied. Called after every step. */
   release(): void {
     if (this.#waiting.size === 0) return;
-    const { index } = this.#parts.position();
+    const { index } = this.#deps.position();
     for (const one of this.#waiting) if (one.index <= index) one.done(true);
   }
 
-  async #everywhere(): Promise<Outcome> {
-    const { peers, nameOf, order } = this.#parts;
+  async #readAtAll(): Promise<Outcome> {
+    const { peers, nameOf, order } = this.#deps;
     const own = await this.#confirmed();
     if (own instanceof ReplicationError) return own;
-    const answers = await Promise.all(
+    const responses = await Promise.all(
       peers.map(async ({ id }) => {
-        const answer = await order(id, { action: READ_HERE, args: {} });
-        return answer instanceof ReplicationError ? [`${nameOf(id)} (${answer.message})`] : [];
+        const response = await order(id, { action: READ_LOCAL_ACTION, args: {} });
+        return response instanceof ReplicationError ? [`${nameOf(id)} (${response.message})`] : [];
       }),
     );
-    const missing = answers.flat();
+    const missing = responses.flat();
     if (missing.length === 0) return own;
     return lagging(`not every node has entry ${own.index}: ${missing.join(", ")}`);
   }
@@ -103,25 +103,27 @@ export class HaReads {
   }
 
   #confirm(settle: SettleRead): void {
-    const { primary, self, ask, position } = this.#parts;
+    const { primary, self, ask, position } = this.#deps;
     const leader = primary();
     if (leader !== null && leader !== self) {
-      void this.#askPrimary(leader, settle);
+      void this.#requestReadIndex(leader, settle);
       return;
     }
-    ask((answer) =>
-      settle("refused" in answer ? answer.refused : { index: answer.index, term: position().term }),
+    ask((response) =>
+      settle(
+        "refused" in response ? response.refused : { index: response.index, term: position().term },
+      ),
     );
   }
 
   /** @returns false on timeout, or if too many reads are waiting */
   #applied(index: LogIndex): Promise<boolean> {
-    const { position, timers, hereMs } = this.#parts;
+    const { position, timers, applyTimeoutMs: hereMs } = this.#deps;
     if (position().index >= index) return Promise.resolve(true);
-    if (this.#waiting.size >= HERE_MAX) return Promise.resolve(false);
+    if (this.#waiting.size >= WAITING_READS_MAX) return Promise.resolve(false);
     return new Promise((resolve) => {
       const cancel = timers.after(hereMs, () => waiting.done(false));
-      const waiting: WaitingHere = {
+      const waiting: WaitingRead = {
         index,
         done: (isApplied) => {
           cancel();
@@ -133,8 +135,8 @@ export class HaReads {
     });
   }
 
-  async #askPrimary(primary: NodeId, settle: SettleRead): Promise<void> {
-    const { order, position } = this.#parts;
+  async #requestReadIndex(primary: NodeId, settle: SettleRead): Promise<void> {
+    const { order, position } = this.#deps;
     const outcome = await order(primary, { action: "read index", args: {} });
     if (outcome instanceof ReplicationError) {
       const isUnknown = outcome.code === "COMMIT_UNKNOWN";

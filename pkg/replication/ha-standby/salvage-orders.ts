@@ -7,7 +7,7 @@ import type { VersionGuards } from "../ports/index.js";
 import { Replay } from "./salvage/replay.js";
 import type { SalvagedEntry, SalvageFiles, SalvageSummary } from "./salvage/salvage-files.js";
 
-export interface SalvageOrdersParts {
+export interface SalvageCommandsDeps {
   readonly files: SalvageFiles;
   readonly guards?: VersionGuards | undefined;
   /** The current primary; null if none is known. */
@@ -17,19 +17,19 @@ export interface SalvageOrdersParts {
 }
 
 /** Maximum writes per page of `salvage show`. */
-const SHOWN_MAX = 1_000;
+const PAGE_WRITES_MAX = 1_000;
 /** A page ends after the write that reaches this size. */
-const SHOWN_BYTES_MAX = 4 * 1024 * 1024;
+const PAGE_BYTES_MAX = 4 * 1024 * 1024;
 
 type Args = Order["args"];
 
 /** The `salvage` admin commands: list, show, replay and discard divergent log tails. */
-export class SalvageOrders {
-  readonly #parts: SalvageOrdersParts;
+export class SalvageCommands {
+  readonly #deps: SalvageCommandsDeps;
   readonly #replaying = new Set<string>();
 
-  constructor(parts: SalvageOrdersParts) {
-    this.#parts = parts;
+  constructor(deps: SalvageCommandsDeps) {
+    this.#deps = deps;
   }
 
   /** @returns the command's handler; undefined if the action is not a salvage command */
@@ -37,14 +37,14 @@ export class SalvageOrders {
     const id = String(args.id ?? "");
     switch (action) {
       case "list salvage":
-        return async () => ({ files: this.#parts.files.list().map(toJson) });
+        return async () => ({ files: this.#deps.files.list().map(toJson) });
       case "show salvage":
         return async () => this.#show(id, args);
       case "replay salvage":
         return () => this.#replay(id);
       case "discard salvage":
         return async () => {
-          await this.#parts.files.discard(id);
+          await this.#deps.files.discard(id);
           return { id };
         };
       default:
@@ -54,15 +54,15 @@ export class SalvageOrders {
 
   /** One page of a file's writes. The result's `after` is the cursor for the next page. */
   #show(id: string, args: Args): JsonValue {
-    const { files } = this.#parts;
+    const { files } = this.#deps;
     const after = integer(args, "after", 0, Number.MAX_SAFE_INTEGER) ?? 0;
-    const limit = integer(args, "limit", 1, SHOWN_MAX) ?? SHOWN_MAX;
+    const limit = integer(args, "limit", 1, PAGE_WRITES_MAX) ?? PAGE_WRITES_MAX;
     const page: SalvagedEntry[] = [];
     let bytes = 0;
     let more = false;
     for (const entry of files.entries(id)) {
       if (entry.kind !== "command" || entry.index <= after) continue;
-      more = page.length >= limit || bytes >= SHOWN_BYTES_MAX;
+      more = page.length >= limit || bytes >= PAGE_BYTES_MAX;
       if (more) break;
       page.push(entry);
       bytes += entry.payload.length;
@@ -70,7 +70,7 @@ export class SalvageOrders {
     const next = more ? (page.at(-1)?.index ?? null) : null;
     return {
       ...(toJson(files.summary(id)) as object),
-      entries: page.map(shown),
+      entries: page.map(entryToJson),
       more,
       after: next,
     };
@@ -80,7 +80,7 @@ export class SalvageOrders {
    * HB-31: replays each write under its original request id, so a repeated replay is idempotent.
    */
   async #replay(id: string): Promise<JsonValue> {
-    const { files, primary, guards } = this.#parts;
+    const { files, primary, guards } = this.#deps;
     if (primary() === null) {
       throw new ReplicationError("NO_LEADER", "no primary accepts writes now", {
         retryAfterMs: 1_000,
@@ -94,7 +94,7 @@ export class SalvageOrders {
     const journal = files.openJournal(id);
     this.#replaying.add(id);
     try {
-      const replay = new Replay({ journal, guards, offer: (payloads) => this.#offer(payloads) });
+      const replay = new Replay({ journal, guards, offer: (payloads) => this.#submit(payloads) });
       const report = await replay.run(files.entries(id));
       await files.markReplayed(id);
       return { id, ...report };
@@ -104,20 +104,20 @@ export class SalvageOrders {
     }
   }
 
-  async #offer(payloads: readonly Uint8Array[]): Promise<readonly Answer[]> {
-    let answers: readonly Answer[];
+  async #submit(payloads: readonly Uint8Array[]): Promise<readonly Answer[]> {
+    let responses: readonly Answer[];
     try {
-      answers = await this.#parts.offer(payloads.map((payload) => ({ payload })));
+      responses = await this.#deps.offer(payloads.map((payload) => ({ payload })));
     } catch (error) {
-      throw again(error instanceof Error ? error.message : String(error));
+      throw incompleteReplay(error instanceof Error ? error.message : String(error));
     }
-    if (answers.length < payloads.length) throw again("a response is missing");
-    for (const answer of answers) {
-      if ("refused" in answer && PASSING.has(answer.refused.code)) {
-        throw again(answer.refused.message);
+    if (responses.length < payloads.length) throw incompleteReplay("a response is missing");
+    for (const response of responses) {
+      if ("refused" in response && TRANSIENT_CODES.has(response.refused.code)) {
+        throw incompleteReplay(response.refused.message);
       }
     }
-    return answers;
+    return responses;
   }
 }
 
@@ -133,7 +133,7 @@ function integer(args: Args, field: string, min: number, max: number): number | 
 }
 
 /** Transient errors: they do not depend on the write, so the replay can be retried. */
-const PASSING: ReadonlySet<string> = new Set([
+const TRANSIENT_CODES: ReadonlySet<string> = new Set([
   "NOT_LEADER",
   "NO_LEADER",
   "NO_STANDBY",
@@ -144,7 +144,7 @@ const PASSING: ReadonlySet<string> = new Set([
   "COMMIT_UNKNOWN",
 ]);
 
-function again(reason: string): ReplicationError {
+function incompleteReplay(reason: string): ReplicationError {
   return new ReplicationError("COMMIT_UNKNOWN", `not all writes were replayed: ${reason}`, {
     hint: "replay the file again: writes that were applied are not repeated",
   });
@@ -157,13 +157,13 @@ function toJson(file: SalvageSummary): JsonValue {
   return { id, node, ...numbers, primary, epoch, at, replayed_at: replayedAt, state };
 }
 
-function shown({ index, term, payload }: SalvagedEntry): JsonValue {
+function entryToJson({ index, term, payload }: SalvagedEntry): JsonValue {
   const { Type, Data, Timestamp, RequestID } = JSON.parse(Buffer.from(payload).toString("utf8"));
-  const said = { index, term, request_id: RequestID, at: Timestamp, type: Type };
+  const header = { index, term, request_id: RequestID, at: Timestamp, type: Type };
   try {
     const operations = JSON.parse(Buffer.from(Data ?? "", "base64").toString("utf8"));
-    return { ...said, operations };
+    return { ...header, operations };
   } catch {
-    return { ...said, data: Data };
+    return { ...header, data: Data };
   }
 }

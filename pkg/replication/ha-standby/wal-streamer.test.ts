@@ -36,7 +36,7 @@ function open(gatherMs = GATHER_MS) {
   const sender = new WalStreamer({
     log: log as unknown as LogStore,
     timers: time,
-    gatherMs,
+    batchDelayMs: gatherMs,
     state: () => state as unknown as HaState,
     hasRoom: () => true,
     send: (_, batch) => void batches.push(batch),
@@ -99,9 +99,9 @@ describe("HB-52 entries that no write waits on", () => {
     const { time, sender, ask, sent, told } = open();
     ask();
     const write = { durability: undefined };
-    sender.hurry([write, { ...write, durability: "local" }]);
+    sender.flushFor([write, { ...write, durability: "local" }]);
     expect(sent()).toEqual([]);
-    sender.hurry([{ ...write, durability: "persisted" }]);
+    sender.flushFor([{ ...write, durability: "persisted" }]);
     expect(sent()).toEqual([[1]]);
     await time.advance(2 * GATHER_MS);
     expect(sent()).toEqual([[1]]);

@@ -12,14 +12,14 @@ export interface WalStreamerDeps extends EntriesReceiver<WalBatch> {
   readonly log: LogStore;
   readonly timers: Timers;
   /** Batching delay for entries that no write waits on; 0 disables batching. */
-  readonly gatherMs: number;
+  readonly batchDelayMs: number;
   state(): HaState;
   /** Report a send to the core: `sent` during a step, `sentLater` from outside one. */
   sent(input: HaInput): void;
   sentLater(input: HaInput): void;
 }
 
-const asksStandby = ({ durability }: Pick<Write, "durability">) =>
+const needsStandbyAck = ({ durability }: Pick<Write, "durability">) =>
   durability !== undefined && durability !== "local";
 
 /**
@@ -29,38 +29,38 @@ const asksStandby = ({ durability }: Pick<Write, "durability">) =>
  * both nodes more than its entries do.
  */
 export class WalStreamer {
-  readonly #parts: WalStreamerDeps;
-  readonly #gathering = new Map<NodeId, { readonly effect: SendEntries; readonly stop: Cancel }>();
+  readonly #deps: WalStreamerDeps;
+  readonly #delayed = new Map<NodeId, { readonly effect: SendEntries; readonly stop: Cancel }>();
 
-  constructor(parts: WalStreamerDeps) {
-    this.#parts = parts;
+  constructor(deps: WalStreamerDeps) {
+    this.#deps = deps;
   }
 
   take(effect: SendEntries): void {
-    const { timers, gatherMs } = this.#parts;
-    this.#gathering.get(effect.to)?.stop();
-    this.#gathering.delete(effect.to);
-    if (!this.#mayGather(effect)) {
-      this.#parts.sent(this.#send(effect));
+    const { timers, batchDelayMs: gatherMs } = this.#deps;
+    this.#delayed.get(effect.to)?.stop();
+    this.#delayed.delete(effect.to);
+    if (!this.#mayDelay(effect)) {
+      this.#deps.sent(this.#send(effect));
       return;
     }
-    const stop = timers.after(gatherMs, () => this.#leave(effect.to));
-    this.#gathering.set(effect.to, { effect, stop });
+    const stop = timers.after(gatherMs, () => this.#flushTo(effect.to));
+    this.#delayed.set(effect.to, { effect, stop });
   }
 
   /** Flushes the delayed batches if one of these writes waits for a standby's acknowledgement. */
-  hurry(writes: readonly Pick<Write, "durability">[]): void {
-    if (this.#gathering.size === 0 || !writes.some(asksStandby)) return;
-    for (const to of [...this.#gathering.keys()]) this.#leave(to);
+  flushFor(writes: readonly Pick<Write, "durability">[]): void {
+    if (this.#delayed.size === 0 || !writes.some(needsStandbyAck)) return;
+    for (const to of [...this.#delayed.keys()]) this.#flushTo(to);
   }
 
   close(): void {
-    for (const { stop } of this.#gathering.values()) stop();
-    this.#gathering.clear();
+    for (const { stop } of this.#delayed.values()) stop();
+    this.#delayed.clear();
   }
 
-  #mayGather({ to, from, upTo, entriesMax }: SendEntries): boolean {
-    const { gatherMs, state } = this.#parts;
+  #mayDelay({ to, from, upTo, entriesMax }: SendEntries): boolean {
+    const { batchDelayMs: gatherMs, state } = this.#deps;
     const { lead, waiting, owed } = state();
     if (gatherMs === 0 || upTo - from >= entriesMax) return false;
     if (lead === null || lead.switchover !== null || owed.length > 0) return false;
@@ -72,14 +72,14 @@ export class WalStreamer {
    * Sends a delayed batch, extended to the current end of the log, unless the stream's position has
    * changed.
    */
-  #leave(to: NodeId): void {
-    const gathered = this.#gathering.get(to);
-    if (gathered === undefined) return;
-    this.#gathering.delete(to);
-    gathered.stop();
-    const { state, sentLater } = this.#parts;
+  #flushTo(to: NodeId): void {
+    const delayed = this.#delayed.get(to);
+    if (delayed === undefined) return;
+    this.#delayed.delete(to);
+    delayed.stop();
+    const { state, sentLater } = this.#deps;
     const { lead, hard, log: outline } = state();
-    const { effect } = gathered;
+    const { effect } = delayed;
     if (lead === null || hard.term !== effect.term) return;
     const next = lead.peers.get(to)?.progress.next;
     if (next === undefined) return;
@@ -94,7 +94,7 @@ export class WalStreamer {
   }
 
   #send(effect: SendEntries) {
-    return sendEntries(effect, this.#parts.log, this.#parts, toBatch);
+    return sendEntries(effect, this.#deps.log, this.#deps, toBatch);
   }
 }
 

@@ -46,7 +46,7 @@ export type RaftOwnEffect = Exclude<RaftEffect, { readonly kind: SharedKind }>;
 const VERIFY = "verify";
 const RESEED = "reseed";
 /** Timeout of a forwarded verify or reseed command, including repairs, in milliseconds. */
-const VERIFY_ORDER_MS = 2 * VERIFY_LIMITS.answerMsMax;
+const VERIFY_ORDER_MS = 2 * VERIFY_LIMITS.responseMsMax;
 /** Timeout of a request for a member's front-end addresses, in milliseconds. */
 const FRONT_ENDS_CALL_MS = 1_000;
 
@@ -195,7 +195,7 @@ export class RaftMode
       restored: (position) => host.restored(position),
       exclusively: (body) => host.exclusively(body),
       fail: (error) => host.fail(error),
-      takeForced: (copy) => this.verification.takeArrived(copy),
+      takeForced: (copy) => this.verification.acceptSnapshot(copy),
     });
     await this.#peers.listen();
     this.begin();

@@ -1,37 +1,37 @@
 import type { JsonValue, NodeId, Position, Term } from "../../base/index.js";
 import type { LogStore } from "../ports/index.js";
 import {
-  Copies,
-  type CopiesHost,
-  type CopiesParts,
   openReceiver,
   type ReceivedSnapshot,
   type SnapshotReceiver,
-  type SnapshotSent,
+  SnapshotTransfers,
+  type SnapshotTransfersDeps,
+  type SnapshotTransfersHost,
+  type TransferOutcome,
 } from "../snapshot/index.js";
-import type { ArrivedCopy } from "../verification/index.js";
+import type { IncomingSnapshot } from "../verification/index.js";
 import type { RaftInput } from "./core/effects.js";
 import { type ConfigEntry, encodeMembership } from "./core/membership.js";
 import { type MembersFile, neededFrom, toConfigEntry } from "./members-file.js";
 
-export interface RaftSnapshotsParts extends CopiesParts {
+export interface RaftSnapshotsParts extends SnapshotTransfersDeps {
   readonly log: LogStore;
   readonly members: MembersFile;
 }
 
 /** The callbacks that `RaftSnapshots` needs from its mode. */
-export interface SnapshotsHost extends CopiesHost {
+export interface SnapshotsHost extends SnapshotTransfersHost {
   input(input: RaftInput): void;
   configs(): readonly ConfigEntry[];
   restored(position: Position): void;
   exclusively(body: () => Promise<void>): Promise<void>;
   fail(error: unknown): void;
   /** @returns true if verification took over a forced (reseed) snapshot */
-  takeForced(copy: ArrivedCopy): boolean;
+  takeForced(copy: IncomingSnapshot): boolean;
 }
 
 /** Sends snapshots to members that need compacted entries, and installs received snapshots. */
-export class RaftSnapshots extends Copies {
+export class RaftSnapshots extends SnapshotTransfers {
   readonly #parts: RaftSnapshotsParts;
   readonly #host: SnapshotsHost;
 
@@ -65,7 +65,7 @@ export class RaftSnapshots extends Copies {
     this.#host.input({ kind: "snapshot_sent", to, term, position });
   }
 
-  #reached(sent: SnapshotSent): Position | null {
+  #reached(sent: TransferOutcome): Position | null {
     if (sent.kind === "installed") return sent.position;
     if (sent.kind !== "not_needed") return null;
     const term = this.#parts.log.termAt(sent.index);

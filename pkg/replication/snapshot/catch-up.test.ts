@@ -1,13 +1,13 @@
 import { describe, expect, it } from "vitest";
 import type { LogIndex, NodeId } from "../../base/index.js";
-import { CatchUp } from "./catch-up.js";
+import { CatchUpRetention } from "./catch-up.js";
 
 const at = (index: number) => index as LogIndex;
 const [a, b] = ["a" as NodeId, "b" as NodeId];
 
 describe("CatchUp", () => {
   it("RA-21 retains the log after a snapshot for the configured time (FC-026)", () => {
-    const catchUp = new CatchUp(2);
+    const catchUp = new CatchUpRetention(2);
     catchUp.begin(a, at(70));
     catchUp.tick();
     expect(catchUp.needed()).toEqual([70]);
@@ -16,7 +16,7 @@ describe("CatchUp", () => {
   });
 
   it("RA-21 tracks each receiver separately, and restarts its time on a newer snapshot", () => {
-    const catchUp = new CatchUp(2);
+    const catchUp = new CatchUpRetention(2);
     catchUp.begin(a, at(70));
     catchUp.tick();
     catchUp.begin(b, at(90));

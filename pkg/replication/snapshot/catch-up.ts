@@ -4,7 +4,7 @@ import type { LogIndex, NodeId } from "../../base/index.js";
  * Retains the log after a snapshot while its receiver catches up. If those entries were compacted
  * at once, the receiver would need another snapshot, and under load this would repeat forever.
  */
-export class CatchUp {
+export class CatchUpRetention {
   readonly #ticks: number;
   readonly #nodes = new Map<NodeId, { readonly after: LogIndex; ticksLeft: number }>();
 

@@ -28,7 +28,7 @@ export interface SnapshotManifest {
   readonly storage: string;
 }
 
-function damaged(what: string): StateMachineError {
+function invalidSnapshot(what: string): StateMachineError {
   return new StateMachineError("SNAPSHOT_INVALID", `the snapshot is not usable: ${what}`);
 }
 
@@ -51,7 +51,7 @@ export async function* encodeSnapshot(
     return bytes;
   };
   const json = Buffer.from(JSON.stringify(manifest));
-  if (json.length > MANIFEST_BYTES_MAX) throw damaged("its manifest is too long");
+  if (json.length > MANIFEST_BYTES_MAX) throw invalidSnapshot("its manifest is too long");
   const head = Buffer.concat([MAGIC, u32(VERSION, json.length), json]);
   yield hashed(Buffer.concat([head, u32(crc32(head))]));
   let bodyBytes = 0;
@@ -86,16 +86,20 @@ export interface DecodedSnapshot {
 export async function decodeSnapshot(source: AsyncIterable<Uint8Array>): Promise<DecodedSnapshot> {
   const reader = new ByteReader(source);
   const start = await reader.take(HEADER_BYTES, "its header");
-  if (!start.subarray(0, MAGIC.length).equals(MAGIC)) throw damaged("the file is not a snapshot");
+  if (!start.subarray(0, MAGIC.length).equals(MAGIC))
+    throw invalidSnapshot("the file is not a snapshot");
   const version = start.readUInt32BE(MAGIC.length);
   if (version !== VERSION)
-    throw damaged(`it has format ${version}, this program reads 1; use the program that saved it`);
+    throw invalidSnapshot(
+      `it has format ${version}, this program reads 1; use the program that saved it`,
+    );
   const jsonBytes = start.readUInt32BE(MAGIC.length + 4);
-  if (jsonBytes > MANIFEST_BYTES_MAX) throw damaged("its manifest is too long");
+  if (jsonBytes > MANIFEST_BYTES_MAX) throw invalidSnapshot("its manifest is too long");
   const json = await reader.take(jsonBytes, "its manifest");
-  const sum = await reader.take(4, "its manifest");
-  if (sum.readUInt32BE(0) !== crc32(json, crc32(start))) throw damaged("its manifest is corrupt");
-  const hash = createHash("sha256").update(start).update(json).update(sum);
+  const crc = await reader.take(4, "its manifest");
+  if (crc.readUInt32BE(0) !== crc32(json, crc32(start)))
+    throw invalidSnapshot("its manifest is corrupt");
+  const hash = createHash("sha256").update(start).update(json).update(crc);
   const manifest = parseManifest(json);
   return { manifest, chunks: () => readChunks(reader, hash) };
 }
@@ -107,22 +111,22 @@ async function* readChunks(reader: ByteReader, hash: Hash): AsyncGenerator<Uint8
     const chunkBytes = length.readUInt32BE(0);
     hash.update(length);
     if (chunkBytes === 0) break;
-    if (chunkBytes > CHUNK_BYTES_MAX) throw damaged("a chunk is too long");
-    const sum = await reader.take(4, "its end");
+    if (chunkBytes > CHUNK_BYTES_MAX) throw invalidSnapshot("a chunk is too long");
+    const crc = await reader.take(4, "its end");
     const payload = await reader.take(chunkBytes, "its end");
-    if (crc32(payload) !== sum.readUInt32BE(0)) {
-      throw damaged(`a chunk is corrupt, at byte ${bodyBytes} of the body`);
+    if (crc32(payload) !== crc.readUInt32BE(0)) {
+      throw invalidSnapshot(`a chunk is corrupt, at byte ${bodyBytes} of the body`);
     }
-    hash.update(sum).update(payload);
+    hash.update(crc).update(payload);
     bodyBytes += chunkBytes;
     yield payload;
   }
   const total = await reader.take(8, "its end");
   const digest = hash.update(total).digest();
-  if (total.readBigUInt64BE(0) !== BigInt(bodyBytes)) throw damaged("chunks are missing");
+  if (total.readBigUInt64BE(0) !== BigInt(bodyBytes)) throw invalidSnapshot("chunks are missing");
   const given = await reader.take(HASH_BYTES, "its end");
-  if (!given.equals(digest)) throw damaged("its checksum does not match");
-  if (!(await reader.ended())) throw damaged("it has trailing bytes");
+  if (!given.equals(digest)) throw invalidSnapshot("its checksum does not match");
+  if (!(await reader.ended())) throw invalidSnapshot("it has trailing bytes");
 }
 
 function parseManifest(json: Buffer): SnapshotManifest {
@@ -130,13 +134,13 @@ function parseManifest(json: Buffer): SnapshotManifest {
   try {
     value = JSON.parse(json.toString("utf8"));
   } catch {
-    throw damaged("its manifest is not JSON");
+    throw invalidSnapshot("its manifest is not JSON");
   }
   const { clusterId, nodeId, position, createdAt, storage } = Object(value);
   const { index, term } = Object(position);
-  const texts = [clusterId, nodeId, storage].every((text) => typeof text === "string");
-  if (!texts || ![index, term, createdAt].every(isSafeCount)) {
-    throw damaged("its manifest lacks a field");
+  const hasStrings = [clusterId, nodeId, storage].every((text) => typeof text === "string");
+  if (!hasStrings || ![index, term, createdAt].every(isSafeCount)) {
+    throw invalidSnapshot("its manifest lacks a field");
   }
   const at = { index: toLogIndex(index), term: toTerm(term) };
   return { clusterId, nodeId, position: at, createdAt, storage };
@@ -156,7 +160,7 @@ class ByteReader {
     let have = this.#rest.length;
     while (have < bytes) {
       const next = await this.#pieces.next();
-      if (next.done) throw damaged(`it is truncated at ${what}`);
+      if (next.done) throw invalidSnapshot(`it is truncated at ${what}`);
       const { buffer, byteOffset, byteLength } = next.value;
       parts.push(Buffer.from(buffer, byteOffset, byteLength));
       have += byteLength;

@@ -1,12 +1,12 @@
 import type { JsonValue, LogIndex, NodeId, Position, Term } from "../../base/index.js";
 import type { FileSystem, Logger, Random, Timers } from "../../runtime/index.js";
 import type { PeerConnection, PeerMessage, SnapshotReader, StateMachine } from "../ports/index.js";
-import { CatchUp } from "./catch-up.js";
+import { CatchUpRetention } from "./catch-up.js";
 import { SNAPSHOT_LIMITS } from "./core/limits.js";
 import { type ReceivedSnapshot, SnapshotReceiver } from "./snapshot-receiver.js";
-import { SnapshotSender, type SnapshotSent } from "./snapshot-sender.js";
+import { SnapshotSender, type TransferOutcome } from "./snapshot-sender.js";
 
-export interface CopiesParts {
+export interface SnapshotTransfersDeps {
   readonly nodeId: NodeId;
   /** A dedicated directory for incoming snapshots. */
   readonly directory: string;
@@ -18,14 +18,14 @@ export interface CopiesParts {
 }
 
 /** Callbacks from snapshot transfers into the replication mode. */
-export interface CopiesHost {
+export interface SnapshotTransfersHost {
   term(): Term;
   applied(): Position;
   connection(id: NodeId): PeerConnection | undefined;
 }
 
 /** The parameters of a snapshot offer. */
-export interface Offering {
+export interface OfferOptions {
   readonly term: Term;
   /** The receiver accepts the snapshot even if it has applied a later index. */
   readonly force: boolean;
@@ -37,8 +37,8 @@ const CATCH_UP_TICKS = 600;
 
 /** Opens the snapshot receiver, recovering any transfer staged before a restart. */
 export function openReceiver(
-  { directory, fileSystem, timers, logger }: CopiesParts,
-  host: CopiesHost,
+  { directory, fileSystem, timers, logger }: SnapshotTransfersDeps,
+  host: SnapshotTransfersHost,
   onReceived: (snapshot: ReceivedSnapshot) => void,
 ): Promise<SnapshotReceiver> {
   return SnapshotReceiver.open({
@@ -57,24 +57,28 @@ export function openReceiver(
  * A node's outgoing snapshot transfers and its one incoming transfer. Each replication mode
  * subclasses it to decide what a received snapshot is for and how to install it.
  */
-export abstract class Copies {
-  readonly #parts: CopiesParts;
-  readonly #host: CopiesHost;
+export abstract class SnapshotTransfers {
+  readonly #deps: SnapshotTransfersDeps;
+  readonly #host: SnapshotTransfersHost;
   readonly #receiver: SnapshotReceiver;
   readonly #senders = new Map<NodeId, SnapshotSender>();
-  readonly #catchUp = new CatchUp(CATCH_UP_TICKS);
-  #kept: ReceivedSnapshot | undefined;
+  readonly #catchUp = new CatchUpRetention(CATCH_UP_TICKS);
+  #pending: ReceivedSnapshot | undefined;
   #term: Term;
 
-  protected constructor(parts: CopiesParts, host: CopiesHost, receiver: SnapshotReceiver) {
-    this.#parts = parts;
+  protected constructor(
+    deps: SnapshotTransfersDeps,
+    host: SnapshotTransfersHost,
+    receiver: SnapshotReceiver,
+  ) {
+    this.#deps = deps;
     this.#host = host;
     this.#receiver = receiver;
     this.#term = host.term();
   }
 
   /** This mode's offer parameters for a snapshot that overwrites the receiver's state. */
-  protected abstract forced(): Offering;
+  protected abstract forced(): OfferOptions;
 
   /** Resumes a transfer staged before a restart, which may deliver a snapshot at once. */
   start(): void {
@@ -101,15 +105,15 @@ export abstract class Copies {
    * Overwrites the peer's state with this snapshot, regardless of its applied index. Closes the
    * snapshot.
    */
-  async sendForced(to: NodeId, copy: SnapshotReader): Promise<void> {
+  async sendForced(to: NodeId, reader: SnapshotReader): Promise<void> {
     let taken = false;
     const snapshot = async () => {
       if (taken) throw new Error("the snapshot can only be read once");
       taken = true;
-      return copy;
+      return reader;
     };
     await this.transfer(to, this.forced(), { snapshot });
-    if (!taken) await copy.close();
+    if (!taken) await reader.close();
   }
 
   /**
@@ -118,10 +122,10 @@ export abstract class Copies {
    */
   protected async transfer(
     to: NodeId,
-    { term, force, configAt }: Offering,
-    stateMachine: Pick<StateMachine, "snapshot"> = this.#parts.stateMachine,
-  ): Promise<SnapshotSent | undefined> {
-    const { nodeId, random, timers, logger } = this.#parts;
+    { term, force, configAt }: OfferOptions,
+    stateMachine: Pick<StateMachine, "snapshot"> = this.#deps.stateMachine,
+  ): Promise<TransferOutcome | undefined> {
+    const { nodeId, random, timers, logger } = this.#deps;
     const connection = this.#host.connection(to);
     if (connection === undefined || this.#senders.has(to)) return undefined;
     const sender = SnapshotSender.start({
@@ -160,13 +164,13 @@ export abstract class Copies {
 
   /** Holds a received snapshot until the core installs or discards it. */
   protected keep(snapshot: ReceivedSnapshot): void {
-    this.#kept = snapshot;
+    this.#pending = snapshot;
   }
 
   protected take(position: Position): ReceivedSnapshot | undefined {
-    const snapshot = this.#kept;
+    const snapshot = this.#pending;
     if (snapshot?.offer.position.index !== position.index) return undefined;
-    this.#kept = undefined;
+    this.#pending = undefined;
     return snapshot;
   }
 

@@ -23,19 +23,24 @@ export {
   encodeSnapshot,
   type SnapshotManifest,
 } from "./container.js";
-export { Copies, type CopiesHost, type CopiesParts, openReceiver } from "./copies.js";
+export {
+  openReceiver,
+  SnapshotTransfers,
+  type SnapshotTransfersDeps,
+  type SnapshotTransfersHost,
+} from "./copies.js";
 export { SNAPSHOT_LIMITS, type SnapshotLimits } from "./core/limits.js";
 export type { SnapshotOffer } from "./core/messages.js";
-export { removeGently } from "./remove-gently.js";
+export { removeIncrementally } from "./remove-gently.js";
 export {
   type ReceivedSnapshot,
   type ReceiverProgress,
   SnapshotReceiver,
-  type SnapshotReceiverParts,
+  type SnapshotReceiverDeps,
 } from "./snapshot-receiver.js";
 export {
   type SenderProgress,
   SnapshotSender,
-  type SnapshotSenderParts,
-  type SnapshotSent,
+  type SnapshotSenderDeps,
+  type TransferOutcome,
 } from "./snapshot-sender.js";

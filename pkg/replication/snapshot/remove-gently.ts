@@ -6,7 +6,7 @@ const STEP_BYTES = 8 * 1024 * 1024;
  * Deletes a file, if it exists, by truncating a few MiB per event loop turn. Unlinking a large file
  * at once blocks the loop for about 0.5 ms per MiB.
  */
-export async function removeGently(
+export async function removeIncrementally(
   fileSystem: FileSystem,
   path: string,
   timers: Timers,

@@ -29,13 +29,13 @@ import {
   type ReceiverInput,
   type ReceiverState,
 } from "./core/receiver-state.js";
-import { removeGently } from "./remove-gently.js";
+import { removeIncrementally } from "./remove-gently.js";
 import { StagedFile } from "./staged-file.js";
 import { replyToPeer, requestFromPeer } from "./wire.js";
 
 const FILE_NAME = "incoming.snapshot";
 /** A staging file is renamed to this while it is being deleted. */
-const ASIDE_NAME = "discarded.snapshot";
+const DISCARDED_NAME = "discarded.snapshot";
 
 /** A complete, verified and durable snapshot that is ready to install. */
 export interface ReceivedSnapshot {
@@ -45,7 +45,7 @@ export interface ReceivedSnapshot {
   chunks(): AsyncIterable<Uint8Array>;
 }
 
-export interface SnapshotReceiverParts {
+export interface SnapshotReceiverDeps {
   /** A dedicated directory on the same volume as the state machine; created if missing. */
   readonly directory: string;
   readonly fileSystem: FileSystem;
@@ -63,7 +63,7 @@ export interface SnapshotReceiverParts {
   onReceived(snapshot: ReceivedSnapshot): void;
 }
 
-interface Arrived {
+interface QueuedRequest {
   readonly from: NodeId;
   readonly request: SnapshotRequest;
   readonly answer: Deferred<SnapshotReply>;
@@ -82,15 +82,15 @@ export interface ReceiverProgress {
  * interrupted transfer resumes after its last durable chunk, even across a restart.
  */
 export class SnapshotReceiver {
-  readonly #parts: SnapshotReceiverParts;
+  readonly #deps: SnapshotReceiverDeps;
   readonly #path: string;
   #state: ReceiverState;
-  #stage: StagedFile | undefined;
+  #staged: StagedFile | undefined;
   /**
    * One request is handled per event loop turn, because disk writes and checksums block the loop.
    */
-  readonly #arrived: BoundedQueue<Arrived>;
-  readonly #answers = new Map<number, Deferred<SnapshotReply>>();
+  readonly #queue: BoundedQueue<QueuedRequest>;
+  readonly #responses = new Map<number, Deferred<SnapshotReply>>();
   #lastTicket = 0;
   /** The request being handled. The `write` and `verify` effects take their data from it. */
   #message: { readonly from: NodeId; readonly request: SnapshotRequest } | undefined;
@@ -98,37 +98,37 @@ export class SnapshotReceiver {
   #shrinking: Promise<void> = Promise.resolve();
   #closed = false;
 
-  private constructor(parts: SnapshotReceiverParts, path: string, stage: StagedFile | undefined) {
-    this.#parts = parts;
+  private constructor(deps: SnapshotReceiverDeps, path: string, stage: StagedFile | undefined) {
+    this.#deps = deps;
     this.#path = path;
-    this.#stage = stage;
-    this.#state = newReceiver(parts.term, parts.limits);
-    this.#arrived = new BoundedQueue(parts.limits.waitingMax);
+    this.#staged = stage;
+    this.#state = newReceiver(deps.term, deps.limits);
+    this.#queue = new BoundedQueue(deps.limits.waitingMax);
   }
 
   /**
    * Recovers any staging file left by a previous process. Call `start` once `onReceived` may be
    * invoked.
    */
-  static async open(parts: SnapshotReceiverParts): Promise<SnapshotReceiver> {
-    checkSnapshotLimits(parts.limits);
-    const { fileSystem, directory, timers } = parts;
+  static async open(deps: SnapshotReceiverDeps): Promise<SnapshotReceiver> {
+    checkSnapshotLimits(deps.limits);
+    const { fileSystem, directory, timers } = deps;
     await fileSystem.makeDirectory(directory);
     const path = join(directory, FILE_NAME);
     const pause = () => new Promise<void>((resolve) => void timers.soon(resolve));
     const stage = await StagedFile.open(fileSystem, path, pause);
-    if (stage === undefined) await removeGently(fileSystem, path, timers);
-    await removeGently(fileSystem, join(directory, ASIDE_NAME), timers);
-    return new SnapshotReceiver(parts, path, stage);
+    if (stage === undefined) await removeIncrementally(fileSystem, path, timers);
+    await removeIncrementally(fileSystem, join(directory, DISCARDED_NAME), timers);
+    return new SnapshotReceiver(deps, path, stage);
   }
 
   /** Resumes a staged transfer. May call `onReceived` synchronously. */
   start(): void {
-    const stage = this.#stage;
+    const stage = this.#staged;
     if (stage === undefined) return;
-    const { offer, chunks, whole } = stage;
+    const { offer, chunks, isComplete } = stage;
     this.#log("info", "snapshot_resumed", "Resuming a staged snapshot from another node", offer);
-    this.#step({ kind: "recovered", offer, chunks, whole });
+    this.#step({ kind: "recovered", offer, chunks, isComplete });
   }
 
   /**
@@ -142,27 +142,27 @@ export class SnapshotReceiver {
   /** @throws ReplicationError `CLOSED` | `OVERLOADED` */
   async receive(from: NodeId, request: SnapshotRequest): Promise<SnapshotReply> {
     if (this.#closed) throw closedError();
-    const answer = deferred<SnapshotReply>();
-    if (!this.#arrived.push({ from, request, answer })) {
+    const response = deferred<SnapshotReply>();
+    if (!this.#queue.push({ from, request, answer: response })) {
       throw new ReplicationError("OVERLOADED", "too many snapshot requests are waiting");
     }
-    if (this.#arrived.length === 1) this.#handleSoon();
-    return answer.promise;
+    if (this.#queue.length === 1) this.#handleSoon();
+    return response.promise;
   }
 
   #handleSoon(): void {
-    this.#parts.timers.soon(() => {
-      const arrived = this.#arrived.shift();
+    this.#deps.timers.soon(() => {
+      const arrived = this.#queue.shift();
       if (arrived === undefined) return;
       this.#handle(arrived);
-      if (this.#arrived.length > 0) this.#handleSoon();
+      if (this.#queue.length > 0) this.#handleSoon();
     });
   }
 
-  #handle({ from, request, answer }: Arrived): void {
+  #handle({ from, request, answer: response }: QueuedRequest): void {
     this.#lastTicket += 1;
     const ticket = this.#lastTicket;
-    this.#answers.set(ticket, answer);
+    this.#responses.set(ticket, response);
     this.#message = { from, request };
     this.#step(this.#toInput(ticket, request));
     this.#message = undefined;
@@ -198,29 +198,35 @@ export class SnapshotReceiver {
 
   progress(): ReceiverProgress | null {
     const { transfer } = this.#state;
-    if (transfer === null || this.#stage === undefined) return null;
+    if (transfer === null || this.#staged === undefined) return null;
     const { offer, phase, durable } = transfer;
     const durableBytes = Math.min(durable * offer.chunkBytes, offer.sizeBytes);
-    return { from: this.#stage.from, offer, phase, durableBytes };
+    return { from: this.#staged.from, offer, phase, durableBytes };
   }
 
   /** Rejects pending requests, and keeps the staging file for the next start. Idempotent. */
   async close(): Promise<void> {
     this.#closed = true;
-    for (const { answer } of this.#arrived.drain()) answer.reject(closedError());
-    for (const answer of this.#answers.values()) answer.reject(closedError());
-    this.#answers.clear();
+    for (const { answer: response } of this.#queue.drain()) response.reject(closedError());
+    for (const response of this.#responses.values()) response.reject(closedError());
+    this.#responses.clear();
     await this.#discarded.catch(() => {});
     await this.#shrinking;
-    this.#stage?.close();
+    this.#staged?.close();
   }
 
   #toInput(ticket: number, request: SnapshotRequest): ReceiverInput {
     switch (request.kind) {
       case "offer": {
         const { offer } = request;
-        const hasRoom = this.#hasRoom(offer);
-        return { kind: "offer", ticket, offer, applied: this.#parts.applied(), hasRoom };
+        const hasRoom = this.#hasFreeSpace(offer);
+        return {
+          kind: "offer",
+          ticket,
+          offer,
+          applied: this.#deps.applied(),
+          hasFreeSpace: hasRoom,
+        };
       }
       case "chunk": {
         const { id, index } = request;
@@ -231,11 +237,11 @@ export class SnapshotReceiver {
     }
   }
 
-  #hasRoom(offer: SnapshotOffer): boolean {
-    const { fileSystem, directory, limits } = this.#parts;
+  #hasFreeSpace(offer: SnapshotOffer): boolean {
+    const { fileSystem, directory, limits } = this.#deps;
     const needed = offer.sizeBytes * limits.copiesMin;
     const staged =
-      this.#stage === undefined ? 0 : this.#stage.chunks * this.#stage.offer.chunkBytes;
+      this.#staged === undefined ? 0 : this.#staged.chunks * this.#staged.offer.chunkBytes;
     return fileSystem.freeBytes(directory) + staged >= needed;
   }
 
@@ -243,7 +249,7 @@ export class SnapshotReceiver {
   #check(request: Extract<SnapshotRequest, { kind: "chunk" }>): "intact" | "corrupt" | "foreign" {
     const { index, bytes, crc, sum } = request;
     const transfer = this.#state.transfer;
-    const stage = this.#stage;
+    const stage = this.#staged;
     if (stage === undefined || transfer?.offer.id !== request.id) return "intact";
     if (index !== transfer.written || index >= chunkCount(transfer.offer)) return "intact";
     if (bytes.length !== chunkLength(transfer.offer, index) || crc32(bytes) !== crc)
@@ -258,7 +264,7 @@ export class SnapshotReceiver {
     this.#state = state;
     for (const effect of effects) {
       try {
-        this.#carryOut(effect);
+        this.#execute(effect);
       } catch (error) {
         this.#onStageError(error);
         return;
@@ -266,14 +272,14 @@ export class SnapshotReceiver {
     }
   }
 
-  #carryOut(effect: ReceiverEffect): void {
+  #execute(effect: ReceiverEffect): void {
     switch (effect.kind) {
       case "begin":
         this.#begin(effect.offer);
         break;
       case "write":
         if (this.#message?.request.kind === "chunk")
-          this.#stage?.write(this.#message.request.bytes);
+          this.#staged?.write(this.#message.request.bytes);
         break;
       case "sync":
         void this.#sync(effect.id, effect.chunks);
@@ -288,8 +294,8 @@ export class SnapshotReceiver {
         this.#discard(effect.reason);
         break;
       default:
-        this.#answers.get(effect.ticket)?.resolve(effect.reply);
-        this.#answers.delete(effect.ticket);
+        this.#responses.get(effect.ticket)?.resolve(effect.reply);
+        this.#responses.delete(effect.ticket);
     }
   }
 
@@ -297,21 +303,21 @@ export class SnapshotReceiver {
     const from = this.#message?.from;
     invariant(from !== undefined, "an offer has a sender");
     this.#log("info", "snapshot_receiving", "Receiving a snapshot from another node", offer);
-    this.#stage = StagedFile.create(this.#parts.fileSystem, this.#path, { from, offer });
+    this.#staged = StagedFile.create(this.#deps.fileSystem, this.#path, { from, offer });
   }
 
   async #sync(id: string, chunks: number): Promise<void> {
-    const stage = this.#stage;
+    const stage = this.#staged;
     try {
       await stage?.sync();
       this.#step({ kind: "synced", id, chunks });
     } catch (error) {
-      if (stage === this.#stage) this.#onStageError(error);
+      if (stage === this.#staged) this.#onStageError(error);
     }
   }
 
   async #verify(id: string): Promise<void> {
-    const stage = this.#stage;
+    const stage = this.#staged;
     const request = this.#message?.request;
     invariant(
       request?.kind === "finish" && stage !== undefined,
@@ -322,20 +328,20 @@ export class SnapshotReceiver {
       if (intact) await stage.sync();
       this.#step({ kind: "verified", id, intact });
     } catch (error) {
-      if (stage === this.#stage) this.#onStageError(error);
+      if (stage === this.#staged) this.#onStageError(error);
     }
   }
 
   #received(offer: SnapshotOffer): void {
-    const stage = this.#stage;
-    invariant(stage?.whole === true, "a received snapshot is staged");
+    const stage = this.#staged;
+    invariant(stage?.isComplete === true, "a received snapshot is staged");
     this.#log("info", "snapshot_received", "Received and verified a snapshot", offer);
-    this.#parts.onReceived({ offer, from: stage.from, chunks: () => stage.read() });
+    this.#deps.onReceived({ offer, from: stage.from, chunks: () => stage.read() });
   }
 
   #discard(reason: string): void {
-    const stage = this.#stage;
-    this.#stage = undefined;
+    const stage = this.#staged;
+    this.#staged = undefined;
     if (stage !== undefined) {
       const level = reason === "installed" ? "info" : "warn";
       this.#log(level, "snapshot_discarded", `Removed the staged snapshot: ${reason}`, stage.offer);
@@ -346,11 +352,11 @@ export class SnapshotReceiver {
   }
 
   async #remove(): Promise<void> {
-    const { fileSystem, directory, timers } = this.#parts;
+    const { fileSystem, directory, timers } = this.#deps;
     if (fileSystem.exists(this.#path)) {
-      const aside = join(directory, ASIDE_NAME);
+      const aside = join(directory, DISCARDED_NAME);
       fileSystem.rename(this.#path, aside);
-      this.#shrinking = removeGently(fileSystem, aside, timers).catch(() => {});
+      this.#shrinking = removeIncrementally(fileSystem, aside, timers).catch(() => {});
     }
     await fileSystem.syncDirectory(directory);
   }
@@ -361,13 +367,13 @@ export class SnapshotReceiver {
     const id = this.#state.transfer?.offer.id;
     if (this.#closed || id === undefined) return;
     const reason = error instanceof Error ? error.message : String(error);
-    this.#parts.logger.log("warn", "snapshot_stage_failed", `Cannot stage the snapshot: ${reason}`);
+    this.#deps.logger.log("warn", "snapshot_stage_failed", `Cannot stage the snapshot: ${reason}`);
     this.#step({ kind: "stage_failed", id });
   }
 
   #log(level: LogLevel, event: string, message: string, offer: SnapshotOffer): void {
     const { term, position, sizeBytes } = offer;
-    this.#parts.logger.log(level, event, message, { term, index: position.index, sizeBytes });
+    this.#deps.logger.log(level, event, message, { term, index: position.index, sizeBytes });
   }
 }
 

@@ -28,7 +28,7 @@ import {
 } from "./core/sender.js";
 import { replyFromPeer, requestToPeer } from "./wire.js";
 
-export interface SnapshotSenderParts {
+export interface SnapshotSenderDeps {
   readonly nodeId: NodeId;
   readonly peer: NodeId;
   readonly connection: Pick<PeerConnection, "call">;
@@ -46,7 +46,7 @@ export interface SnapshotSenderParts {
 }
 
 /** The outcome of a transfer. */
-export type SnapshotSent =
+export type TransferOutcome =
   /** The peer has durably installed the snapshot. */
   | { readonly kind: "installed"; readonly position: Position }
   /** The peer had already applied up to `index`. */
@@ -72,19 +72,19 @@ export interface SenderProgress {
  */
 export class SnapshotSender {
   /** Resolves when the transfer has ended and the reader is closed. Never rejects. */
-  readonly ended: Promise<SnapshotSent>;
-  readonly #parts: SnapshotSenderParts;
+  readonly ended: Promise<TransferOutcome>;
+  readonly #deps: SnapshotSenderDeps;
   #attempt: Attempt | undefined;
   #aborted = false;
 
-  private constructor(parts: SnapshotSenderParts) {
-    checkSnapshotLimits(parts.limits);
-    this.#parts = parts;
+  private constructor(deps: SnapshotSenderDeps) {
+    checkSnapshotLimits(deps.limits);
+    this.#deps = deps;
     this.ended = this.#run();
   }
 
-  static start(parts: SnapshotSenderParts): SnapshotSender {
-    return new SnapshotSender(parts);
+  static start(deps: SnapshotSenderDeps): SnapshotSender {
+    return new SnapshotSender(deps);
   }
 
   tick(): void {
@@ -101,9 +101,9 @@ export class SnapshotSender {
     return this.#attempt?.progress() ?? { position: null, ackedBytes: 0, sizeBytes: 0 };
   }
 
-  async #run(): Promise<SnapshotSent> {
-    const { peer, limits } = this.#parts;
-    const logger = this.#parts.logger.child({ peer });
+  async #run(): Promise<TransferOutcome> {
+    const { peer, limits } = this.#deps;
+    const logger = this.#deps.logger.child({ peer });
     for (let restarts = 0; restarts <= limits.restartsMax; restarts += 1) {
       const outcome = await this.#try(logger);
       if (outcome.kind !== "restart") return this.#logged(logger, outcome);
@@ -118,11 +118,11 @@ export class SnapshotSender {
   async #try(logger: Logger): Promise<Ended> {
     let reader: SnapshotReader;
     try {
-      reader = await this.#parts.stateMachine.snapshot();
+      reader = await this.#deps.stateMachine.snapshot();
     } catch (error) {
       return sourceFailed(logger, error);
     }
-    const attempt = new Attempt(this.#parts, reader, logger);
+    const attempt = new Attempt(this.#deps, reader, logger);
     this.#attempt = attempt;
     try {
       attempt.input(this.#aborted ? { kind: "abort" } : { kind: "start" });
@@ -133,7 +133,7 @@ export class SnapshotSender {
     }
   }
 
-  #logged(logger: Logger, sent: SnapshotSent): SnapshotSent {
+  #logged(logger: Logger, sent: TransferOutcome): TransferOutcome {
     const failed = sent.kind === "failed";
     const text = failed ? "Snapshot transfer failed" : "Snapshot transfer finished";
     logger.log(failed ? "warn" : "info", "snapshot_sent", text, {
@@ -144,7 +144,7 @@ export class SnapshotSender {
   }
 }
 
-type Ended = SnapshotSent | Extract<SenderOutcome, { kind: "restart" }>;
+type Ended = TransferOutcome | Extract<SenderOutcome, { kind: "restart" }>;
 
 function sourceFailed(logger: Logger, error: unknown): Ended {
   if (error instanceof InvariantViolation) throw error;
@@ -158,7 +158,7 @@ function sourceFailed(logger: Logger, error: unknown): Ended {
  * flight.
  */
 class Attempt {
-  readonly #parts: SnapshotSenderParts;
+  readonly #deps: SnapshotSenderDeps;
   readonly #reader: SnapshotReader;
   readonly #logger: Logger;
   readonly #source: ChunkSource;
@@ -171,26 +171,26 @@ class Attempt {
   #freed = 0;
   #state: SenderState;
 
-  constructor(parts: SnapshotSenderParts, reader: SnapshotReader, logger: Logger) {
+  constructor(deps: SnapshotSenderDeps, reader: SnapshotReader, logger: Logger) {
     const { position, sizeBytes } = reader;
-    const { chunkBytes } = parts.limits;
-    this.#parts = parts;
+    const { chunkBytes } = deps.limits;
+    this.#deps = deps;
     this.#reader = reader;
     this.#logger = logger;
     this.#source = new ChunkSource(reader, chunkBytes);
-    const nonce = Buffer.from(parts.random.bytes(8)).toString("hex");
+    const nonce = Buffer.from(deps.random.bytes(8)).toString("hex");
     this.#offer = {
-      id: `${parts.nodeId.slice(0, 64)}-${parts.term}-${position.index}-${nonce}`,
-      term: parts.term,
+      id: `${deps.nodeId.slice(0, 64)}-${deps.term}-${position.index}-${nonce}`,
+      term: deps.term,
       position,
       sizeBytes,
       chunkBytes,
-      force: parts.force,
-      config: parts.configAt(position),
+      force: deps.force,
+      config: deps.configAt(position),
     };
-    this.#state = newSender(chunkCount(this.#offer), parts.limits);
-    this.#outbox = new BoundedQueue(windowChunks(parts.limits));
-    setMaxListeners(windowChunks(parts.limits) + 2, this.#calls.signal);
+    this.#state = newSender(chunkCount(this.#offer), deps.limits);
+    this.#outbox = new BoundedQueue(windowChunks(deps.limits));
+    setMaxListeners(windowChunks(deps.limits) + 2, this.#calls.signal);
   }
 
   get outcome(): Promise<SenderOutcome> {
@@ -207,7 +207,7 @@ class Attempt {
     const { state, effects } = stepSender(this.#state, input);
     assertSender(state);
     this.#state = state;
-    for (const effect of effects) this.#carryOut(effect);
+    for (const effect of effects) this.#execute(effect);
   }
 
   /** Cancels the calls in flight and closes the snapshot. */
@@ -223,7 +223,7 @@ class Attempt {
     }
   }
 
-  #carryOut(effect: SenderEffect): void {
+  #execute(effect: SenderEffect): void {
     const { id } = this.#offer;
     switch (effect.kind) {
       case "load":
@@ -268,7 +268,7 @@ class Attempt {
 
   /** Sends one chunk per event loop turn: encoding a whole window at once would block the loop. */
   #sendSoon(): void {
-    this.#parts.timers.soon(() => {
+    this.#deps.timers.soon(() => {
       const next = this.#outbox.shift();
       if (next === undefined) return;
       if (this.#outbox.length > 0) this.#sendSoon();
@@ -287,21 +287,21 @@ class Attempt {
 
   #sendAbort(): void {
     const message = requestToPeer({ kind: "abort", id: this.#offer.id });
-    const options = { timeoutMs: this.#parts.limits.callTimeoutMs, priority: "bulk" as const };
-    this.#parts.connection.call(message, options).catch(() => {});
+    const options = { timeoutMs: this.#deps.limits.callTimeoutMs, priority: "bulk" as const };
+    this.#deps.connection.call(message, options).catch(() => {});
   }
 
   async #call(to: SentMessage, request: SnapshotRequest): Promise<void> {
-    this.input(await this.#answer(to, request));
+    this.input(await this.#request(to, request));
   }
 
-  async #answer(to: SentMessage, request: SnapshotRequest): Promise<SenderInput> {
-    const timeoutMs = this.#parts.limits.callTimeoutMs;
+  async #request(to: SentMessage, request: SnapshotRequest): Promise<SenderInput> {
+    const timeoutMs = this.#deps.limits.callTimeoutMs;
     const { signal } = this.#calls;
     try {
       const options = { timeoutMs, priority: "bulk" as const, signal };
-      const answer = await this.#parts.connection.call(requestToPeer(request), options);
-      const reply = replyFromPeer(answer);
+      const response = await this.#deps.connection.call(requestToPeer(request), options);
+      const reply = replyFromPeer(response);
       if (reply.id === this.#offer.id) return { kind: "reply", to, reply };
     } catch (error) {
       if (error instanceof InvariantViolation) throw error;

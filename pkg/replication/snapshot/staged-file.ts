@@ -22,7 +22,7 @@ const CRC_BYTES = 4;
 const HASH_BYTES = 32;
 /** Approximate size of the buffers read back. Each becomes one message to the writer thread. */
 const PIECE_BYTES = 1024 * 1024;
-const FACTS_BYTES_MAX = CONFIG_BYTES_MAX + 4096;
+const HEADER_JSON_BYTES_MAX = CONFIG_BYTES_MAX + 4096;
 
 interface Header {
   readonly from: NodeId;
@@ -43,8 +43,8 @@ export class StagedFile {
   #chunks = 0;
   #sum = 0;
   #hash: Hash = createHash("sha256");
-  #whole = false;
-  #named = false;
+  #isComplete = false;
+  #isDirectorySynced = false;
 
   private constructor(fileSystem: FileSystem, file: File, header: Header) {
     this.#fileSystem = fileSystem;
@@ -56,13 +56,13 @@ export class StagedFile {
   static create(
     fileSystem: FileSystem,
     path: string,
-    facts: { readonly from: NodeId; readonly offer: SnapshotOffer },
+    info: { readonly from: NodeId; readonly offer: SnapshotOffer },
   ): StagedFile {
     if (fileSystem.exists(path)) fileSystem.remove(path);
-    const bytes = encodeHeader(facts);
+    const bytes = encodeHeader(info);
     const file = fileSystem.open(path, "create");
     const crc = crc32(bytes.subarray(0, -CRC_BYTES));
-    const staged = new StagedFile(fileSystem, file, { ...facts, crc, bytes: bytes.length });
+    const staged = new StagedFile(fileSystem, file, { ...info, crc, bytes: bytes.length });
     try {
       file.write(bytes, 0);
     } catch (error) {
@@ -118,8 +118,8 @@ export class StagedFile {
   }
 
   /** The SHA-256 matched and the trailer is written. */
-  get whole(): boolean {
-    return this.#whole;
+  get isComplete(): boolean {
+    return this.#isComplete;
   }
 
   /** Appends the next chunk. */
@@ -128,16 +128,16 @@ export class StagedFile {
       bytes.length === chunkLength(this.offer, this.#chunks),
       "a chunk has the expected length",
     );
-    this.#file.write(this.#sealed(bytes), this.#place(this.#chunks));
-    this.#took(bytes);
+    this.#file.write(this.#withCrc(bytes), this.#offsetOf(this.#chunks));
+    this.#track(bytes);
   }
 
   /** Makes all earlier writes durable. */
   async sync(): Promise<void> {
     await this.#file.sync();
-    if (this.#named) return;
+    if (this.#isDirectorySynced) return;
     await this.#fileSystem.syncDirectory(dirname(this.#file.path));
-    this.#named = true;
+    this.#isDirectorySynced = true;
   }
 
   /**
@@ -148,8 +148,8 @@ export class StagedFile {
     invariant(this.#chunks === chunkCount(this.offer), "all chunks are written");
     const digest = this.#hash.copy().digest();
     if (digest.toString("hex") !== sha256) return false;
-    this.#file.write(this.#sealed(digest), this.#place(this.#chunks));
-    this.#whole = true;
+    this.#file.write(this.#withCrc(digest), this.#offsetOf(this.#chunks));
+    this.#isComplete = true;
     return true;
   }
 
@@ -158,7 +158,7 @@ export class StagedFile {
    * @throws StateMachineError `SNAPSHOT_INVALID` if the file is corrupt
    */
   async *read(): AsyncGenerator<Uint8Array> {
-    invariant(this.#whole, "only a verified snapshot is read");
+    invariant(this.#isComplete, "only a verified snapshot is read");
     const hash = createHash("sha256");
     const pieceChunks = Math.max(1, Math.floor(PIECE_BYTES / this.offer.chunkBytes));
     for (let index = 0; index < this.#chunks; index += pieceChunks) {
@@ -166,8 +166,8 @@ export class StagedFile {
       hash.update(piece);
       yield piece;
     }
-    const kept = this.#take(this.#place(this.#chunks), HASH_BYTES);
-    if (kept === undefined || !kept.equals(hash.digest())) throw changed();
+    const trailer = this.#readRecord(this.#offsetOf(this.#chunks), HASH_BYTES);
+    if (trailer === undefined || !trailer.equals(hash.digest())) throw corruptError();
   }
 
   /** Idempotent. Does not delete the file. */
@@ -178,27 +178,30 @@ export class StagedFile {
   async #scan(pause: () => Promise<void>): Promise<void> {
     const count = chunkCount(this.offer);
     while (this.#chunks < count) {
-      const bytes = this.#take(this.#place(this.#chunks), chunkLength(this.offer, this.#chunks));
+      const bytes = this.#readRecord(
+        this.#offsetOf(this.#chunks),
+        chunkLength(this.offer, this.#chunks),
+      );
       if (bytes === undefined) return;
-      this.#took(bytes);
+      this.#track(bytes);
       await pause();
     }
-    const kept = this.#take(this.#place(count), HASH_BYTES);
-    this.#whole = kept?.equals(this.#hash.copy().digest()) ?? false;
+    const trailer = this.#readRecord(this.#offsetOf(count), HASH_BYTES);
+    this.#isComplete = trailer?.equals(this.#hash.copy().digest()) ?? false;
   }
 
-  #took(bytes: Uint8Array): void {
+  #track(bytes: Uint8Array): void {
     this.#chunks += 1;
     this.#sum = crc32(bytes, this.#sum);
     this.#hash.update(bytes);
   }
 
-  #place(index: number): number {
-    const whole = Math.min(index * this.offer.chunkBytes, this.offer.sizeBytes);
-    return this.#header.bytes + index * CRC_BYTES + whole;
+  #offsetOf(index: number): number {
+    const payloadBytes = Math.min(index * this.offer.chunkBytes, this.offer.sizeBytes);
+    return this.#header.bytes + index * CRC_BYTES + payloadBytes;
   }
 
-  #sealed(bytes: Uint8Array): Buffer {
+  #withCrc(bytes: Uint8Array): Buffer {
     const record = Buffer.allocUnsafe(CRC_BYTES + bytes.length);
     record.writeUInt32BE(crc32(bytes, this.#header.crc), 0);
     record.set(bytes, CRC_BYTES);
@@ -209,29 +212,29 @@ export class StagedFile {
   #piece(from: number, to: number): Buffer {
     const parts: Buffer[] = [];
     for (let index = from; index < to; index += 1) {
-      const bytes = this.#take(this.#place(index), chunkLength(this.offer, index));
-      if (bytes === undefined) throw changed();
+      const bytes = this.#readRecord(this.#offsetOf(index), chunkLength(this.offer, index));
+      if (bytes === undefined) throw corruptError();
       parts.push(bytes);
     }
     return Buffer.concat(parts);
   }
 
   /** @returns undefined if the record is truncated or fails its CRC32 */
-  #take(place: number, length: number): Buffer | undefined {
+  #readRecord(offset: number, length: number): Buffer | undefined {
     const record = Buffer.allocUnsafe(CRC_BYTES + length);
-    if (this.#file.read(record, place) < record.length) return undefined;
+    if (this.#file.read(record, offset) < record.length) return undefined;
     const bytes = record.subarray(CRC_BYTES);
     return record.readUInt32BE(0) === crc32(bytes, this.#header.crc) ? bytes : undefined;
   }
 }
 
-function changed(): StateMachineError {
+function corruptError(): StateMachineError {
   return new StateMachineError("SNAPSHOT_INVALID", "the staged snapshot is corrupt");
 }
 
-function encodeHeader(facts: { readonly from: NodeId; readonly offer: SnapshotOffer }): Buffer {
-  const json = Buffer.from(JSON.stringify({ from: facts.from, offer: offerToJson(facts.offer) }));
-  invariant(json.length <= FACTS_BYTES_MAX, "an offer fits the header");
+function encodeHeader(info: { readonly from: NodeId; readonly offer: SnapshotOffer }): Buffer {
+  const json = Buffer.from(JSON.stringify({ from: info.from, offer: offerToJson(info.offer) }));
+  invariant(json.length <= HEADER_JSON_BYTES_MAX, "an offer fits the header");
   const header = Buffer.alloc(HEADER_BYTES + json.length + CRC_BYTES);
   MAGIC.copy(header);
   header.writeUInt32BE(VERSION, MAGIC.length);
@@ -247,7 +250,7 @@ function readHeader(file: File): Header | undefined {
   if (file.read(start, 0) < HEADER_BYTES) return undefined;
   const jsonBytes = start.readUInt32BE(MAGIC.length + 4);
   const known = start.subarray(0, MAGIC.length).equals(MAGIC);
-  if (!known || start.readUInt32BE(MAGIC.length) !== VERSION || jsonBytes > FACTS_BYTES_MAX) {
+  if (!known || start.readUInt32BE(MAGIC.length) !== VERSION || jsonBytes > HEADER_JSON_BYTES_MAX) {
     return undefined;
   }
   const rest = Buffer.alloc(jsonBytes + CRC_BYTES);

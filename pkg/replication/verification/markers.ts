@@ -4,10 +4,10 @@ import type { Answer, Write } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
 import { VERIFY_LIMITS } from "./core/limits.js";
 import type { Marker } from "./core/messages.js";
-import type { Wish } from "./rounds.js";
+import type { MarkerRequest } from "./rounds.js";
 import { encodeMarker } from "./wire.js";
 
-export interface MarkersParts {
+export interface MarkersDeps {
   readonly self: NodeId;
   readonly clock: Clock;
   readonly timers: Timers;
@@ -18,21 +18,21 @@ export interface MarkersParts {
 
 /** Proposes marker entries, and tracks them until this node has applied them. */
 export class Markers {
-  readonly #parts: MarkersParts;
+  readonly #deps: MarkersDeps;
   readonly #open = new Map<string, Deferred<LogIndex>>();
   #last = 0;
   #closed = false;
 
-  constructor(parts: MarkersParts) {
-    this.#parts = parts;
+  constructor(deps: MarkersDeps) {
+    this.#deps = deps;
   }
 
   /**
    * Resolves with the marker's index when this node has applied it.
    * @throws ReplicationError if the marker is refused or times out; it may still be applied later
    */
-  async propose(wish: Wish): Promise<LogIndex> {
-    const { self, clock, timers } = this.#parts;
+  async propose(request: MarkerRequest): Promise<LogIndex> {
+    const { self, clock, timers } = this.#deps;
     this.#checkLeads();
     this.#last += 1;
     const id = `${self}-${clock.wallMs()}-${this.#last}`;
@@ -44,9 +44,9 @@ export class Markers {
     const giveUp = timers.after(VERIFY_LIMITS.reachMsMax, () =>
       marked.reject(new ReplicationError("NO_QUORUM", "the marker was not applied in time")),
     );
-    const marker = { id, ...wish } as Marker;
+    const marker = { id, ...request } as Marker;
     try {
-      this.#parts.append({ kind: "marker", payload: encodeMarker(marker), onAnswer });
+      this.#deps.append({ kind: "marker", payload: encodeMarker(marker), onAnswer });
       return await marked.promise;
     } finally {
       giveUp();
@@ -66,9 +66,9 @@ export class Markers {
 
   #checkLeads(): void {
     if (this.#closed) throw new ReplicationError("SHUTTING_DOWN", "this node is stopping");
-    if (this.#parts.leads()) return;
-    const leader = this.#parts.leader();
-    throw leader === null || leader === this.#parts.self
+    if (this.#deps.leads()) return;
+    const leader = this.#deps.leader();
+    throw leader === null || leader === this.#deps.self
       ? new ReplicationError("NO_LEADER", "no leader is known")
       : new ReplicationError("NOT_LEADER", `${leader} leads`);
   }

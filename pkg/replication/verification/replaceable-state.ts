@@ -54,7 +54,7 @@ export class ReplaceableState implements StateMachine {
     await state.format();
     const { index } = await inner.getWALPosition();
     if (index < base.index) {
-      state.#lose(`it ends at entry ${index}, the log begins after ${base.index}`, base, base);
+      state.#markLost(`it ends at entry ${index}, the log begins after ${base.index}`, base, base);
     }
     return state;
   }
@@ -78,30 +78,30 @@ export class ReplaceableState implements StateMachine {
         if (this.#lost === undefined) await this.#onError(error, entries[0] as Entry);
       }
     }
-    return this.#pass(entries);
+    return this.#skip(entries);
   }
 
   async #onError(error: unknown, { index, term }: Entry): Promise<void> {
-    if (!isDamage(error)) throw error;
+    if (!isCorruption(error)) throw error;
     const durable = await this.#inner.durablePosition();
-    this.#lose(error.message, { index, term }, durable);
+    this.#markLost(error.message, { index, term }, durable);
   }
 
-  #lose(reason: string, position: Position, durable: Position): void {
+  #markLost(reason: string, position: Position, durable: Position): void {
     this.#lost = { reason, position, durable };
     const text =
       "[storage] The data of this node is corrupt. It still votes and keeps its log, and waits for a snapshot from another node";
     this.#logger.log("error", "storage_lost", text, { reason, index: position.index });
   }
 
-  #pass(entries: readonly Entry[]): readonly ApplyResult[] {
+  #skip(entries: readonly Entry[]): readonly ApplyResult[] {
     const last = entries.at(-1);
     if (this.#lost !== undefined && last !== undefined) {
       this.#lost.position = { index: last.index, term: last.term };
     }
     return entries
       .filter(({ kind }) => kind === "command" || kind === "level")
-      .map(({ index }) => ({ index, replayed: false, ok: false, ...PASSED }));
+      .map(({ index }) => ({ index, replayed: false, ok: false, ...SKIPPED }));
   }
 
   getWALPosition() {
@@ -122,7 +122,7 @@ export class ReplaceableState implements StateMachine {
   }
 
   async snapshot(): Promise<SnapshotReader> {
-    this.#assertWhole();
+    this.#assertNotLost();
     return this.#inner.snapshot();
   }
 
@@ -137,7 +137,7 @@ export class ReplaceableState implements StateMachine {
       return position;
     }
     const reason = `the snapshot was rejected: snapshot() named entry ${expected.index}, but restore() returned entry ${position.index}; snapshot() must capture the state before it returns`;
-    this.#lose(reason, expected, this.#lost?.durable ?? expected);
+    this.#markLost(reason, expected, this.#lost?.durable ?? expected);
     return expected;
   }
 
@@ -150,31 +150,31 @@ export class ReplaceableState implements StateMachine {
   }
 
   #guarded(content: ComparableContent): ComparableContent {
-    const whole = <T>(run: () => T): T => {
-      this.#assertWhole();
+    const checked = <T>(run: () => T): T => {
+      this.#assertNotLost();
       return run();
     };
     const { check, mend } = content;
     return {
       fix: () => this.#lost?.position ?? content.fix(),
-      inspect: async (query) => whole(() => content.inspect(query)),
+      inspect: async (query) => checked(() => content.inspect(query)),
       release: () => content.release(),
-      repair: (records, proof) => whole(() => content.repair(records, proof)),
-      ...(check && { check: async () => whole(() => check.call(content)) }),
-      ...(mend && { mend: async (found) => whole(() => mend.call(content, found)) }),
+      repair: (records, proof) => checked(() => content.repair(records, proof)),
+      ...(check && { check: async () => checked(() => check.call(content)) }),
+      ...(mend && { mend: async (found) => checked(() => mend.call(content, found)) }),
     };
   }
 
-  #assertWhole(): void {
+  #assertNotLost(): void {
     if (this.#lost !== undefined) throw new StateMachineError("STORAGE_DAMAGED", this.#lost.reason);
   }
 }
 
-function isDamage(error: unknown): error is StateMachineError {
+function isCorruption(error: unknown): error is StateMachineError {
   return error instanceof StateMachineError && error.code === "STORAGE_DAMAGED";
 }
 
-const PASSED = {
+const SKIPPED = {
   code: "COMMIT_UNKNOWN",
   message: "the write is in the log, but its result is unknown because this node's data is corrupt",
 } as const;

@@ -9,7 +9,7 @@ import {
   type StateMachine,
   StateMachineError,
 } from "../ports/index.js";
-import { majoritySums, sumOfNobody } from "./core/judge.js";
+import { majorityChecksums, placeholderChecksum } from "./core/judge.js";
 import { VERIFY_LIMITS } from "./core/limits.js";
 import type { Marker, VerifyAnswers, VerifyQuery, VerifyReply } from "./core/messages.js";
 import { DivergenceDiagnosis } from "./divergence-diagnosis.js";
@@ -24,7 +24,7 @@ export interface Members {
 }
 
 /** A complete snapshot received from another node. Call `done` after installing or rejecting it. */
-export interface ArrivedCopy {
+export interface IncomingSnapshot {
   readonly index: LogIndex;
   chunks(): AsyncIterable<Uint8Array>;
   done(used: boolean): Promise<void>;
@@ -42,11 +42,11 @@ export interface ReplicaHost {
     timeoutMs: number,
   ): Promise<VerifyReply<Kind>>;
   /** Sends and closes the snapshot. Resolves when the transfer has succeeded or failed. */
-  sendCopy(to: NodeId, copy: SnapshotReader): Promise<void>;
+  sendSnapshot(to: NodeId, snapshot: SnapshotReader): Promise<void>;
   fail(error: unknown): void;
 }
 
-export interface ReplicaParts {
+export interface ReplicaDeps {
   readonly stateMachine: StateMachine;
   readonly clock: Clock;
   readonly timers: Timers;
@@ -55,7 +55,7 @@ export interface ReplicaParts {
   onRepaired(how: "repair" | "sync"): void;
 }
 
-interface Fixed {
+interface PinnedContent {
   readonly index: LogIndex;
   readonly shards: readonly number[];
   /** A read snapshot of the content is open for queries. */
@@ -73,14 +73,14 @@ interface Waiting {
  * fetched data has exactly that position and later entries apply on top of it.
  */
 export class Replica {
-  readonly #parts: ReplicaParts;
-  #fixed: Fixed | undefined;
+  readonly #deps: ReplicaDeps;
+  #pinned: PinnedContent | undefined;
   #waiting: Waiting[] = [];
   readonly #divergence: DivergenceDiagnosis;
   #idle: Cancel | undefined;
-  #questions = 0;
+  #activeQueries = 0;
   #quarantined = false;
-  #damage: ContentCheck | undefined;
+  #corruption: ContentCheck | undefined;
   #started = false;
   #closed = false;
   /** Resolves when this node closes. */
@@ -90,14 +90,14 @@ export class Replica {
   #progress: { readonly index: LogIndex; state: VerifyAnswers["progress"] } | undefined;
   /** The marker index of the snapshot being sent, if any. */
   #outgoing: LogIndex | undefined;
-  #arrived: ArrivedCopy | undefined;
+  #incoming: IncomingSnapshot | undefined;
   #arrival: Deferred<void> | undefined;
   /** Called with the id of every marker that this node has applied. */
   onMarker: (id: string, index: LogIndex) => void = () => {};
 
-  constructor(parts: ReplicaParts) {
-    this.#parts = parts;
-    this.#divergence = new DivergenceDiagnosis(parts.logger);
+  constructor(deps: ReplicaDeps) {
+    this.#deps = deps;
+    this.#divergence = new DivergenceDiagnosis(deps.logger);
   }
 
   /** The defect of the application's state machine that repairs cannot fix, if one was found. */
@@ -115,29 +115,29 @@ export class Replica {
    * (FC-130).
    */
   get quarantined(): boolean {
-    return this.#quarantined || this.#parts.stateMachine.lost !== undefined;
+    return this.#quarantined || this.#deps.stateMachine.lost !== undefined;
   }
 
   /** The replica must not lead, and needs a full verification. */
   get isUnfit(): boolean {
-    return this.quarantined || this.#damage !== undefined;
+    return this.quarantined || this.#corruption !== undefined;
   }
 
   /** VF-15: records corruption that this node cannot repair locally. Undefined clears it. */
-  setDamage(found: ContentCheck | undefined): void {
-    const { voters, learners } = this.#parts.host.members();
+  setCorruption(found: ContentCheck | undefined): void {
+    const { voters, learners } = this.#deps.host.members();
     // A single node has no peer to fail over to, so it only refuses reads of the corrupt records.
-    this.#damage = voters.length + learners.length > 1 ? found : undefined;
+    this.#corruption = voters.length + learners.length > 1 ? found : undefined;
     // A record with a bad hash is refused when read. Missing or stale records look valid, so they
     // require quarantine.
-    const { shards = [], lookUps = 0, other = [] } = this.#damage ?? {};
+    const { shards = [], lookUps = 0, other = [] } = this.#corruption ?? {};
     if (shards.length + lookUps + other.length > 0) this.#quarantined = true;
   }
 
   /** The content is unusable and must be replaced by a snapshot. */
-  get #needsCopy(): boolean {
-    const { lookUps = 0, other = [] } = this.#damage ?? {};
-    return this.#parts.stateMachine.lost !== undefined || lookUps > 0 || other.length > 0;
+  get #needsSnapshot(): boolean {
+    const { lookUps = 0, other = [] } = this.#corruption ?? {};
+    return this.#deps.stateMachine.lost !== undefined || lookUps > 0 || other.length > 0;
   }
 
   quarantine(): void {
@@ -158,46 +158,46 @@ export class Replica {
    * recent marker may still be running, so the content is pinned for it.
    */
   async #replay(index: LogIndex, replayedUpTo: number): Promise<void> {
-    const isAsked = this.#waiting.some((one) => one.index <= index);
-    if (isAsked || replayedUpTo - index <= VERIFY_LIMITS.gapEntriesMax) await this.#fix(index);
+    const isQueried = this.#waiting.some((one) => one.index <= index);
+    if (isQueried || replayedUpTo - index <= VERIFY_LIMITS.gapEntriesMax) await this.#pin(index);
   }
 
   async #atMarker(entry: Entry): Promise<void> {
     const marker = decodeMarker(entry.payload);
     if (marker === undefined) return;
-    const concerns = marker.action !== "compare" && marker.node === this.#parts.host.self;
-    if (concerns) this.#progress = { index: entry.index, state: "running" };
-    await this.#fix(entry.index);
+    const isTarget = marker.action !== "compare" && marker.node === this.#deps.host.self;
+    if (isTarget) this.#progress = { index: entry.index, state: "running" };
+    await this.#pin(entry.index);
     this.onMarker(marker.id, entry.index);
-    if (marker.action === "sync" && marker.source === this.#parts.host.self) {
-      await this.#offerCopy(marker.node, entry.index);
+    if (marker.action === "sync" && marker.source === this.#deps.host.self) {
+      await this.#sendSnapshot(marker.node, entry.index);
     }
-    if (concerns) {
-      const isRight = await this.#putRight(marker, entry.index);
-      this.#progress = { index: entry.index, state: isRight ? "done" : "failed" };
+    if (isTarget) {
+      const isRepaired = await this.#runRepair(marker, entry.index);
+      this.#progress = { index: entry.index, state: isRepaired ? "done" : "failed" };
     }
-    if (this.#arrived !== undefined && this.#arrived.index <= entry.index)
-      await this.#dropArrived();
+    if (this.#incoming !== undefined && this.#incoming.index <= entry.index)
+      await this.#discardIncoming();
   }
 
-  async #dropArrived(): Promise<void> {
-    const copy = this.#arrived;
-    this.#arrived = undefined;
-    await copy?.done(false);
+  async #discardIncoming(): Promise<void> {
+    const snapshot = this.#incoming;
+    this.#incoming = undefined;
+    await snapshot?.done(false);
   }
 
-  async #fix(index: LogIndex): Promise<void> {
-    const { stateMachine } = this.#parts;
+  async #pin(index: LogIndex): Promise<void> {
+    const { stateMachine } = this.#deps;
     let content = false;
     const digest = await this.#digest();
     try {
       content = (await stateMachine.content?.fix())?.index === index;
     } catch (error) {
-      this.#note("content_not_fixed", error);
+      this.#logFailure("content_not_fixed", error);
     }
-    this.#fixed =
+    this.#pinned =
       digest?.position.index === index ? { index, shards: digest.shards, content } : undefined;
-    this.#touch();
+    this.#resetIdleTimer();
     const reached = this.#waiting.filter((one) => one.index <= index);
     this.#waiting = this.#waiting.filter((one) => one.index > index);
     for (const one of reached) one.reached.resolve();
@@ -206,9 +206,9 @@ export class Replica {
   /** Every replica applies the same marker, so a `digest` that throws must not stop the node. */
   async #digest(): Promise<Digest | undefined> {
     try {
-      return await this.#parts.stateMachine.digest();
+      return await this.#deps.stateMachine.digest();
     } catch (error) {
-      this.#note("digest_failed", error);
+      this.#logFailure("digest_failed", error);
       return undefined;
     }
   }
@@ -218,78 +218,81 @@ export class Replica {
     index: LogIndex,
     query: VerifyQuery & { readonly kind: Kind },
   ): Promise<VerifyReply<Kind>> {
-    const { host } = this.#parts;
+    const { host } = this.#deps;
     try {
-      await this.#reach(index);
-      this.#touch();
-      this.#questions += 1;
-      const result = (await this.#look(index, query)) as VerifyAnswers[Kind];
+      await this.#waitForMarker(index);
+      this.#resetIdleTimer();
+      this.#activeQueries += 1;
+      const result = (await this.#evaluate(index, query)) as VerifyAnswers[Kind];
       const applied = host.applied();
       return { status: "ready", applied, quarantined: this.isUnfit, result };
     } catch (error) {
       return { status: "unknown", reason: error instanceof Error ? error.message : String(error) };
     } finally {
-      this.#questions = Math.max(0, this.#questions - 1);
+      this.#activeQueries = Math.max(0, this.#activeQueries - 1);
     }
   }
 
-  async #look(index: LogIndex, query: VerifyQuery): Promise<VerifyAnswers[keyof VerifyAnswers]> {
+  async #evaluate(
+    index: LogIndex,
+    query: VerifyQuery,
+  ): Promise<VerifyAnswers[keyof VerifyAnswers]> {
     if (query.kind === "snapshot") return this.#outgoing === index;
     if (query.kind === "progress") {
       return this.#progress?.index === index ? this.#progress.state : "failed";
     }
-    const fixed = this.#fixed;
-    if (fixed?.index !== index) throw new Error("no content is pinned at the marker");
+    const pinned = this.#pinned;
+    if (pinned?.index !== index) throw new Error("no content is pinned at the marker");
     if (query.kind === "end") {
-      if (query.matchesMajority && this.#damage === undefined) this.#quarantined = false;
+      if (query.matchesMajority && this.#corruption === undefined) this.#quarantined = false;
       await this.#release();
       return null;
     }
-    if (this.#needsCopy) return contentOfNobody(this.#parts.host.self, query);
-    const { content } = this.#parts.stateMachine;
+    if (this.#needsSnapshot) return placeholderContent(this.#deps.host.self, query);
+    const { content } = this.#deps.stateMachine;
     if (query.kind === "digest" && (query.sample === null || content === undefined)) {
-      return { shards: fixed.shards, sample: null };
+      return { shards: pinned.shards, sample: null };
     }
     // Without inspectable content, the incremental checksums stand in for the recomputed ones.
     if (query.kind === "sums" && content === undefined) {
-      return { sums: fixed.shards, counts: fixed.shards.map(() => 0) };
+      return { sums: pinned.shards, counts: pinned.shards.map(() => 0) };
     }
-    if (content === undefined || !fixed.content) {
+    if (content === undefined || !pinned.content) {
       throw new Error("this replica's content cannot be inspected");
     }
     if (query.kind !== "digest") return content.inspect(query);
     const sample = query.sample === null ? null : await content.inspect(query.sample);
-    return { shards: fixed.shards, sample };
+    return { shards: pinned.shards, sample };
   }
 
-  async #reach(index: LogIndex): Promise<void> {
-    if (Math.max(this.#fixed?.index ?? 0, this.#parts.host.applied()) >= index) return;
+  async #waitForMarker(index: LogIndex): Promise<void> {
+    if (Math.max(this.#pinned?.index ?? 0, this.#deps.host.applied()) >= index) return;
     if (this.#waiting.length >= VERIFY_LIMITS.waitingMax)
       throw new Error("too many queries are waiting");
     const reached = deferred();
     const one = { index, reached };
     this.#waiting.push(one);
-    const cancel = this.#parts.timers.after(VERIFY_LIMITS.reachMsMax, () => reached.resolve());
+    const cancel = this.#deps.timers.after(VERIFY_LIMITS.reachMsMax, () => reached.resolve());
     await reached.promise;
     cancel();
     this.#waiting = this.#waiting.filter((other) => other !== one);
   }
 
-  async #putRight(
+  async #runRepair(
     marker: Exclude<Marker, { readonly action: "compare" }>,
     index: LogIndex,
   ): Promise<boolean> {
-    const { host, logger, clock } = this.#parts;
+    const { host, logger, clock } = this.#deps;
     this.#quarantined = true;
     // A leader must not pause apply, so it transfers leadership before it is repaired.
     if (host.leads()) return false;
     const startMs = clock.monotonicMs();
     const how = marker.action;
-    const before = this.#needsCopy ? undefined : this.#fixed?.shards;
+    const before = this.#needsSnapshot ? undefined : this.#pinned?.shards;
     const problem =
       how === "repair"
         ? await this.#repair(marker.keys, index)
-        : await this.#takeCopy(marker.source, index);
+        : await this.#installSnapshot(marker.source, index);
     const fields = { index, durationMs: Math.round(clock.monotonicMs() - startMs) };
     if (problem !== null) {
       const text = `[verification] The ${how} failed`;
@@ -298,8 +301,8 @@ export class Replica {
     }
     await this.#diagnose(marker, index, before);
     this.#quarantined = false;
-    this.#damage = undefined;
-    this.#parts.onRepaired(how);
+    this.#corruption = undefined;
+    this.#deps.onRepaired(how);
     logger.log("warn", "replica_repaired", `[verification] This replica was repaired`, {
       ...fields,
       how,
@@ -308,12 +311,12 @@ export class Replica {
   }
 
   /** A store that checks its own files diverges through corruption, which is reported elsewhere. */
-  async #diagnose(marker: Marker, index: LogIndex, before: Fixed["shards"] | undefined) {
-    const { stateMachine } = this.#parts;
+  async #diagnose(marker: Marker, index: LogIndex, before: PinnedContent["shards"] | undefined) {
+    const { stateMachine } = this.#deps;
     if (stateMachine.content?.check !== undefined) return;
     const after = (await this.#digest())?.shards;
     const sources = marker.action === "sync" ? [marker.source] : [];
-    const [source] = await this.#askAll(sources, index, { kind: "digest", sample: null });
+    const [source] = await this.#queryAll(sources, index, { kind: "digest", sample: null });
     const correct = source?.result.shards ?? after;
     if (after && correct) this.#divergence.onRepaired(index, { before, after, correct });
   }
@@ -323,18 +326,20 @@ export class Replica {
    * the result matches the incremental checksums of a majority of voters (FC-125).
    */
   async #repair(keys: readonly string[], index: LogIndex): Promise<string | null> {
-    const { host, stateMachine } = this.#parts;
+    const { host, stateMachine } = this.#deps;
     const { content } = stateMachine;
     if (content === undefined) return "this state machine cannot be repaired";
     const { voters, learners } = host.members();
     const others = [...voters, ...learners].filter((id) => id !== host.self);
     const [digests, records] = await Promise.all([
-      this.#askAll(others, index, { kind: "digest", sample: null }),
-      this.#askAll(others, index, { kind: "records", keys }),
+      this.#queryAll(others, index, { kind: "digest", sample: null }),
+      this.#queryAll(others, index, { kind: "records", keys }),
     ]);
-    const own = voters.includes(host.self) ? [this.#fixed?.shards ?? []] : [];
-    const kept = digests.flatMap(({ id, result }) => (voters.includes(id) ? [result.shards] : []));
-    const proof = majoritySums([...own, ...kept], voters.length);
+    const own = voters.includes(host.self) ? [this.#pinned?.shards ?? []] : [];
+    const checksums = digests.flatMap(({ id, result }) =>
+      voters.includes(id) ? [result.shards] : [],
+    );
+    const proof = majorityChecksums([...own, ...checksums], voters.length);
     if (proof === undefined) {
       const answered = digests.map(({ id }) => id).join(", ") || "nobody";
       return `no majority agrees on the checksums; responses from: ${answered}`;
@@ -353,12 +358,12 @@ export class Replica {
   }
 
   /** @returns the results of the nodes that responded */
-  async #askAll<Kind extends keyof VerifyAnswers>(
+  async #queryAll<Kind extends keyof VerifyAnswers>(
     nodes: readonly NodeId[],
     index: LogIndex,
     query: VerifyQuery & { readonly kind: Kind },
   ): Promise<readonly { readonly id: NodeId; readonly result: VerifyAnswers[Kind] }[]> {
-    const { host } = this.#parts;
+    const { host } = this.#deps;
     const ask = async (id: NodeId) => {
       const reply = await host.ask<Kind>(id, index, query, VERIFY_LIMITS.repairMsMax);
       return reply.status === "ready" ? [{ id, result: reply.result }] : [];
@@ -370,69 +375,70 @@ export class Replica {
    * Takes a snapshot at the marker and starts sending it. Apply is paused only while the snapshot
    * is taken.
    */
-  async #offerCopy(to: NodeId, index: LogIndex): Promise<void> {
-    const { host, stateMachine } = this.#parts;
+  async #sendSnapshot(to: NodeId, index: LogIndex): Promise<void> {
+    const { host, stateMachine } = this.#deps;
     if (this.#outgoing !== undefined) return;
     try {
-      const copy = await stateMachine.snapshot();
-      if (copy.position.index !== index) {
-        await copy.close();
+      const snapshot = await stateMachine.snapshot();
+      if (snapshot.position.index !== index) {
+        await snapshot.close();
         return;
       }
       this.#outgoing = index;
-      void host.sendCopy(to, copy).finally(() => {
+      void host.sendSnapshot(to, snapshot).finally(() => {
         this.#outgoing = undefined;
       });
     } catch (error) {
-      this.#note("copy_failed", error);
+      this.#logFailure("copy_failed", error);
     }
   }
 
   /** @returns true if the snapshot is kept for the current marker or a later one */
-  takeArrived(copy: ArrivedCopy): boolean {
-    if (copy.index <= this.#parts.host.applied() || this.#closed) return false;
-    void this.#dropArrived();
-    this.#arrived = copy;
+  acceptSnapshot(snapshot: IncomingSnapshot): boolean {
+    if (snapshot.index <= this.#deps.host.applied() || this.#closed) return false;
+    void this.#discardIncoming();
+    this.#incoming = snapshot;
     this.#arrival?.resolve();
     return true;
   }
 
-  async #takeCopy(source: NodeId, index: LogIndex): Promise<string | null> {
-    await this.#awaitCopy(source, index);
-    const copy = this.#arrived;
-    this.#arrived = undefined;
-    if (copy === undefined) return `no snapshot arrived from ${source}`;
-    const { stateMachine } = this.#parts;
-    const usable = copy.index === index && !this.#closed;
+  async #installSnapshot(source: NodeId, index: LogIndex): Promise<string | null> {
+    await this.#awaitSnapshot(source, index);
+    const snapshot = this.#incoming;
+    this.#incoming = undefined;
+    if (snapshot === undefined) return `no snapshot arrived from ${source}`;
+    const { stateMachine } = this.#deps;
+    const usable = snapshot.index === index && !this.#closed;
     try {
-      if (usable) await stateMachine.restore(copy.chunks(), await stateMachine.getWALPosition());
-      await copy.done(usable);
+      if (usable)
+        await stateMachine.restore(snapshot.chunks(), await stateMachine.getWALPosition());
+      await snapshot.done(usable);
     } catch (error) {
       if (error instanceof StateMachineError && error.code === "SNAPSHOT_INVALID") {
-        await copy.done(false);
+        await snapshot.done(false);
         return error.message;
       }
       // The store now holds either the old or the new state. Fail the node; recovery determines
       // which.
-      this.#parts.host.fail(error);
+      this.#deps.host.fail(error);
     }
     return usable
       ? (stateMachine.lost ?? null)
       : "the snapshot has another position than the marker";
   }
 
-  async #awaitCopy(source: NodeId, index: LogIndex): Promise<void> {
-    const { host, timers } = this.#parts;
-    const { copyPollMs, copyMissesMax } = VERIFY_LIMITS;
+  async #awaitSnapshot(source: NodeId, index: LogIndex): Promise<void> {
+    const { host, timers } = this.#deps;
+    const { transferPollMs: copyPollMs, pollFailuresMax: copyMissesMax } = VERIFY_LIMITS;
     for (let misses = 0; misses < copyMissesMax && !this.#closed; ) {
-      if (this.#arrived?.index === index) return;
+      if (this.#incoming?.index === index) return;
       const arrival = deferred();
       this.#arrival = arrival;
       const cancel = timers.after(copyPollMs, () => arrival.resolve());
       await this.#unlessClosing(arrival.promise);
       cancel();
       this.#arrival = undefined;
-      if (this.#arrived?.index === index) return;
+      if (this.#incoming?.index === index) return;
       const reply = await this.#unlessClosing(
         host.ask(source, index, { kind: "snapshot" }, VERIFY_LIMITS.reachMsMax),
       );
@@ -451,31 +457,31 @@ export class Replica {
     for (const { reached } of this.#waiting) reached.resolve();
     await this.#barrier;
     this.#idle?.();
-    await this.#dropArrived();
+    await this.#discardIncoming();
   }
 
-  #touch(): void {
+  #resetIdleTimer(): void {
     this.#idle?.();
-    this.#idle = this.#parts.timers.after(VERIFY_LIMITS.idleMsMax, () => {
-      if (this.#questions > 0) this.#touch();
+    this.#idle = this.#deps.timers.after(VERIFY_LIMITS.idleMsMax, () => {
+      if (this.#activeQueries > 0) this.#resetIdleTimer();
       else void this.#release();
     });
   }
 
   async #release(): Promise<void> {
-    const fixed = this.#fixed;
-    if (fixed === undefined || !fixed.content) return;
-    fixed.content = false;
+    const pinned = this.#pinned;
+    if (pinned === undefined || !pinned.content) return;
+    pinned.content = false;
     try {
-      await this.#parts.stateMachine.content?.release();
+      await this.#deps.stateMachine.content?.release();
     } catch (error) {
-      this.#note("content_not_released", error);
+      this.#logFailure("content_not_released", error);
     }
   }
 
-  #note(event: string, error: unknown): void {
+  #logFailure(event: string, error: unknown): void {
     const reason = error instanceof Error ? error.message : String(error);
-    this.#parts.logger.log("warn", event, `[verification] ${event.replaceAll("_", " ")}`, {
+    this.#deps.logger.log("warn", event, `[verification] ${event.replaceAll("_", " ")}`, {
       reason,
     });
   }
@@ -485,8 +491,11 @@ export class Replica {
  * Placeholder checksums for unusable data. A leader of any release sees every shard differ, and
  * sends a snapshot.
  */
-function contentOfNobody(self: NodeId, { kind }: VerifyQuery): VerifyAnswers[keyof VerifyAnswers] {
-  const sums = new Array<number>(VERIFY_LIMITS.shards).fill(sumOfNobody(self));
+function placeholderContent(
+  self: NodeId,
+  { kind }: VerifyQuery,
+): VerifyAnswers[keyof VerifyAnswers] {
+  const sums = new Array<number>(VERIFY_LIMITS.shards).fill(placeholderChecksum(self));
   if (kind === "digest") return { shards: sums, sample: null };
   if (kind === "sums") return { sums, counts: sums.map(() => 0) };
   throw new Error("the data of this node is corrupt");

@@ -2,15 +2,15 @@ import type { LogIndex, NodeId } from "../../base/index.js";
 import { ReplicationError } from "../errors.js";
 import type { ContentKey } from "../ports/index.js";
 import {
-  decide,
+  chooseRepair,
   differences,
   diffKeys,
   judge,
   type Mismatch,
-  type NodeSums,
+  placeholderChecksum,
+  type ReplicaChecksums,
   sampleShards,
   samplesDiffer,
-  sumOfNobody,
   type Verdict,
 } from "./core/judge.js";
 import { VERIFY_LIMITS } from "./core/limits.js";
@@ -25,24 +25,28 @@ import type { Members, ReplicaHost } from "./replica.js";
 import type { NamedMismatch, NodeReport, RoundReport } from "./report.js";
 
 /** A marker without its id. */
-export type Wish = Marker extends infer M ? (M extends Marker ? Omit<M, "id"> : never) : never;
+export type MarkerRequest = Marker extends infer M
+  ? M extends Marker
+    ? Omit<M, "id">
+    : never
+  : never;
 
 export interface RoundsHost extends Pick<ReplicaHost, "self" | "members" | "ask"> {
   /**
    * Proposes a marker, and resolves when this node has applied it.
    * @throws ReplicationError
    */
-  mark(wish: Wish): Promise<LogIndex>;
+  mark(request: MarkerRequest): Promise<LogIndex>;
   /** Transfers leadership to another node. */
   handOver(): void;
   pause(ms: number): Promise<void>;
 }
 
 type Reply<Kind extends keyof VerifyAnswers> = readonly [NodeId, VerifyReply<Kind>];
-type Wanted = { readonly keys: readonly string[] } | { readonly source: NodeId };
-type Found = Omit<NodeReport, "id" | "status" | "reason">;
+type RepairPlan = { readonly keys: readonly string[] } | { readonly source: NodeId };
+type Findings = Omit<NodeReport, "id" | "status" | "reason">;
 
-const NOTHING: Found = { shards: [], action: "none", mismatches: [], more: false };
+const NO_FINDINGS: Findings = { shards: [], action: "none", mismatches: [], more: false };
 
 /**
  * The leader's side of verification: appends a marker, collects and compares checksums, and narrows
@@ -53,8 +57,8 @@ export class Rounds {
   /**
    * Repair attempts per replica since it was last equal. After two, the replica gets a snapshot.
    */
-  readonly #tries = new Map<NodeId, number>();
-  #planned: { readonly node: NodeId; readonly wanted: Wanted } | undefined;
+  readonly #repairAttempts = new Map<NodeId, number>();
+  #planned: { readonly node: NodeId; readonly wanted: RepairPlan } | undefined;
   /**
    * The replicas to notify when the round ends, each with whether its content was verified as
    * correct.
@@ -79,9 +83,9 @@ export class Rounds {
       keysMax: VERIFY_LIMITS.sampleKeysMax,
       seed: index,
     };
-    const replies = await this.#askDigests(members, index, sample);
+    const replies = await this.#queryDigests(members, index, sample);
     if (differ(replies) || replies.some(isQuarantined)) return this.#full(members, index);
-    return this.#close(members, index, "sample", replies, undefined, new Map());
+    return this.#buildReport(members, index, "sample", replies, undefined, new Map());
   }
 
   /** VF-3: compares the checksums of all shards, recomputed from the stored data. */
@@ -99,82 +103,82 @@ export class Rounds {
   }
 
   async #full(members: Members, index: LogIndex): Promise<RoundReport> {
-    const kept = await this.#askDigests(members, index, null);
+    const digests = await this.#queryDigests(members, index, null);
     const stored = await Promise.all(
-      kept.map(async ([id, reply]): Promise<Reply<"sums">> => {
+      digests.map(async ([id, reply]): Promise<Reply<"sums">> => {
         if (reply.status === "unknown") return [id, reply];
-        return [id, await this.#host.ask(id, index, { kind: "sums" }, VERIFY_LIMITS.answerMsMax)];
+        return [id, await this.#host.ask(id, index, { kind: "sums" }, VERIFY_LIMITS.responseMsMax)];
       }),
     );
-    const nodes: NodeSums[] = [];
+    const nodes: ReplicaChecksums[] = [];
     // A replica that has lost its data does not count as a voter, so it cannot block a majority.
     let votersCount = members.voters.length;
     for (const [at, [node, sums]] of stored.entries()) {
-      const digest = kept[at]?.[1];
+      const digest = digests[at]?.[1];
       if (sums.status !== "ready" || digest?.status !== "ready") continue;
-      const isLost = sums.result.sums.every((sum) => sum === sumOfNobody(node));
+      const isLost = sums.result.sums.every((sum) => sum === placeholderChecksum(node));
       const isVoter = !isLost && members.voters.includes(node);
       if (isLost && members.voters.includes(node)) votersCount -= 1;
-      nodes.push({ node, isVoter, kept: digest.result.shards, stored: sums.result.sums });
+      nodes.push({ node, isVoter, incremental: digest.result.shards, stored: sums.result.sums });
     }
     const verdict = judge(votersCount, nodes);
     const leader = stored.find(([node]) => node === this.#host.self)?.[1];
     const ahead = leader?.status === "ready" ? leader.applied : index;
-    const found = new Map<NodeId, Found>();
+    const found = new Map<NodeId, Findings>();
     let isFree = true;
     for (const { node } of nodes) {
       const reply = stored.find(([id]) => id === node)?.[1];
       const gapEntries = ahead - (reply?.status === "ready" ? reply.applied : ahead);
-      const one = await this.#lookInto(node, verdict, nodes, { index, gapEntries, isFree });
+      const one = await this.#diagnose(node, verdict, nodes, { index, gapEntries, isFree });
       if (one.action !== "none" && one.action !== "report") isFree = false;
       found.set(node, one);
     }
-    return this.#close(members, index, "full", stored, verdict, found);
+    return this.#buildReport(members, index, "full", stored, verdict, found);
   }
 
-  async #lookInto(
+  async #diagnose(
     node: NodeId,
     verdict: Verdict,
-    nodes: readonly NodeSums[],
+    nodes: readonly ReplicaChecksums[],
     at: { readonly index: LogIndex; readonly gapEntries: number; readonly isFree: boolean },
-  ): Promise<Found> {
+  ): Promise<Findings> {
     const shards = verdict.differing.get(node) ?? [];
     if (shards.length === 0) {
-      if (!verdict.miscounted.has(node)) {
-        this.#tries.delete(node);
-        return verdict.undecided.length > 0 ? { ...NOTHING, action: "report" } : NOTHING;
+      if (!verdict.wrongChecksums.has(node)) {
+        this.#repairAttempts.delete(node);
+        return verdict.undecided.length > 0 ? { ...NO_FINDINGS, action: "report" } : NO_FINDINGS;
       }
-      return { ...NOTHING, action: this.#plan(node, at.isFree, { keys: [] }) };
+      return { ...NO_FINDINGS, action: this.#plan(node, at.isFree, { keys: [] }) };
     }
     const source = this.#sourceFor(verdict, nodes);
-    if (source === undefined) return { ...NOTHING, shards, action: "report", more: true };
+    if (source === undefined) return { ...NO_FINDINGS, shards, action: "report", more: true };
     const { mismatches, more } = await this.#narrow(node, source, shards, at.index);
-    const tried = this.#tries.get(node) ?? 0;
+    const tried = this.#repairAttempts.get(node) ?? 0;
     const count = more || tried >= 2 ? null : mismatches.length;
     const keys = mismatches.map(({ key }) => key);
-    const how = decide({ count, gapEntries: at.gapEntries });
-    const wanted = how === "repair" ? { keys } : { source };
-    return { shards, mismatches, more, action: this.#plan(node, at.isFree, wanted) };
+    const how = chooseRepair({ count, gapEntries: at.gapEntries });
+    const plan = how === "repair" ? { keys } : { source };
+    return { shards, mismatches, more, action: this.#plan(node, at.isFree, plan) };
   }
 
   /**
    * Chooses a correct replica as the repair source. Prefers a voter, and among those a follower,
    * because the source pauses apply to take a snapshot.
    */
-  #sourceFor(verdict: Verdict, nodes: readonly NodeSums[]): NodeId | undefined {
-    const sound = nodes.filter(
-      ({ node }) => !verdict.differing.has(node) && !verdict.miscounted.has(node),
+  #sourceFor(verdict: Verdict, nodes: readonly ReplicaChecksums[]): NodeId | undefined {
+    const correct = nodes.filter(
+      ({ node }) => !verdict.differing.has(node) && !verdict.wrongChecksums.has(node),
     );
-    const voters = sound.filter(({ isVoter }) => isVoter);
-    return (voters.find(({ node }) => node !== this.#host.self) ?? voters[0] ?? sound[0])?.node;
+    const voters = correct.filter(({ isVoter }) => isVoter);
+    return (voters.find(({ node }) => node !== this.#host.self) ?? voters[0] ?? correct[0])?.node;
   }
 
-  #plan(node: NodeId, isFree: boolean, wanted: Wanted): NodeReport["action"] {
+  #plan(node: NodeId, isFree: boolean, plan: RepairPlan): NodeReport["action"] {
     if (!isFree) return "wait";
-    this.#planned = { node, wanted };
+    this.#planned = { node, wanted: plan };
     if (node === this.#host.self) return "hand_over";
-    if ("source" in wanted) return "sync";
-    return wanted.keys.length === 0 ? "recount" : "repair";
+    if ("source" in plan) return "sync";
+    return plan.keys.length === 0 ? "recount" : "repair";
   }
 
   /**
@@ -201,8 +205,8 @@ export class Rounds {
       const hint = `start ${node}, then run the command again`;
       throw new ReplicationError("CONFLICT", `${node} does not answer: ${found.reason}`, { hint });
     }
-    const sound = nodes.filter(({ id, status }) => id !== node && status === "equal");
-    const source = (sound.find(({ id }) => id !== self) ?? sound[0])?.id;
+    const correct = nodes.filter(({ id, status }) => id !== node && status === "equal");
+    const source = (correct.find(({ id }) => id !== self) ?? correct[0])?.id;
     if (source === undefined) {
       const hint = "inspect the differences: nornicctl verify";
       throw new ReplicationError("CONFLICT", "no other node is known to have correct data", {
@@ -210,7 +214,7 @@ export class Rounds {
       });
     }
     const index = await this.#host.mark({ action: "sync", node, source });
-    const isDone = await this.#seeThrough(node, index);
+    const isDone = await this.#awaitRepair(node, index);
     this.#ends = nodes.flatMap(({ id, status }) => (status === "unknown" ? [] : [[id, false]]));
     await this.finish();
     if (isDone) return index;
@@ -226,26 +230,26 @@ export class Rounds {
   async finish(): Promise<void> {
     const planned = this.#planned;
     this.#planned = undefined;
-    if (planned !== undefined) await this.#act(planned.node, planned.wanted);
+    if (planned !== undefined) await this.#repair(planned.node, planned.wanted);
     const ends = this.#ends;
     this.#ends = [];
     for (const [id, matchesMajority] of ends) {
       const end = { kind: "end" as const, matchesMajority };
-      void this.#host.ask(id, this.#lastMark, end, VERIFY_LIMITS.answerMsMax);
+      void this.#host.ask(id, this.#lastMark, end, VERIFY_LIMITS.responseMsMax);
     }
   }
 
-  async #act(node: NodeId, wanted: Wanted): Promise<void> {
+  async #repair(node: NodeId, plan: RepairPlan): Promise<void> {
     if (node === this.#host.self) {
       this.#host.handOver();
       return;
     }
-    const isSync = "source" in wanted;
-    if (!isSync) this.#tries.set(node, (this.#tries.get(node) ?? 0) + 1);
-    const wish = isSync
-      ? { action: "sync" as const, node, source: wanted.source }
-      : { action: "repair" as const, node, keys: wanted.keys };
-    await this.#seeThrough(node, await this.#host.mark(wish));
+    const isSync = "source" in plan;
+    if (!isSync) this.#repairAttempts.set(node, (this.#repairAttempts.get(node) ?? 0) + 1);
+    const request = isSync
+      ? { action: "sync" as const, node, source: plan.source }
+      : { action: "repair" as const, node, keys: plan.keys };
+    await this.#awaitRepair(node, await this.#host.mark(request));
   }
 
   /**
@@ -253,9 +257,13 @@ export class Rounds {
    * pinned content that the repair reads.
    * @returns whether the replica reported success
    */
-  async #seeThrough(node: NodeId, index: LogIndex): Promise<boolean> {
+  async #awaitRepair(node: NodeId, index: LogIndex): Promise<boolean> {
     this.#lastMark = index;
-    const { copyPollMs, copyMissesMax, reachMsMax } = VERIFY_LIMITS;
+    const {
+      transferPollMs: copyPollMs,
+      pollFailuresMax: copyMissesMax,
+      reachMsMax,
+    } = VERIFY_LIMITS;
     for (let misses = 0; misses < copyMissesMax; ) {
       const query = { kind: "progress" } as const;
       const reply = await this.#host.ask(node, index, query, 2 * reachMsMax);
@@ -271,7 +279,7 @@ export class Rounds {
     const unknown = { mismatches: [] as readonly NamedMismatch[], more: true };
     const { narrowMax, keysMax } = VERIFY_LIMITS;
     const first = shards.slice(0, narrowMax);
-    const buckets = await this.#askTwo(node, source, index, { kind: "buckets", shards: first });
+    const buckets = await this.#queryPair(node, source, index, { kind: "buckets", shards: first });
     if (buckets === undefined) return unknown;
     const all = first.flatMap((shard, at) =>
       differences(buckets.here[at] ?? [], buckets.right[at] ?? []).map(
@@ -279,7 +287,7 @@ export class Rounds {
       ),
     );
     const places = all.slice(0, narrowMax);
-    const keys = await this.#askTwo(node, source, index, { kind: "keys", places, keysMax });
+    const keys = await this.#queryPair(node, source, index, { kind: "keys", places, keysMax });
     if (keys === undefined || keys.here === null || keys.right === null) return unknown;
     const found = diffKeys(keys.here as readonly ContentKey[], keys.right as readonly ContentKey[]);
     const named = found.slice(0, VERIFY_LIMITS.repairKeysMax + 1);
@@ -295,7 +303,7 @@ export class Rounds {
   ): Promise<readonly NamedMismatch[]> {
     const indexes = found.flatMap(({ version, rightVersion }) => [version ?? 0, rightVersion ?? 0]);
     const query = { kind: "commands" as const, indexes };
-    const reply = await this.#host.ask(source, index, query, VERIFY_LIMITS.answerMsMax);
+    const reply = await this.#host.ask(source, index, query, VERIFY_LIMITS.responseMsMax);
     const texts = reply.status === "ready" ? reply.result : [];
     return found.map((one, at) => ({
       ...one,
@@ -304,14 +312,16 @@ export class Rounds {
     }));
   }
 
-  async #askTwo<Kind extends keyof VerifyAnswers>(
+  async #queryPair<Kind extends keyof VerifyAnswers>(
     node: NodeId,
     source: NodeId,
     index: LogIndex,
     query: VerifyQuery & { readonly kind: Kind },
   ) {
     const [here, right] = await Promise.all(
-      [node, source].map((id) => this.#host.ask<Kind>(id, index, query, VERIFY_LIMITS.answerMsMax)),
+      [node, source].map((id) =>
+        this.#host.ask<Kind>(id, index, query, VERIFY_LIMITS.responseMsMax),
+      ),
     );
     if (here?.status !== "ready" || right?.status !== "ready") return undefined;
     return { here: here.result, right: right.result };
@@ -320,7 +330,7 @@ export class Rounds {
   /**
    * Collects the incremental checksums. Only replicas that respond get the more expensive queries.
    */
-  #askDigests(
+  #queryDigests(
     { voters, learners }: Members,
     index: LogIndex,
     sample: DigestQuery["sample"],
@@ -334,21 +344,21 @@ export class Rounds {
   }
 
   /** Builds the round's report, and records which replicas to notify when it ends. */
-  #close(
+  #buildReport(
     members: Members,
     index: LogIndex,
     depth: RoundReport["depth"],
     replies: readonly Reply<"sums" | "digest">[],
     verdict: Verdict | undefined,
-    found: ReadonlyMap<NodeId, Found>,
+    found: ReadonlyMap<NodeId, Findings>,
   ): RoundReport {
     const nodes = replies.map(([id, reply]): NodeReport => {
-      const one = found.get(id) ?? NOTHING;
+      const one = found.get(id) ?? NO_FINDINGS;
       const differs = one.action !== "none";
       const matchesMajority = depth === "full" && !differs && reply.status === "ready";
       if (reply.status === "ready") this.#ends.push([id, matchesMajority]);
       if (reply.status === "unknown") {
-        return { id, status: "unknown", reason: reply.reason, ...NOTHING };
+        return { id, status: "unknown", reason: reply.reason, ...NO_FINDINGS };
       }
       return { id, status: differs ? "different" : "equal", reason: null, ...one };
     });

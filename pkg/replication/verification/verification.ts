@@ -30,7 +30,7 @@ import type { VerifyAnswers, VerifyQuery, VerifyReply } from "./core/messages.js
 import { NOT_DETERMINISTIC_HINT } from "./divergence-diagnosis.js";
 import { writeDump } from "./dump.js";
 import { Markers } from "./markers.js";
-import { type ArrivedCopy, type Members, Replica } from "./replica.js";
+import { type IncomingSnapshot, type Members, Replica } from "./replica.js";
 import type { RoundReport } from "./report.js";
 import { Rounds } from "./rounds.js";
 import { replyFromPeer, replyToPeer, requestFromPeer, requestToPeer } from "./wire.js";
@@ -46,14 +46,14 @@ export interface VerificationHost {
   append(write: Write): void;
   connection(id: NodeId): PeerConnection | undefined;
   /** Sends a forced snapshot and closes it. Resolves when the transfer has succeeded or failed. */
-  sendCopy(to: NodeId, copy: SnapshotReader): Promise<void>;
+  sendSnapshot(to: NodeId, snapshot: SnapshotReader): Promise<void>;
   handOver(): void;
   /** Asks the leader to run a full verification. */
   verifyAtLeader(leader: NodeId): Promise<JsonValue>;
   fail(error: unknown): void;
 }
 
-export interface VerificationParts {
+export interface VerificationDeps {
   readonly stateMachine: StateMachine;
   readonly fileSystem: FileSystem;
   /** A dedicated directory for report files. */
@@ -78,27 +78,32 @@ const LEADER_WAIT_MS_MAX = 10_000;
  * leader.
  */
 export class Verification {
-  readonly #parts: VerificationParts;
+  readonly #deps: VerificationDeps;
   readonly #host: VerificationHost;
   readonly #replica: Replica;
   readonly #rounds: Rounds;
-  readonly #meters: { rounds: Counter; mismatches: Counter; repairs: Counter; duration: Histogram };
+  readonly #metrics: {
+    rounds: Counter;
+    mismatches: Counter;
+    repairs: Counter;
+    duration: Histogram;
+  };
   readonly #markers: Markers;
   #round: number;
   #nextMs: number | undefined;
   #isUrgent = false;
   #nextRequestMs = Number.NEGATIVE_INFINITY;
-  #requestBackoffMs: number = VERIFY_LIMITS.againMs;
-  readonly #silent = new Map<NodeId, string>();
+  #requestBackoffMs: number = VERIFY_LIMITS.recheckMs;
+  readonly #unresponsive = new Map<NodeId, string>();
   #running: Deferred<void> | undefined;
   #closed = false;
 
-  constructor(parts: VerificationParts, host: VerificationHost) {
-    this.#parts = parts;
+  constructor(deps: VerificationDeps, host: VerificationHost) {
+    this.#deps = deps;
     this.#host = host;
-    const { metrics, clock } = parts;
-    this.#round = Math.floor(clock.wallMs() / parts.intervalMs);
-    this.#meters = {
+    const { metrics, clock } = deps;
+    this.#round = Math.floor(clock.wallMs() / deps.intervalMs);
+    this.#metrics = {
       rounds: metrics.counter(
         "nornicdb_verification_rounds_total",
         "Verification rounds run by this node as leader",
@@ -120,26 +125,26 @@ export class Verification {
       ),
     };
     for (const result of ["equal", "different", "unknown"] as const)
-      this.#meters.rounds.add(0, { result });
-    for (const how of ["repair", "sync"] as const) this.#meters.repairs.add(0, { how });
-    const ask = this.#ask.bind(this);
+      this.#metrics.rounds.add(0, { result });
+    for (const how of ["repair", "sync"] as const) this.#metrics.repairs.add(0, { how });
+    const ask = this.#query.bind(this);
     this.#replica = new Replica({
-      ...parts,
+      ...deps,
       host: {
         self: host.self,
         members: () => host.members(),
         leads: () => host.leads(),
         applied: () => host.applied(),
         ask,
-        sendCopy: (to, copy) => host.sendCopy(to, copy),
+        sendSnapshot: (to, snapshot) => host.sendSnapshot(to, snapshot),
         fail: (error) => host.fail(error),
       },
-      onRepaired: (how) => this.#meters.repairs.add(1, { how }),
+      onRepaired: (how) => this.#metrics.repairs.add(1, { how }),
     });
     this.#markers = new Markers({
       self: host.self,
       clock,
-      timers: parts.timers,
+      timers: deps.timers,
       leads: () => host.leads(),
       leader: () => host.leader(),
       append: (write) => host.append(write),
@@ -149,12 +154,12 @@ export class Verification {
       self: host.self,
       members: () => host.members(),
       ask,
-      mark: (wish) => this.#markers.propose(wish),
+      mark: (request) => this.#markers.propose(request),
       handOver: () => {
         this.#replica.quarantine();
         host.handOver();
       },
-      pause: (ms) => delay(parts.timers, ms),
+      pause: (ms) => delay(deps.timers, ms),
     });
   }
 
@@ -171,9 +176,9 @@ export class Verification {
     return this.#replica.atMarker(entry, replayedUpTo);
   }
 
-  /** See `Replica.setDamage`. */
-  setDamage(found: ContentCheck | undefined): void {
-    this.#replica.setDamage(found);
+  /** See `Replica.setCorruption`. */
+  setCorruption(found: ContentCheck | undefined): void {
+    this.#replica.setCorruption(found);
   }
 
   /** VF-9: the error for strong reads while this replica is quarantined; otherwise undefined. */
@@ -182,7 +187,7 @@ export class Verification {
     return new ReplicationError(
       "LAGGING",
       "this node's data differs from the majority's and is being repaired",
-      { retryAfterMs: VERIFY_LIMITS.againMs, hint: "read from another node" },
+      { retryAfterMs: VERIFY_LIMITS.recheckMs, hint: "read from another node" },
     );
   }
 
@@ -196,27 +201,27 @@ export class Verification {
     return replyToPeer(await this.#replica.answer(index, query));
   }
 
-  takeArrived(copy: ArrivedCopy): boolean {
-    return this.#replica.takeArrived(copy);
+  acceptSnapshot(snapshot: IncomingSnapshot): boolean {
+    return this.#replica.acceptSnapshot(snapshot);
   }
 
   /** Call about every 100 ms. */
   tick(): void {
-    const nowMs = this.#parts.clock.monotonicMs();
+    const nowMs = this.#deps.clock.monotonicMs();
     if (!this.#host.leads()) {
       this.#nextMs = undefined;
       this.#requestSnapshot(nowMs);
       return;
     }
-    this.#nextMs ??= nowMs + this.#parts.intervalMs;
+    this.#nextMs ??= nowMs + this.#deps.intervalMs;
     if (this.#running !== undefined) return;
     if (this.#replica.isUnfit) {
       // This node was elected although its content is known to be wrong.
-      void this.#alone(() => this.#leadNoMore());
+      void this.#exclusively(() => this.#stepDown());
       return;
     }
     if (nowMs < this.#nextMs) return;
-    void this.#alone(() => this.#periodic());
+    void this.#exclusively(() => this.#periodic());
   }
 
   /**
@@ -225,17 +230,17 @@ export class Verification {
    */
   async verify(): Promise<JsonValue> {
     while (this.#running !== undefined) await this.#running.promise;
-    return this.#alone(async () => {
+    return this.#exclusively(async () => {
       const rounds: RoundReport[] = [];
-      for (let left = VERIFY_LIMITS.orderRoundsMax; left > 0; left -= 1) {
+      for (let left = VERIFY_LIMITS.commandRoundsMax; left > 0; left -= 1) {
         const report = await this.#publish(() => this.#rounds.full());
         rounds.push(report);
         const actions = new Set(report.nodes.map(({ action }) => action));
-        if (actions.has("hand_over")) return toJson(rounds, await this.#atNextLeader());
-        const goesOn = ["repair", "recount", "sync", "wait"].some((one) =>
+        if (actions.has("hand_over")) return toJson(rounds, await this.#verifyAtNextLeader());
+        const hasRepairs = ["repair", "recount", "sync", "wait"].some((one) =>
           actions.has(one as never),
         );
-        if (!goesOn && (rounds.length === 1 || report.result === "equal")) break;
+        if (!hasRepairs && (rounds.length === 1 || report.result === "equal")) break;
       }
       return toJson(rounds, null);
     });
@@ -248,9 +253,9 @@ export class Verification {
    */
   async reseed(node: NodeId): Promise<JsonValue> {
     while (this.#running !== undefined) await this.#running.promise;
-    return this.#alone(async () => {
+    return this.#exclusively(async () => {
       const report = await this.#publish(() =>
-        this.#rounds.sample(this.#round, this.#parts.sampleRatio),
+        this.#rounds.sample(this.#round, this.#deps.sampleRatio),
       );
       return { index: await this.#rounds.reseed(node, report) };
     });
@@ -268,9 +273,9 @@ export class Verification {
    * next round.
    */
   #requestSnapshot(nowMs: number): void {
-    const { stateMachine, clock, intervalMs } = this.#parts;
+    const { stateMachine, clock, intervalMs } = this.#deps;
     if (stateMachine.lost === undefined) {
-      this.#requestBackoffMs = VERIFY_LIMITS.againMs;
+      this.#requestBackoffMs = VERIFY_LIMITS.recheckMs;
       return;
     }
     const leader = this.#host.leader();
@@ -283,7 +288,7 @@ export class Verification {
     this.#host.verifyAtLeader(leader).then(backOff, backOff);
   }
 
-  async #alone<T>(body: () => Promise<T>): Promise<T> {
+  async #exclusively<T>(body: () => Promise<T>): Promise<T> {
     const running = deferred<void>();
     this.#running = running;
     try {
@@ -294,84 +299,84 @@ export class Verification {
     }
   }
 
-  async #leadNoMore(): Promise<void> {
+  async #stepDown(): Promise<void> {
     this.#host.handOver();
-    await this.#atNextLeader().catch(() => {});
+    await this.#verifyAtNextLeader().catch(() => {});
   }
 
   async #periodic(): Promise<void> {
-    const { clock, intervalMs, logger } = this.#parts;
+    const { clock, intervalMs, logger } = this.#deps;
     const isUrgent = this.#isUrgent;
     this.#isUrgent = false;
     try {
       const report = await this.#publish(() =>
-        isUrgent ? this.#rounds.full() : this.#rounds.sample(this.#round, this.#parts.sampleRatio),
+        isUrgent ? this.#rounds.full() : this.#rounds.sample(this.#round, this.#deps.sampleRatio),
       );
       if (report.depth === "sample") this.#round += 1;
       const actions = report.nodes.map(({ action }) => action);
       this.#isUrgent = actions.some((action) => action !== "none" && action !== "report");
-      if (actions.includes("hand_over")) await this.#atNextLeader();
+      if (actions.includes("hand_over")) await this.#verifyAtNextLeader();
     } catch (error) {
       const reason = error instanceof Error ? error.message : String(error);
-      this.#meters.rounds.add(1, { result: "unknown" });
+      this.#metrics.rounds.add(1, { result: "unknown" });
       logger.log("debug", "verification_skipped", "[verification] The replicas were not compared", {
         reason,
       });
     }
-    this.#nextMs = clock.monotonicMs() + (this.#isUrgent ? VERIFY_LIMITS.againMs : intervalMs);
+    this.#nextMs = clock.monotonicMs() + (this.#isUrgent ? VERIFY_LIMITS.recheckMs : intervalMs);
   }
 
   /** Runs one round, and reports its findings before any repair starts. */
   async #publish(round: () => Promise<RoundReport>): Promise<RoundReport> {
-    const { clock } = this.#parts;
+    const { clock } = this.#deps;
     const startMs = clock.monotonicMs();
     const report = await round();
-    this.#meters.duration.observe((clock.monotonicMs() - startMs) / 1_000);
-    this.#meters.rounds.add(1, { result: report.result });
-    this.#noteSilent(report);
-    const told = report.result === "different" ? await this.#alarm(report) : report;
+    this.#metrics.duration.observe((clock.monotonicMs() - startMs) / 1_000);
+    this.#metrics.rounds.add(1, { result: report.result });
+    this.#logUnresponsive(report);
+    const published = report.result === "different" ? await this.#reportDivergence(report) : report;
     const { index, depth } = report;
     const text = `[verification] Replicas: ${report.result}`;
-    this.#parts.logger.log("debug", "replicas_compared", text, { index, depth });
+    this.#deps.logger.log("debug", "replicas_compared", text, { index, depth });
     await this.#rounds.finish();
-    return told;
+    return published;
   }
 
   /** Logs a replica that cannot be compared once, and again whenever the reason changes. */
-  #noteSilent(report: RoundReport): void {
+  #logUnresponsive(report: RoundReport): void {
     for (const { id, reason } of report.nodes) {
-      if (reason === null) this.#silent.delete(id);
-      else if (this.#silent.get(id) !== reason) {
-        this.#silent.set(id, reason);
+      if (reason === null) this.#unresponsive.delete(id);
+      else if (this.#unresponsive.get(id) !== reason) {
+        this.#unresponsive.set(id, reason);
         const text = "[verification] A replica could not be compared";
         const fields = { index: report.index, peer: id, reason };
-        this.#parts.logger.log("warn", "replica_not_compared", text, fields);
+        this.#deps.logger.log("warn", "replica_not_compared", text, fields);
       }
     }
   }
 
-  async #alarm(report: RoundReport): Promise<RoundReport> {
+  async #reportDivergence(report: RoundReport): Promise<RoundReport> {
     const { index, depth } = report;
     const dump = await this.#dump(report);
     for (const { id, status, action, mismatches, shards, more } of report.nodes) {
       if (status !== "different") continue;
       const differences = mismatches.length > 0 ? mismatches.length : shards.length;
-      this.#meters.mismatches.add(differences);
+      this.#metrics.mismatches.add(differences);
       const text = "[verification] A replica differs from the others";
       const fields = { index, depth, peer: id, differences, more, action, dump };
-      this.#parts.logger.log("error", "replica_differs", text, fields);
+      this.#deps.logger.log("error", "replica_differs", text, fields);
     }
-    if (report.undecided.length > 0 && this.#parts.stateMachine.content?.check === undefined) {
+    if (report.undecided.length > 0 && this.#deps.stateMachine.content?.check === undefined) {
       const text =
         "[verification] The replicas applied the same log and no majority agrees: apply is not deterministic";
       const fields = { index, dump, hint: NOT_DETERMINISTIC_HINT };
-      this.#parts.logger.log("error", "apply_not_deterministic", text, fields);
+      this.#deps.logger.log("error", "apply_not_deterministic", text, fields);
     }
     return { ...report, dump };
   }
 
   async #dump(report: RoundReport): Promise<string | null> {
-    const { fileSystem, directory, clock, logger } = this.#parts;
+    const { fileSystem, directory, clock, logger } = this.#deps;
     try {
       return await writeDump(fileSystem, directory, { at: clock.wallMs(), ...report });
     } catch (error) {
@@ -387,7 +392,7 @@ export class Verification {
     }
   }
 
-  async #ask<Kind extends keyof VerifyAnswers>(
+  async #query<Kind extends keyof VerifyAnswers>(
     to: NodeId,
     index: LogIndex,
     query: VerifyQuery & { readonly kind: Kind },
@@ -408,8 +413,8 @@ export class Verification {
   }
 
   /** VF-8: after a divergent leader has stepped down, asks its successor to verify again. */
-  async #atNextLeader(): Promise<JsonValue> {
-    const { timers, clock } = this.#parts;
+  async #verifyAtNextLeader(): Promise<JsonValue> {
+    const { timers, clock } = this.#deps;
     const untilMs = clock.monotonicMs() + LEADER_WAIT_MS_MAX;
     while (clock.monotonicMs() < untilMs && !this.#closed) {
       const leader = this.#host.leader();

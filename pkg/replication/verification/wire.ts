@@ -139,17 +139,17 @@ function toResult(fields: PayloadFields, query: VerifyQuery): VerifyAnswers[keyo
       return null;
     case "sums": {
       const result = fields.fields("result");
-      return { sums: toSums(result, "sums"), counts: toSums(result, "counts") };
+      return { sums: toChecksums(result, "sums"), counts: toChecksums(result, "counts") };
     }
     case "digest": {
       const result = fields.fields("result");
       const sample = result.value("sample") === null ? null : toSamples(result, "sample");
-      return { shards: toSums(result, "shards"), sample };
+      return { shards: toChecksums(result, "shards"), sample };
     }
     case "sample":
       return toSamples(fields, "result");
     case "buckets":
-      return fields.list("result", query.shards.length).map((sums) => checkSums(fields, sums));
+      return fields.list("result", query.shards.length).map((sums) => parseChecksums(fields, sums));
     case "keys":
       return fields.value("result") === null ? null : toContentKeys(fields);
     case "records":
@@ -186,11 +186,11 @@ function toSamples(fields: PayloadFields, name: string): ContentAnswers["sample"
   });
 }
 
-function toSums(fields: PayloadFields, name: string): readonly number[] {
-  return checkSums(fields, fields.value(name));
+function toChecksums(fields: PayloadFields, name: string): readonly number[] {
+  return parseChecksums(fields, fields.value(name));
 }
 
-function checkSums(fields: PayloadFields, value: PeerPayload | undefined): readonly number[] {
+function parseChecksums(fields: PayloadFields, value: PeerPayload | undefined): readonly number[] {
   if (Array.isArray(value) && value.length === shards && value.every(isSafeCount)) return value;
   throw fields.bad("result", `${shards} non-negative integers`);
 }

@@ -3,7 +3,7 @@ import { type NodeId, toLogIndex, toTerm } from "../../../pkg/base/index.js";
 import { RecordFiles } from "../../../pkg/replication/arbiter/witness/record-files.js";
 import { FailoverLog } from "../../../pkg/replication/failover-log.js";
 import { FailoverPause } from "../../../pkg/replication/ha-standby/failover-pause.js";
-import { InstallingFile } from "../../../pkg/replication/ha-standby/installing-file.js";
+import { InstallMarker } from "../../../pkg/replication/ha-standby/installing-file.js";
 import { SalvageFiles } from "../../../pkg/replication/ha-standby/salvage/salvage-files.js";
 import { type Entry, encodeLevel } from "../../../pkg/replication/ports/index.js";
 import {
@@ -62,7 +62,7 @@ it("the small files of a data directory keep their names and bytes", async () =>
       configs: [{ index: toLogIndex(2), membership: MEMBERSHIP }],
       installing: position,
     });
-    await new InstallingFile(fileSystem, directory).write(position);
+    await new InstallMarker(fileSystem, directory).write(position);
     const lease = { epoch, holder: N1, inSync: [N2], ttlMs: 900, released: false };
     await new RecordFiles(directory, fileSystem).write("witness", lease);
 

@@ -1,10 +1,10 @@
 import { expect, it } from "vitest";
 import { type NodeId, type RegionId, toLogIndex, toTerm } from "../../../pkg/base/index.js";
 import {
-  answerMessage,
   requestMessage,
-  toAnswer,
+  responseMessage,
   toRequest,
+  toResponse,
   type WitnessRequest,
 } from "../../../pkg/replication/arbiter/witness/messages.js";
 import { answerOrder, orderAt } from "../../../pkg/replication/driver/node-orders.js";
@@ -425,7 +425,7 @@ it("witness messages keep their bytes", () => {
     wait: { kind: "wait", known: record, waitMs: 500 },
   };
   expectFrames("witness-requests", requests, requestMessage, toRequest);
-  expectFrames("witness-responses", { granted: { ok: true, record } }, answerMessage, toAnswer);
+  expectFrames("witness-responses", { granted: { ok: true, record } }, responseMessage, toResponse);
 });
 
 it("admin commands and control messages keep their bytes", async () => {

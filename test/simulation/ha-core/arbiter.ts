@@ -2,7 +2,7 @@ import type { NodeId, Term } from "../../../pkg/base/index.js";
 import type { ArbiterRequest } from "../../../pkg/replication/ha-standby/core/index.js";
 import type { LeaseRecord } from "../../../pkg/replication/ports/index.js";
 
-export interface Answer {
+export interface ArbiterResponse {
   readonly ok: boolean;
   readonly record: LeaseRecord;
 }
@@ -15,7 +15,7 @@ export class SimArbiter {
   /** The holder before the newest grant. */
   before: NodeId | null = null;
   /** The newest grant was for a forced promotion, and no node has become primary since. */
-  ordered = false;
+  forced = false;
   #endsAt = 0;
   #released = false;
 
@@ -35,7 +35,7 @@ export class SimArbiter {
     if (!this.#released) this.#endsAt = this.now() + this.ttl;
   }
 
-  handle(from: NodeId, request: ArbiterRequest): Answer {
+  handle(from: NodeId, request: ArbiterRequest): ArbiterResponse {
     const ok = this.#decide(from, request);
     return { ok, record: this.record() };
   }
@@ -54,14 +54,14 @@ export class SimArbiter {
     return true;
   }
 
-  #isAsReckoned(inSync: readonly NodeId[] = this.inSync): boolean {
+  #isInSyncSet(inSync: readonly NodeId[] = this.inSync): boolean {
     return [...inSync].sort().join() === [...this.inSync].sort().join();
   }
 
   #acquire(from: NodeId, request: Extract<ArbiterRequest, { op: "acquire" }>): boolean {
     if (this.record().held && this.holder !== from) return false;
     if (request.ifEpoch !== this.epoch) return false;
-    if (!this.#isAsReckoned(request.ifInSync)) return false;
+    if (!this.#isInSyncSet(request.ifInSync)) return false;
     if (this.epoch > 0 && !request.force && !this.inSync.includes(from)) return false;
     this.epoch = Math.max(this.epoch + 1, request.epoch);
     this.before = this.holder;

@@ -53,7 +53,7 @@ export class Checker {
    */
   #forked = false;
   /** Entries that a node had received but lost in a crash. */
-  readonly #forgotten = new Set<Entry>();
+  readonly #lostInCrash = new Set<Entry>();
   answers = 0;
   reads = 0;
   promotions = 0;
@@ -136,7 +136,7 @@ export class Checker {
    */
   onCrash(node: SimNode): void {
     for (const entry of node.live.entries) {
-      if (!node.durable.holds(entry)) this.#forgotten.add(entry);
+      if (!node.durable.holds(entry)) this.#lostInCrash.add(entry);
     }
     if (this.swarm.syncMode === "sync") return;
     for (const one of this.acked.slice(-200)) {
@@ -166,15 +166,15 @@ export class Checker {
       throw new Violation(`${known} and ${key} both lead ${epoch}`);
     this.#primaries.set(epoch, key);
     this.promotions += 1;
-    const grounds = before.claim?.grounds ?? null;
-    const forced = isLossAccepted(before.claim) || this.arbiter.ordered;
-    this.arbiter.ordered = false;
+    const promotionReason = before.claim?.grounds ?? null;
+    const forced = isLossAccepted(before.claim) || this.arbiter.forced;
+    this.arbiter.forced = false;
     if (before.claim?.othersStopped === true && epoch < this.#newest.epoch) this.#forked = true;
-    if (grounds === "follow" && !node.contact) {
+    if (promotionReason === "follow" && !node.contact) {
       throw new Violation(`${node.id} is promoted without contact with a primary since it started`);
     }
-    if (grounds === "follow") this.#checkHeard(node, before.claim);
-    if (grounds === "own" && this.isExclusive && this.#newest.epoch > 0) {
+    if (promotionReason === "follow") this.#checkFenced(node, before.claim);
+    if (promotionReason === "own" && this.isExclusive && this.#newest.epoch > 0) {
       const { before: id } = this.arbiter;
       const isHolder = id === null ? this.#holders.has(node.id) : id === node.id;
       if (!isHolder)
@@ -183,13 +183,13 @@ export class Checker {
         );
     }
     this.#holders.add(node.id);
-    this.#checkLoss(node, forced, grounds === "own");
+    this.#checkLoss(node, forced, promotionReason === "own");
   }
 
   /**
    * In `semi_sync` mode any other in-sync standby may be the only one with an acknowledged write.
    */
-  #checkHeard(node: SimNode, claim: HaState["claim"]): void {
+  #checkFenced(node: SimNode, claim: HaState["claim"]): void {
     if (this.swarm.arbiter !== "lease" || this.swarm.syncMode !== "semi_sync") return;
     const { holder, inSync } = claim?.record ?? { holder: node.id, inSync: [] };
     const needed = inSync.filter((id) => id !== node.id && id !== holder);
@@ -204,7 +204,7 @@ export class Checker {
     for (const one of this.acked) {
       const { index, term } = one.entry;
       if (one.excused || node.live.holds(one.entry)) continue;
-      const isDisk = isOwn && one.by === node.id && !this.burnt.has(one.entry.payload);
+      const isDisk = isOwn && one.by === node.id && !this.wiped.has(one.entry.payload);
       if (!isDisk && (one.fragile || this.#mayLose(one, forced))) {
         one.excused = true;
         this.lostByMode += 1;
@@ -222,7 +222,7 @@ export class Checker {
     const { syncMode, arbiter, policy, fallbackTicks } = this.swarm;
     if (forced || this.#forked || syncMode === "async") return true;
     const isKept = [...this.nodes.values()].some(({ durable }) => durable.holds(entry));
-    if (!isKept && this.burnt.has(entry.payload)) return true;
+    if (!isKept && this.wiped.has(entry.payload)) return true;
     if (arbiter === "lease" || policy === "consistency") return false;
     return syncMode === "semi_sync" || fallbackTicks !== null;
   }
@@ -344,7 +344,7 @@ export class Checker {
     if (!node.durable.holds(entry)) {
       throw new Violation(`${node.id} acknowledges ${entry.index} before it is durable`);
     }
-    this.#checkAlone(node);
+    this.#checkSinglePrimary(node);
     this.#checkSet(node, entry);
     this.acked.push({ entry, by: node.id, excused: false, fragile: false });
     this.answers += 1;
@@ -362,10 +362,10 @@ export class Checker {
     const others = [...this.nodes.values()].filter(
       (other) => other !== node && inSync.includes(other.id),
     );
-    const isBurnt = this.burnt.has(entry.payload);
-    const durable = (other: SimNode) => other.durable.holds(entry) || isBurnt;
+    const isWiped = this.wiped.has(entry.payload);
+    const durable = (other: SimNode) => other.durable.holds(entry) || isWiped;
     const received = (other: SimNode) =>
-      durable(other) || other.live.holds(entry) || this.#forgotten.has(entry);
+      durable(other) || other.live.holds(entry) || this.#lostInCrash.has(entry);
     const holds = syncMode === "sync" ? others.every(durable) : others.some(received);
     if (others.length > 0 && !holds) {
       throw new Violation(`${node.id} acknowledges ${entry.index}, which the in-sync set lacks`);
@@ -373,7 +373,7 @@ export class Checker {
   }
 
   /** No two nodes may have write authority at the same instant. */
-  #checkAlone(node: SimNode): void {
+  #checkSinglePrimary(node: SimNode): void {
     if (!this.isExclusive) return;
     for (const other of this.nodes.values()) {
       if (other === node || !other.up || !other.isOnTime()) continue;
@@ -386,7 +386,7 @@ export class Checker {
     this.#tickets.delete(ticket);
     if (one === undefined) throw new Violation(`read ${ticket} is answered twice`);
     if (node.applied < index) throw new Violation("a read is answered before its index is applied");
-    this.#checkAlone(node);
+    this.#checkSinglePrimary(node);
     this.reads += 1;
     const { floor } = one;
     const seen = floor === null || (floor.index <= node.applied && node.live.holds(floor));
@@ -404,13 +404,13 @@ export class Checker {
     this.#checkLoss(primary, false, false);
     for (const { entry } of this.acked) {
       if (primary.live.holds(entry) || this.salvaged.has(entry.payload)) continue;
-      if (this.burnt.has(entry.payload)) continue;
+      if (this.wiped.has(entry.payload)) continue;
       throw new Violation(`acknowledged write ${entry.index} of epoch ${entry.term} is lost`);
     }
   }
 
   /** Payloads that were on wiped disks. */
-  readonly burnt = new Set<Uint8Array>();
+  readonly wiped = new Set<Uint8Array>();
 
   onWipe(node: SimNode): void {
     for (const [epoch, key] of this.#primaries) {
@@ -418,14 +418,14 @@ export class Checker {
     }
     if (this.#newest.id === node.id) this.#newest = { epoch: 0, id: "" };
     const { past, entries } = node.durable;
-    for (const entry of [...past, ...entries]) this.burnt.add(entry.payload);
+    for (const entry of [...past, ...entries]) this.wiped.add(entry.payload);
     // No remaining node may know the wiped node's newest epoch, so that epoch can be reused.
     const others = [...this.nodes.values()].filter((other) => other !== node);
     const isKept = (entry: Entry) =>
       others.some(({ live, durable }) => live.holds(entry) || durable.holds(entry));
     for (const [key, { entry }] of this.#chain) if (!isKept(entry)) this.#chain.delete(key);
     for (const one of this.acked) {
-      if (this.burnt.has(one.entry.payload) && !isKept(one.entry)) one.excused = true;
+      if (this.wiped.has(one.entry.payload) && !isKept(one.entry)) one.excused = true;
     }
   }
 }

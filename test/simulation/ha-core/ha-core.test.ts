@@ -3,7 +3,7 @@ import { RULES } from "../../../pkg/replication/ha-standby/core/index.js";
 import { partsOf, runsOf, someOf } from "../../support/quick-share.js";
 import { findMutation } from "./find-mutations.js";
 import { MUTATIONS } from "./mutations.js";
-import { runOrders, runSeed } from "./run.js";
+import { runAdminCommands, runSeed } from "./run.js";
 import { CORNERS, cornerOf } from "./swarm.js";
 
 /**
@@ -18,7 +18,7 @@ const steps = Number(process.env.SIM_STEPS ?? 4000);
  */
 const searchAll = process.env.SIM_MUTATIONS === "all";
 const MUTATION_STEPS = 4000;
-const ORDER_SEEDS = runsOf(60);
+const COMMAND_SEEDS = runsOf(60);
 const CORNER_SEEDS = runsOf(40);
 const BATCHES = 8;
 
@@ -81,8 +81,9 @@ describe("simulated primaries and standbys", () => {
 
   it("HA-33 no admin command leaves a healthy cluster without a primary", () => {
     let served = 0;
-    for (let seed = first; seed < first + ORDER_SEEDS; seed += 1) served += runOrders(seed);
-    expect(served).toBeGreaterThan(ORDER_SEEDS);
+    for (let seed = first; seed < first + COMMAND_SEEDS; seed += 1)
+      served += runAdminCommands(seed);
+    expect(served).toBeGreaterThan(COMMAND_SEEDS);
   }, 600_000);
 
   it("HA-28 the same seed gives the same trace", () => {

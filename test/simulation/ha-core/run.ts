@@ -38,12 +38,12 @@ export function runSeed(
  * HA-33: with some nodes permanently down and no other faults, an operator issues random admin
  * commands.
  */
-export function runOrders(seed: number): number {
+export function runAdminCommands(seed: number): number {
   const run = new Run({ ...swarmOf(seed), misconfigured: [0, 1], autoFailover: true }, RULES);
-  return run.orders();
+  return run.runCommands();
 }
 
-const ORDERS = 12;
+const COMMAND_BURSTS = 12;
 const FAILOVER = FAILOVER_TICKS * TICK;
 const UNITS_PER_ENTRY = 60;
 
@@ -71,7 +71,7 @@ class Run extends CoreRun<HaKind, SimNode, World, OwnFault, "write" | "read" | "
   }
 
   /** @returns how many command bursts hit a serving cluster; it must serve again after each */
-  orders(): number {
+  runCommands(): number {
     const { world } = this;
     world.calm = true;
     this.until(
@@ -81,14 +81,14 @@ class Run extends CoreRun<HaKind, SimNode, World, OwnFault, "write" | "read" | "
     );
     const primary = this.world.serving() as SimNode;
     this.writeTo(primary);
-    this.until("equal nodes", 20 * FAILOVER, () => this.#isEven());
-    this.#loseSome(primary);
+    this.until("equal nodes", 20 * FAILOVER, () => this.#hasConverged());
+    this.#injectPermanentFaults(primary);
     this.#pass(4 * FAILOVER);
     let served = 0;
-    for (let count = 0; count < ORDERS; count += 1) {
+    for (let count = 0; count < COMMAND_BURSTS; count += 1) {
       const before = this.world.serving();
       const orders = world.random.between(1, 3);
-      for (let order = 0; order < orders; order += 1) this.#order();
+      for (let order = 0; order < orders; order += 1) this.#sendCommand();
       this.#pass(world.random.between(TICK, FAILOVER));
       if (before === undefined) continue;
       served += 1;
@@ -106,7 +106,7 @@ class Run extends CoreRun<HaKind, SimNode, World, OwnFault, "write" | "read" | "
   }
 
   /** Injects permanent failures: crashed standbys, an unreachable arbiter, or both. */
-  #loseSome(primary: SimNode): void {
+  #injectPermanentFaults(primary: SimNode): void {
     const { world } = this;
     const { random, ids } = world;
     const others = ids.filter((id) => id !== primary.id);
@@ -118,7 +118,7 @@ class Run extends CoreRun<HaKind, SimNode, World, OwnFault, "write" | "read" | "
   }
 
   /** Sends a random admin command to a random node. `othersStopped` is only set when it is true. */
-  #order(): void {
+  #sendCommand(): void {
     const { world } = this;
     const up = [...world.nodes.values()].filter((node) => node.up);
     if (world.random.chance(1, 4)) this.#switchover();
@@ -162,7 +162,7 @@ class Run extends CoreRun<HaKind, SimNode, World, OwnFault, "write" | "read" | "
     else if (fault === "stopped_promote") this.#promoteLast();
     else if (fault === "wipe") this.#wipe(node);
     else if (fault === "stop") this.#stop(node);
-    else this.#duel();
+    else this.#provokeSplitBrain();
   }
 
   protected override heal(): void {
@@ -202,10 +202,10 @@ class Run extends CoreRun<HaKind, SimNode, World, OwnFault, "write" | "read" | "
     if (!node.up || node.pausedUntil > world.now || node.state.phase !== "ready") return;
     for (const other of world.nodes.values()) if (other !== node) world.crash(other);
     world.noBootUntil = world.now + 40 * TICK;
-    const { life } = node;
+    const { life: incarnation } = node;
     this.#promote(node, true, true);
     world.after(40 * TICK - 1, () => {
-      if (node.life === life && node.state.claim?.othersStopped === true) world.crash(node);
+      if (node.life === incarnation && node.state.claim?.othersStopped === true) world.crash(node);
       if (world.calm) world.boot(node);
     });
   }
@@ -221,16 +221,16 @@ class Run extends CoreRun<HaKind, SimNode, World, OwnFault, "write" | "read" | "
   #stop(node: SimNode): void {
     const { world } = this;
     if (!node.up) return;
-    const { life } = node;
+    const { life: incarnation } = node;
     world.external(node, { kind: "stop" });
     world.after(world.random.between(100, 2500), () => {
-      if (node.life === life) world.crash(node);
+      if (node.life === incarnation) world.crash(node);
       if (world.calm) world.boot(node);
     });
   }
 
   /** Partitions or pauses the primary to provoke a split brain. */
-  #duel(): void {
+  #provokeSplitBrain(): void {
     const { world } = this;
     const { random } = world;
     const primary = world.leader();
@@ -239,10 +239,10 @@ class Run extends CoreRun<HaKind, SimNode, World, OwnFault, "write" | "read" | "
     if (shape >= 5) primary.pausedUntil = world.now + random.between(FAILOVER / 2, 3 * FAILOVER);
     if (shape === 4 || shape === 6) world.cutOff.add(primary.id);
     if (shape === 7) for (const id of world.ids) if (random.chance(1, 2)) world.cutOff.add(id);
-    const rival = random.pick(world.ids);
+    const challenger = random.pick(world.ids);
     for (const other of world.ids) {
       if (other === primary.id || shape === 5) continue;
-      if (shape >= 3 && other !== rival) continue;
+      if (shape >= 3 && other !== challenger) continue;
       if (shape !== 1) world.cuts.add(`${other}>${primary.id}`);
       if (shape !== 2) world.cuts.add(`${primary.id}>${other}`);
     }
@@ -265,7 +265,7 @@ class Run extends CoreRun<HaKind, SimNode, World, OwnFault, "write" | "read" | "
     this.until("a primary that serves", 60 * FAILOVER, () => world.serving() !== undefined);
     const time = () => 20 * FAILOVER + this.#entries() * UNITS_PER_ENTRY;
     this.untilAnswered(time);
-    this.until("equal nodes and no pending request", time(), () => this.#isEven());
+    this.until("equal nodes and no pending request", time(), () => this.#hasConverged());
     world.checker.checkEnd(world.leader() as SimNode);
   }
 
@@ -290,7 +290,7 @@ class Run extends CoreRun<HaKind, SimNode, World, OwnFault, "write" | "read" | "
     return Math.max(...[...this.world.nodes.values()].map(({ state }) => state.log.last));
   }
 
-  #isEven(): boolean {
+  #hasConverged(): boolean {
     const { world } = this;
     const primary = this.world.serving();
     if (primary === undefined || world.checker.openTickets() > 0) return false;

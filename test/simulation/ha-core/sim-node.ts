@@ -66,7 +66,7 @@ export class SimNode extends SimProcess<HaKind> {
   /** The process has received a heartbeat since it started. */
   contact = false;
   /** Received snapshots that are ready to install, by position. */
-  readonly copies = new Map<string, { digest: number; past: readonly Entry[] }>();
+  readonly snapshots = new Map<string, { digest: number; past: readonly Entry[] }>();
 
   constructor(
     id: NodeId,

@@ -19,7 +19,7 @@ export const FAILOVER_TICKS = 12;
 const TTL_TICKS = 10;
 type Of<Kind extends HaEffect["kind"]> = Extract<HaEffect, { kind: Kind }>;
 
-const copyOf = ({ index, term }: Position) => `${index}@${term}`;
+const snapshotKey = ({ index, term }: Position) => `${index}@${term}`;
 
 /** A cluster with its disks, arbiter and network, running in virtual time from one seed. */
 export class World extends CoreWorld<HaKind, SimNode> {
@@ -91,8 +91,8 @@ export class World extends CoreWorld<HaKind, SimNode> {
   }
 
   /** A process checks for a stall before it handles any input. */
-  protected override whenAwake(node: SimNode, life: number, run: () => void): void {
-    super.whenAwake(node, life, () => {
+  protected override whenAwake(node: SimNode, incarnation: number, run: () => void): void {
+    super.whenAwake(node, incarnation, () => {
       this.noticeGap(node);
       run();
     });
@@ -143,7 +143,7 @@ export class World extends CoreWorld<HaKind, SimNode> {
         this.input(node, { kind: "echoed", seq: effect.seq });
         return;
       case "ask_arbiter":
-        this.#ask(node, effect);
+        this.#callArbiter(node, effect);
         return;
       case "salvage":
         this.#salvage(node, effect);
@@ -161,7 +161,7 @@ export class World extends CoreWorld<HaKind, SimNode> {
     }
   }
 
-  #ask(node: SimNode, { id, request }: Of<"ask_arbiter">): void {
+  #callArbiter(node: SimNode, { id, request }: Of<"ask_arbiter">): void {
     const { random, swarm } = this;
     const lost = () =>
       this.cutOff.has(node.id) || (!this.calm && random.chance(...swarm.arbiterLoss));
@@ -172,7 +172,7 @@ export class World extends CoreWorld<HaKind, SimNode> {
     const answer = (outcome: Extract<HaInput, { kind: "arbiter" }>["answer"]) => {
       this.external(node, { kind: "arbiter", id, answer: outcome });
     };
-    const { life } = node;
+    const { life: incarnation } = node;
     const [often] = swarm.recordStray;
     if (request.op === "record" && often > 0 && !this.calm && random.chance(...swarm.recordStray)) {
       this.after(random.below(40 * TICK), () => void this.arbiter.handle(node.id, request));
@@ -182,10 +182,10 @@ export class World extends CoreWorld<HaKind, SimNode> {
     this.after(delay(), () => {
       const arrived = !lost();
       const outcome = arrived ? this.arbiter.handle(node.id, request) : null;
-      if (ordered && outcome?.ok === true) this.arbiter.ordered = true;
+      if (ordered && outcome?.ok === true) this.arbiter.forced = true;
       const back = arrived && !lost() ? outcome : null;
       this.after(delay(), () => {
-        if (node.life === life) answer(back);
+        if (node.life === incarnation) answer(back);
       });
     });
   }
@@ -215,26 +215,26 @@ export class World extends CoreWorld<HaKind, SimNode> {
   }
 
   #fullSync(node: SimNode, { from, epoch }: Of<"full_sync">): void {
-    const { life } = node;
+    const { life: incarnation } = node;
     this.after(this.random.between(50, 600), () => {
       const source = this.node(from);
       const cut = this.cuts.has(`${from}>${node.id}`) || this.cuts.has(`${node.id}>${from}`);
       const leads = source.up && source.state.lead !== null && source.state.hard.term === epoch;
       const fails = cut || !leads || (!this.calm && this.random.chance(1, 5));
-      if (node.life !== life) return;
+      if (node.life !== incarnation) return;
       if (fails) {
         this.external(node, { kind: "copy_failed", from, epoch });
         return;
       }
       const position = this.position(source);
       const digest = source.digests.get(source.applied) ?? 0;
-      node.copies.set(copyOf(position), { digest, past: source.live.upTo(source.applied) });
+      node.snapshots.set(snapshotKey(position), { digest, past: source.live.upTo(source.applied) });
       this.external(node, { kind: "copy_received", from, epoch, position });
     });
   }
 
   #install(node: SimNode, position: Position): void {
-    const copy = node.copies.get(copyOf(position));
+    const copy = node.snapshots.get(snapshotKey(position));
     if (copy === undefined)
       throw new Violation(`${node.id} installs a snapshot that it does not have`);
     this.replaceState(node, position, (image) => image.restore(position, copy.past));

@@ -23,9 +23,9 @@ import {
 import { ARBITER_LIMITS } from "../limits.js";
 import { storedJson, toStored } from "../stored-lease.js";
 import { RecordWatch } from "../watch-record.js";
-import { EtcdError, EtcdGateway, type EtcdGatewayParts, type EtcdValue } from "./etcd-gateway.js";
+import { EtcdError, EtcdGateway, type EtcdGatewayDeps, type EtcdValue } from "./etcd-gateway.js";
 
-export interface EtcdArbiterParts extends Omit<EtcdGatewayParts, "timeoutMs"> {
+export interface EtcdArbiterDeps extends Omit<EtcdGatewayDeps, "timeoutMs"> {
   readonly clusterId: string;
   /** Timeout of one operation, including its retries on other etcd members. */
   readonly timeoutMs: number;
@@ -35,18 +35,18 @@ export interface EtcdArbiterParts extends Omit<EtcdGatewayParts, "timeoutMs"> {
 }
 
 /** A consistent read of both keys at one revision. */
-interface Seen extends LeaseState {
+interface KeyState extends LeaseState {
   readonly record: EtcdValue | undefined;
   readonly holder: EtcdValue | undefined;
   readonly revision: string;
 }
 
-const NOT_THERE = "0";
+const ABSENT = "0";
 /**
  * Each request gets this fraction of the operation's timeout, so a hung member leaves time to try
  * another.
  */
-const REQUESTS_AN_OPERATION = 2;
+const REQUESTS_PER_OPERATION = 2;
 /** Retry even with one member: a keep-alive connection may turn out to be dead. */
 const TRIES_MIN = 2;
 /** Restart a watch after this long: a hung member neither sends events nor closes the stream. */
@@ -57,19 +57,19 @@ const WATCH_MS = 10_000;
  * to an etcd lease. Every change is a compare-and-swap transaction on the revisions that were read.
  */
 export class EtcdArbiter implements Arbiter {
-  readonly #parts: EtcdArbiterParts;
+  readonly #deps: EtcdArbiterDeps;
   readonly #gateway: EtcdGateway;
-  readonly #folder: string;
+  readonly #prefix: string;
   readonly #keys: { readonly record: string; readonly holder: string };
   readonly #watches = new Set<RecordWatch>();
   #closed = false;
 
-  constructor(parts: EtcdArbiterParts) {
-    this.#parts = parts;
-    const timeoutMs = Math.max(1, Math.floor(parts.timeoutMs / REQUESTS_AN_OPERATION));
-    this.#gateway = new EtcdGateway({ ...parts, timeoutMs });
-    this.#folder = `/nornicdb/${parts.clusterId}/lease`;
-    this.#keys = { record: `${this.#folder}/record`, holder: `${this.#folder}/holder` };
+  constructor(deps: EtcdArbiterDeps) {
+    this.#deps = deps;
+    const timeoutMs = Math.max(1, Math.floor(deps.timeoutMs / REQUESTS_PER_OPERATION));
+    this.#gateway = new EtcdGateway({ ...deps, timeoutMs });
+    this.#prefix = `/nornicdb/${deps.clusterId}/lease`;
+    this.#keys = { record: `${this.#prefix}/record`, holder: `${this.#prefix}/holder` };
   }
 
   acquire(request: AcquireRequest): Promise<LeaseAnswer> {
@@ -89,19 +89,20 @@ export class EtcdArbiter implements Arbiter {
   }
 
   read(): Promise<LeaseRecord> {
-    return this.#tryMembers(async () => recordOf(await this.#see()));
+    return this.#tryMembers(async () => recordOf(await this.#readKeys()));
   }
 
   watch(onChange: (record: LeaseRecord) => void): () => void {
-    const { timers, retryMs } = this.#parts;
-    let revision = NOT_THERE;
+    const { timers, retryMs } = this.#deps;
+    let revision = ABSENT;
     const read = () =>
       this.#tryMembers(async () => {
-        const seen = await this.#see();
-        revision = seen.revision;
-        return recordOf(seen);
+        const current = await this.#readKeys();
+        revision = current.revision;
+        return recordOf(current);
       });
-    const untilChange = (_known: LeaseRecord, stop: AbortSignal) => this.#next(revision, stop);
+    const untilChange = (_known: LeaseRecord, stop: AbortSignal) =>
+      this.#waitForChange(revision, stop);
     const watch = new RecordWatch({ read, untilChange, timers, retryMs }, onChange);
     this.#watches.add(watch);
     return () => {
@@ -113,15 +114,15 @@ export class EtcdArbiter implements Arbiter {
   async close(): Promise<void> {
     this.#closed = true;
     for (const watch of this.#watches) watch.stop();
-    this.#parts.http.close();
+    this.#deps.http.close();
   }
 
   async #change(request: LeaseRequest): Promise<LeaseAnswer> {
     checkRequest(request);
     return this.#tryMembers(async () => {
       for (let attempt = 0; attempt < ARBITER_LIMITS.attemptsMax; attempt += 1) {
-        const answer = await this.#attempt(request);
-        if (answer !== undefined) return answer;
+        const response = await this.#attempt(request);
+        if (response !== undefined) return response;
       }
       throw new ArbiterError("UNREACHABLE", "etcd: too many concurrent changes of the record");
     });
@@ -129,24 +130,24 @@ export class EtcdArbiter implements Arbiter {
 
   /** @returns undefined if the record was changed concurrently */
   async #attempt(request: LeaseRequest): Promise<LeaseAnswer | undefined> {
-    const seen = await this.#see();
-    const next = decide(seen, request);
-    if (next === undefined) return { ok: false, record: recordOf(seen) };
-    if (request.kind === "renew" && (await this.#keptAlive(seen, next))) {
-      const now = await this.#see();
-      if (!sameSeen(seen, now)) return undefined;
+    const current = await this.#readKeys();
+    const next = decide(current, request);
+    if (next === undefined) return { ok: false, record: recordOf(current) };
+    if (request.kind === "renew" && (await this.#keepAlive(current, next))) {
+      const now = await this.#readKeys();
+      if (!sameRevisions(current, now)) return undefined;
       return { ok: true, record: recordOf(now) };
     }
     const takes = request.kind === "acquire" || request.kind === "renew";
     const done = takes
-      ? await this.#take(seen, next)
-      : await this.#record(seen, next, request.kind === "release");
+      ? await this.#takeLease(current, next)
+      : await this.#record(current, next, request.kind === "release");
     if (!done) return undefined;
-    const held = takes || (request.kind !== "release" && seen.held);
+    const held = takes || (request.kind !== "release" && current.held);
     return { ok: true, record: recordOf({ stored: next, held }) };
   }
 
-  async #see(): Promise<Seen> {
+  async #readKeys(): Promise<KeyState> {
     const reading = await this.#gateway.read([this.#keys.record, this.#keys.holder]);
     const [record, holder] = reading.values;
     const stored = record === undefined ? undefined : parseStored(record.value);
@@ -157,18 +158,18 @@ export class EtcdArbiter implements Arbiter {
    * Renews by keep-alive. Returns false if the etcd lease must be replaced, because its TTL cannot
    * be extended.
    */
-  async #keptAlive({ stored, holder }: Seen, next: StoredLease): Promise<boolean> {
+  async #keepAlive({ stored, holder }: KeyState, next: StoredLease): Promise<boolean> {
     if (holder === undefined || !sameStored(stored, next)) return false;
     return (await this.#gateway.keepAlive(holder.lease)) >= seconds(next.ttlMs);
   }
 
-  async #take(seen: Seen, next: StoredLease): Promise<boolean> {
+  async #takeLease(current: KeyState, next: StoredLease): Promise<boolean> {
     const lease = await this.#gateway.grant(seconds(next.ttlMs));
     const done = await this.#gateway
       .change({
         unchanged: [
-          { key: this.#keys.record, modRevision: seen.record?.modRevision ?? NOT_THERE },
-          { key: this.#keys.holder, modRevision: seen.holder?.modRevision ?? NOT_THERE },
+          { key: this.#keys.record, modRevision: current.record?.modRevision ?? ABSENT },
+          { key: this.#keys.holder, modRevision: current.holder?.modRevision ?? ABSENT },
         ],
         puts: [
           { key: this.#keys.record, value: JSON.stringify(storedJson(next)) },
@@ -180,14 +181,14 @@ export class EtcdArbiter implements Arbiter {
         if (error instanceof EtcdError && error.leaseGone) return false;
         throw error;
       });
-    const over = done ? seen.holder?.lease : lease;
+    const over = done ? current.holder?.lease : lease;
     if (over !== undefined) void this.#gateway.revoke(over).catch(() => {});
     return done;
   }
 
-  #record(seen: Seen, next: StoredLease, released: boolean): Promise<boolean> {
+  #record(current: KeyState, next: StoredLease, released: boolean): Promise<boolean> {
     return this.#gateway.change({
-      unchanged: [{ key: this.#keys.record, modRevision: seen.record?.modRevision ?? NOT_THERE }],
+      unchanged: [{ key: this.#keys.record, modRevision: current.record?.modRevision ?? ABSENT }],
       puts: [{ key: this.#keys.record, value: JSON.stringify(storedJson(next)) }],
       deletes: released ? [this.#keys.holder] : [],
     });
@@ -198,18 +199,18 @@ export class EtcdArbiter implements Arbiter {
    * starts by reading the record. An operation that times out may still take effect.
    */
   #tryMembers<T>(run: () => Promise<T>): Promise<T> {
-    const { timers, timeoutMs } = this.#parts;
+    const { timers, timeoutMs } = this.#deps;
     return new Promise((resolve, reject) => {
       const over = { late: false };
       const cancel = timers.after(timeoutMs, () => {
         over.late = true;
         reject(new ArbiterError("UNREACHABLE", `etcd: timed out after ${timeoutMs / 1_000} s`));
       });
-      this.#begin(run, over).then(resolve, reject).finally(cancel);
+      this.#retry(run, over).then(resolve, reject).finally(cancel);
     });
   }
 
-  async #begin<T>(run: () => Promise<T>, over: { readonly late: boolean }): Promise<T> {
+  async #retry<T>(run: () => Promise<T>, over: { readonly late: boolean }): Promise<T> {
     const triesMax = Math.max(TRIES_MIN, this.#gateway.members);
     for (let tries = 1; ; tries += 1) {
       if (this.#closed) throw new ArbiterError("CLOSED", "the arbiter is closed");
@@ -224,11 +225,11 @@ export class EtcdArbiter implements Arbiter {
   }
 
   /** Resolves when a key changes after `revision`, or after `WATCH_MS`. */
-  async #next(revision: string, stop: AbortSignal): Promise<void> {
+  async #waitForChange(revision: string, stop: AbortSignal): Promise<void> {
     const over = new AbortController();
-    const range = { from: `${this.#folder}/`, to: `${this.#folder}0`, revision };
+    const range = { from: `${this.#prefix}/`, to: `${this.#prefix}0`, revision };
     const signal = AbortSignal.any([stop, over.signal]);
-    const cancel = this.#parts.timers.after(WATCH_MS, () => over.abort());
+    const cancel = this.#deps.timers.after(WATCH_MS, () => over.abort());
     try {
       await this.#gateway.watch(range, () => over.abort(), signal);
     } catch (error) {
@@ -241,7 +242,7 @@ export class EtcdArbiter implements Arbiter {
   }
 }
 
-function sameSeen(a: Seen, b: Seen): boolean {
+function sameRevisions(a: KeyState, b: KeyState): boolean {
   return a.record?.modRevision === b.record?.modRevision && a.holder?.lease === b.holder?.lease;
 }
 

@@ -7,7 +7,7 @@ export interface EtcdLogin {
   readonly password: string;
 }
 
-export interface EtcdGatewayParts {
+export interface EtcdGatewayDeps {
   readonly http: HttpClient;
   /** `host:port` of the client port of each member. */
   readonly addresses: readonly string[];
@@ -25,7 +25,7 @@ export interface EtcdValue {
   readonly lease: string;
 }
 
-export interface EtcdReading {
+export interface EtcdReadResult {
   readonly values: readonly (EtcdValue | undefined)[];
   readonly revision: string;
 }
@@ -43,7 +43,7 @@ export interface EtcdPut {
   readonly lease?: string | undefined;
 }
 
-export interface EtcdChange {
+export interface EtcdTransaction {
   /**
    * The transaction's conditions: each key must still have this revision. `0` means that the key is
    * absent.
@@ -61,7 +61,7 @@ const NO_LOGIN =
  * Errors for a stale token. A signed token embeds the auth revision, so any change of users or
  * roles invalidates it.
  */
-const FOREIGN_TOKEN = /auth token|auth: revision|auth store is old/;
+const STALE_TOKEN = /auth token|auth: revision|auth store is old/;
 /**
  * A lagging member also returns `RESOURCE_EXHAUSTED`, with this text. Other members may be healthy.
  */
@@ -91,42 +91,42 @@ const REMEDIES: readonly (readonly [RegExp, string])[] = [
   [/authentication failed/, "check NORNICDB_CLUSTER_HA_ARBITER_AUTH"],
 ];
 
-interface Answer {
+interface ResponseBody {
   readonly [key: string]: unknown;
 }
 
 /** A minimal etcd v3 client (KV, lease, watch and auth) over the JSON gateway. */
 export class EtcdGateway {
-  readonly #parts: EtcdGatewayParts;
-  #at = 0;
+  readonly #deps: EtcdGatewayDeps;
+  #memberIndex = 0;
   #token: string | undefined;
 
-  constructor(parts: EtcdGatewayParts) {
-    this.#parts = parts;
+  constructor(deps: EtcdGatewayDeps) {
+    this.#deps = deps;
   }
 
   /** Switches to the next etcd member. */
   rotate(): void {
-    this.#at = (this.#at + 1) % this.#parts.addresses.length;
+    this.#memberIndex = (this.#memberIndex + 1) % this.#deps.addresses.length;
   }
 
   get members(): number {
-    return this.#parts.addresses.length;
+    return this.#deps.addresses.length;
   }
 
   /** A linearizable read of all keys at one revision. */
-  async read(keys: readonly string[]): Promise<EtcdReading> {
+  async read(keys: readonly string[]): Promise<EtcdReadResult> {
     const success = keys.map((key) => ({ request_range: { key: base64(key) } }));
     const { responses, header } = await this.#call("kv/txn", { success });
     const ranges = listOf(responses).map((one) => recordOf(recordOf(one).response_range));
     return {
       values: keys.map((_key, at) => toValue(listOf(ranges[at]?.kvs)[0])),
-      revision: textOf(recordOf(header).revision, "kv/txn: revision"),
+      revision: requiredString(recordOf(header).revision, "kv/txn: revision"),
     };
   }
 
   /** @returns false if a comparison failed, in which case nothing was changed */
-  async change({ unchanged, puts, deletes }: EtcdChange): Promise<boolean> {
+  async change({ unchanged, puts, deletes }: EtcdTransaction): Promise<boolean> {
     const compare = unchanged.map(({ key, modRevision }) => ({
       key: base64(key),
       target: "MOD",
@@ -145,7 +145,7 @@ export class EtcdGateway {
 
   async grant(ttlSeconds: number): Promise<string> {
     const { ID } = await this.#call("lease/grant", { TTL: String(ttlSeconds), ID: "0" });
-    return textOf(ID, "lease/grant: ID");
+    return requiredString(ID, "lease/grant: ID");
   }
 
   /** @returns the remaining TTL in seconds; 0 if the lease has expired */
@@ -165,11 +165,11 @@ export class EtcdGateway {
     const token = await this.#login();
     const request = this.#request("watch", { create_request: { ...ends, start_revision } }, token);
     try {
-      await this.#parts.http.follow({ ...request, signal }, (line) => {
+      await this.#deps.http.follow({ ...request, signal }, (line) => {
         const { result, error } = recordOf(parse(line));
         const { canceled, cancel_reason, events } = recordOf(result);
         if (error !== undefined || canceled === true) {
-          const reason = plain(String(recordOf(error).message ?? cancel_reason ?? ""));
+          const reason = sanitize(String(recordOf(error).message ?? cancel_reason ?? ""));
           throw new ArbiterError("UNREACHABLE", `etcd: the watch was cancelled: ${reason}`);
         }
         if (listOf(events).length > 0) onChange();
@@ -180,31 +180,31 @@ export class EtcdGateway {
     }
   }
 
-  async #call(path: string, body: object): Promise<Answer> {
+  async #call(path: string, body: object): Promise<ResponseBody> {
     const token = await this.#login();
     try {
       return await this.#send(path, body, token);
     } catch (error) {
-      if (token === undefined || !isForeignToken(error)) throw error;
+      if (token === undefined || !isStaleToken(error)) throw error;
       this.#token = undefined;
       return this.#send(path, body, await this.#login());
     }
   }
 
   async #login(): Promise<string | undefined> {
-    const { login } = this.#parts;
+    const { login } = this.#deps;
     if (login === undefined || this.#token !== undefined) return this.#token;
     const body = { name: login.user, password: login.password };
     const { token } = await this.#send("auth/authenticate", body, undefined);
-    this.#token = textOf(token, "auth/authenticate: token");
+    this.#token = requiredString(token, "auth/authenticate: token");
     return this.#token;
   }
 
   #request(path: string, body: object, token: string | undefined) {
-    const { addresses, tls, timeoutMs } = this.#parts;
+    const { addresses, tls, timeoutMs } = this.#deps;
     return {
       method: "POST" as const,
-      url: `${tls === undefined ? "http" : "https"}://${addresses[this.#at]}/v3/${path}`,
+      url: `${tls === undefined ? "http" : "https"}://${addresses[this.#memberIndex]}/v3/${path}`,
       headers: token === undefined ? {} : { authorization: token },
       body: JSON.stringify(body),
       tls,
@@ -213,24 +213,25 @@ export class EtcdGateway {
     };
   }
 
-  async #send(path: string, body: object, token: string | undefined): Promise<Answer> {
+  async #send(path: string, body: object, token: string | undefined): Promise<ResponseBody> {
     const request = this.#request(path, body, token);
-    const answer = await this.#parts.http.send(request).catch((cause: unknown) => {
-      const said = cause instanceof Error ? cause.message : String(cause);
+    const response = await this.#deps.http.send(request).catch((cause: unknown) => {
+      const detail = cause instanceof Error ? cause.message : String(cause);
       // A gRPC-only port responds in HTTP/2, which fails to parse as HTTP/1.1.
-      const reason = said.startsWith("Parse Error") ? `${NO_GATEWAY} (${said})` : said;
+      const reason = detail.startsWith("Parse Error") ? `${NO_GATEWAY} (${detail})` : detail;
       throw new ArbiterError("UNREACHABLE", `etcd at ${request.url}: ${reason}`, { cause });
     });
-    const fields = recordOf(parse(answer.text.split("\n")[0] ?? ""));
+    const fields = recordOf(parse(response.text.split("\n")[0] ?? ""));
     const failure = fields.error;
-    if (answer.status === 200 && failure === undefined) return fields;
+    if (response.status === 200 && failure === undefined) return fields;
     const inStream = recordOf(failure);
     // Streams report `grpc_code` in etcd 3.4 and 3.5, and `code` in 3.6. Errors raised before gRPC
     // are plain text.
     const code = Number(inStream.grpc_code ?? inStream.code ?? fields.code ?? Number.NaN);
-    const said = plain(String(inStream.message ?? fields.message ?? failure ?? answer.text));
-    const remedy = answer.status === 404 ? NO_GATEWAY : REMEDIES.find(([of]) => of.test(said))?.[1];
-    const reason = [`HTTP ${answer.status} ${said}`.trim(), remedy].filter(Boolean).join("; ");
+    const detail = sanitize(String(inStream.message ?? fields.message ?? failure ?? response.text));
+    const remedy =
+      response.status === 404 ? NO_GATEWAY : REMEDIES.find(([of]) => of.test(detail))?.[1];
+    const reason = [`HTTP ${response.status} ${detail}`.trim(), remedy].filter(Boolean).join("; ");
     throw new EtcdError(code, `etcd at ${request.url}: ${reason}`);
   }
 }
@@ -257,13 +258,13 @@ function codeOf(grpcCode: number, message: string): ArbiterErrorCode {
   return grpcCode === GRPC.invalid ? "INVALID" : "UNREACHABLE";
 }
 
-function isForeignToken(error: unknown): boolean {
+function isStaleToken(error: unknown): boolean {
   if (!(error instanceof EtcdError)) return false;
-  return error.grpcCode === GRPC.unauthenticated || FOREIGN_TOKEN.test(error.message);
+  return error.grpcCode === GRPC.unauthenticated || STALE_TOKEN.test(error.message);
 }
 
 /** Sanitizes a message to one printable line of bounded length. */
-function plain(text: string): string {
+function sanitize(text: string): string {
   return text
     .replace(/\p{C}+/gu, " ")
     .trim()
@@ -279,7 +280,7 @@ function toValue(kv: unknown): EtcdValue | undefined {
   const { value, mod_revision, lease } = recordOf(kv);
   return {
     value: Buffer.from(String(value ?? ""), "base64").toString("utf8"),
-    modRevision: textOf(mod_revision, "kv/txn: mod_revision"),
+    modRevision: requiredString(mod_revision, "kv/txn: mod_revision"),
     lease: String(lease ?? "0"),
   };
 }
@@ -292,15 +293,15 @@ function parse(text: string): unknown {
   }
 }
 
-function recordOf(value: unknown): Answer {
-  return typeof value === "object" && value !== null ? (value as Answer) : {};
+function recordOf(value: unknown): ResponseBody {
+  return typeof value === "object" && value !== null ? (value as ResponseBody) : {};
 }
 
 function listOf(value: unknown): readonly unknown[] {
   return Array.isArray(value) ? value : [];
 }
 
-function textOf(value: unknown, field: string): string {
+function requiredString(value: unknown, field: string): string {
   if (typeof value === "string" && value !== "") return value;
   throw new ArbiterError("INVALID", `etcd's response lacks ${field}; is this etcd's client port?`);
 }

@@ -217,8 +217,8 @@ describe("the witness's request handler", () => {
     await expect(serve(B, message, "c")).rejects.toMatchObject({ code: "REFUSED" });
     const vote = { type: MessageType.voteRequest, payload: {} };
     await expect(serve(A, vote, "c")).rejects.toMatchObject({ code: "INVALID" });
-    const answer = await world.run(serve(A, message, "c"));
-    expect(answer.payload).toMatchObject({ ok: true, epoch: 1, holder: A, held: true });
+    const response = await world.run(serve(A, message, "c"));
+    expect(response.payload).toMatchObject({ ok: true, epoch: 1, holder: A, held: true });
   });
 
   it.each([

@@ -13,7 +13,7 @@ import {
 import { ARBITER_LIMITS } from "../limits.js";
 import { RecordFiles } from "./record-files.js";
 
-export interface LeaseRegisterParts {
+export interface LeaseRegisterDeps {
   readonly directory: string;
   readonly fileSystem: FileSystem;
   readonly clock: Clock;
@@ -41,18 +41,18 @@ interface Slot {
  * and a response never shows state that is not yet durable.
  */
 export class LeaseRegister {
-  readonly #parts: LeaseRegisterParts;
+  readonly #deps: LeaseRegisterDeps;
   readonly #files: RecordFiles;
   readonly #slots = new Map<string, Slot>();
-  readonly #meters: ReturnType<typeof metersOf>;
+  readonly #metrics: ReturnType<typeof createMetrics>;
   #waits = 0;
   #failed: Error | undefined;
   #closed = false;
 
-  private constructor(parts: LeaseRegisterParts) {
-    this.#parts = parts;
-    this.#files = new RecordFiles(parts.directory, parts.fileSystem);
-    this.#meters = metersOf(parts.metrics);
+  private constructor(deps: LeaseRegisterDeps) {
+    this.#deps = deps;
+    this.#files = new RecordFiles(deps.directory, deps.fileSystem);
+    this.#metrics = createMetrics(deps.metrics);
   }
 
   /**
@@ -60,13 +60,13 @@ export class LeaseRegister {
    * one more full TTL.
    * @throws Error if a record cannot be read
    */
-  static async open(parts: LeaseRegisterParts): Promise<LeaseRegister> {
-    const register = new LeaseRegister(parts);
+  static async open(deps: LeaseRegisterDeps): Promise<LeaseRegister> {
+    const register = new LeaseRegister(deps);
     for (const [cluster, stored] of await register.#files.readAll()) {
       const slot = register.#slot(cluster);
       slot.stored = stored;
-      register.#prolong(slot);
-      register.#meters.epoch.set(stored.epoch, { cluster });
+      register.#extend(slot);
+      register.#metrics.epoch.set(stored.epoch, { cluster });
     }
     return register;
   }
@@ -78,10 +78,13 @@ export class LeaseRegister {
   /** @throws ArbiterError `INVALID`, `REFUSED` (no effect), `UNREACHABLE` (unknown outcome) */
   async ask(cluster: string, request: LeaseRequest): Promise<LeaseAnswer> {
     checkRequest(request);
-    return this.#inOrder(cluster, async (slot) => {
-      const answer = await this.#carryOut(cluster, slot, request);
-      this.#meters.requests.add(1, { request: request.kind, result: answer.ok ? "ok" : "refused" });
-      return answer;
+    return this.#serialized(cluster, async (slot) => {
+      const response = await this.#execute(cluster, slot, request);
+      this.#metrics.requests.add(1, {
+        request: request.kind,
+        result: response.ok ? "ok" : "refused",
+      });
+      return response;
     });
   }
 
@@ -121,7 +124,7 @@ export class LeaseRegister {
   }
 
   #now(): number {
-    return this.#parts.clock.monotonicMs();
+    return this.#deps.clock.monotonicMs();
   }
 
   #slot(cluster: string): Slot {
@@ -139,11 +142,11 @@ export class LeaseRegister {
       watchers: new Set(),
     };
     this.#slots.set(cluster, slot);
-    this.#meters.clusters.set(this.#slots.size);
+    this.#metrics.clusters.set(this.#slots.size);
     return slot;
   }
 
-  async #inOrder<T>(cluster: string, run: (slot: Slot) => Promise<T>): Promise<T> {
+  async #serialized<T>(cluster: string, run: (slot: Slot) => Promise<T>): Promise<T> {
     const slot = this.#slot(cluster);
     if (slot.queued >= ARBITER_LIMITS.requestsMax) {
       throw new ArbiterError("REFUSED", "too many requests of this cluster wait for the disk");
@@ -157,22 +160,22 @@ export class LeaseRegister {
     return turn;
   }
 
-  async #carryOut(cluster: string, slot: Slot, request: LeaseRequest): Promise<LeaseAnswer> {
+  async #execute(cluster: string, slot: Slot, request: LeaseRequest): Promise<LeaseAnswer> {
     const next = decide(this.#state(slot), request);
     if (next === undefined) return { ok: false, record: recordOf(this.#state(slot)) };
     if (!sameStored(slot.stored, next)) await this.#persist(cluster, next);
     const before = recordOf(this.#state(slot));
     slot.stored = next;
     if (request.kind === "release") slot.heldUntilMs = Number.NEGATIVE_INFINITY;
-    else if (request.kind !== "in_sync") this.#prolong(slot);
+    else if (request.kind !== "in_sync") this.#extend(slot);
     const record = recordOf(this.#state(slot));
-    this.#meters.epoch.set(record.epoch, { cluster });
+    this.#metrics.epoch.set(record.epoch, { cluster });
     if (!sameRecord(before, record)) for (const wake of [...slot.watchers]) wake();
     return { ok: true, record };
   }
 
   async #persist(cluster: string, next: StoredLease): Promise<void> {
-    const { clock, fileSystem, directory, onFailed } = this.#parts;
+    const { clock, fileSystem, directory, onFailed } = this.#deps;
     if (fileSystem.freeBytes(directory) < ARBITER_LIMITS.recordBytesMax) {
       throw new ArbiterError(
         "REFUSED",
@@ -189,10 +192,10 @@ export class LeaseRegister {
       onFailed(this.#failed);
       throw this.#failed;
     }
-    this.#meters.writing.observe((clock.monotonicMs() - startMs) / 1000);
+    this.#metrics.writing.observe((clock.monotonicMs() - startMs) / 1000);
   }
 
-  #prolong(slot: Slot): void {
+  #extend(slot: Slot): void {
     if (slot.stored === undefined || slot.stored.released) return;
     slot.heldUntilMs = this.#now() + slot.stored.ttlMs;
   }
@@ -213,14 +216,14 @@ export class LeaseRegister {
         resolve();
       };
       slot.watchers.add(wake);
-      cancel = this.#parts.timers.after(heldMs > 0 ? Math.min(heldMs, leftMs) : leftMs, wake);
+      cancel = this.#deps.timers.after(heldMs > 0 ? Math.min(heldMs, leftMs) : leftMs, wake);
     });
   }
 }
 
 const WRITE_SECONDS = [0.001, 0.005, 0.025, 0.1, 0.5, 2.5];
 
-function metersOf(metrics: Metrics) {
+function createMetrics(metrics: Metrics) {
   return {
     clusters: metrics.gauge("nornicdb_witness_clusters", "Clusters that have a record."),
     epoch: metrics.gauge("nornicdb_witness_epoch", "Newest epoch granted.", ["cluster"]),

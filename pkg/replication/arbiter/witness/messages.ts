@@ -55,12 +55,12 @@ function claim(fields: PayloadFields) {
   return { holder: fields.nodeId("holder"), epoch: fields.term("epoch") };
 }
 
-export function answerMessage({ ok, record }: LeaseAnswer): PeerMessage {
+export function responseMessage({ ok, record }: LeaseAnswer): PeerMessage {
   return { type: MessageType.leaseResponse, payload: { ok, ...record } };
 }
 
 /** @throws ReplicationError `INVALID` naming the field */
-export function toAnswer(message: PeerMessage): LeaseAnswer {
+export function toResponse(message: PeerMessage): LeaseAnswer {
   const fields = new PayloadFields(message.payload, "leaseResponse");
   return { ok: fields.flag("ok"), record: toLeaseRecord(fields) };
 }

@@ -8,7 +8,7 @@ import { storedJson, toStored } from "../stored-lease.js";
 
 const FORMAT = 1;
 const SUFFIX = ".json";
-const DRAFT = ".tmp";
+const TEMP_SUFFIX = ".tmp";
 
 /**
  * Stores one file per cluster and replaces it atomically, so a crash leaves the old record or the
@@ -29,7 +29,7 @@ export class RecordFiles {
     const found = new Map<string, StoredLease>();
     for (const name of this.#fileSystem.list(this.#directory)) {
       const path = `${this.#directory}/${name}`;
-      if (name.endsWith(DRAFT)) this.#fileSystem.remove(path);
+      if (name.endsWith(TEMP_SUFFIX)) this.#fileSystem.remove(path);
       else if (name.endsWith(SUFFIX)) {
         found.set(name.slice(0, -SUFFIX.length), this.#read(path, name));
       }
@@ -58,16 +58,16 @@ export class RecordFiles {
   /** Durable on return. After a failure, a restart may find either the old or the new record. */
   async write(cluster: string, stored: StoredLease): Promise<void> {
     const path = `${this.#directory}/${cluster}${SUFFIX}`;
-    const draft = `${path}${DRAFT}`;
-    if (this.#fileSystem.exists(draft)) this.#fileSystem.remove(draft);
-    const file = this.#fileSystem.open(draft, "create");
+    const temporary = `${path}${TEMP_SUFFIX}`;
+    if (this.#fileSystem.exists(temporary)) this.#fileSystem.remove(temporary);
+    const file = this.#fileSystem.open(temporary, "create");
     try {
       file.write(Buffer.from(render(cluster, stored)), 0);
       await file.sync();
     } finally {
       file.close();
     }
-    this.#fileSystem.rename(draft, path);
+    this.#fileSystem.rename(temporary, path);
     await this.#fileSystem.syncDirectory(this.#directory);
   }
 }

@@ -1,7 +1,7 @@
 import type { NodeId } from "../../../base/index.js";
 import { ArbiterError, MessageType, type PeerMessage } from "../../ports/index.js";
 import type { LeaseRegister } from "./lease-register.js";
-import { answerMessage, toRequest } from "./messages.js";
+import { responseMessage, toRequest } from "./messages.js";
 
 /** The witness's request handler. `cluster` is the cluster that the node authenticated for. */
 export function witnessHandler(
@@ -13,16 +13,16 @@ export function witnessHandler(
     }
     const request = toRequest(message);
     if (request.kind === "read") {
-      return answerMessage({ ok: true, record: register.read(cluster) });
+      return responseMessage({ ok: true, record: register.read(cluster) });
     }
     if (request.kind === "wait") {
       const record = await register.changed(cluster, request.known, request.waitMs);
-      return answerMessage({ ok: true, record });
+      return responseMessage({ ok: true, record });
     }
     const claimant = request.kind === "acquire" ? request.candidate : request.holder;
     if (claimant !== from) {
       throw new ArbiterError("REFUSED", `node ${from} may not act on behalf of ${claimant}`);
     }
-    return answerMessage(await register.ask(cluster, request));
+    return responseMessage(await register.ask(cluster, request));
   };
 }

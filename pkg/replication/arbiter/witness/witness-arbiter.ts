@@ -16,12 +16,12 @@ import {
 } from "../../ports/index.js";
 import { checkRequest, type LeaseRequest } from "../lease.js";
 import { RecordWatch } from "../watch-record.js";
-import { requestMessage, toAnswer, type WitnessRequest } from "./messages.js";
+import { requestMessage, toResponse, type WitnessRequest } from "./messages.js";
 
 /** Duration of a watch's long poll. */
 const WAIT_MS = 10_000;
 
-export interface WitnessArbiterParts {
+export interface WitnessArbiterDeps {
   /** The node's transport; the witness is one more connection on it. */
   readonly transport: Transport;
   readonly address: string;
@@ -34,14 +34,14 @@ export interface WitnessArbiterParts {
 
 /** The client of a witness. The connection's handshake identifies the cluster. */
 export class WitnessArbiter implements Arbiter {
-  readonly #parts: WitnessArbiterParts;
-  readonly #link: PeerConnection;
+  readonly #deps: WitnessArbiterDeps;
+  readonly #connection: PeerConnection;
   readonly #watches = new Set<RecordWatch>();
   #closing: Promise<void> | undefined;
 
-  constructor(parts: WitnessArbiterParts) {
-    this.#parts = parts;
-    this.#link = parts.transport.connect({ address: parts.address, appliesNothing: true });
+  constructor(deps: WitnessArbiterDeps) {
+    this.#deps = deps;
+    this.#connection = deps.transport.connect({ address: deps.address, appliesNothing: true });
   }
 
   acquire(request: AcquireRequest): Promise<LeaseAnswer> {
@@ -61,16 +61,16 @@ export class WitnessArbiter implements Arbiter {
   }
 
   async read(): Promise<LeaseRecord> {
-    return (await this.#ask({ kind: "read" })).record;
+    return (await this.#call({ kind: "read" })).record;
   }
 
   watch(onChange: (record: LeaseRecord) => void): () => void {
-    const { timers, retryMs } = this.#parts;
+    const { timers, retryMs } = this.#deps;
     const watch = new RecordWatch(
       {
         read: () => this.read(),
         untilChange: async (known, stop) => {
-          await this.#ask({ kind: "wait", known, waitMs: WAIT_MS }, WAIT_MS, stop);
+          await this.#call({ kind: "wait", known, waitMs: WAIT_MS }, WAIT_MS, stop);
         },
         timers,
         retryMs,
@@ -86,22 +86,22 @@ export class WitnessArbiter implements Arbiter {
 
   close(): Promise<void> {
     for (const watch of this.#watches) watch.stop();
-    this.#closing ??= this.#link.close();
+    this.#closing ??= this.#connection.close();
     return this.#closing;
   }
 
   async #change(request: LeaseRequest): Promise<LeaseAnswer> {
     checkRequest(request);
-    return this.#ask(request);
+    return this.#call(request);
   }
 
-  async #ask(request: WitnessRequest, heldOpenMs = 0, signal?: AbortSignal): Promise<LeaseAnswer> {
+  async #call(request: WitnessRequest, heldOpenMs = 0, signal?: AbortSignal): Promise<LeaseAnswer> {
     if (this.#closing !== undefined) throw new ArbiterError("CLOSED", "the arbiter is closed");
-    const timeoutMs = this.#parts.timeoutMs + heldOpenMs;
+    const timeoutMs = this.#deps.timeoutMs + heldOpenMs;
     const priority = request.kind === "wait" ? "normal" : "urgent";
     try {
-      return toAnswer(
-        await this.#link.call(requestMessage(request), { timeoutMs, priority, signal }),
+      return toResponse(
+        await this.#connection.call(requestMessage(request), { timeoutMs, priority, signal }),
       );
     } catch (cause) {
       throw this.#failure(cause);

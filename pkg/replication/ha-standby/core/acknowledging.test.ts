@@ -9,9 +9,9 @@ describe("semi_sync", () => {
     cluster.node("b").autoSync = false;
     cluster.isolate("c");
     cluster.propose("a", 1);
-    expect(cluster.answers("a")).toEqual([]);
+    expect(cluster.responses("a")).toEqual([]);
     cluster.deliver();
-    expect(cluster.answers("a")).toEqual(["answer 1"]);
+    expect(cluster.responses("a")).toEqual(["answer 1"]);
     expect(cluster.node("b").durable.entries).toHaveLength(cluster.node("b").entries.length - 1);
   });
 
@@ -20,9 +20,9 @@ describe("semi_sync", () => {
     cluster.node("a").autoSync = false;
     cluster.propose("a", 1);
     cluster.deliver();
-    expect(cluster.answers("a")).toEqual([]);
+    expect(cluster.responses("a")).toEqual([]);
     cluster.sync("a");
-    expect(cluster.answers("a")).toEqual(["answer 1"]);
+    expect(cluster.responses("a")).toEqual(["answer 1"]);
   });
 
   it("HA-7 acknowledges without a standby only after an empty in-sync set is recorded (FC-102, FC-104)", () => {
@@ -31,11 +31,11 @@ describe("semi_sync", () => {
     cluster.isolate("b");
     cluster.propose("a", 1);
     cluster.tick(3 * TICKS.lostTicks, ["a"]);
-    expect(cluster.answers("a")).toEqual([]);
+    expect(cluster.responses("a")).toEqual([]);
     cluster.arbiter.outcome = () => "answered";
     cluster.tick(TICKS.heartbeatTicks, ["a"]);
     expect(cluster.arbiter.inSync).toEqual(["a"]);
-    expect(cluster.answers("a")).toEqual(["answer 1"]);
+    expect(cluster.responses("a")).toEqual(["answer 1"]);
     expect(cluster.notes("a")).toContain("degraded");
   });
 });
@@ -48,10 +48,10 @@ describe("sync", () => {
     cluster.node("c").autoSync = false;
     cluster.propose("a", 1);
     cluster.deliver();
-    expect(cluster.answers("a")).toEqual([]);
+    expect(cluster.responses("a")).toEqual([]);
     cluster.sync("c");
     cluster.deliver();
-    expect(cluster.answers("a")).toEqual(["answer 1"]);
+    expect(cluster.responses("a")).toEqual(["answer 1"]);
   });
 
   it("HA-8 refuses writes without effect when there is no standby", () => {
@@ -60,7 +60,7 @@ describe("sync", () => {
     cluster.isolate("b");
     cluster.tick(5 * TICKS.lostTicks);
     cluster.propose("a", 1);
-    expect(cluster.answers("a")).toEqual(["refuse 1 NO_STANDBY"]);
+    expect(cluster.responses("a")).toEqual(["refuse 1 NO_STANDBY"]);
     expect(cluster.state("a").log.last).toBe(last);
     expect(cluster.arbiter.inSync).toEqual(["a", "b"]);
   });
@@ -77,7 +77,7 @@ describe("sync", () => {
     cluster.tick(2);
     cluster.propose("a", 2);
     expect(cluster.arbiter.inSync).toEqual(["a"]);
-    expect(cluster.answers("a")).toEqual(["refuse 1 NO_STANDBY", "answer 2"]);
+    expect(cluster.responses("a")).toEqual(["refuse 1 NO_STANDBY", "answer 2"]);
   });
 });
 
@@ -101,7 +101,7 @@ describe("a standby's acknowledgement", () => {
     cluster.propose("a", 1);
     const before = inEpoch(cluster.state("a").hard.term - 1);
     cluster.message("b", "a", wordOf(cluster, { epoch: before }));
-    return cluster.answers("a").includes("answer 1");
+    return cluster.responses("a").includes("answer 1");
   }
 
   it("HA-9 counts only in its own epoch (FC-107)", () => {
@@ -114,7 +114,7 @@ describe("a standby's acknowledgement", () => {
     cluster.propose("a", 1);
     const beyond = at(cluster.state("a").log.last + 5);
     cluster.message("b", "a", wordOf(cluster, { received: beyond, durable: beyond }));
-    expect(cluster.answers("a")).toEqual([]);
+    expect(cluster.responses("a")).toEqual([]);
   });
 
   it("HA-24 is forgotten when the standby returns with another disk", () => {
@@ -125,7 +125,7 @@ describe("a standby's acknowledgement", () => {
     cluster.message("b", "a", wordOf(cluster, { disk: "b-new", ...nothing }));
     expect(cluster.notes("a")).toContain("standby_wiped");
     expect(cluster.view("a").standbys).toMatchObject([{ id: "b", durable: 0, aligned: false }]);
-    expect(cluster.answers("a")).toEqual([]);
+    expect(cluster.responses("a")).toEqual([]);
   });
 });
 
@@ -144,9 +144,9 @@ describe("a write that requests more durability than the sync mode", () => {
     cluster.node("b").autoSync = false;
     ask(cluster, 1, "persisted");
     ask(cluster, 3, "received");
-    expect(cluster.answers("a")).toEqual(["hold 1", "answer 2", "hold 3", "answer 4"]);
+    expect(cluster.responses("a")).toEqual(["hold 1", "answer 2", "hold 3", "answer 4"]);
     cluster.tick(TICKS.heartbeatTicks);
-    expect(cluster.answers("a")).toEqual(["settle 3"]);
+    expect(cluster.responses("a")).toEqual(["settle 3"]);
     cluster.sync("b");
     cluster.deliver();
     expect(cluster.effectsOf("a", "settle")).toMatchObject([
@@ -160,7 +160,7 @@ describe("a write that requests more durability than the sync mode", () => {
     cluster.isolate("b");
     cluster.tick(TICKS.contactTicks, ["a"]);
     ask(cluster, 1, "received");
-    expect(cluster.answers("a")).toEqual(["refuse 1 NO_STANDBY", "answer 2"]);
+    expect(cluster.responses("a")).toEqual(["refuse 1 NO_STANDBY", "answer 2"]);
     expect(cluster.state("a").log.last).toBe(last + 1);
   });
 
@@ -169,10 +169,10 @@ describe("a write that requests more durability than the sync mode", () => {
     cluster.node("b").autoSync = false;
     ask(cluster, 1, "persisted");
     cluster.deliver();
-    cluster.answers("a");
+    cluster.responses("a");
     const epoch = inEpoch(cluster.state("a").hard.term + 5);
     cluster.message("b", "a", { kind: "fence", epoch, reason: "test" } as never);
     cluster.until(() => cluster.state("a").lead === null, "it stepped down");
-    expect(cluster.answers("a")).toContain("refuse 1 COMMIT_UNKNOWN");
+    expect(cluster.responses("a")).toContain("refuse 1 COMMIT_UNKNOWN");
   });
 });

@@ -36,7 +36,7 @@ describe("an in-sync set that changes during a promotion", () => {
     cluster.until(() => cluster.arbiter.inSync.length === 3, "c is added");
     cluster.propose("a", 1);
     cluster.deliver();
-    expect(cluster.answers("a")).toEqual(["answer 1"]);
+    expect(cluster.responses("a")).toEqual(["answer 1"]);
     const written = cluster.state("a").log.last;
     cluster.crash("a");
     cluster.isolate("c");
@@ -101,7 +101,7 @@ describe("an in-sync set that changes during a promotion", () => {
     cluster.input("c", { kind: "promote", ticket: 7, force: true, othersStopped: false });
     for (let tick = 0; tick < LONG && cluster.state("c").claim !== null; tick += 1)
       cluster.tick(1, ["c"]);
-    expect(cluster.answers("c")).toContain(
+    expect(cluster.responses("c")).toContain(
       cluster.view("c").isLeader ? "done 7" : "refuse 7 CONFLICT",
     );
     return cluster.view("c").isLeader;

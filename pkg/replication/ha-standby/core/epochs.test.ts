@@ -54,7 +54,7 @@ describe("epochs", () => {
       epoch: hard.term + 1,
       isLeader: false,
     });
-    expect(cluster.answers("a")).toEqual(["refuse 1 COMMIT_UNKNOWN"]);
+    expect(cluster.responses("a")).toEqual(["refuse 1 COMMIT_UNKNOWN"]);
   });
 });
 

@@ -129,7 +129,7 @@ describe("an in-sync set update with an unknown outcome", () => {
     cluster.deliver();
     const { last } = cluster.state("a").log;
     expect(cluster.view("a").standbys).toMatchObject([{ received: last }, { received: last - 1 }]);
-    return cluster.answers("a").includes("answer 1");
+    return cluster.responses("a").includes("answer 1");
   }
 
   it("HA-11 makes an acknowledgement from the removed standby insufficient in semi_sync mode (FC-102)", () => {
@@ -147,11 +147,11 @@ describe("an in-sync set update with an unknown outcome", () => {
     cluster.arbiter.outcome = () => "failed";
     cluster.propose("a", 1);
     cluster.deliver();
-    expect(cluster.answers("a")).toEqual(["answer 1"]);
+    expect(cluster.responses("a")).toEqual(["answer 1"]);
     cluster.tick(3 * TICKS.ttlTicks);
     cluster.propose("a", 2);
     cluster.deliver();
-    expect(cluster.answers("a")).toEqual(["answer 2"]);
+    expect(cluster.responses("a")).toEqual(["answer 2"]);
   });
 
   it("HA-11 is retried at most once per heartbeat, regardless of the write load", () => {
@@ -179,7 +179,7 @@ describe("a standby that responds but does not replicate", () => {
     cluster.until(() => cluster.effectsOf("b", "full_sync").length > 0, "b needs a copy");
     cluster.propose("a", 1);
     cluster.until(() => cluster.arbiter.inSync.length === 1, "b is taken out", 2 * TICKS.lostTicks);
-    expect(cluster.answers("a")).toContain("answer 1");
+    expect(cluster.responses("a")).toContain("answer 1");
     expect(cluster.view("a").standbys).toMatchObject([{ inContact: true, inSync: false }]);
     b.completesEffects = true;
     const [wanted] = cluster.effectsOf("b", "full_sync");

@@ -8,7 +8,7 @@ function returnsWithoutEntries(rules: Partial<Rules> = {}): TestCluster {
   const b = cluster.crash("b");
   cluster.until(() => cluster.arbiter.inSync.length === 1, "b is taken out");
   cluster.propose("a", 1, 2);
-  expect(cluster.answers("a")).toEqual(["answer 1", "answer 2"]);
+  expect(cluster.responses("a")).toEqual(["answer 1", "answer 2"]);
   cluster.dropKind = "wal_batch";
   cluster.restart(b);
   cluster.tick(3 * TICKS.heartbeatTicks);

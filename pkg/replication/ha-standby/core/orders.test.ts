@@ -134,7 +134,7 @@ describe("admin commands never reduce availability", () => {
     promote(cluster, "a", false, true);
     cluster.until(() => cluster.view("a").isLeader, "a goes on alone");
     cluster.propose("a", 8);
-    expect(cluster.answers("a")).toEqual(["refuse 7 NO_STANDBY", "done 7", "answer 8"]);
+    expect(cluster.responses("a")).toEqual(["refuse 7 NO_STANDBY", "done 7", "answer 8"]);
   });
 
   it("HA-33 a primary whose arbiter is unreachable stays primary, whatever the flags", () => {
@@ -156,7 +156,7 @@ describe("admin commands never reduce availability", () => {
     cluster.input("a", { kind: "stalled" });
     cluster.input("a", { kind: "switchover", ticket: 1, target: null });
     cluster.deliver();
-    expect([cluster.answers("a"), cluster.view("a").role]).toEqual([[], "primary"]);
+    expect([cluster.responses("a"), cluster.view("a").role]).toEqual([[], "primary"]);
     return cluster;
   }
 
@@ -170,7 +170,7 @@ describe("admin commands never reduce availability", () => {
       answer: { ok: true, record: cluster.arbiter.record() },
     });
     cluster.until(() => cluster.view("b").isLeader, "b takes over");
-    expect(cluster.answers("a")).toEqual(["done 1"]);
+    expect(cluster.responses("a")).toEqual(["done 1"]);
   });
 
   it("HA-33 a switchover is aborted and writes resume as soon as the arbiter is unreachable", () => {
@@ -179,7 +179,7 @@ describe("admin commands never reduce availability", () => {
     expect(refusal(cluster, "a").reason).toContain("the arbiter does not answer");
     cluster.propose("a", 2);
     cluster.deliver();
-    expect(cluster.answers("a")).toEqual(["refuse 1 CONFLICT", "answer 2"]);
+    expect(cluster.responses("a")).toEqual(["refuse 1 CONFLICT", "answer 2"]);
   });
 
   it("HA-25 a primary that stops while the arbiter is unreachable waits until its standby has caught up", () => {
@@ -189,7 +189,7 @@ describe("admin commands never reduce availability", () => {
     cluster.dropKind = "wal_batch";
     cluster.propose("a", 1);
     cluster.deliver();
-    expect(cluster.answers("a")).toEqual(["answer 1"]);
+    expect(cluster.responses("a")).toEqual(["answer 1"]);
     cluster.input("a", { kind: "stop" });
     expect(cluster.state("a").lead?.switchover).toMatchObject({ target: "b" });
     cluster.dropKind = null;

@@ -41,7 +41,7 @@ describe("a divergent log tail", () => {
     const { log, hard } = cluster.state("a");
     cluster.propose("a", 1, 2);
     cluster.deliver();
-    expect(cluster.answers("a")).toEqual(["answer 1", "answer 2"]);
+    expect(cluster.responses("a")).toEqual(["answer 1", "answer 2"]);
     cluster.restart(cluster.crash("b"));
     cluster.message("a", "b", {
       kind: "heartbeat",
@@ -188,6 +188,6 @@ describe("snapshots for standbys", () => {
       state: "read_only",
     });
     cluster.input("a", { kind: "promote", ticket: 1, force: true, othersStopped: true });
-    expect(cluster.answers("a")).toEqual(["refuse 1 CONFLICT"]);
+    expect(cluster.responses("a")).toEqual(["refuse 1 CONFLICT"]);
   });
 });

@@ -49,7 +49,7 @@ function expectWritesSoon(cluster: TestCluster, ticksMax: number): void {
   );
   cluster.propose("a", 1);
   cluster.deliver();
-  expect(cluster.answers("a")).toEqual(["answer 1"]);
+  expect(cluster.responses("a")).toEqual(["answer 1"]);
   expect(cluster.arbiter.record()).toMatchObject({
     holder: "a",
     epoch: cluster.state("b").hard.term,

@@ -111,7 +111,7 @@ describe("incoming batches", () => {
     cluster.propose("a", 3, 4);
     cluster.deliver();
     cluster.dropKind = null;
-    cluster.until(() => cluster.answers("a").includes("answer 4"), "the lost entries come again");
+    cluster.until(() => cluster.responses("a").includes("answer 4"), "the lost entries come again");
     expect(cluster.node("b").entries).toEqual(cluster.node("a").entries);
   });
 
@@ -174,29 +174,29 @@ describe("a full log", () => {
   it("HA-26 refuses the newest entries without any effect (FC-017)", () => {
     const cluster = follower();
     const { last } = cluster.state("a").log;
-    cluster.answers("a");
+    cluster.responses("a");
     cluster.node("a").isFull = true;
     cluster.propose("a", 3);
-    expect(cluster.answers("a")).toEqual(["refuse 3 OVERLOADED"]);
+    expect(cluster.responses("a")).toEqual(["refuse 3 OVERLOADED"]);
     expect(cluster.state("a")).toMatchObject({ log: { last }, obstacles: { logFull: true } });
     cluster.node("a").isFull = false;
     cluster.input("a", { kind: "disk", low: false });
     cluster.propose("a", 4);
     cluster.tick(2 * TICKS.heartbeatTicks);
-    expect(cluster.answers("a")).toEqual(["answer 4"]);
+    expect(cluster.responses("a")).toEqual(["answer 4"]);
     expect(cluster.node("b").entries).toEqual(cluster.node("a").entries);
   });
 
   it("HA-26 a standby does not report refused entries as received", () => {
     const cluster = follower();
     const { last } = cluster.state("b").log;
-    cluster.answers("a");
+    cluster.responses("a");
     cluster.node("b").isFull = true;
     cluster.propose("a", 3);
     cluster.deliver();
     expect(cluster.view("a").standbys[0]).toMatchObject({ received: last, durable: last });
-    expect(cluster.answers("a")).toEqual([]);
+    expect(cluster.responses("a")).toEqual([]);
     cluster.node("b").isFull = false;
-    cluster.until(() => cluster.answers("a").includes("answer 3"), "the entry is sent again");
+    cluster.until(() => cluster.responses("a").includes("answer 3"), "the entry is sent again");
   });
 });

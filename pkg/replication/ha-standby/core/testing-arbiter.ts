@@ -60,7 +60,7 @@ export class TestArbiter {
   /**
    * @returns the response; null for a failure with an unknown outcome; undefined for no response
    */
-  ask(call: ArbiterCall): Extract<HaInput, { kind: "arbiter" }>["answer"] | undefined {
+  handle(call: ArbiterCall): Extract<HaInput, { kind: "arbiter" }>["answer"] | undefined {
     this.calls.push(call);
     const outcome = this.outcome(call.from, call.request);
     if (outcome === "failed") return null;

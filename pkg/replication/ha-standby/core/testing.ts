@@ -200,7 +200,7 @@ export class TestCluster {
     } else if (effect.kind === "echo") followUps.push({ kind: "echoed", seq: effect.seq });
     else if (effect.kind === "ask_arbiter") {
       const { id, request } = effect;
-      const answer = this.arbiter.ask({ from: node.id, id, request });
+      const answer = this.arbiter.handle({ from: node.id, id, request });
       if (answer !== undefined && request.op !== "release") {
         followUps.push({ kind: "arbiter", id, answer });
       }
@@ -318,7 +318,7 @@ export class TestCluster {
    * The node's responses to callers since the last call, such as `answer 1` or `refuse 2
    * NO_LEADER`.
    */
-  answers(id: string): string[] {
+  responses(id: string): string[] {
     const { effects } = this.node(id);
     const responses = effects.flatMap((effect): string[] => {
       if (effect.kind === "refuse") {

@@ -21,10 +21,10 @@ describe("read visibility", () => {
       expect(cluster.effectsOf("a", "read_ready")).toEqual([
         { kind: "read_ready", ticket: READ, index: applied },
       ]);
-      expect(cluster.answers("a")).not.toContain("answer 1");
+      expect(cluster.responses("a")).not.toContain("answer 1");
 
       cluster.dropKind = null;
-      cluster.until(() => cluster.answers("a").includes("answer 1"), "b has it");
+      cluster.until(() => cluster.responses("a").includes("answer 1"), "b has it");
       expect(cluster.state("a").applied).toBe(cluster.state("a").log.last);
     },
   );

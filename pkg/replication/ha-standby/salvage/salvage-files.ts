@@ -13,7 +13,7 @@ import {
 import type { Clock, File, FileSystem, Timers } from "../../../runtime/index.js";
 import { ReplicationError } from "../../errors.js";
 import type { Entry, EntryKind } from "../../ports/index.js";
-import { removeGently } from "../../snapshot/index.js";
+import { removeIncrementally } from "../../snapshot/index.js";
 import { LineReader } from "./line-reader.js";
 import { ReplayJournal } from "./replay-journal.js";
 
@@ -71,16 +71,16 @@ export class SalvageFiles {
   readonly #clock: Clock;
   readonly #timers: Timers;
 
-  constructor(parts: {
+  constructor(deps: {
     readonly fileSystem: FileSystem;
     readonly directory: string;
     readonly clock: Clock;
     readonly timers: Timers;
   }) {
-    this.#timers = parts.timers;
-    this.#fileSystem = parts.fileSystem;
-    this.#directory = parts.directory;
-    this.#clock = parts.clock;
+    this.#timers = deps.timers;
+    this.#fileSystem = deps.fileSystem;
+    this.#directory = deps.directory;
+    this.#clock = deps.clock;
   }
 
   /**
@@ -191,7 +191,8 @@ export class SalvageFiles {
     const files = this.list();
     const state = files.find((file) => file.id === id)?.state ?? null;
     const isShared = files.some((file) => file.id !== id && file.state === state);
-    if (state !== null && !isShared) await removeGently(this.#fileSystem, state, this.#timers);
+    if (state !== null && !isShared)
+      await removeIncrementally(this.#fileSystem, state, this.#timers);
     for (const path of [this.#replayedPath(id), this.#journalPath(id)]) {
       if (this.#fileSystem.exists(path)) this.#fileSystem.remove(path);
     }
@@ -236,7 +237,7 @@ export class SalvageFiles {
       const known =
         format === FORMAT && isSafeCount(first) && isSafeCount(last) && isSafeCount(epoch);
       if (!known || node === undefined || primary === undefined || !isSafeCount(tail.commands)) {
-        throw damaged(this.#path(id), "its header or trailer is invalid");
+        throw corrupt(this.#path(id), "its header or trailer is invalid");
       }
       return {
         id,
@@ -281,7 +282,7 @@ export class SalvageFiles {
       before = line;
     }
     if (parse(before, this.#path(id)).crc === sum) return;
-    throw damaged(this.#path(id), "checksum mismatch");
+    throw corrupt(this.#path(id), "checksum mismatch");
   }
 }
 
@@ -337,11 +338,11 @@ function parse(line: string | undefined, path: string): { readonly [key: string]
   try {
     return JSON.parse(line ?? "") as { readonly [key: string]: JsonValue };
   } catch {
-    throw damaged(path, "a line is not JSON");
+    throw corrupt(path, "a line is not JSON");
   }
 }
 
-function damaged(path: string, why: string): ReplicationError {
+function corrupt(path: string, why: string): ReplicationError {
   return new ReplicationError("STORAGE_FAILED", `${path} is corrupt: ${why}`, {
     hint: "inspect the file manually; it has one JSON entry per line",
   });

@@ -5,7 +5,7 @@ import { createMemoryStorage } from "../../../storage/index.js";
 import type { Entry } from "../../ports/index.js";
 import { decodeSnapshot } from "../../snapshot/index.js";
 import { SalvageFiles } from "./salvage-files.js";
-import { StateCopies } from "./state-copies.js";
+import { SalvageSnapshots } from "./state-copies.js";
 
 const DIRECTORY = "/data/salvage";
 const noop = (index: number): Entry => ({
@@ -23,7 +23,7 @@ async function open() {
   await stateMachine.applyBatch([1, 2, 3, 4, 5, 6, 7].map(noop));
   const ports = { fileSystem: disk, directory: DIRECTORY, clock: time, timers: time };
   const nodeId = "n1" as NodeId;
-  const states = new StateCopies({ ...ports, stateMachine, clusterId: "c", nodeId });
+  const states = new SalvageSnapshots({ ...ports, stateMachine, clusterId: "c", nodeId });
   const files = new SalvageFiles(ports);
   const first = { index: toLogIndex(6), term: toTerm(3) };
   const save = (primary: string) => {

@@ -2,16 +2,16 @@ import type { NodeId, Position } from "../../../base/index.js";
 import type { Clock, FileSystem, Timers } from "../../../runtime/index.js";
 import { ReplicationError } from "../../errors.js";
 import type { StateMachine } from "../../ports/index.js";
-import { encodeSnapshot, removeGently } from "../../snapshot/index.js";
+import { encodeSnapshot, removeIncrementally } from "../../snapshot/index.js";
 
 const SUFFIX = ".snapshot";
-const DRAFT = `${SUFFIX}.tmp`;
+const TEMP_SUFFIX = `${SUFFIX}.tmp`;
 /** SQLite's file magic. Any other snapshot body is in its state machine's own format. */
 const SQLITE = Buffer.from("SQLite format 3\0", "latin1");
 /** Sync after this many bytes: one large fsync at the end would stall the WAL's fsyncs. */
 const SYNC_BYTES = 64 * 1024 * 1024;
 
-export interface StateCopiesParts {
+export interface SalvageSnapshotsDeps {
   readonly clusterId: string;
   readonly nodeId: NodeId;
   readonly stateMachine: StateMachine;
@@ -25,12 +25,12 @@ export interface StateCopiesParts {
  * LW-4: saves a snapshot of this node's state when the start of a divergent tail is already
  * compacted. Each file is named after its position and can be read by `nornicctl snapshot`.
  */
-export class StateCopies {
-  readonly #parts: StateCopiesParts;
+export class SalvageSnapshots {
+  readonly #deps: SalvageSnapshotsDeps;
   #last: Promise<unknown> = Promise.resolve();
 
-  constructor(parts: StateCopiesParts) {
-    this.#parts = parts;
+  constructor(deps: SalvageSnapshotsDeps) {
+    this.#deps = deps;
   }
 
   /**
@@ -40,21 +40,21 @@ export class StateCopies {
    * @throws ReplicationError `STORAGE_FAILED` with a hint for the operator
    */
   keep(): Promise<string | null> {
-    const kept = this.#last.then(() => this.#keep());
+    const kept = this.#last.then(() => this.#save());
     this.#last = kept.catch(() => {});
     return kept;
   }
 
-  async #keep(): Promise<string | null> {
-    const { stateMachine, fileSystem, directory, timers } = this.#parts;
+  async #save(): Promise<string | null> {
+    const { stateMachine, fileSystem, directory, timers } = this.#deps;
     if (stateMachine.lost !== undefined) return null;
     const known = nameOf(await stateMachine.getWALPosition());
     if (fileSystem.exists(`${directory}/${known}`)) return known;
-    for (const left of fileSystem.list(directory).filter((name) => name.endsWith(DRAFT))) {
-      await removeGently(fileSystem, `${directory}/${left}`, timers);
+    for (const left of fileSystem.list(directory).filter((name) => name.endsWith(TEMP_SUFFIX))) {
+      await removeIncrementally(fileSystem, `${directory}/${left}`, timers);
     }
     try {
-      return await this.#copy();
+      return await this.#writeSnapshot();
     } catch (error) {
       const reason = error instanceof Error ? error.message : String(error);
       const text = `this node holds writes that no other node has, and could not copy them to ${directory}: ${reason}`;
@@ -64,13 +64,13 @@ export class StateCopies {
     }
   }
 
-  async #copy(): Promise<string> {
-    const { stateMachine, fileSystem, directory, clusterId, nodeId, clock } = this.#parts;
+  async #writeSnapshot(): Promise<string> {
+    const { stateMachine, fileSystem, directory, clusterId, nodeId, clock } = this.#deps;
     const reader = await stateMachine.snapshot();
     const { position } = reader;
     const name = nameOf(position);
-    const draft = `${directory}/${name}.tmp`;
-    const file = fileSystem.open(draft, "create");
+    const temporary = `${directory}/${name}.tmp`;
+    const file = fileSystem.open(temporary, "create");
     try {
       const { storage, body } = await withFormat(reader.chunks());
       const manifest = { clusterId, nodeId, position, createdAt: clock.wallMs(), storage };
@@ -87,7 +87,7 @@ export class StateCopies {
       file.close();
       await reader.close();
     }
-    fileSystem.rename(draft, `${directory}/${name}`);
+    fileSystem.rename(temporary, `${directory}/${name}`);
     await fileSystem.syncDirectory(directory);
     return name;
   }

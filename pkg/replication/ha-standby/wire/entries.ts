@@ -23,7 +23,7 @@ export function toWalEntries(batch: WalBatch, timestamp: string): PeerPayload {
 }
 
 /** Whether the batch has the extension field `x`, which carries the epoch. */
-export function isOwnBatch(payload: PeerPayload): boolean {
+export function isExtendedBatch(payload: PeerPayload): boolean {
   const first = Array.isArray(payload) ? (payload[0] as PeerPayload | undefined) : undefined;
   return first !== null && first !== undefined && toRecord(first, WHERE).x !== undefined;
 }

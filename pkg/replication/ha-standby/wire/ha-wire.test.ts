@@ -6,7 +6,13 @@ import { decodeEnvelope, encodeCommand, encodeFrame } from "../../../transport/i
 import { ReplicationError } from "../../errors.js";
 import { type Entry, MessageType, type PeerMessage, type PeerPayload } from "../../ports/index.js";
 import type { HaHeartbeat, HaMessage } from "../messages.js";
-import { HA_WIRE_LIMITS, isHaType, isOwnMessage, toHaMessage, toPeerMessage } from "./index.js";
+import {
+  HA_WIRE_LIMITS,
+  isExtendedMessage,
+  isHaType,
+  toHaMessage,
+  toPeerMessage,
+} from "./index.js";
 
 const ID = "n1" as NodeId;
 const SENDER = { id: ID, role: "standby", wallMs: 1_767_193_757_123, heardLast: 10 };
@@ -274,7 +280,7 @@ describe("captured messages of NornicDB", () => {
     "HW-6 $name is recognized as a NornicDB message",
     ({ message: { type, payload } }) => {
       const given = { type, payload: payload ?? null };
-      expect(isOwnMessage(given)).toBe(false);
+      expect(isExtendedMessage(given)).toBe(false);
       expect(() => toHaMessage(ID, given)).toThrow(ReplicationError);
     },
   );

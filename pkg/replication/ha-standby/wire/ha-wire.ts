@@ -2,7 +2,7 @@ import { isSafeCount, type NodeId, parseNodeId, toLogIndex, toTerm } from "../..
 import { MessageType, type PeerMessage, type PeerPayload } from "../../ports/index.js";
 import { PayloadFields } from "../../wire/index.js";
 import type { EpochTable, HaHeartbeat, HaHeartbeatResponse, HaMessage } from "../messages.js";
-import { isOwnBatch, pairAt, toWalBatch, toWalEntries } from "./entries.js";
+import { isExtendedBatch, pairAt, toWalBatch, toWalEntries } from "./entries.js";
 import { HA_WIRE_LIMITS } from "./limits.js";
 
 /** Sender details that NornicDB's message format requires and the core's messages lack. */
@@ -105,19 +105,21 @@ function heartbeatResponse(body: HaHeartbeatResponse, sender: HaSender): PeerPay
   };
 }
 
-const READERS: ReadonlyMap<number, (payload: PeerPayload, proven: NodeId | null) => HaMessage> =
-  new Map([
-    [MessageType.heartbeat as number, toHeartbeat],
-    [MessageType.heartbeatResponse, toHeartbeatResponse],
-    [MessageType.walBatch, toWalBatch],
-    [MessageType.walBatchResponse, toWalAck],
-    [MessageType.positionQuery, toPositionQuery],
-    [MessageType.positionAnswer, toPositionAnswer],
-    [MessageType.fence, toFence],
-    [MessageType.fenceResponse, toFenceResponse],
-    [MessageType.promote, toPromote],
-    [MessageType.promoteResponse, toPromoteResponse],
-  ]);
+const READERS: ReadonlyMap<
+  number,
+  (payload: PeerPayload, authenticated: NodeId | null) => HaMessage
+> = new Map([
+  [MessageType.heartbeat as number, toHeartbeat],
+  [MessageType.heartbeatResponse, toHeartbeatResponse],
+  [MessageType.walBatch, toWalBatch],
+  [MessageType.walBatchResponse, toWalAck],
+  [MessageType.positionQuery, toPositionQuery],
+  [MessageType.positionAnswer, toPositionAnswer],
+  [MessageType.fence, toFence],
+  [MessageType.fenceResponse, toFenceResponse],
+  [MessageType.promote, toPromote],
+  [MessageType.promoteResponse, toPromoteResponse],
+]);
 
 /** Whether the message type belongs to the hot standby protocol. */
 export function isHaType(type: number): boolean {
@@ -125,26 +127,26 @@ export function isHaType(type: number): boolean {
 }
 
 /** Whether the message uses the protocol extensions. NornicDB's messages do not. */
-export function isOwnMessage({ type, payload }: PeerMessage): boolean {
+export function isExtendedMessage({ type, payload }: PeerMessage): boolean {
   if (type === MessageType.positionQuery || type === MessageType.positionAnswer) return true;
-  if (type === MessageType.walBatch) return isOwnBatch(payload);
+  if (type === MessageType.walBatch) return isExtendedBatch(payload);
   return payload !== null && new PayloadFields(payload, "message").value("x") !== undefined;
 }
 
 /**
  * Decodes a message from peer `from`. Entry payloads are views of the frame, not copies.
- * @param proven - the sender's authenticated name; null if it has none or is configured by address
+ * @param authenticated - the sender's authenticated name; null if it has none or is configured by address
  * @throws ReplicationError `INVALID` naming the field; the whole message must then be discarded
  */
 export function toHaMessage(
   from: NodeId,
   message: PeerMessage,
-  proven: NodeId | null = from,
+  authenticated: NodeId | null = from,
 ): HaMessage {
   const read = READERS.get(message.type);
   if (read === undefined)
     throw new PayloadFields({}, "message").bad("type", "a hot standby message type");
-  const body = read(message.payload, proven);
+  const body = read(message.payload, authenticated);
   return body.kind === "fence" ? { ...body, candidate: from } : body;
 }
 
@@ -172,21 +174,22 @@ export function isHello({ type, payload }: PeerMessage): boolean {
 
 /** The `NodeID` field of a heartbeat or a heartbeat response. */
 export function senderOf({ type, payload }: PeerMessage): NodeId | undefined {
-  const says = type === MessageType.heartbeat || type === MessageType.heartbeatResponse;
-  if (!says || payload === null) return undefined;
+  const hasSender = type === MessageType.heartbeat || type === MessageType.heartbeatResponse;
+  if (!hasSender || payload === null) return undefined;
   return parseNodeId(String(new PayloadFields(payload, "heartbeat").value("NodeID")));
 }
 
-function checkSender(fields: PayloadFields, proven: NodeId | null): void {
+function checkSender(fields: PayloadFields, authenticated: NodeId | null): void {
   const name = fields.nodeId("NodeID");
-  if (proven !== null && name !== proven) throw fields.bad("NodeID", `the sender, ${proven}`);
+  if (authenticated !== null && name !== authenticated)
+    throw fields.bad("NodeID", `the sender, ${authenticated}`);
 }
 
 const disk = (fields: PayloadFields) => fields.text("disk", diskIdLengthMax);
 
-function toHeartbeat(payload: PeerPayload, proven: NodeId | null): HaMessage {
+function toHeartbeat(payload: PeerPayload, authenticated: NodeId | null): HaMessage {
   const fields = new PayloadFields(payload, "heartbeat");
-  checkSender(fields, proven);
+  checkSender(fields, authenticated);
   if (fields.value("Role") !== "primary") throw fields.bad("Role", "primary");
   const x = fields.fields("x");
   const index = fields.index("WALPosition");
@@ -222,9 +225,9 @@ function toTable(fields: PayloadFields): EpochTable {
   return { base, runs, last };
 }
 
-function toHeartbeatResponse(payload: PeerPayload, proven: NodeId | null): HaMessage {
+function toHeartbeatResponse(payload: PeerPayload, authenticated: NodeId | null): HaMessage {
   const fields = new PayloadFields(payload, "heartbeat_response");
-  checkSender(fields, proven);
+  checkSender(fields, authenticated);
   const x = fields.fields("x");
   return {
     kind: "heartbeat_response",
@@ -272,12 +275,12 @@ function toPositionAnswer(payload: PeerPayload): HaMessage {
   };
 }
 
-function toFence(payload: PeerPayload, proven: NodeId | null): HaMessage {
+function toFence(payload: PeerPayload, authenticated: NodeId | null): HaMessage {
   const fields = new PayloadFields(payload, "fence");
   const x = fields.fields("x");
   const candidate = x.nodeId("candidate");
-  if (proven !== null && candidate !== proven) {
-    throw x.bad("candidate", `the sender, ${proven}`);
+  if (authenticated !== null && candidate !== authenticated) {
+    throw x.bad("candidate", `the sender, ${authenticated}`);
   }
   const reason = fields.text("Reason", reasonLengthMax);
   return { kind: "fence", epoch: x.term("epoch"), candidate, reason };

@@ -1,9 +1,9 @@
 export {
   type HaSender,
   helloMessage,
+  isExtendedMessage,
   isHaType,
   isHello,
-  isOwnMessage,
   senderOf,
   toHaMessage,
   toPeerMessage,

@@ -13,7 +13,7 @@ export type ReceiverInput =
       readonly kind: "recovered";
       readonly offer: SnapshotOffer;
       readonly chunks: number;
-      readonly whole: boolean;
+      readonly isComplete: boolean;
     }
   /** The node has learned of this term. */
   | { readonly kind: "term"; readonly term: Term }
@@ -23,7 +23,7 @@ export type ReceiverInput =
       readonly offer: SnapshotOffer;
       /** This node's applied index. */
       readonly applied: LogIndex;
-      readonly hasRoom: boolean;
+      readonly hasFreeSpace: boolean;
     }
   /** `check` is only meaningful for the next expected chunk. */
   | {
@@ -78,7 +78,7 @@ export interface Transfer {
   /** Requests whose response waits for an fsync. */
   readonly waiting: readonly Waiting[];
   /** Finish requests that wait for the checksum verification. */
-  readonly asking: readonly Ticket[];
+  readonly finishRequests: readonly Ticket[];
   /** How often the chunk at `written` has arrived corrupt. */
   readonly attempts: number;
   /** Ticks since the last message. */
@@ -106,11 +106,14 @@ export function newReceiver(term: Term, limits: SnapshotLimits): ReceiverState {
 /** @throws InvariantViolation */
 export function assertReceiver({ limits, term, transfer }: ReceiverState): void {
   if (transfer === null) return;
-  const { offer, written, durable, waiting, asking, attempts } = transfer;
+  const { offer, written, durable, waiting, finishRequests, attempts } = transfer;
   invariant(offer.term <= term, "the offer's term is at most the highest term");
   invariant(0 <= durable && durable <= written, "0 <= durable <= written");
   invariant(written <= chunkCount(offer), "no chunk beyond the end");
-  invariant(waiting.length + asking.length <= limits.waitingMax, "pending responses are bounded");
+  invariant(
+    waiting.length + finishRequests.length <= limits.waitingMax,
+    "pending responses are bounded",
+  );
   invariant(
     waiting.every(({ index }) => index < written),
     "a request only waits for a written chunk",

@@ -55,7 +55,7 @@ class Receiver {
       ticket,
       offer: offer(more),
       applied: toLogIndex(applied),
-      hasRoom,
+      hasFreeSpace: hasRoom,
     }));
   }
 
@@ -134,7 +134,7 @@ describe("snapshot receiver", () => {
 
   it("SX-4 does not request chunks that it recovered from disk", () => {
     const receiver = new Receiver();
-    receiver.step({ kind: "recovered", offer: offer(), chunks: 2, whole: false });
+    receiver.step({ kind: "recovered", offer: offer(), chunks: 2, isComplete: false });
     expect(receiver.offer().reply()).toEqual(ack(2));
     expect(receiver.chunk(2).effects[0]).toEqual({ kind: "write", index: 2 });
   });
@@ -263,9 +263,9 @@ describe("snapshot receiver", () => {
 
   it("SX-12 delivers a complete snapshot found at startup", () => {
     const receiver = new Receiver();
-    expect(receiver.step({ kind: "recovered", offer: offer(), chunks: 3, whole: true })).toEqual([
-      { kind: "received", offer: offer() },
-    ]);
+    expect(
+      receiver.step({ kind: "recovered", offer: offer(), chunks: 3, isComplete: true }),
+    ).toEqual([{ kind: "received", offer: offer() }]);
     expect(receiver.finish().reply()).toEqual({ kind: "installing", id: "a" });
   });
 

@@ -58,7 +58,7 @@ function drop(state: ReceiverState, reason: Refusal | "expired"): ReceiverStep {
   const { transfer } = state;
   if (transfer === null) return { state, effects: [] };
   const { id } = transfer.offer;
-  const tickets = [...transfer.waiting.map(({ ticket }) => ticket), ...transfer.asking];
+  const tickets = [...transfer.waiting.map(({ ticket }) => ticket), ...transfer.finishRequests];
   const answered = reason === "expired" ? "aborted" : reason;
   return {
     state: { ...state, transfer: null },
@@ -70,10 +70,10 @@ function drop(state: ReceiverState, reason: Refusal | "expired"): ReceiverStep {
 }
 
 function onRecovered(state: ReceiverState, input: InputOf<"recovered">): ReceiverStep {
-  const { offer, chunks, whole } = input;
+  const { offer, chunks, isComplete } = input;
   const term = state.term > offer.term ? state.term : offer.term;
   const transfer = { ...newTransfer(offer), written: chunks, durable: chunks };
-  if (!whole) return { state: { ...state, term, transfer }, effects: [] };
+  if (!isComplete) return { state: { ...state, term, transfer }, effects: [] };
   const installing = { ...transfer, phase: "installing" } as const;
   return only({ ...state, term, transfer: installing }, { kind: "received", offer });
 }
@@ -86,7 +86,7 @@ function newTransfer(offer: SnapshotOffer): Transfer {
     durable: 0,
     syncing: false,
     waiting: [],
-    asking: [],
+    finishRequests: [],
     attempts: 0,
     idleTicks: 0,
   };
@@ -107,7 +107,9 @@ function onOffer(state: ReceiverState, input: InputOf<"offer">): ReceiverStep {
   if (state.last?.id === offer.id) return onEnded(state, { ticket, id: offer.id });
   const { transfer } = state;
   if (transfer?.offer.id === offer.id) {
-    return sameOffer(transfer.offer, offer) ? onKnown(state, transfer, ticket) : refuse("changed");
+    return sameOffer(transfer.offer, offer)
+      ? onRepeatedOffer(state, transfer, ticket)
+      : refuse("changed");
   }
   if (transfer !== null) {
     if (transfer.phase !== "receiving") return refuse("busy");
@@ -123,7 +125,7 @@ function onOffer(state: ReceiverState, input: InputOf<"offer">): ReceiverStep {
     );
   }
   if (offer.chunkBytes > state.limits.chunkBytesMax) return refuse("too_large");
-  if (!input.hasRoom) return refuse("no_room");
+  if (!input.hasFreeSpace) return refuse("no_room");
   const cleared = drop(state, "replaced");
   const begun = { ...newTransfer(offer), syncing: true, waiting: [{ ticket, index: -1 }] };
   return {
@@ -137,12 +139,12 @@ function onOffer(state: ReceiverState, input: InputOf<"offer">): ReceiverStep {
 }
 
 /** A repeated offer: the sender lost its connection or the response. Tell it where to resume. */
-function onKnown(state: ReceiverState, transfer: Transfer, ticket: Ticket): ReceiverStep {
+function onRepeatedOffer(state: ReceiverState, transfer: Transfer, ticket: Ticket): ReceiverStep {
   const { id } = transfer.offer;
-  const heard = { ...state, transfer: { ...transfer, idleTicks: 0 } };
+  const active = { ...state, transfer: { ...transfer, idleTicks: 0 } };
   if (transfer.phase === "installing")
-    return only(heard, reply(ticket, { kind: "installing", id }));
-  return only(heard, reply(ticket, { kind: "ack", id, next: transfer.durable }));
+    return only(active, reply(ticket, { kind: "installing", id }));
+  return only(active, reply(ticket, { kind: "ack", id, next: transfer.durable }));
 }
 
 /** Answers a request for a transfer that has ended or is unknown. */
@@ -156,26 +158,26 @@ function onChunk(state: ReceiverState, input: InputOf<"chunk">): ReceiverStep {
   const { ticket, id, index } = input;
   const transfer = state.transfer;
   if (transfer?.offer.id !== id) return onEnded(state, input);
-  const heard = { ...transfer, idleTicks: 0 };
+  const active = { ...transfer, idleTicks: 0 };
   const keep = (after: Transfer, effect: ReceiverEffect) =>
     only({ ...state, transfer: after }, effect);
   const { written, durable } = transfer;
-  const full = heard.waiting.length + heard.asking.length >= state.limits.waitingMax;
+  const full = active.waiting.length + active.finishRequests.length >= state.limits.waitingMax;
   if (index < durable || (full && index < written)) {
-    return keep(heard, reply(ticket, { kind: "ack", id, next: durable }));
+    return keep(active, reply(ticket, { kind: "ack", id, next: durable }));
   }
   if (index < written) {
-    const waiting = [...heard.waiting, { ticket, index }];
-    return { state: { ...state, transfer: { ...heard, waiting } }, effects: [] };
+    const waiting = [...active.waiting, { ticket, index }];
+    return { state: { ...state, transfer: { ...active, waiting } }, effects: [] };
   }
   if (index > written || full || written === chunkCount(transfer.offer)) {
-    return keep(heard, reply(ticket, { kind: "resend", id, next: written, reason: "gap" }));
+    return keep(active, reply(ticket, { kind: "resend", id, next: written, reason: "gap" }));
   }
-  if (input.check === "intact") return store(state, heard, ticket);
+  if (input.check === "intact") return store(state, active, ticket);
   const attempts = transfer.attempts + 1;
   if (input.check === "corrupt" && attempts < state.limits.attemptsMax) {
     const again = { kind: "resend", id, next: written, reason: "corrupt" } as const;
-    return keep({ ...heard, attempts }, reply(ticket, again));
+    return keep({ ...active, attempts }, reply(ticket, again));
   }
   const dropped = drop(state, input.check);
   return { ...dropped, effects: [refusal(state, input, input.check), ...dropped.effects] };
@@ -196,16 +198,20 @@ function onFinish(state: ReceiverState, input: InputOf<"finish">): ReceiverStep 
   const { ticket, id } = input;
   const transfer = state.transfer;
   if (transfer?.offer.id !== id) return onEnded(state, input);
-  const heard = { ...transfer, idleTicks: 0 };
-  const keep = (effect: ReceiverEffect) => only({ ...state, transfer: heard }, effect);
+  const active = { ...transfer, idleTicks: 0 };
+  const keep = (effect: ReceiverEffect) => only({ ...state, transfer: active }, effect);
   if (transfer.phase === "installing") return keep(reply(ticket, { kind: "installing", id }));
   if (transfer.syncing || transfer.durable < chunkCount(transfer.offer)) {
     const next = transfer.durable;
     return keep(reply(ticket, { kind: "resend", id, next, reason: "gap" }));
   }
-  if (heard.asking.length >= state.limits.waitingMax) return keep(refusal(state, input, "busy"));
-  const asking = [...heard.asking, ticket];
-  const after = { ...state, transfer: { ...heard, phase: "verifying", asking } as const };
+  if (active.finishRequests.length >= state.limits.waitingMax)
+    return keep(refusal(state, input, "busy"));
+  const finishRequests = [...active.finishRequests, ticket];
+  const after = {
+    ...state,
+    transfer: { ...active, phase: "verifying", asking: finishRequests } as const,
+  };
   return transfer.phase === "verifying"
     ? { state: after, effects: [] }
     : only(after, { kind: "verify", id });
@@ -269,12 +275,12 @@ function onSynced(state: ReceiverState, transfer: Transfer, durable: number): Re
 }
 
 function onIntact(state: ReceiverState, transfer: Transfer): ReceiverStep {
-  const { offer, asking } = transfer;
+  const { offer, finishRequests } = transfer;
   const installing = { ...transfer, phase: "installing", asking: [] } as const;
   return {
     state: { ...state, transfer: installing },
     effects: [
-      ...asking.map((ticket) => reply(ticket, { kind: "installing", id: offer.id })),
+      ...finishRequests.map((ticket) => reply(ticket, { kind: "installing", id: offer.id })),
       { kind: "received", offer },
     ],
   };

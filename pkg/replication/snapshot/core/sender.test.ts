@@ -73,7 +73,7 @@ describe("snapshot sender", () => {
       { kind: "send_chunk", round: 1, index: 4 },
     ]);
     expect(indexes(sender.reply("chunk", ack(5)))).toEqual([5]);
-    expect(sender.state.flying).toBe(4);
+    expect(sender.state.inFlight).toBe(4);
   });
 
   it("SX-3 counts unanswered chunks of an earlier round against the window", () => {

@@ -59,11 +59,11 @@ export interface SenderState {
   /** The chunk at `loaded` is being read. */
   readonly loading: boolean;
   /** Chunks of any round that have no response yet; at most one window. */
-  readonly flying: number;
+  readonly inFlight: number;
   /** Ticks until the offer or the finish request is repeated; 0 if no retry is scheduled. */
   readonly waitTicks: number;
   /** Ticks since the last progress. */
-  readonly quietTicks: number;
+  readonly stalledTicks: number;
   /** Corrupt-chunk reports since `acked` last advanced. */
   readonly attempts: number;
 }
@@ -83,9 +83,9 @@ export function newSender(chunks: number, limits: SnapshotLimits): SenderState {
     sent: 0,
     loaded: 0,
     loading: false,
-    flying: 0,
+    inFlight: 0,
     waitTicks: 0,
-    quietTicks: 0,
+    stalledTicks: 0,
     attempts: 0,
   };
 }
@@ -107,16 +107,16 @@ export function stepSender(state: SenderState, input: SenderInput): SenderStep {
     case "tick":
       return onTick(state);
     case "lost":
-      return onLost(landed(state, input.to), input.to);
+      return onLost(completeRequest(state, input.to), input.to);
     case "reply":
-      return onReply(landed(state, input.to), input.to, input.reply);
+      return onReply(completeRequest(state, input.to), input.to, input.reply);
     default:
       return unreachable(input);
   }
 }
 
-function landed(state: SenderState, to: SentMessage): SenderState {
-  return to.kind === "chunk" ? { ...state, flying: state.flying - 1 } : state;
+function completeRequest(state: SenderState, to: SentMessage): SenderState {
+  return to.kind === "chunk" ? { ...state, inFlight: state.inFlight - 1 } : state;
 }
 
 /**
@@ -137,7 +137,7 @@ function abort(state: SenderState, outcome: SenderOutcome): SenderStep {
 }
 
 function onTick(state: SenderState): SenderStep {
-  const quietTicks = state.quietTicks + 1;
+  const quietTicks = state.stalledTicks + 1;
   if (quietTicks >= state.limits.stallTicksMax) {
     return abort(state, { kind: "failed", reason: "stalled" });
   }
@@ -164,7 +164,7 @@ function onReply(state: SenderState, to: SentMessage, reply: SnapshotReply): Sen
     case "installing": {
       if (!current) return pump(state, []);
       const waitTicks = state.limits.retryTicks;
-      return { state: { ...state, phase: "finishing", waitTicks, quietTicks: 0 }, effects: [] };
+      return { state: { ...state, phase: "finishing", waitTicks, stalledTicks: 0 }, effects: [] };
     }
     case "installed":
       return end(state, { kind: "installed" });
@@ -185,9 +185,15 @@ function onAck(state: SenderState, to: SentMessage, next: number): SenderStep {
   let after = state;
   if (next > state.acked) {
     effects.push({ kind: "free", below: next });
-    after = { ...after, acked: next, sent: Math.max(next, state.sent), quietTicks: 0, attempts: 0 };
+    after = {
+      ...after,
+      acked: next,
+      sent: Math.max(next, state.sent),
+      stalledTicks: 0,
+      attempts: 0,
+    };
   }
-  if (answersOffer) after = { ...after, phase: "streaming", quietTicks: 0 };
+  if (answersOffer) after = { ...after, phase: "streaming", stalledTicks: 0 };
   return pump(after, effects);
 }
 
@@ -236,18 +242,18 @@ function onRefuse(
  */
 function pump(state: SenderState, effects: SenderEffect[]): SenderStep {
   const window = windowChunks(state.limits);
-  let { sent, flying, loading } = state;
+  let { sent, inFlight, loading } = state;
   if (!loading && state.loaded < state.chunks && state.loaded - state.acked < window) {
     loading = true;
     effects.push({ kind: "load", index: state.loaded });
   }
   if (state.phase !== "streaming") return { state: { ...state, loading }, effects };
-  while (sent < state.loaded && flying < window) {
+  while (sent < state.loaded && inFlight < window) {
     effects.push({ kind: "send_chunk", round: state.round, index: sent });
     sent += 1;
-    flying += 1;
+    inFlight += 1;
   }
-  const after = { ...state, sent, flying, loading };
+  const after = { ...state, sent, flying: inFlight, loading };
   if (state.acked < state.chunks) return { state: after, effects };
   effects.push({ kind: "send_finish", round: state.round });
   return { state: { ...after, phase: "finishing", waitTicks: 0 }, effects };
@@ -255,12 +261,12 @@ function pump(state: SenderState, effects: SenderEffect[]): SenderStep {
 
 /** @throws InvariantViolation */
 export function assertSender(state: SenderState): void {
-  const { acked, sent, loaded, chunks, flying, limits } = state;
+  const { acked, sent, loaded, chunks, inFlight, limits } = state;
   const window = windowChunks(limits);
   invariant(0 <= acked && acked <= sent, "0 <= acked <= sent");
   invariant(sent <= loaded && loaded <= chunks, "sent <= loaded <= chunks");
   invariant(loaded - acked <= window, "at most one window is in memory");
-  invariant(flying >= 0 && flying <= window, "at most one window is in flight");
+  invariant(inFlight >= 0 && inFlight <= window, "at most one window is in flight");
   invariant(state.attempts < limits.attemptsMax, "retries of a corrupt chunk are bounded");
   if (state.phase === "finishing")
     invariant(acked === chunks, "all chunks are acknowledged before the finish request");

@@ -135,7 +135,13 @@ class World {
     const { request } = flight;
     if (request.kind === "offer") {
       const applied = toLogIndex(0);
-      this.#toReceiver({ kind: "offer", ticket, offer: this.#offer(), applied, hasRoom: true });
+      this.#toReceiver({
+        kind: "offer",
+        ticket,
+        offer: this.#offer(),
+        applied,
+        hasFreeSpace: true,
+      });
     } else if (request.kind === "finish") this.#toReceiver({ kind: "finish", ticket, id });
     else {
       const check = this.#chance("damaged", 5) ? "corrupt" : "intact";
@@ -254,7 +260,12 @@ class World {
     const lost = this.#chance("durable_chunks_lost", 10) ? this.#random.below(kept + 1) : kept;
     this.#staged = { ...staged, chunks: staged.chunks.slice(0, lost), durable: lost };
     const { offer, whole } = staged;
-    this.#toReceiver({ kind: "recovered", offer, chunks: lost, whole: whole && lost === kept });
+    this.#toReceiver({
+      kind: "recovered",
+      offer,
+      chunks: lost,
+      isComplete: whole && lost === kept,
+    });
   }
 }
 

@@ -1,11 +1,11 @@
 import { describe, expect, test } from "vitest";
 import type { NodeId } from "../../../base/index.js";
 import {
-  decide,
+  chooseRepair,
   diffKeys,
   judge,
   majorityOf,
-  type NodeSums,
+  type ReplicaChecksums,
   sampleShards,
   samplesDiffer,
 } from "./judge.js";
@@ -17,10 +17,10 @@ const id = (name: string) => name as NodeId;
 function node(
   name: string,
   stored: Record<number, number>,
-  more: Partial<NodeSums> = {},
-): NodeSums {
+  more: Partial<ReplicaChecksums> = {},
+): ReplicaChecksums {
   const sums = Array.from({ length: VERIFY_LIMITS.shards }, (_, shard) => stored[shard] ?? 1);
-  return { node: id(name), isVoter: true, stored: sums, kept: sums, ...more };
+  return { node: id(name), isVoter: true, stored: sums, incremental: sums, ...more };
 }
 
 const kept = (shards: Record<number, number>) => node("x", shards).stored;
@@ -33,7 +33,7 @@ describe("VF-4 majority voting", () => {
       [id("c"), [7, 8]],
     ]);
     expect(verdict.undecided).toEqual([]);
-    expect(verdict.miscounted.size).toBe(0);
+    expect(verdict.wrongChecksums.size).toBe(0);
   });
 
   test("VF-4 counts unresponsive voters as disagreeing", () => {
@@ -63,22 +63,22 @@ describe("VF-4 majority voting", () => {
     const verdict = judge(3, [
       node("a", {}),
       node("b", {}),
-      node("c", {}, { kept: kept({ 4: 0 }) }),
+      node("c", {}, { incremental: kept({ 4: 0 }) }),
     ]);
     expect(verdict.differing.size).toBe(0);
-    expect([...verdict.miscounted]).toEqual([[id("c"), [4]]]);
+    expect([...verdict.wrongChecksums]).toEqual([[id("c"), [4]]]);
   });
 
   test("VF-4 incremental checksums outvote corruption that a snapshot has copied", () => {
     const rotten = { 5: 9 };
-    const copied = ["b", "c"].map((name) => node(name, rotten, { kept: kept({}) }));
+    const copied = ["b", "c"].map((name) => node(name, rotten, { incremental: kept({}) }));
     expect([...judge(3, [node("a", {}), ...copied]).differing]).toEqual([
       [id("b"), [5]],
       [id("c"), [5]],
     ]);
     // One of three is unresponsive: two equal incremental checksums still identify the corrupt
     // replica.
-    const [b] = copied as [NodeSums];
+    const [b] = copied as [ReplicaChecksums];
     expect([...judge(3, [node("a", {}), b]).differing]).toEqual([[id("b"), [5]]]);
     // No replica's data matches the agreed checksum, so there is no repair source.
     expect(judge(2, copied)).toMatchObject({ undecided: [5], differing: new Map() });
@@ -139,7 +139,7 @@ describe("VF-6 choice of repair", () => {
     [1, 1_001, "sync"],
     [null, 0, "sync"],
   ] as const)("VF-6 %s differences, %i entries behind: %s", (count, gapEntries, how) => {
-    expect(decide({ count, gapEntries })).toBe(how);
+    expect(chooseRepair({ count, gapEntries })).toBe(how);
   });
 
   test("VF-6 lists missing, extra and changed keys with their versions", () => {

@@ -15,9 +15,9 @@ export function sampleShards(
   const { shards } = VERIFY_LIMITS;
   // Integer arithmetic, so that rounding never skips or repeats a shard.
   const step = shards * Math.round(ratio * MILLION);
-  const place = round % MILLION;
-  const from = Math.floor((place * step) / MILLION);
-  const to = Math.floor(((place + 1) * step) / MILLION);
+  const offset = round % MILLION;
+  const from = Math.floor((offset * step) / MILLION);
+  const to = Math.floor(((offset + 1) * step) / MILLION);
   return Array.from({ length: to - from }, (_, offset) => (from + offset) % shards).sort(
     (a, b) => a - b,
   );
@@ -29,12 +29,13 @@ export function samplesDiffer(
   other: readonly ShardSample[],
 ): readonly number[] {
   return one.flatMap((sample, at) => {
-    const twin = other[at];
-    if (twin?.shard !== sample.shard || twin.count !== sample.count) return [sample.shard];
+    const counterpart = other[at];
+    if (counterpart?.shard !== sample.shard || counterpart.count !== sample.count)
+      return [sample.shard];
     const same =
-      sameList(sample.keys, twin.keys) &&
-      sameList(sample.prefixHashes, twin.prefixHashes) &&
-      sameList(sample.checksums, twin.checksums);
+      sameList(sample.keys, counterpart.keys) &&
+      sameList(sample.prefixHashes, counterpart.prefixHashes) &&
+      sameList(sample.checksums, counterpart.checksums);
     return same ? [] : [sample.shard];
   });
 }
@@ -49,11 +50,11 @@ export function differences(one: readonly number[], other: readonly number[]): r
 }
 
 /** One replica's per-shard checksums at the marker. */
-export interface NodeSums {
+export interface ReplicaChecksums {
   readonly node: NodeId;
   readonly isVoter: boolean;
   /** Maintained incrementally during apply. */
-  readonly kept: readonly number[];
+  readonly incremental: readonly number[];
   /** Recomputed from the stored data. */
   readonly stored: readonly number[];
 }
@@ -62,7 +63,7 @@ export interface Verdict {
   /** Replicas whose content differs from the majority's, with the affected shards. */
   readonly differing: ReadonlyMap<NodeId, readonly number[]>;
   /** Replicas with correct content but a wrong incremental checksum, with the affected shards. */
-  readonly miscounted: ReadonlyMap<NodeId, readonly number[]>;
+  readonly wrongChecksums: ReadonlyMap<NodeId, readonly number[]>;
   /** Shards in which replicas differ and no checksum has a majority. */
   readonly undecided: readonly number[];
 }
@@ -71,24 +72,24 @@ export interface Verdict {
  * VF-4: a shard's correct content is that of a majority of all voters; voters that did not respond
  * count as disagreeing. Any replica that differs from it is wrong, including learners.
  */
-export function judge(votersCount: number, nodes: readonly NodeSums[]): Verdict {
+export function judge(votersCount: number, nodes: readonly ReplicaChecksums[]): Verdict {
   const needed = Math.floor(votersCount / 2) + 1;
   const differing = new Map<NodeId, number[]>();
   const miscounted = new Map<NodeId, number[]>();
   const undecided: number[] = [];
   for (let shard = 0; shard < VERIFY_LIMITS.shards; shard += 1) {
-    const right = rightSum(shard, nodes, needed);
-    if (right === undefined) {
-      const sums = nodes.flatMap(({ stored, kept }) => [stored[shard], kept[shard]]);
+    const correct = correctChecksum(shard, nodes, needed);
+    if (correct === undefined) {
+      const sums = nodes.flatMap(({ stored, incremental }) => [stored[shard], incremental[shard]]);
       if (new Set(sums).size > 1) undecided.push(shard);
       continue;
     }
-    for (const { node, stored, kept } of nodes) {
-      if (stored[shard] !== right) push(differing, node, shard);
-      else if (kept[shard] !== right) push(miscounted, node, shard);
+    for (const { node, stored, incremental } of nodes) {
+      if (stored[shard] !== correct) push(differing, node, shard);
+      else if (incremental[shard] !== correct) push(miscounted, node, shard);
     }
   }
-  return { differing, miscounted, undecided };
+  return { differing, wrongChecksums: miscounted, undecided };
 }
 
 /**
@@ -97,44 +98,48 @@ export function judge(votersCount: number, nodes: readonly NodeSums[]): Verdict 
  * checksums decides only if the incremental ones do not, and only if some voter has that value for
  * both.
  */
-function rightSum(shard: number, nodes: readonly NodeSums[], needed: number): number | undefined {
+function correctChecksum(
+  shard: number,
+  nodes: readonly ReplicaChecksums[],
+  needed: number,
+): number | undefined {
   const voters = nodes.filter(({ isVoter }) => isVoter);
-  const kept = majorityOf(
-    voters.map((one) => one.kept[shard] as number),
+  const incremental = majorityOf(
+    voters.map((one) => one.incremental[shard] as number),
     needed,
   );
-  const isHeld = nodes.some((one) => one.stored[shard] === kept);
-  if (kept !== undefined && isHeld) return kept;
+  const isHeld = nodes.some((one) => one.stored[shard] === incremental);
+  if (incremental !== undefined && isHeld) return incremental;
   const stored = majorityOf(
     voters.map((one) => one.stored[shard] as number),
     needed,
   );
-  const isSelfMade = voters.some(
-    (one) => one.stored[shard] === stored && one.kept[shard] === stored,
+  const isConsistent = voters.some(
+    (one) => one.stored[shard] === stored && one.incremental[shard] === stored,
   );
-  return isSelfMade ? stored : undefined;
+  return isConsistent ? stored : undefined;
 }
 
 /**
  * The placeholder checksum that a replica with unusable data reports for every shard. It is derived
  * from the node id, so two such replicas do not agree.
  */
-export function sumOfNobody(node: NodeId): number {
+export function placeholderChecksum(node: NodeId): number {
   let sum = 1;
   for (const letter of node) sum = (sum * 31 + letter.charCodeAt(0)) % 2 ** 32;
   return sum;
 }
 
 /** @returns the majority checksum of each shard; undefined if any shard has no majority */
-export function majoritySums(
-  kept: readonly (readonly number[])[],
+export function majorityChecksums(
+  incremental: readonly (readonly number[])[],
   votersCount: number,
 ): readonly number[] | undefined {
   const needed = Math.floor(votersCount / 2) + 1;
   const sums: number[] = [];
   for (let shard = 0; shard < VERIFY_LIMITS.shards; shard += 1) {
     const sum = majorityOf(
-      kept.map((one) => one[shard] as number),
+      incremental.map((one) => one[shard] as number),
       needed,
     );
     if (sum === undefined) return undefined;
@@ -170,16 +175,16 @@ export interface Mismatch {
 }
 
 /** The records in which `here` differs from `right`, sorted by key. */
-export function diffKeys(here: readonly ContentKey[], right: readonly ContentKey[]): Mismatch[] {
-  const there = new Map(right.map((one) => [one.key, one]));
+export function diffKeys(here: readonly ContentKey[], correct: readonly ContentKey[]): Mismatch[] {
+  const there = new Map(correct.map((one) => [one.key, one]));
   const found: Mismatch[] = [];
   for (const { key, hash, version } of here) {
-    const twin = there.get(key);
+    const counterpart = there.get(key);
     there.delete(key);
-    if (twin === undefined) {
+    if (counterpart === undefined) {
       found.push({ key, type: "EXTRA_KEY", version, rightVersion: null });
-    } else if (twin.hash !== hash) {
-      found.push({ key, type: "CHECKSUM_MISMATCH", version, rightVersion: twin.version });
+    } else if (counterpart.hash !== hash) {
+      found.push({ key, type: "CHECKSUM_MISMATCH", version, rightVersion: counterpart.version });
     }
   }
   for (const { key, version } of there.values()) {
@@ -192,7 +197,7 @@ export function diffKeys(here: readonly ContentKey[], right: readonly ContentKey
  * VF-6: chooses between record-level repair and a snapshot. `count` is null if there are too many
  * differences to list.
  */
-export function decide(differs: {
+export function chooseRepair(differs: {
   readonly count: number | null;
   readonly gapEntries: number;
 }): "repair" | "sync" {

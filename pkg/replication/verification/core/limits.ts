@@ -14,21 +14,21 @@ export const VERIFY_LIMITS = {
   /** Keys that one replica may list for those buckets. */
   keysMax: 1_000,
   /** Timeout of a query that reads a replica's content. */
-  answerMsMax: 60_000,
+  responseMsMax: 60_000,
   /** Timeout for a replica to apply the marker. */
   reachMsMax: 10_000,
   /** Timeout of the peer queries for a repair, during which the replica's apply is paused. */
   repairMsMax: 3_000,
   /** Interval for polling whether a snapshot transfer or a repair is still in progress. */
-  copyPollMs: 500,
+  transferPollMs: 500,
   /** Consecutive failed polls after which the transfer or repair is considered failed. */
-  copyMissesMax: 20,
+  pollFailuresMax: 20,
   /** A pinned read snapshot is released after this long without a query. */
   idleMsMax: 15_000,
   /** Queries that may wait for this replica to reach their marker. */
   waitingMax: 256,
   /** Rounds that one `verify` command may run to complete and confirm repairs. */
-  orderRoundsMax: 4,
+  commandRoundsMax: 4,
   /** Delay before the round that confirms a repair. */
-  againMs: 1_000,
+  recheckMs: 1_000,
 } as const;

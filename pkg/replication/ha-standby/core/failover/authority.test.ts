@@ -44,10 +44,10 @@ describe("a lease", () => {
     cluster.dropKind = "heartbeat";
     cluster.input("a", { kind: "stalled" });
     cluster.deliver();
-    expect([cluster.view("a").authority, cluster.answers("a")]).toEqual([false, []]);
+    expect([cluster.view("a").authority, cluster.responses("a")]).toEqual([false, []]);
     cluster.arbiter.outcome = () => "answered";
     cluster.tick(TICKS.requestTicks);
-    expect(cluster.answers("a")).toEqual(["answer 1"]);
+    expect(cluster.responses("a")).toEqual(["answer 1"]);
   });
 
   it("HA-4 is renewed immediately after a stall, along with the standbys' promises", () => {
@@ -105,7 +105,7 @@ describe("without its arbiter", () => {
     cluster.tick(20 * TICKS.ttlTicks);
     cluster.propose("a", 1);
     cluster.deliver();
-    expect(cluster.answers("a")).toEqual(["answer 1"]);
+    expect(cluster.responses("a")).toEqual(["answer 1"]);
     expect(cluster.notes("a")).not.toContain("authority_lost");
   });
 
@@ -116,7 +116,7 @@ describe("without its arbiter", () => {
     cluster.tick(2 * TICKS.ttlTicks);
     cluster.propose("a", 1);
     cluster.deliver();
-    return cluster.answers("a").includes("answer 1");
+    return cluster.responses("a").includes("answer 1");
   }
 
   it("HA-5 the primary needs a promise from every promotable standby (FC-087)", () => {
@@ -150,9 +150,9 @@ describe("write authority", () => {
       term: cluster.state("a").hard.term,
     };
     cluster.input("a", { kind: "applied", upTo: position });
-    expect(cluster.answers("a")).toEqual(["hold 1"]);
+    expect(cluster.responses("a")).toEqual(["hold 1"]);
     cluster.deliver();
-    expect(cluster.answers("a")).toEqual(["settle 1"]);
+    expect(cluster.responses("a")).toEqual(["settle 1"]);
   });
 
   it("HA-6 answers a pending write once, with an unknown outcome, on step-down", () => {
@@ -162,7 +162,7 @@ describe("write authority", () => {
     cluster.cut.clear();
     cluster.until(() => cluster.view("a").role === "standby", "a follows");
     cluster.tick(TICKS.ttlTicks);
-    expect(cluster.answers("a")).toEqual(["refuse 1 COMMIT_UNKNOWN"]);
+    expect(cluster.responses("a")).toEqual(["refuse 1 COMMIT_UNKNOWN"]);
   });
 
   it("HA-6 refuses writes and reads without authority", () => {
@@ -170,7 +170,7 @@ describe("write authority", () => {
     cluster.tick(LEASE, ["a"]);
     cluster.propose("a", 1);
     cluster.input("a", { kind: "read", ticket: 2 });
-    expect(cluster.answers("a")).toEqual(["refuse 1 NO_LEADER", "refuse 2 NO_LEADER"]);
+    expect(cluster.responses("a")).toEqual(["refuse 1 NO_LEADER", "refuse 2 NO_LEADER"]);
   });
 });
 
@@ -202,6 +202,6 @@ describe("a refused renewal", () => {
     cluster.isolate("b");
     cluster.tick(TICKS.renewTicks + 1, ["a"]);
     expect(cluster.notes("a")).toContain("lease_lost");
-    expect(cluster.answers("a")).toEqual(["refuse 1 COMMIT_UNKNOWN"]);
+    expect(cluster.responses("a")).toEqual(["refuse 1 COMMIT_UNKNOWN"]);
   });
 });

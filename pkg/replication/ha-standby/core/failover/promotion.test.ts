@@ -166,7 +166,7 @@ describe("a standby is promoted automatically only if", () => {
     cluster.tick(LONG);
     cluster.input("b", { kind: "promote", ticket: 2, force: false, othersStopped: false });
     cluster.tick(LONG);
-    expect(cluster.answers("b")).toEqual(["refuse 2 CONFLICT"]);
+    expect(cluster.responses("b")).toEqual(["refuse 2 CONFLICT"]);
   });
 
   it("HA-19 it is in the arbiter's in-sync set", () => {
@@ -241,7 +241,7 @@ describe("with several standbys", () => {
     cluster.isolate("b");
     cluster.propose("a", 1);
     cluster.deliver();
-    expect(cluster.answers("a")).toEqual(["answer 1"]);
+    expect(cluster.responses("a")).toEqual(["answer 1"]);
     cluster.crash("a");
     cluster.cut.clear();
     cluster.until(
@@ -286,11 +286,11 @@ describe("with several standbys", () => {
     cluster.until(leads(cluster, "b"), "b takes over, and c does not hear of it");
     cluster.propose("b", 1);
     cluster.deliver();
-    expect(cluster.answers("b")).toContain("answer 1");
+    expect(cluster.responses("b")).toContain("answer 1");
     cluster.restart(cluster.crash("b"));
     cluster.input("c", order);
     cluster.tick(LONG);
-    expect(cluster.answers("c")).toEqual(["refuse 7 CONFLICT"]);
+    expect(cluster.responses("c")).toEqual(["refuse 7 CONFLICT"]);
     expect(cluster.view("c").role).not.toBe("primary");
   });
 });
@@ -325,14 +325,14 @@ describe("a forced promotion", () => {
     cluster.isolate("b");
     cluster.propose("a", 1);
     cluster.tick(2 * TICKS.lostTicks);
-    expect(cluster.answers("a")).toEqual(["answer 1"]);
+    expect(cluster.responses("a")).toEqual(["answer 1"]);
     cluster.crash("a");
     order(cluster, "b", false);
     cluster.tick(LONG);
-    expect(cluster.answers("b")).toEqual(["refuse 7 CONFLICT"]);
+    expect(cluster.responses("b")).toEqual(["refuse 7 CONFLICT"]);
     order(cluster, "b", true);
     cluster.until(leads(cluster, "b"), "b is forced");
-    expect(cluster.answers("b")).toContain("done 7");
+    expect(cluster.responses("b")).toContain("done 7");
   });
 
   it("HA-22 creates no second primary while the first has its standbys' promises", () => {
@@ -346,7 +346,7 @@ describe("a forced promotion", () => {
     cluster.tick(LONG);
     expect(cluster.view("a").isLeader).toBe(true);
     expect(cluster.view("c").role).not.toBe("primary");
-    expect(cluster.answers("c")).toEqual(["refuse 7 CONFLICT"]);
+    expect(cluster.responses("c")).toEqual(["refuse 7 CONFLICT"]);
     cluster.crash("a");
     cluster.crash("b");
     order(cluster, "c", true, true);
@@ -359,7 +359,7 @@ describe("a forced promotion", () => {
     cluster.crash("a");
     order(cluster, "b", true);
     cluster.tick(LONG);
-    expect(cluster.answers("b")).toEqual(["refuse 7 CONFLICT"]);
+    expect(cluster.responses("b")).toEqual(["refuse 7 CONFLICT"]);
     order(cluster, "b", true, true);
     cluster.until(leads(cluster, "b"), "b is forced");
   });
@@ -383,7 +383,7 @@ describe("without an arbiter", () => {
     const last = { index: log.last, term: hard.term };
     cluster.message("a", "b", { kind: "promote", epoch: hard.term, last, reason: "switchover" });
     cluster.propose("b", 2);
-    expect(cluster.answers("b")).toEqual(["answer 2"]);
+    expect(cluster.responses("b")).toEqual(["answer 2"]);
     cluster.messages = [];
     cluster.message("b", "a", answer);
     cluster.tick(LONG);
@@ -399,7 +399,7 @@ describe("without an arbiter", () => {
     cluster.input("b", { kind: "promote", ticket: 1, force: true, othersStopped: true });
     cluster.until(leads(cluster, "b"), "b is forced");
     cluster.propose("b", 2);
-    expect(cluster.answers("b")).toEqual(["done 1", "answer 2"]);
+    expect(cluster.responses("b")).toEqual(["done 1", "answer 2"]);
     const { last } = cluster.state("b").log;
     const hard = { ...a.durable.hard, term: inEpoch(41), votedFor: name("a"), epoch: 41 };
     cluster.restart({ ...a, durable: { ...a.durable, hard } });
@@ -426,7 +426,7 @@ describe("a switchover", () => {
     cluster.input("a", { kind: "switchover", ticket: 2, target: null });
     cluster.propose("a", 3);
     cluster.until(leads(cluster, "b"), "b takes over");
-    expect(cluster.answers("a")).toEqual(["refuse 3 NO_LEADER", "answer 1", "done 2"]);
+    expect(cluster.responses("a")).toEqual(["refuse 3 NO_LEADER", "answer 1", "done 2"]);
     cluster.until(() => cluster.stage("a") === "streaming", "a is standby");
     expect(cluster.node("b").entries).toEqual(cluster.node("a").entries);
     expect(cluster.arbiter.requests("release")).toMatchObject([{ from: "a" }]);
@@ -439,9 +439,9 @@ describe("a switchover", () => {
     cluster.propose("a", 1);
     cluster.input("a", { kind: "switchover", ticket: 2, target: name("b") });
     cluster.tick(TICKS.switchoverTicks + 1);
-    expect(cluster.answers("a")).toEqual(["refuse 2 NO_STANDBY"]);
+    expect(cluster.responses("a")).toEqual(["refuse 2 NO_STANDBY"]);
     cluster.dropKind = null;
-    cluster.until(() => cluster.answers("a").includes("answer 1"), "a goes on");
+    cluster.until(() => cluster.responses("a").includes("answer 1"), "a goes on");
   });
 
   it("HA-36 starts when the primary's disk is full and a standby has free space (FC-036)", () => {
@@ -459,7 +459,7 @@ describe("a switchover", () => {
     cluster.isolate("c");
     cluster.tick(2 * TICKS.lostTicks);
     cluster.input("a", { kind: "switchover", ticket: 1, target: name("c") });
-    expect(cluster.answers("a")).toEqual(["refuse 1 NO_STANDBY"]);
+    expect(cluster.responses("a")).toEqual(["refuse 1 NO_STANDBY"]);
   });
 
   it("HA-25 is accepted by a standby only from its current primary", () => {
