@@ -3,7 +3,7 @@ import { ReplicationError } from "../replication/index.js";
 import { KeyLocks } from "./key-locks.js";
 import { QUERY_LIMITS } from "./limits.js";
 import type { RowFormat } from "./protocol.js";
-import type { Retold } from "./retelling.js";
+import type { CachedTransaction } from "./retelling.js";
 import {
   type CommittedResult,
   OpenTransaction,
@@ -17,7 +17,7 @@ export class Queries {
   readonly #parts: QueriesParts;
   readonly #locks: KeyLocks;
   readonly #open = new Set<OpenTransaction>();
-  readonly #retold = new Map<string, Retold>();
+  readonly #retold = new Map<string, CachedTransaction>();
   #opening = 0;
   #lastId = 0;
 

@@ -10,7 +10,7 @@ import { ReplicationError } from "../replication/index.js";
 import type { Batch, RowFormat, StatementType, Summary } from "./protocol.js";
 
 /** The result of one statement, as the client received it. */
-export interface Told {
+export interface CachedResult {
   /** CRC32 of this statement and the preceding ones, with their parameters. */
   readonly asked: number;
   readonly columns: readonly string[];
@@ -43,42 +43,45 @@ interface StoredResult {
 }
 
 /** A committed transaction whose request is being retried. */
-export interface Retold {
+export interface CachedTransaction {
   readonly position: Position;
-  readonly told: readonly Told[];
+  readonly told: readonly CachedResult[];
 }
 
 /** Longer results are not cached. */
 const NOTE_CHARS_MAX = 32_768;
 
-export function askedSum(text: string, parameters: JsonObject, before: number): number {
+export function statementFingerprint(text: string, parameters: JsonObject, before: number): number {
   return crc32(`${text}\0${JSON.stringify(parameters)}`, before);
 }
 
 /** Notes are compared as strings, also between versions, so the order of the keys must not change. */
-export function noteOf(fingerprint: number, results: readonly Told[] | undefined): string {
+export function encodeNote(
+  fingerprint: number,
+  results: readonly CachedResult[] | undefined,
+): string {
   const stored: StoredNote = { asked: fingerprint, told: results?.map(encodeResult) };
   const full = JSON.stringify(stored);
   if (full.length <= NOTE_CHARS_MAX) return full;
   return JSON.stringify({ asked: fingerprint, sum: crc32(full) } satisfies StoredNote);
 }
 
-function encodeResult(result: Told): StoredResult {
+function encodeResult(result: CachedResult): StoredResult {
   const { columns, type, rows, ends, summary } = result;
   const format: StoredResult["format"] =
-    result.format.kind === "json" ? { kind: "json", face: result.format.face } : result.format;
+    result.format.kind === "json" ? { kind: "json", face: result.format.style } : result.format;
   return { asked: result.asked, columns, type, format, rows, ends, summary };
 }
 
-function decodeResult(stored: StoredResult): Told {
+function decodeResult(stored: StoredResult): CachedResult {
   const { columns, type, rows, ends, summary } = stored;
   const format: RowFormat =
-    stored.format.kind === "json" ? { kind: "json", face: stored.format.face } : stored.format;
+    stored.format.kind === "json" ? { kind: "json", style: stored.format.face } : stored.format;
   return { asked: stored.asked, columns, type, format, rows, ends, summary };
 }
 
 /** @param result - the outcome of a command, from the idempotency cache */
-export function noteIn(result: JsonValue): string | undefined {
+export function findNote(result: JsonValue): string | undefined {
   const steps = result as unknown as readonly { readonly op: string; readonly text?: string }[];
   return steps.find(({ op }) => op === "note")?.text;
 }
@@ -87,13 +90,13 @@ export function noteIn(result: JsonValue): string | undefined {
  * @returns undefined if the results were too long to be cached
  * @throws ReplicationError `KEY_REUSED` if the note belongs to a different request
  */
-export function toldIn(note: string, fingerprint: number): readonly Told[] | undefined {
+export function decodeNote(note: string, fingerprint: number): readonly CachedResult[] | undefined {
   const stored: StoredNote = JSON.parse(note);
-  checkAsked(stored.asked, fingerprint);
+  checkFingerprint(stored.asked, fingerprint);
   return stored.told?.map(decodeResult);
 }
 
-export function checkAsked(before: number | undefined, now: number): void {
+export function checkFingerprint(before: number | undefined, now: number): void {
   if (before === now) return;
   const message = "this request id was used before, for other statements or parameters";
   throw new ReplicationError("KEY_REUSED", message, {
@@ -101,12 +104,15 @@ export function checkAsked(before: number | undefined, now: number): void {
   });
 }
 
-export function toTold(statement: Omit<Told, "rows" | "ends" | "summary">, batch: Batch): Told {
+export function toCachedResult(
+  statement: Omit<CachedResult, "rows" | "ends" | "summary">,
+  batch: Batch,
+): CachedResult {
   const { rows, ends, summary } = batch;
   const text = typeof rows === "string" ? rows : Buffer.from(rows).toString("base64");
   return { ...statement, rows: text, ends, summary };
 }
 
-export function toBatch({ format, rows, ends, summary }: Told): Batch {
+export function toBatch({ format, rows, ends, summary }: CachedResult): Batch {
   return { rows: format.kind === "json" ? rows : Buffer.from(rows, "base64"), ends, summary };
 }

@@ -34,15 +34,15 @@ import {
   wasIdle,
 } from "./refusals.js";
 import {
-  askedSum,
-  checkAsked,
-  noteIn,
-  noteOf,
-  type Retold,
-  type Told,
+  type CachedResult,
+  type CachedTransaction,
+  checkFingerprint,
+  decodeNote,
+  encodeNote,
+  findNote,
+  statementFingerprint,
   toBatch,
-  toldIn,
-  toTold,
+  toCachedResult,
 } from "./retelling.js";
 import { ClientRows } from "./row-batches.js";
 import { newSeed } from "./seeded.js";
@@ -133,10 +133,10 @@ interface OpenParts extends QueriesParts {
   /** It is among them until it ends. */
   readonly open: Set<OpenTransaction>;
   /** By request id, the last one last. */
-  readonly retold: Map<string, Retold>;
+  readonly retold: Map<string, CachedTransaction>;
 }
 
-interface Statement extends Pick<Told, "asked" | "columns" | "type" | "format"> {
+interface Statement extends Pick<CachedResult, "asked" | "columns" | "type" | "format"> {
   readonly rows: ClientRows;
 }
 
@@ -160,7 +160,7 @@ export class OpenTransaction implements QueryTransaction {
   #position: Position;
   readonly #statements: Statement[] = [];
   /** It took effect already: the client, which did not hear it, is told what it was told then. */
-  readonly #retold: Retold | undefined;
+  readonly #retold: CachedTransaction | undefined;
   #hasWrites = false;
   /** What it changes, if that is known already. */
   #changes: Draftwork | undefined;
@@ -236,7 +236,9 @@ export class OpenTransaction implements QueryTransaction {
   async #run(text: string, parameters: JsonObject, format: RowFormat): Promise<QueryResult> {
     const { host, clock, random, id, options } = this.#parts;
     const isNamed = options.requestId !== undefined;
-    const asked = isNamed ? askedSum(text, parameters, this.#statements.at(-1)?.asked ?? 0) : 0;
+    const asked = isNamed
+      ? statementFingerprint(text, parameters, this.#statements.at(-1)?.asked ?? 0)
+      : 0;
     if (this.#retold !== undefined) return this.#runAgain(this.#retold, asked, format);
     // An autocommit statement follows the barrier of its BEGIN directly.
     if (options.isStatement) await this.#parts.committed(this.#position);
@@ -265,9 +267,9 @@ export class OpenTransaction implements QueryTransaction {
   }
 
   /** @throws ReplicationError `KEY_REUSED` for another statement than it was then */
-  #runAgain({ told }: Retold, asked: number, format: RowFormat): QueryResult {
+  #runAgain({ told }: CachedTransaction, asked: number, format: RowFormat): QueryResult {
     const before = told[this.#statements.length];
-    checkAsked(before?.asked, asked);
+    checkFingerprint(before?.asked, asked);
     if (before === undefined || JSON.stringify(before.format) !== JSON.stringify(format))
       throw isUntold();
     const { columns, type, summary } = before;
@@ -384,14 +386,14 @@ export class OpenTransaction implements QueryTransaction {
   /** Of a transaction with a request id: what its client was, or is about to be, told. */
   async #note(isAlone: boolean): Promise<string | undefined> {
     if (this.#parts.options.requestId === undefined) return undefined;
-    const told: Told[] = [];
+    const told: CachedResult[] = [];
     for (const { rows, ...statement } of this.#statements) {
       const batch = isAlone ? await rows.ready() : rows.kept;
       const isKnown = batch !== undefined && (!isAlone || batch.summary !== undefined);
-      if (isKnown) told.push(toTold(statement, batch));
+      if (isKnown) told.push(toCachedResult(statement, batch));
     }
     const isWhole = told.length === this.#statements.length;
-    return noteOf(this.#statements[0]?.asked ?? 0, isWhole ? told : undefined);
+    return encodeNote(this.#statements[0]?.asked ?? 0, isWhole ? told : undefined);
   }
 
   /**
@@ -399,10 +401,10 @@ export class OpenTransaction implements QueryTransaction {
    * the client is told what was found then, at once or when it runs the transaction again.
    */
   #compare({ index, term, result }: Written, note: string, isAlone: boolean): void {
-    const before = noteIn(result);
+    const before = findNote(result);
     const [first] = this.#statements;
     if (before === note || first === undefined) return;
-    const told = before && toldIn(before, first.asked);
+    const told = before && decodeNote(before, first.asked);
     if (this.#statements.every(({ columns }) => columns.length === 0)) return;
     if (!told) throw isUntold();
     if (isAlone && told[0] !== undefined) {

@@ -6,7 +6,7 @@ import { allRows } from "../../support/query-room.js";
 import type { NodeProcess } from "./machine.js";
 import type { Cluster, QueriesSimulation } from "./world.js";
 
-const JSON_ROWS: RowFormat = { kind: "json", face: "readable" };
+const JSON_ROWS: RowFormat = { kind: "json", style: "readable" };
 
 /** Sizes of the workload's data. */
 const ACCOUNTS = 4;
