@@ -111,6 +111,6 @@ describe("JavaScript", () => {
     expect(() => fromPlain({ a: new WeakMap() })).toThrow("the parameter.a is a WeakMap");
     const circle: unknown[] = [];
     circle.push(circle);
-    expect(() => fromPlain(circle)).toThrow("in a circle");
+    expect(() => fromPlain(circle)).toThrow("has a cycle");
   });
 });

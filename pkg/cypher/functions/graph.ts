@@ -11,7 +11,7 @@ import { ANY, EDGE, INTEGER, listOf, MAP, NODE, STRING } from "../compile/types.
 import type { Running } from "../run/running.js";
 import { livingEdge, livingNode } from "../run/things.js";
 
-const entity = { name: "thing", kinds: ["node", "edge"] } as const;
+const entity = { name: "entity", kinds: ["node", "edge"] } as const;
 const node = { name: "node", kinds: ["node"] } as const;
 const relationship = { name: "relationship", kinds: ["edge"] } as const;
 const path = { name: "path", kinds: ["path"] } as const;
@@ -79,7 +79,7 @@ export const GRAPH_FUNCTIONS: readonly FunctionDefinition[] = [
     name: "properties",
     category: "Scalar",
     description: "All properties of a node or relationship as a map.",
-    parameters: [{ name: "thing", kinds: ["node", "edge", "map"] }],
+    parameters: [{ name: "entity", kinds: ["node", "edge", "map"] }],
     returns: MAP,
     call: ([value], run) => propertiesOf(value as Value, run),
   },
@@ -87,7 +87,7 @@ export const GRAPH_FUNCTIONS: readonly FunctionDefinition[] = [
     name: "keys",
     category: "List",
     description: "The names of the properties of a node, relationship or map.",
-    parameters: [{ name: "thing", kinds: ["node", "edge", "map"] }],
+    parameters: [{ name: "entity", kinds: ["node", "edge", "map"] }],
     returns: listOf(STRING),
     call: ([value], run) => [...propertiesOf(value as Value, run).keys()],
   },

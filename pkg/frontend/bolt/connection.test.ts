@@ -143,7 +143,7 @@ describe("limits", () => {
     expect(silent.connection.isClosed).toBe(true);
 
     const stuck = await signedIn({ stallTimeoutMs: 10, sendBytes: 1 });
-    stuck.stopTaking();
+    stuck.stopReading();
     await stuck.ask(...Array<Step[]>(3000).fill(["run", "pull"]).flat());
     stuck.connection.check(10);
     expect(stuck.connection.isClosed).toBe(false);

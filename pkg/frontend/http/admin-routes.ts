@@ -13,7 +13,7 @@ import { ResponseStream } from "./slow-stream.js";
 import { objectBody, rejectUnknownFields } from "./write-answer.js";
 
 const string: Schema = { type: "string" };
-const READ_ROUTE = { method: "GET", need: "read", answers: { 200: ANY } } as const;
+const READ_ROUTE = { method: "GET", role: "read", responses: { 200: ANY } } as const;
 
 /**
  * Registers the operator routes: cluster status, WAL position, verification, snapshots and admin

@@ -84,7 +84,7 @@ it("HT-17 new connections use reloaded certificates, open ones continue, and pla
   expect(await rest(kept)).toMatch(/^HTTP\/1.1 200 /);
   const plain = await open();
   plain.write("GET /livez HTTP/1.1\r\nhost: x\r\n\r\n");
-  expect(await rest(plain)).toContain("begin the address with https://");
+  expect(await rest(plain)).toContain("use an https:// URL");
   const unreadable: TLSSocket = connectTls({ port, host: "127.0.0.1", rejectUnauthorized: false });
   unreadable.write("no request\r\n\r\n");
   expect(await rest(unreadable), "over TLS the answer is encrypted").toMatch(/^HTTP\/1.1 400 /);

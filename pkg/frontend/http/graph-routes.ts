@@ -70,10 +70,10 @@ const PUT_DESCRIPTION =
   "The ETag identifies the stored entity as a GET returns it: with id and version, and with its keys " +
   "possibly reordered.";
 const graph = { tag: "graph" } as const;
-const READ_ROUTE = { ...graph, method: "GET", need: "read", problems: [410] } as const;
+const READ_ROUTE = { ...graph, method: "GET", role: "read", problems: [410] } as const;
 const WRITE_ROUTE = {
   ...graph,
-  need: "write",
+  role: "write",
   query: WRITE_QUERY,
   headers: { ...WRITE_HEADERS, ...PRECONDITION_HEADERS },
   problems: [404, 409, 412, 413, 422, 423, 504],

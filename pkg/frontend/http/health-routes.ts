@@ -17,9 +17,9 @@ const HEALTH_RESPONSES = { 200: ANY, 503: ANY };
 const open = {
   method: "GET",
   tag: "health",
-  need: "open",
+  role: "open",
   anyQuery: true,
-  answers: HEALTH_RESPONSES,
+  responses: HEALTH_RESPONSES,
 } as const;
 const verbose: Readonly<Record<string, Schema>> = { verbose: { type: "boolean" } };
 
@@ -96,7 +96,7 @@ function addBalancerRoutes(app: FastifyInstance, context: HttpContext): void {
     ...["/primary", "/leader"].map((url) => ({
       url,
       summary: "200 on the node that accepts writes",
-      holds: (health: Health) => health.isLeader && health.state === "ready",
+      matches: (health: Health) => health.isLeader && health.state === "ready",
     })),
     {
       url: "/replica",

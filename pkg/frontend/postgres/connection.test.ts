@@ -48,8 +48,8 @@ describe("startup and framing", () => {
 
   it("PW-6 rejects plaintext sent directly after an SSLRequest (FC-169)", () => {
     const question = Buffer.from("0000000804d2162f", "hex");
-    expect(readFirstPacket(question)).toEqual({ kind: "ask-tls" });
-    expect(readFirstPacket(Buffer.concat([question, STARTUP]))).toEqual({ kind: "damaged" });
+    expect(readFirstPacket(question)).toEqual({ kind: "ssl-request" });
+    expect(readFirstPacket(Buffer.concat([question, STARTUP]))).toEqual({ kind: "invalid" });
   });
 
   it("PW-12 negotiates the protocol version with a newer client", async () => {
@@ -159,8 +159,8 @@ describe("statements", () => {
 
 describe("slow and disconnected clients", () => {
   it("PW-15 disconnects a client that stops reading", async () => {
-    const { connection, clock, stopTaking, stream } = await signedIn({ sendBytes: 1_000 });
-    stopTaking();
+    const { connection, clock, stopReading, stream } = await signedIn({ sendBytes: 1_000 });
+    stopReading();
     stream.push(requests.query("select repeat('x', 1000) from generate_series(1, 1000) n"));
     await settle();
     clock.nowMs = 59_000;
@@ -172,8 +172,8 @@ describe("slow and disconnected clients", () => {
   });
 
   it("PW-15 stops reading while the input buffer is full", async () => {
-    const { stream, stopTaking } = await signedIn({ sendBytes: 1_000, waitingBytesMax: 2_000 });
-    stopTaking();
+    const { stream, stopReading } = await signedIn({ sendBytes: 1_000, waitingBytesMax: 2_000 });
+    stopReading();
     stream.push(requests.query("select repeat('x', 20000) from generate_series(1, 10) n"));
     await settle();
     stream.push(requests.query(`select '${"x".repeat(3_000)}'`));
@@ -182,8 +182,8 @@ describe("slow and disconnected clients", () => {
   });
 
   it("PW-17 a disconnect cancels the statement and releases its snapshot", async () => {
-    const { connection, stopTaking, stream } = await signedIn({ sendBytes: 1_000 });
-    stopTaking();
+    const { connection, stopReading, stream } = await signedIn({ sendBytes: 1_000 });
+    stopReading();
     stream.push(requests.query("select repeat('x', 1000) from generate_series(1, 1000) n"));
     await settle();
     const cursor = lastCursor();

@@ -186,11 +186,11 @@ export class PostgresConnection {
         return effect.challenge.prove(effect.message, effect.proof, remote);
       case "nonce":
         return Buffer.from(random.bytes(NONCE_BYTES)).toString("base64");
-      case "signed-in":
+      case authenticated:
         return this.#completeStartup(effect.client);
-      case "limit":
+      case "timeout":
         return this.#setStatementTimeout(effect.ms);
-      case "rest":
+      case "idle":
         this.#isInTransaction = effect.isInTransaction;
         this.#isReadyForQuery = true;
         return this.#session.rest();
@@ -232,7 +232,7 @@ export class PostgresConnection {
         return this.#session.releaseSavepoint(effect.savepoint);
       case "roll-back-to":
         return this.#session.rollBackTo(effect.savepoint);
-      case "leads":
+      case "is-leader":
         return this.#deps.isLeader();
       case "write":
         return this.#write(effect);

@@ -162,7 +162,7 @@ class PostgresProtocol {
   *#fail(error: unknown): Routine {
     const failure = toFailure(error);
     if (failure === undefined) throw error;
-    yield* perform({ kind: "limit", ms: 0 });
+    yield* perform({ kind: "timeout", ms: 0 });
     if (this.#isImplicitTransaction) yield* this.#endTransaction(false);
     if (this.#state === "I") this.#settings.end(false);
     const committed = "A write earlier in this request was committed and is not rolled back.";
@@ -185,7 +185,7 @@ class PostgresProtocol {
     this.#hasCommitted = false;
     yield* this.#reportSettings();
     if (isListening) yield* this.#sendNotifications("own");
-    yield* perform({ kind: "rest", isInTransaction: this.#state !== "I" });
+    yield* perform({ kind: "idle", isInTransaction: this.#state !== "I" });
     yield* send(readyForQuery(this.#state));
     while (isListening && (yield* this.#sendNotifications("any")));
   }
@@ -283,7 +283,7 @@ class PostgresProtocol {
   }
 
   *#query(text: string): Routine {
-    yield* perform({ kind: "limit", ms: this.#settings.statementTimeoutMs });
+    yield* perform({ kind: "timeout", ms: this.#settings.statementTimeoutMs });
     const statements = yield* perform({ kind: "parse", text });
     if (statements.length === 0) yield* send(emptyQuery());
     this.#isInImplicitBlock = statements.length > 1;
@@ -307,7 +307,7 @@ class PostgresProtocol {
       if (portal.opened !== undefined && !this.#isRegistered(portal))
         yield* perform({ kind: "close", result: portal.opened.result });
     }
-    yield* perform({ kind: "limit", ms: 0 });
+    yield* perform({ kind: "timeout", ms: 0 });
     if (this.#isImplicitTransaction) yield* this.#endTransaction(true);
     yield* this.#readyForQuery();
   }
@@ -388,9 +388,9 @@ class PostgresProtocol {
       throw new PostgresError("53000", `more than ${this.#limits.statementsMax} portals`);
     yield* this.#closePortal(name);
     if (statement !== null) this.#checkState(statement);
-    yield* perform({ kind: "limit", ms: this.#settings.statementTimeoutMs });
+    yield* perform({ kind: "timeout", ms: this.#settings.statementTimeoutMs });
     this.#portals.set(name, yield* this.#open(statement, given));
-    yield* perform({ kind: "limit", ms: 0 });
+    yield* perform({ kind: "timeout", ms: 0 });
     yield* send(bindComplete());
   }
 
@@ -461,14 +461,14 @@ class PostgresProtocol {
     const portal = this.#portalNamed(name);
     if (portal.statement === null) return yield* send(emptyQuery());
     this.#checkState(portal.statement);
-    yield* perform({ kind: "limit", ms: this.#settings.statementTimeoutMs });
+    yield* perform({ kind: "timeout", ms: this.#settings.statementTimeoutMs });
     if (portal.statement.action.kind === "write" && portal.tag === undefined) {
       const isCopy = portal.statement.action.what === "copy-in";
       if (this.#state === "I" && !this.#isImplicitTransaction && !isCopy) yield* this.#lookAhead();
       yield* this.#write(portal);
     }
     yield* this.#run(portal, rowsMax);
-    yield* perform({ kind: "limit", ms: 0 });
+    yield* perform({ kind: "timeout", ms: 0 });
   }
 
   /**
@@ -489,7 +489,7 @@ class PostgresProtocol {
       action.kind === "write" && (action.what === "notify" || action.what === "call");
     if (isReadOnly === true && action.kind === "write" && action.needsWriteAccess)
       throw readOnly(true);
-    if (!runsOnAnyNode && (isReadOnly ?? !(yield* perform({ kind: "leads" }))))
+    if (!runsOnAnyNode && (isReadOnly ?? !(yield* perform({ kind: "is-leader" }))))
       throw readOnly(isReadOnly !== undefined);
     const settings = this.#settings.text;
     const isCopy = action.kind === "write" && action.what === "copy-in";

@@ -1,8 +1,8 @@
 /** The kind of the first packet on a connection. */
 export type FirstPacket =
   /** More bytes are needed to decide. */
-  | { readonly kind: "unknown" }
-  | { readonly kind: "tls" | "ask-tls" | "ask-gss" | "start" | "damaged" }
+  | { readonly kind: "incomplete" }
+  | { readonly kind: "tls" | "ssl-request" | "gssenc-request" | "start" | "invalid" }
   | { readonly kind: "cancel"; readonly processId: number; readonly secret: number };
 
 const TLS_HANDSHAKE = 0x16;
@@ -14,15 +14,15 @@ const CANCEL_BYTES = 16;
 
 export function readFirstPacket(bytes: Buffer): FirstPacket {
   if (bytes[0] === TLS_HANDSHAKE) return { kind: "tls" };
-  if (bytes.length < ENCRYPTION_REQUEST_BYTES) return { kind: "unknown" };
+  if (bytes.length < ENCRYPTION_REQUEST_BYTES) return { kind: "incomplete" };
   const code = bytes.readInt32BE(4);
   if (code === SSL_REQUEST || code === GSSENC_REQUEST) {
     // Data sent ahead of the response could be injected into the TLS session, so reject it
     // (FC-169).
-    if (bytes.length > ENCRYPTION_REQUEST_BYTES) return { kind: "damaged" };
-    return { kind: code === SSL_REQUEST ? "ask-tls" : "ask-gss" };
+    if (bytes.length > ENCRYPTION_REQUEST_BYTES) return { kind: "invalid" };
+    return { kind: code === SSL_REQUEST ? "ssl-request" : "gssenc-request" };
   }
   if (code !== CANCEL_REQUEST) return { kind: "start" };
-  if (bytes.length < CANCEL_BYTES) return { kind: "unknown" };
+  if (bytes.length < CANCEL_BYTES) return { kind: "incomplete" };
   return { kind: "cancel", processId: bytes.readInt32BE(8), secret: bytes.readInt32BE(12) };
 }

@@ -78,7 +78,7 @@ it("PW-24 LISTEN and UNLISTEN take effect at commit", async () => {
 });
 
 it("PW-24 pg_notify sends once per row, also in a write statement", async () => {
-  const [a, b] = [await signedIn(), await signedIn({ leads: false })];
+  const [a, b] = [await signedIn(), await signedIn({ isLeader: false })];
   await a.say("listen x", "create table if not exists sent (n int)");
   expect(await b.say("select pg_notify('x', n::text) from generate_series(1, 2) n")).toBe(
     "T D D C ZI",

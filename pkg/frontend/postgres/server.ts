@@ -84,14 +84,14 @@ export class PostgresServer {
       bytes = Buffer.concat([bytes, more]);
       const packet = readFirstPacket(bytes);
       const hasTls = this.#deps.tls !== undefined && !isSecure;
-      if (packet.kind === "unknown") return;
-      if (packet.kind === "ask-gss" || (packet.kind === "ask-tls" && !hasTls)) {
+      if (packet.kind === "incomplete") return;
+      if (packet.kind === "gssenc-request" || (packet.kind === "ssl-request" && !hasTls)) {
         bytes = Buffer.alloc(0);
         socket.write("N");
         return;
       }
       socket.off("readable", onReadable);
-      if (packet.kind !== "ask-tls") socket.unshift(bytes);
+      if (packet.kind !== "ssl-request") socket.unshift(bytes);
       this.#dispatch(packet, socket, hasTls, cancel);
     };
     socket.on("readable", onReadable);
@@ -106,8 +106,8 @@ export class PostgresServer {
     } else if (packet.kind === "start") {
       if (hasTls) this.#refusePlain(socket);
       else this.#startConnection(socket, cancel);
-    } else if (hasTls && packet.kind !== "damaged") {
-      if (packet.kind === "ask-tls") socket.write("S");
+    } else if (hasTls && packet.kind !== "invalid") {
+      if (packet.kind === "ssl-request") socket.write("S");
       this.#server.secure(socket);
       cancel();
     } else socket.destroy();

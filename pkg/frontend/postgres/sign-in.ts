@@ -108,7 +108,7 @@ function* completeStartup(
   client: AuthenticatedClient,
   options: ReadonlyMap<string, string>,
 ): Routine<Settings> {
-  const { processId, secret, settings: given } = yield* perform({ kind: "signed-in", who: client });
+  const { processId, secret, settings: given } = yield* perform({ kind: "authenticated", client });
   const settings = new Settings(given);
   const wanted = [...options].filter(
     ([name]) => !CONNECTION_PARAMETERS.has(name) && !name.startsWith("_pq_."),

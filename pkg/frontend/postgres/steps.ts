@@ -27,11 +27,11 @@ export type Effect =
       readonly proof: Buffer;
     }
   | { readonly kind: "nonce" }
-  | { readonly kind: "signed-in"; readonly client: AuthenticatedClient }
+  | { readonly kind: "authenticated"; readonly client: AuthenticatedClient }
   /** Starts the statement timeout; 0 cancels it. */
-  | { readonly kind: "limit"; readonly ms: number }
+  | { readonly kind: "timeout"; readonly ms: number }
   /** The request is complete, and the connection is idle until the next one. */
-  | { readonly kind: "rest"; readonly isInTransaction: boolean }
+  | { readonly kind: "idle"; readonly isInTransaction: boolean }
   | { readonly kind: "parse"; readonly text: string }
   | {
       readonly kind: "describe";
@@ -62,7 +62,7 @@ export type Effect =
   | { readonly kind: "savepoint" }
   | { readonly kind: "release" | "roll-back-to"; readonly savepoint: number }
   /** Asks whether this node is the leader, before a write. */
-  | { readonly kind: "leads" }
+  | { readonly kind: "is-leader" }
   | {
       readonly kind: "write";
       readonly statement: SqlStatement;
@@ -105,14 +105,14 @@ interface EffectResults {
   readonly authenticate: Principal;
   readonly prove: { readonly principal: Principal; readonly signature: Buffer };
   readonly nonce: string;
-  readonly "signed-in": StartupInfo;
+  readonly authenticated: StartupInfo;
   readonly parse: readonly SqlStatement[];
   readonly describe: SqlStatement;
   readonly open: OpenResult & { readonly settingChanges: readonly SettingChange[] };
   readonly next: SqlBatch;
   readonly notices: readonly SqlNotice[];
   readonly savepoint: number;
-  readonly leads: boolean;
+  readonly "is-leader": boolean;
   readonly write: WriteResult;
 }
 

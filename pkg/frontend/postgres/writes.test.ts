@@ -161,7 +161,7 @@ describe("COPY … FROM STDIN", () => {
 });
 
 it("PW-20 a follower refuses writes unless the session enables forwarding", async () => {
-  const { say } = await signedIn({ leads: false });
+  const { say } = await signedIn({ isLeader: false });
   expect(await say("delete from acc", "show transaction_read_only")).toBe("E25006 ZI T D C ZI");
   expect(await say("set default_transaction_read_only = off", "delete from acc")).toBe(
     "S C ZI C ZI",

@@ -134,7 +134,7 @@ describe("fields", () => {
   });
 
   it.each<[Temporal["kind"], Fields, string]>([
-    ["date", { month: 2 }, "a date needs year"],
+    ["date", { month: 2 }, "a date needs a year"],
     ["date", { year: 2020, day: 2 }, "day needs month"],
     ["date", { year: 2020, month: 13 }, "month must be between 1 and 12, not 13"],
     ["date", { year: 2021, month: 2, day: 29 }, "day must be between 1 and 28"],

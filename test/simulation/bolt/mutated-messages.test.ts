@@ -42,12 +42,9 @@ it(`BO-20 ${COUNT} corrupted messages each get a response or a closed connection
   const random = seededRandom(SEED);
   const seen = new Map<string, number>();
   for (let damages = 0; damages < COUNT; ) {
-    const {
-      stream,
-      connection,
-      received,
-      surprises: loggedErrors,
-    } = openConnection({ messageBytesMax: 10_000 });
+    const { stream, connection, received, loggedErrors } = openConnection({
+      messageBytesMax: 10_000,
+    });
     stream.push(Buffer.concat([HANDSHAKE, MANIFEST_CHOICE, bytesOf("hello", "logon")]));
     for (let at = 0; at < MESSAGES_PER_CONNECTION && !connection.isClosed; at += 1) {
       const bytes = bytesOf(...(SCRIPTS[random.below(SCRIPTS.length)] as readonly Step[]));

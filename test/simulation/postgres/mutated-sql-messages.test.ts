@@ -134,7 +134,7 @@ it(`PW-10 ${COUNT} corrupted messages each get a response or a closed connection
       }
       await settle();
       const place = `seed ${SEED}, damage ${damages}`;
-      expect(peer.surprises, place).toEqual([]);
+      expect(peer.loggedErrors, place).toEqual([]);
       for (const { type } of peer.received) seen.add(type);
       peer.connection.close();
       expect(await queryBystander(), place).toBe("T D C ZI");

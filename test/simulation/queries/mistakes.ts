@@ -6,13 +6,13 @@ import type { GraphNode, Operation, SqliteStorage } from "../../../pkg/storage/i
  * Planted bugs in the operations that queries write to the log. The checks must detect each one.
  */
 export const PLANTED_BUGS = [
-  "versions unguarded",
-  "versions of the last look",
-  "things put whole",
-  "earlier copies put whole",
+  "versions not validated",
+  "versions read at commit",
+  "patch overwrites the node",
+  "patch overwrites from a stale read",
   "touches dropped",
-  "answers made anew",
-  "request ids forgotten",
+  "cached results dropped",
+  "request ids dropped",
 ] as const;
 export type PlantedBug = (typeof PLANTED_BUGS)[number];
 
@@ -28,7 +28,7 @@ export function withPlantedBug(
     allows: (feature) => service.allows(feature),
     write: async (operations, options) => {
       const given = operations as readonly Operation[];
-      if (bug === "request ids forgotten") {
+      if (bug === "request ids dropped") {
         return service.write(given, { ...options, requestId: undefined });
       }
       return service.write(await applyBug(given, storage, bug), options);
@@ -39,24 +39,24 @@ export function withPlantedBug(
 async function applyBug(
   operations: readonly Operation[],
   storage: SqliteStorage,
-  bug: Exclude<PlantedBug, "request ids forgotten">,
+  bug: Exclude<PlantedBug, "request ids dropped">,
 ): Promise<readonly Operation[]> {
   switch (bug) {
     case "touches dropped":
       return operations.map((one) =>
         one.op === "touch_node" ? { op: "patch_node", id: one.id, properties: {} } : one,
       );
-    case "answers made anew":
+    case "cached results dropped":
       return operations.map((one) => (one.op === "note" ? { ...one, text: "" } : one));
-    case "versions unguarded":
+    case "versions not validated":
       return operations.map((one) => (isGuarded(one) ? withoutGuard(one) : one));
-    case "versions of the last look":
+    case "versions read at commit":
       return Promise.all(operations.map((one) => guardedNow(one, storage)));
-    case "things put whole":
+    case "patch overwrites the node":
       return Promise.all(
         operations.map((one) => asFullOverwrite(one, (id) => storage.getNode(id, NO_POSITION))),
       );
-    case "earlier copies put whole":
+    case "patch overwrites from a stale read":
       return Promise.all(
         operations.map((one) => asFullOverwrite(one, (id) => earlierCopy(id, storage))),
       );

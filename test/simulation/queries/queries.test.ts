@@ -44,14 +44,14 @@ describe("concurrent transactions under crashes and partitions", () => {
 
 /** By mode, the first seed to try: one that has exposed the bug before. */
 const PLANTED: Readonly<Record<PlantedBug, readonly [number | null, number, number, number]>> = {
-  "versions unguarded": [1, 1, 1, 1],
-  "versions of the last look": [6, 5, 5, 4],
+  "versions not validated": [1, 1, 1, 1],
+  "versions read at commit": [6, 5, 5, 4],
   // On a standalone node, the read barrier and the lock make this variant correct.
-  "things put whole": [null, 6, 2, 1],
-  "earlier copies put whole": [1, 1, 1, 1],
+  "patch overwrites the node": [null, 6, 2, 1],
+  "patch overwrites from a stale read": [1, 1, 1, 1],
   "touches dropped": [6, 5, 5, 2],
-  "answers made anew": [22, 28, 3, 2],
-  "request ids forgotten": [22, 2, 9, 6],
+  "cached results dropped": [22, 28, 3, 2],
+  "request ids dropped": [22, 2, 9, 6],
 };
 const CASES = PLANTED_BUGS.flatMap((bug) =>
   MODES.flatMap((mode, at) => {

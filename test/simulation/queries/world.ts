@@ -44,7 +44,7 @@ export class QueriesSimulation {
       random,
       network: this.#network,
       folder: this.#folder,
-      mistake: bug,
+      bug,
       trailingEntries: random.pick([20, 10_000]),
       report: (problem: string) => void this.problems.push(problem),
     };

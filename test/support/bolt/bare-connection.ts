@@ -143,8 +143,8 @@ export function openConnection(limits: Partial<BoltLimits> = {}) {
     session,
     received,
     clock,
-    surprises: loggedErrors,
-    stopTaking: stopReading,
+    loggedErrors,
+    stopReading,
   };
 }
 

@@ -352,14 +352,11 @@ describe("limits and invalid input", () => {
   });
 
   it.each([
-    ["invokedAt must be a whole number", write([1.5, 2], "a", done())],
-    ["returnedAt must be a whole number", write([1, Number.NaN], "a", done())],
+    ["invokedAt must be an integer", write([1.5, 2], "a", done())],
+    ["returnedAt must be an integer", write([1, Number.NaN], "a", done())],
     ["returnedAt must not be before invokedAt", write([2, 1], "a", done())],
-    ["version must be a whole number from 1; leave it out", write([1, 2], "a", done(0))],
-    [
-      "version must be a whole number from 1; leave it out",
-      cas([1, 2], { version: -1 }, "a", mismatch),
-    ],
+    ["version must be a positive integer; omit it", write([1, 2], "a", done(0))],
+    ["version must be a positive integer; omit it", cas([1, 2], { version: -1 }, "a", mismatch)],
   ])("LN-9 %s", (message, operation) => {
     expect(() => check(operation)).toThrow(HistoryError);
     expect(() => check(operation)).toThrow(

@@ -45,7 +45,7 @@ describe("explanations", () => {
         "violated keys: k7",
         "",
         'key "k7" is not linearizable: no order explains its first 4 of 6 operations',
-        '  first answer that has no place: c2 read → "a"',
+        '  first response that cannot be linearized: c2 read → "a"',
         "  these 3 contradict each other, whatever else happened or not:",
         '    [ 3,  4] c2 read → "a"',
         '    [ 5,  6] c1 write "b" → done at version 2',
@@ -55,7 +55,7 @@ describe("explanations", () => {
   });
 
   it.each([
-    ["nobody ever wrote it", [found(1, "x")], 'because nobody ever wrote "x"'],
+    ["no operation wrote it", [found(1, "x")], 'because no operation wrote "x"'],
     [
       "its writes were refused",
       [

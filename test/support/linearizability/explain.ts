@@ -66,7 +66,7 @@ function until(operations: readonly Operation[], at: number): Operation[] {
 function open(operation: Operation): Operation[] {
   if (operation.call === "read") return [];
   if (operation.outcome.kind === "refused") return [operation];
-  return [{ ...operation, outcome: { kind: "unknown", reason: "no answer yet" } }];
+  return [{ ...operation, outcome: { kind: "unknown", reason: "no response yet" } }];
 }
 
 /** Removes an operation's response and its precondition, which keeps the search small. */
@@ -112,7 +112,7 @@ function textOf(info: Omit<Explanation, "text">, all: readonly Operation[]): str
   const more = core.length - CORE_LINES_MAX;
   return [
     `key "${key}" is not linearizable: no order explains its first ${prefixOperations} of ${all.length} operations`,
-    `  first answer that has no place: ${describe(last)}`,
+    `  first response that cannot be linearized: ${describe(last)}`,
     ...(hint === undefined ? [] : [`  because ${hint}`]),
     `  these ${core.length} contradict each other, whatever else happened or not${isSmallest ? "" : " (fewer may do: a limit was reached)"}:`,
     ...core.slice(0, CORE_LINES_MAX).map((operation) => {

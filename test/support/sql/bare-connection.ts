@@ -100,7 +100,7 @@ export function openBareConnection(
   fixture: SqlFixture,
   limits: Partial<PostgresLimits> = {},
   policy: AuthenticationPolicy = { kind: "none" },
-  { leads = true, hasTables = true } = {},
+  { isLeader = true, hasTables = true } = {},
 ) {
   const received: DecodedMessage[] = [];
   const loggedErrors: unknown[] = [];
@@ -119,8 +119,8 @@ export function openBareConnection(
   const connection = new PostgresConnection(stream, {
     sql: sqlOf(fixture, waits, hasTables),
     authenticator: new Authenticator(policy, clock),
-    isReplica: async () => !leads,
-    isLeader: () => leads,
+    isReplica: async () => !isLeader,
+    isLeader: () => isLeader,
     version: "15.0",
     clock,
     timers: { after: () => () => {}, soon: systemTimers.soon },
@@ -136,14 +136,14 @@ export function openBareConnection(
     connection,
     stream,
     received,
-    surprises: loggedErrors,
+    loggedErrors,
     clock,
     /** Fires all the session's timers, as if it had been idle for a long time. */
     idle: () => {
       for (const run of [...waits]) run();
       waits.clear();
     },
-    stopTaking: () => {
+    stopReading: () => {
       isReading = false;
     },
     /**
