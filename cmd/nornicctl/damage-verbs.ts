@@ -3,7 +3,7 @@ import type { LoadedConfig } from "../../pkg/config/index.js";
 import {
   type ContentCheck,
   damageText,
-  isSound,
+  isValidContent,
   nameOfKey,
   StateMachineError,
 } from "../../pkg/replication/ports/index.js";
@@ -26,7 +26,7 @@ const ACCEPT = `${RESTORE}\nor drop the corrupt records: nornicctl damage repair
 export function damageList(loaded: LoadedConfig): Promise<Answer> {
   return withData(loaded, async (storage) => {
     const found = await check(storage);
-    const next = found.other.length > 0 || !isSound(found) ? REPAIR : "";
+    const next = found.other.length > 0 || !isValidContent(found) ? REPAIR : "";
     return answerOf(found, [], next);
   });
 }
@@ -36,9 +36,10 @@ export async function damageRepair(loaded: LoadedConfig, acceptLoss: boolean): P
   const folders = foldersOf(loaded);
   const outcome = await withData(loaded, async (storage) => {
     let found = await check(storage);
-    if (!isSound(found)) await storage.content?.mend?.(found);
+    if (!isValidContent(found)) await storage.content?.mend?.(found);
     found = await check(storage);
-    if (isSound(found) || isInLog(folders) || !acceptLoss) return answerOf(found, [], ACCEPT);
+    if (isValidContent(found) || isInLog(folders) || !acceptLoss)
+      return answerOf(found, [], ACCEPT);
     const lost = await dropDamaged(storage, found);
     return answerOf(await check(storage), lost, RESTORE);
   });
@@ -130,7 +131,7 @@ async function withData(
 
 function answerOf(found: ContentCheck, lost: readonly string[], next: string): Answer {
   const { position, things, damaged, damagedCount, shards, lookUps, other } = found;
-  const sound = isSound(found);
+  const sound = isValidContent(found);
   const gone = lost.length === 0 ? "" : `dropped: ${lost.join(", ")}\n`;
   const state = sound
     ? `no damage in ${things} nodes, edges and indexes\n`

@@ -1,7 +1,11 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { formatHostPort, type LoadedConfig } from "../../pkg/config/index.js";
-import { makeOnlyVoter, readStanding, type Standing } from "../../pkg/replication/raft/index.js";
+import {
+  forceSingleVoter,
+  type RecoveryInfo,
+  readRecoveryInfo,
+} from "../../pkg/replication/raft/index.js";
 import { noMetrics, silentLogger } from "../../pkg/runtime/index.js";
 import { nodeFileSystem, systemClock, systemRandom } from "../../pkg/runtime/node/index.js";
 import { openSegmentedLog } from "../../pkg/wal/index.js";
@@ -40,10 +44,10 @@ export async function recover(loaded: LoadedConfig, yes: boolean): Promise<Answe
       clusterId: identity.clusterId,
     });
     try {
-      const standing = readStanding({ log, directory: folders.replicationDir, fileSystem });
+      const standing = readRecoveryInfo({ log, directory: folders.replicationDir, fileSystem });
       const address = formatHostPort(config.cluster.advertise);
       const self = { id: identity.nodeId, address, disk: identity.diskId };
-      const written = yes ? await makeOnlyVoter(log, self, systemClock.wallMs()) : null;
+      const written = yes ? await forceSingleVoter(log, self, systemClock.wallMs()) : null;
       return answer(identity, address, standing, written);
     } finally {
       await log.close();
@@ -53,12 +57,12 @@ export async function recover(loaded: LoadedConfig, yes: boolean): Promise<Answe
   }
 }
 
-type Written = Awaited<ReturnType<typeof makeOnlyVoter>> | null;
+type Written = Awaited<ReturnType<typeof forceSingleVoter>> | null;
 
 function answer(
   { nodeId, clusterId }: StoredIdentity,
   address: string,
-  { last, term, commit, members }: Standing,
+  { last, term, commit, members }: RecoveryInfo,
   written: Written,
 ): Answer {
   const voters = members?.membership.voters.map(({ id }) => id) ?? [];

@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import type { LoadedConfig } from "../../pkg/config/index.js";
-import { readStanding } from "../../pkg/replication/raft/index.js";
+import { readRecoveryInfo } from "../../pkg/replication/raft/index.js";
 import { nodeFileSystem } from "../../pkg/runtime/node/index.js";
 import {
   copyRegionAsGraph,
@@ -132,7 +132,7 @@ async function install(loaded: LoadedConfig, place: RestorePlace, io: Io): Promi
 
 /** With other members, this log may lack committed entries or hold uncommitted ones. */
 function assertOnlyMember(folders: DataFolders, log: LogView, nodeId: string | undefined): void {
-  const { members } = readStanding({
+  const { members } = readRecoveryInfo({
     log,
     directory: folders.replicationDir,
     fileSystem: nodeFileSystem(),

@@ -7,7 +7,7 @@ import {
 } from "../../pkg/base/index.js";
 import { formatHostPort, type LoadedConfig } from "../../pkg/config/index.js";
 import { StateMachineError } from "../../pkg/replication/ports/index.js";
-import { makeOnlyVoter } from "../../pkg/replication/raft/index.js";
+import { forceSingleVoter } from "../../pkg/replication/raft/index.js";
 import { decodeSnapshot, type SnapshotManifest } from "../../pkg/replication/snapshot/index.js";
 import { type FileSystem, noMetrics, silentLogger } from "../../pkg/runtime/index.js";
 import { nodeFileSystem, systemClock, systemRandom } from "../../pkg/runtime/node/index.js";
@@ -197,7 +197,7 @@ async function build(
     if (position.index > NO_POSITION.index) await log.reset(position);
     if (founds?.address != null) {
       const self = { id: identity.nodeId, address: founds.address, disk: identity.diskId };
-      await makeOnlyVoter(log, self, systemClock.wallMs());
+      await forceSingleVoter(log, self, systemClock.wallMs());
     }
   } finally {
     await log.close();

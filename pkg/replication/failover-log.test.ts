@@ -6,7 +6,7 @@ import { FailoverLog } from "./failover-log.js";
 
 const PATH = "/data/failovers.jsonl";
 
-function world() {
+function setup() {
   const time = new VirtualTime();
   const disk = new SimDisk({ time, random: seededRandom(7) });
   const open = () =>
@@ -20,7 +20,7 @@ const epochs = (log: FailoverLog) => log.list().map(({ epoch }) => epoch);
 
 describe("FailoverLog", () => {
   it("HB-60 keeps events in order across a power loss, with time, epoch, cause and salvage", async () => {
-    const { disk, open } = world();
+    const { disk, open } = setup();
     const log = open();
     log.record(promoted(2));
     const lost = { event: "salvaged", epoch: toTerm(3), cause: "entries 5 to 9", entries: 5 };
@@ -38,7 +38,7 @@ describe("FailoverLog", () => {
   });
 
   it("HB-60 records at startup whether the previous process stopped, failed or crashed", async () => {
-    const { open } = world();
+    const { open } = setup();
     const start = () => {
       const log = open();
       log.recordStart(toTerm(1));
@@ -61,7 +61,7 @@ describe("FailoverLog", () => {
   });
 
   it("HB-60 keeps the newest 1,000 events in a file of at most 2,000 lines", async () => {
-    const { disk, open } = world();
+    const { disk, open } = setup();
     const log = open();
     for (let epoch = 1; epoch <= 2_500; epoch += 1) {
       log.record(promoted(epoch));
@@ -76,7 +76,7 @@ describe("FailoverLog", () => {
   });
 
   it("HB-60 skips a torn or corrupt line, and rewrites the file on the next event", async () => {
-    const { disk, open } = world();
+    const { disk, open } = setup();
     const log = open();
     for (const epoch of [2, 3, 4]) log.record(promoted(epoch));
     await log.close();
@@ -91,7 +91,7 @@ describe("FailoverLog", () => {
   });
 
   it("HB-60 retries a write refused by a full disk on the next event", async () => {
-    const { disk, open } = world();
+    const { disk, open } = setup();
     const log = open();
     log.record(promoted(2));
     await log.close();

@@ -28,7 +28,7 @@ export interface FailoverEvent {
   readonly salvage?: string | undefined;
 }
 
-export interface FailoverLogParts {
+export interface FailoverLogDeps {
   readonly fileSystem: FileSystem;
   readonly directory: string;
   readonly clock: Clock;
@@ -40,23 +40,23 @@ export interface FailoverLogParts {
  * write is retried with the next event.
  */
 export class FailoverLog {
-  readonly #parts: FailoverLogParts;
+  readonly #deps: FailoverLogDeps;
   #events: readonly FailoverEvent[] = [];
   #unwritten: readonly FailoverEvent[] = [];
   #lines = 0;
   #sizeBytes = 0;
   /** The file may be incomplete or corrupt, so the next write replaces it. */
-  #isBroken = true;
+  #needsRewrite = true;
   #writing: Promise<void> | undefined;
 
-  private constructor(parts: FailoverLogParts) {
-    this.#parts = parts;
+  private constructor(deps: FailoverLogDeps) {
+    this.#deps = deps;
   }
 
   /** Loads the history, skipping lines that cannot be parsed, such as a torn last line. */
-  static open(parts: FailoverLogParts): FailoverLog {
-    const log = new FailoverLog(parts);
-    if (parts.fileSystem.exists(log.#path)) log.#read();
+  static open(deps: FailoverLogDeps): FailoverLog {
+    const log = new FailoverLog(deps);
+    if (deps.fileSystem.exists(log.#path)) log.#read();
     return log;
   }
 
@@ -67,9 +67,9 @@ export class FailoverLog {
 
   record(event: Omit<FailoverEvent, "at">): void {
     const cause = event.cause.slice(0, CAUSE_CHARACTERS_MAX);
-    const kept = { at: this.#parts.clock.wallMs(), ...event, cause };
-    this.#events = [...this.#events, kept].slice(-FAILOVER_EVENTS_MAX);
-    this.#unwritten = [...this.#unwritten, kept].slice(-FAILOVER_EVENTS_MAX);
+    const stamped = { at: this.#deps.clock.wallMs(), ...event, cause };
+    this.#events = [...this.#events, stamped].slice(-FAILOVER_EVENTS_MAX);
+    this.#unwritten = [...this.#unwritten, stamped].slice(-FAILOVER_EVENTS_MAX);
     this.#flush();
   }
 
@@ -94,17 +94,17 @@ export class FailoverLog {
   }
 
   #read(): void {
-    const file = this.#parts.fileSystem.open(this.#path, "read");
+    const file = this.#deps.fileSystem.open(this.#path, "read");
     try {
       const bytes = new Uint8Array(file.sizeBytes());
       file.read(bytes, 0);
       const lines = Buffer.from(bytes).toString("utf8").split("\n");
-      const isWhole = lines.pop() === "";
+      const isComplete = lines.pop() === "";
       const events = lines.flatMap((line) => toEvent(line) ?? []);
       this.#events = events.slice(-FAILOVER_EVENTS_MAX);
       this.#lines = lines.length;
       this.#sizeBytes = bytes.length;
-      this.#isBroken = !isWhole || events.length !== lines.length;
+      this.#needsRewrite = !isComplete || events.length !== lines.length;
     } finally {
       file.close();
     }
@@ -114,16 +114,16 @@ export class FailoverLog {
     while (this.#unwritten.length > 0) {
       const events = this.#unwritten;
       this.#unwritten = [];
-      const isAnew = this.#isBroken || this.#lines + events.length > LINES_MAX;
-      this.#isBroken = true;
+      const isRewrite = this.#needsRewrite || this.#lines + events.length > LINES_MAX;
+      this.#needsRewrite = true;
       try {
-        await (isAnew ? this.#replace() : this.#append(events));
-        this.#isBroken = false;
+        await (isRewrite ? this.#replace() : this.#append(events));
+        this.#needsRewrite = false;
       } catch (error) {
         const reason = error instanceof Error ? error.message : String(error);
         const text =
           "[failover] Could not save an event to the history; retrying with the next event";
-        this.#parts.logger.log("warn", "history_unwritten", text, { reason });
+        this.#deps.logger.log("warn", "history_unwritten", text, { reason });
       }
     }
   }
@@ -139,7 +139,7 @@ export class FailoverLog {
   }
 
   async #replace(): Promise<void> {
-    const { fileSystem, directory } = this.#parts;
+    const { fileSystem, directory } = this.#deps;
     const temporary = `${this.#path}.tmp`;
     await fileSystem.makeDirectory(directory);
     if (fileSystem.exists(temporary)) fileSystem.remove(temporary);
@@ -165,7 +165,7 @@ export class FailoverLog {
     body: (file: File) => Promise<void>,
     path = this.#path,
   ): Promise<void> {
-    const file = this.#parts.fileSystem.open(path, mode);
+    const file = this.#deps.fileSystem.open(path, mode);
     try {
       await body(file);
     } finally {
@@ -174,7 +174,7 @@ export class FailoverLog {
   }
 
   get #path(): string {
-    return `${this.#parts.directory}/${NAME}`;
+    return `${this.#deps.directory}/${NAME}`;
   }
 }
 

@@ -8,7 +8,7 @@ const RETRY_AFTER_MS = 1_000;
  * sent.
  * @param name - the node's display name
  */
-export function noAnswer(name: string, error: unknown): ReplicationError {
+export function toLeaderCallError(name: string, error: unknown): ReplicationError {
   const reason = error instanceof Error ? error.message : String(error);
   if (!(error instanceof TransportError && error.isUnsent))
     return new ReplicationError("COMMIT_UNKNOWN", `${name} did not answer: ${reason}`);

@@ -20,9 +20,9 @@ export function toTimestamp(wallMs: number): string {
   return new Date(wallMs).toISOString().replace(/\.?0+Z$/, "Z");
 }
 
-const KEPT_BYTES_MAX = 1024 * 1024;
+const RETAINED_BYTES_MAX = 1024 * 1024;
 /** Chunk size for base64, so that large data never becomes one string. Must be a multiple of 3. */
-const PIECE_BYTES = 48 * 1024;
+const CHUNK_BYTES = 48 * 1024;
 
 /** Several payloads in one buffer. Payload `i` ends at offset `ends[i]`, exclusive. */
 export interface PackedPayloads {
@@ -70,11 +70,11 @@ export class PayloadPacker {
     const before = `{"Type":${type},"Data":"`;
     const after = `","Timestamp":"${timestamp}","RequestID":"${id}"}`;
     this.#reserve(before.length + Math.ceil(bytes.length / 3) * 4 + after.length);
-    if (bytes.length <= PIECE_BYTES) this.#write(`${before}${bytes.toString("base64")}${after}`);
+    if (bytes.length <= CHUNK_BYTES) this.#write(`${before}${bytes.toString("base64")}${after}`);
     else {
       this.#write(before);
-      for (let at = 0; at < bytes.length; at += PIECE_BYTES)
-        this.#write(bytes.toString("base64", at, at + PIECE_BYTES));
+      for (let at = 0; at < bytes.length; at += CHUNK_BYTES)
+        this.#write(bytes.toString("base64", at, at + CHUNK_BYTES));
       this.#write(after);
     }
     this.#ends.push(this.#used);
@@ -95,7 +95,7 @@ export class PayloadPacker {
 
   /** Transfers a large buffer instead of copying it, which also avoids retaining it. */
   #takeBytes(): Uint8Array {
-    if (this.#buffer.length > KEPT_BYTES_MAX) {
+    if (this.#buffer.length > RETAINED_BYTES_MAX) {
       const { buffer, byteOffset } = this.#buffer;
       this.#buffer = Buffer.allocUnsafeSlow(64 * 1024);
       return new Uint8Array(buffer, byteOffset, this.#used);

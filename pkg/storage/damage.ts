@@ -2,7 +2,7 @@ import { ReplicationError } from "../replication/errors.js";
 import {
   type ContentCheck,
   damageText,
-  isSound,
+  isValidContent,
   StateMachineError,
 } from "../replication/ports/index.js";
 
@@ -60,7 +60,7 @@ export function guardRead<T>(read: () => T): T {
 
 /** @throws StateMachineError `STORAGE_DAMAGED` describing the findings, if there are any */
 export function assertNoCorruption(found: ContentCheck): void {
-  if (isSound(found)) return;
+  if (isValidContent(found)) return;
   throw new StateMachineError("STORAGE_DAMAGED", damageText(found));
 }
 

@@ -14,7 +14,7 @@ import {
   type ApplyResult,
   decodeLevel,
   type Entry,
-  type FormatFacts,
+  type FormatInfo,
   StateMachineError,
 } from "../replication/ports/index.js";
 import { quoted } from "./canonical.js";
@@ -180,7 +180,7 @@ export class StateEngine<Rules extends StateRules = StateRules> {
   }
 
   /** Undefined for rules without format levels. */
-  get format(): FormatFacts | undefined {
+  get format(): FormatInfo | undefined {
     const { level } = this.#rules;
     return level === undefined ? undefined : { level, newest: LEVEL_NEWEST };
   }

@@ -1,4 +1,4 @@
-import type { PeerProof } from "../replication/index.js";
+import type { PeerCredentials } from "../replication/index.js";
 import type { TlsOptions } from "../runtime/index.js";
 import {
   type ClusterTransport,
@@ -28,7 +28,7 @@ export class ClusterLinks {
    * @throws TransportError `INVALID` if the first transport rejects the credentials; nothing has
    * changed then
    */
-  async renew(proof: PeerProof): Promise<void> {
+  async renew(proof: PeerCredentials): Promise<void> {
     for (const transport of this.#opened) await transport.updateProof(proof);
     this.#tls = proof.tls;
   }

@@ -50,7 +50,7 @@ async function open() {
       },
       settings: {
         bootstrap,
-        founders: ["n1", ...others].map((name) => ({
+        initialVoters: ["n1", ...others].map((name) => ({
           id: name as NodeId,
           address: `${name}:7688`,
         })),

@@ -36,7 +36,7 @@ export function checkModeChange(
     }
     return;
   }
-  const { bootstrap, founders } = raft.settings;
+  const { bootstrap, initialVoters: founders } = raft.settings;
   const { last, base } = log;
   if (isMember || last.index === 0) return;
   const what = `${directory} has data up to entry ${last.index} that belongs to no cluster`;

@@ -4,7 +4,7 @@ import type { Config, Secret } from "../config/index.js";
 import { formatHostPort } from "../config/index.js";
 import type { ArbiterSettings } from "../replication/arbiter/index.js";
 import type { HaSettings } from "../replication/ha-standby/index.js";
-import { type PeerProof, ReplicationError } from "../replication/index.js";
+import { type PeerCredentials, ReplicationError } from "../replication/index.js";
 import type { MultiRegionSettings } from "../replication/multi-region/index.js";
 import type { RaftSettings } from "../replication/raft/index.js";
 import type { Address, TlsOptions } from "../runtime/index.js";
@@ -12,7 +12,7 @@ import { logFolder } from "./data-layout.js";
 import type { StoredIdentity } from "./node-identity.js";
 
 /** The cluster listen address and the credentials that authenticate peers. */
-export interface ClusterPort extends PeerProof {
+export interface ClusterPort extends PeerCredentials {
   readonly listen: Address;
   readonly insecure: boolean;
 }
@@ -148,7 +148,7 @@ export function toPort({ cluster, tls }: Config): ClusterPort {
  * Reads the current cluster secrets and certificates.
  * @throws ReplicationError `INVALID` if a configured file is unreadable
  */
-export function toPeerProof({ cluster, tls }: Pick<Config, "cluster" | "tls">): PeerProof {
+export function toPeerProof({ cluster, tls }: Pick<Config, "cluster" | "tls">): PeerCredentials {
   const { secret, secretFile, previousSecret, previousSecretFile } = cluster;
   return {
     secret: toSecret(secret, secretFile, "NORNICDB_CLUSTER_SECRET_FILE"),

@@ -1,7 +1,7 @@
 import { openArbiter } from "../replication/arbiter/index.js";
 import { openHaStandby } from "../replication/ha-standby/index.js";
 import type { LogStore, StateMachine } from "../replication/ports/index.js";
-import type { LevelInForce } from "../replication/upgrade/index.js";
+import type { FormatLevelCache } from "../replication/upgrade/index.js";
 import type { HttpClient, HttpRequest, Logger, Metrics } from "../runtime/index.js";
 import { nodeHttpClient } from "../runtime/node/index.js";
 import { VERSION_GUARDS } from "../storage/index.js";
@@ -16,7 +16,7 @@ export function openHaMode(
   parts: {
     readonly setup: NodeSetup;
     readonly stateMachine: StateMachine;
-    readonly level: LevelInForce;
+    readonly level: FormatLevelCache;
     readonly links: ClusterLinks;
     readonly logger: Logger;
     readonly metrics: Metrics;

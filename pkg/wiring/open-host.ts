@@ -3,13 +3,13 @@ import {
   ApplyWatchdog,
   type FromNode,
   NodeHost,
-  type PeerProof,
+  type PeerCredentials,
   type ReplicationLimits,
   StandaloneMode,
   type ToNode,
 } from "../replication/index.js";
 import type { LogStore, StateMachine } from "../replication/ports/index.js";
-import { LevelInForce } from "../replication/upgrade/index.js";
+import { FormatLevelCache } from "../replication/upgrade/index.js";
 import { ReplaceableState } from "../replication/verification/index.js";
 import type { Logger, Metrics } from "../runtime/index.js";
 import { decodeCommand } from "../storage/index.js";
@@ -65,7 +65,7 @@ export async function openHost(parts: OpenHostParts): Promise<Host> {
     checkModeChange(setup, log, fileSystem);
     const watchdog = openWatchdog(parts);
     const stateMachine = await withReplicas(parts, watchdog ?? parts.stateMachine, log);
-    const level = await LevelInForce.of(stateMachine);
+    const level = await FormatLevelCache.of(stateMachine);
     const links = new ClusterLinks();
     const levelled = { ...parts, stateMachine, level, links };
     const common = {
@@ -76,7 +76,7 @@ export async function openHost(parts: OpenHostParts): Promise<Host> {
       logDirectory: setup.logDirectory,
       dataDirectory: fileSystem.exists(setup.dataDirectory) ? setup.dataDirectory : undefined,
       onlyDeletes,
-      renew: (proof: PeerProof) => links.renew(proof),
+      renew: (proof: PeerCredentials) => links.renew(proof),
       clock,
       timers,
     };

@@ -1,7 +1,7 @@
 import { type MultiRegionSettings, openMultiRegion } from "../replication/multi-region/index.js";
 import type { LogStore, StateMachine } from "../replication/ports/index.js";
 import { openRaft } from "../replication/raft/index.js";
-import type { LevelInForce } from "../replication/upgrade/index.js";
+import type { FormatLevelCache } from "../replication/upgrade/index.js";
 import type { Logger, Metrics } from "../runtime/index.js";
 import { encodeRegionOperation, keysOfCommand } from "../storage/index.js";
 import type { ClusterLinks } from "./cluster-links.js";
@@ -11,7 +11,7 @@ import type { NodeSystem } from "./node-system.js";
 export interface OpenRaftModeParts {
   readonly setup: NodeSetup;
   readonly stateMachine: StateMachine;
-  readonly level: LevelInForce;
+  readonly level: FormatLevelCache;
   readonly links: ClusterLinks;
   readonly logger: Logger;
   readonly metrics: Metrics;

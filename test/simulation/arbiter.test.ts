@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { type NodeId, parseNodeId, toTerm } from "../../pkg/base/index.js";
-import type { Arbiter, LeaseAnswer } from "../../pkg/replication/ports/index.js";
+import type { Arbiter, LeaseResponse } from "../../pkg/replication/ports/index.js";
 import { runsOf } from "../support/quick-share.js";
 import { WitnessSimulation } from "./support/witness-world.js";
 
@@ -54,7 +54,7 @@ class Candidate {
     }
   }
 
-  #send(asked: Promise<LeaseAnswer>, onDone: (answer: LeaseAnswer) => void): void {
+  #send(asked: Promise<LeaseResponse>, onDone: (answer: LeaseResponse) => void): void {
     const sentMs = this.#world.nowMs();
     this.#inFlight = true;
     asked

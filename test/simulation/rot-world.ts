@@ -14,7 +14,7 @@ import { ReplicationError } from "../../pkg/replication/index.js";
 import {
   damageText,
   type Entry,
-  isSound,
+  isValidContent,
   type PeerMessage,
   type SnapshotReader,
   StateMachineError,
@@ -452,7 +452,8 @@ export class BitRotCluster {
     const expected = this.#model.digest();
     for (const { id, storage, scrubbing, verification } of this.members.values()) {
       const found = await storage.content?.check?.();
-      const corruption = found === undefined || isSound(found) ? undefined : damageText(found);
+      const corruption =
+        found === undefined || isValidContent(found) ? undefined : damageText(found);
       const problem = corruption ?? scrubbing.damage ?? verification.quarantine()?.message;
       if (problem !== undefined) return `${id}: ${problem}`;
       const [kept, stored] = [await storage.digest(), await storage.recomputeDigest()];

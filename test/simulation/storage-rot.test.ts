@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { NO_POSITION } from "../../pkg/base/index.js";
 import { ReplicationError } from "../../pkg/replication/index.js";
-import { isSound, StateMachineError } from "../../pkg/replication/ports/index.js";
+import { isValidContent, StateMachineError } from "../../pkg/replication/ports/index.js";
 import {
   type GraphEdge,
   type GraphNode,
@@ -121,13 +121,13 @@ async function outcomeOf(path: string, kind: Rot): Promise<Outcome> {
     const { content } = storage;
     const found = await content?.check?.();
     if (found === undefined) throw new Error("it can be checked");
-    if (isSound(found)) {
+    if (isValidContent(found)) {
       expectCorrect(await readAll(storage));
       return "sound";
     }
     await content?.mend?.(found);
     const rest = await content?.check?.();
-    if (rest === undefined || !isSound(rest)) return "known";
+    if (rest === undefined || !isValidContent(rest)) return "known";
     expectCorrect(await readAll(storage));
     return "mended";
   } finally {

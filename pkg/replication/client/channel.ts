@@ -3,7 +3,7 @@ import type { Order } from "../driver/mode.js";
 import type { ReadRequest } from "../driver/waiting-reads.js";
 import type { ErrorData } from "../errors.js";
 import type { PackedPayloads } from "../payload.js";
-import type { PeerProof } from "../peer-proof.js";
+import type { PeerCredentials } from "../peer-proof.js";
 import type { Durability, Health, ReplicatorEvent } from "../replicator.js";
 
 /**
@@ -17,7 +17,7 @@ export type ToNode =
   | { readonly kind: "health"; readonly call: number }
   | { readonly kind: "metrics"; readonly call: number }
   /** Replaces the peer credentials. The response is that of an admin command. */
-  | { readonly kind: "renew"; readonly call: number; readonly proof: PeerProof }
+  | { readonly kind: "renew"; readonly call: number; readonly proof: PeerCredentials }
   | { readonly kind: "stop" };
 
 /** The response to one write. `value` is the state machine's result. */

@@ -7,7 +7,7 @@ import {
 } from "../driver/node.js";
 import { type ErrorData, ReplicationError, toErrorData } from "../errors.js";
 import { unpackPayloads } from "../payload.js";
-import type { PeerProof } from "../peer-proof.js";
+import type { PeerCredentials } from "../peer-proof.js";
 import { LogError, StateMachineError } from "../ports/index.js";
 import type { AnswerData, FromNode, ToNode } from "./channel.js";
 
@@ -18,7 +18,7 @@ export interface HostParts<State, I extends Kind, E extends Kind>
   /** Returns this thread's metrics as plain data. */
   readonly readMetrics: () => Promise<JsonValue>;
   /** Replaces the secrets and certificates used with peers. Undefined in standalone mode. */
-  readonly renew?: ((proof: PeerProof) => Promise<void>) | undefined;
+  readonly renew?: ((proof: PeerCredentials) => Promise<void>) | undefined;
   readonly deliver: (message: FromNode) => void;
 }
 
@@ -94,7 +94,7 @@ export class NodeHost<State, I extends Kind, E extends Kind> {
     this.#parts.deliver({ kind: "metrics", call, metrics });
   }
 
-  async #renew(call: number, proof: PeerProof): Promise<void> {
+  async #renew(call: number, proof: PeerCredentials): Promise<void> {
     const { deliver, renew } = this.#parts;
     try {
       await renew?.(proof);

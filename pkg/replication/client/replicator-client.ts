@@ -16,7 +16,7 @@ import type { Order } from "../driver/mode.js";
 import { type ErrorData, fromErrorData, ReplicationError } from "../errors.js";
 import type { ReplicationLimits } from "../limits.js";
 import { toTimestamp } from "../payload.js";
-import type { PeerProof } from "../peer-proof.js";
+import type { PeerCredentials } from "../peer-proof.js";
 import type {
   ApplyOptions,
   Health,
@@ -308,7 +308,7 @@ export class ReplicatorClient implements Replicator {
    * Replaces the secrets and certificates with which the node authenticates to its peers.
    * @throws ReplicationError `INVALID` if they are unusable; the old ones then stay in effect
    */
-  async renew(proof: PeerProof): Promise<void> {
+  async renew(proof: PeerCredentials): Promise<void> {
     if (this.#failure !== undefined) throw this.#failure;
     if (this.#phase !== "open") throw this.#refusal();
     await this.#ask((call) => ({ kind: "renew", call, proof }), {}, "COMMIT_UNKNOWN");

@@ -1,6 +1,6 @@
 import type { LogIndex, Position } from "../../base/index.js";
 import { type Obstacles, obstacleOf } from "../driver/obstacles.js";
-import type { Waiting } from "./state.js";
+import type { PendingBatch } from "./state.js";
 import { type LogTurn, note } from "./turn.js";
 
 /** Requests an apply up to `upTo`, which must be committed and durable, unless one is in flight. */
@@ -14,17 +14,17 @@ export function applyUpTo({ s, effects }: LogTurn, upTo: LogIndex): void {
  * Advances the applied index and completes the writes that waited for it.
  * @param end - called once per completed write, whose entry is `batch.first + offset`
  */
-export function takeApplied(
+export function markApplied(
   turn: LogTurn,
   applied: LogIndex,
-  end: (batch: Waiting, offset: number) => void,
+  end: (batch: PendingBatch, offset: number) => void,
 ): void {
   const { s } = turn;
   s.applied = applied;
   s.answered = Math.max(s.answered, applied) as LogIndex;
   if (s.obstacles.storageFull) setObstacles(turn, { ...s.obstacles, storageFull: false });
   if (s.waiting.length === 0) return;
-  const waiting: Waiting[] = [];
+  const waiting: PendingBatch[] = [];
   for (const batch of s.waiting) {
     const reached = Math.min(batch.tickets.length, Math.max(0, applied - batch.first + 1));
     for (let offset = 0; offset < reached; offset += 1) end(batch, offset);
@@ -34,7 +34,7 @@ export function takeApplied(
   s.waiting = waiting;
 }
 
-function withoutFirst({ first, term, tickets, wants }: Waiting, count: number): Waiting {
+function withoutFirst({ first, term, tickets, wants }: PendingBatch, count: number): PendingBatch {
   return {
     first: (first + count) as LogIndex,
     term,

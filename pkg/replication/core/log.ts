@@ -4,7 +4,7 @@ import { FULL } from "../driver/obstacles.js";
 import type { Entry, EntryKind, HardState } from "../ports/index.js";
 import { appended, lastPosition, type TermRun, truncated } from "../progress/index.js";
 import { setObstacles } from "./applying.js";
-import type { Waiting } from "./state.js";
+import type { PendingBatch } from "./state.js";
 import { type LogTurn, refuse } from "./turn.js";
 
 /** The log state found on disk at startup. `terms` lists the runs of equal term from `base` on. */
@@ -68,28 +68,30 @@ export function appendEntries({ s, persist }: LogTurn, entries: readonly Entry[]
 }
 
 /** Truncates the in-memory log state from `from` on, including pending persists. */
-export function forgetFrom({ s }: Pick<LogTurn, "s">, from: LogIndex): void {
+export function truncateState({ s }: Pick<LogTurn, "s">, from: LogIndex): void {
   const end = (from - 1) as LogIndex;
   s.log = truncated(s.log, from);
   s.durable = Math.min(s.durable, end) as LogIndex;
-  s.persists = s.persists.map((one) => (one.last > end ? { ...one, last: end } : one));
+  s.persists = s.persists.map((pending) =>
+    pending.last > end ? { ...pending, last: end } : pending,
+  );
 }
 
 /** Truncates the log from `from` on, in memory and on disk. */
-export function cutLog(turn: LogTurn, from: LogIndex): void {
+export function truncateLog(turn: LogTurn, from: LogIndex): void {
   const { s, persist } = turn;
   invariant(from > s.hard.commit, "committed entries must not be truncated");
-  forgetFrom(turn, from);
+  truncateState(turn, from);
   persist.cutFrom = persist.cutFrom === null || from < persist.cutFrom ? from : persist.cutFrom;
 }
 
 /** Marks the persists up to `seq` as durable. Returns false for a stale `seq`. */
-export function takePersisted({ s }: Pick<LogTurn, "s">, seq: number): boolean {
+export function markPersisted({ s }: Pick<LogTurn, "s">, seq: number): boolean {
   if (seq <= s.persistedSeq) return false;
   invariant(seq <= s.persistSeq, "only a requested persist can complete");
   s.persistedSeq = seq;
-  const done = s.persists.findLast((one) => one.seq <= seq);
-  s.persists = s.persists.filter((one) => one.seq > seq);
+  const done = s.persists.findLast((pending) => pending.seq <= seq);
+  s.persists = s.persists.filter((pending) => pending.seq > seq);
   if (done !== undefined) s.durable = Math.max(s.durable, done.last) as LogIndex;
   return true;
 }
@@ -98,7 +100,7 @@ export function takePersisted({ s }: Pick<LogTurn, "s">, seq: number): boolean {
 export function refuseTail(turn: LogTurn, from: LogIndex): void {
   const { s } = turn;
   invariant(from > s.durable && from > s.hard.commit, "durable entries are never refused");
-  forgetFrom(turn, from);
+  truncateState(turn, from);
   for (const { first, tickets } of s.waiting) {
     if (first >= from) refuse(turn, tickets, "OVERLOADED", FULL);
   }
@@ -110,7 +112,7 @@ export function refuseTail(turn: LogTurn, from: LogIndex): void {
 export function logWrites(
   turn: LogTurn,
   proposals: readonly Proposal[],
-  wants?: Waiting["wants"],
+  wants?: PendingBatch["wants"],
 ): void {
   const { s } = turn;
   const tickets = proposals.map((proposal) => proposal.ticket);

@@ -1,6 +1,6 @@
 import type { LogIndex, NodeId, Position, Term } from "../../base/index.js";
 import {
-  onAsked,
+  onSendRequested,
   onSent,
   type Progress,
   termAt,
@@ -55,13 +55,13 @@ interface SendingTurn {
  * Requests the next entries for `to`. The caller must have checked `maySend`.
  * @returns false if the preceding entry was compacted
  */
-export function askEntries(turn: SendingTurn, to: NodeId, progress: Progress): boolean {
+export function requestEntries(turn: SendingTurn, to: NodeId, progress: Progress): boolean {
   const { s, options } = turn;
   const { appendBytesMax, batchEntriesMax } = options.limits;
   const index = (progress.next - 1) as LogIndex;
   const term = termAt(s.log, index);
   if (term === undefined) return false;
-  setPeer(turn, to, { progress: onAsked(progress, s.now) });
+  setPeer(turn, to, { progress: onSendRequested(progress, s.now) });
   turn.effects.push({
     kind: "send_entries",
     to,
@@ -77,7 +77,7 @@ export function askEntries(turn: SendingTurn, to: NodeId, progress: Progress): b
 }
 
 /** @returns true if entries were sent, so that more may follow immediately */
-export function takeSent(turn: SendingTurn, input: EntriesSent): boolean {
+export function markSent(turn: SendingTurn, input: EntriesSent): boolean {
   const { s } = turn;
   const progress = s.lead?.peers.get(input.to)?.progress;
   if (progress === undefined || input.term !== s.hard.term) return false;

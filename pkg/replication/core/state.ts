@@ -25,7 +25,7 @@ export interface HeldMessage<Message> {
 }
 
 /** A batch of pending writes in one term. `tickets[i]` waits for entry `first + i`. */
-export interface Waiting {
+export interface PendingBatch {
   readonly first: LogIndex;
   readonly term: Term;
   readonly tickets: readonly number[];
@@ -60,7 +60,7 @@ export interface LogState<Message = unknown> {
   readonly applied: LogIndex;
   /** The highest index ever applied. Writes up to it have been acknowledged. */
   readonly answered: LogIndex;
-  readonly waiting: readonly Waiting[];
+  readonly waiting: readonly PendingBatch[];
   readonly readyReads: readonly ReadyRead[];
   readonly obstacles: Obstacles;
   /** This node lost entries that it had acknowledged or committed. */

@@ -4,7 +4,7 @@ import type { Entry } from "../ports/index.js";
 import type { HeldMessage, LogState } from "./state.js";
 
 /** The type parameters of one mode's core. */
-export interface Kind {
+export interface CoreTypes {
   readonly state: LogState;
   readonly message: unknown;
   readonly effect: unknown;
@@ -26,14 +26,14 @@ export interface CoreOptions {
 
 export interface CoreRules {
   /** Messages are held while a change of term or vote is not yet durable. */
-  mustHold(promiseUnderWay: boolean): boolean;
+  mustHold(isHardStatePending: boolean): boolean;
 }
 
-export type CoreParts<K extends Kind> = Pick<K, "options" | "rules">;
+export type CoreParts<K extends CoreTypes> = Pick<K, "options" | "rules">;
 
-type Draft<State> = { -readonly [Key in keyof State]: State[Key] };
+type Mutable<State> = { -readonly [Key in keyof State]: State[Key] };
 
-interface Persisting {
+interface PersistRequest {
   entries: readonly Entry[];
   cutFrom: LogIndex | null;
   promise: boolean;
@@ -53,7 +53,7 @@ interface Note<Name extends string> {
 }
 
 /** A write-only list, so that an array of a wider type is assignable to it. */
-interface Taker<Item> {
+interface Sink<Item> {
   push(item: Item): unknown;
 }
 
@@ -61,9 +61,9 @@ interface Taker<Item> {
  * The working state of one step: a shallow copy of the core's state, and the effects collected so
  * far. Handlers assign the fields of `s` but never mutate their values. `finishTurn` ends the step.
  */
-export interface Turn<K extends Kind> extends CoreParts<K> {
-  readonly s: Draft<K["state"]>;
-  readonly persist: Persisting;
+export interface Turn<K extends CoreTypes> extends CoreParts<K> {
+  readonly s: Mutable<K["state"]>;
+  readonly persist: PersistRequest;
   readonly outbox: Addressed<K["message"]>[];
   readonly effects: K["effect"][];
   readonly notes: Note<K["note"]>[];
@@ -74,17 +74,17 @@ type LogNote = "writes_refused" | "writes_resumed";
 
 /** The part of a `Turn` that the shared log functions use. */
 export interface LogTurn {
-  readonly s: Draft<LogState>;
-  readonly persist: Persisting;
-  readonly effects: Taker<SharedEffect | { kind: "read_ready"; ticket: number; index: LogIndex }>;
-  readonly notes: Taker<Note<LogNote>>;
+  readonly s: Mutable<LogState>;
+  readonly persist: PersistRequest;
+  readonly effects: Sink<SharedEffect | { kind: "read_ready"; ticket: number; index: LogIndex }>;
+  readonly notes: Sink<Note<LogNote>>;
 }
 
 /** @param s - the step's own copy of the state, or a state that is only read */
-export function beginTurn<K extends Kind>(parts: CoreParts<K>, s: K["state"]): Turn<K> {
+export function beginTurn<K extends CoreTypes>(deps: CoreParts<K>, s: K["state"]): Turn<K> {
   return {
-    options: parts.options,
-    rules: parts.rules,
+    options: deps.options,
+    rules: deps.rules,
     s,
     persist: { entries: [], cutFrom: null, promise: false },
     outbox: [],
@@ -102,7 +102,7 @@ export function send<Message>(
 }
 
 export function note<Name extends string>(
-  turn: { readonly notes: Taker<Note<Name>> },
+  turn: { readonly notes: Sink<Note<Name>> },
   event: NoInfer<Name>,
   reason: string,
 ): void {
@@ -160,15 +160,15 @@ export function setPeer<Peer>(
 }
 
 /** Ends the step and orders its effects: persist, messages, other effects, notes. */
-export function finishTurn<K extends Kind>(
+export function finishTurn<K extends CoreTypes>(
   turn: Turn<K>,
 ): Step<K["state"], SharedEffect | Send<K["message"]> | K["effect"] | Note<K["note"]>> {
-  const s: Draft<LogState> = turn.s;
+  const s: Mutable<LogState> = turn.s;
   const persist = takePersist(turn);
   const effects: (SharedEffect | Send<K["message"]> | K["effect"] | Note<K["note"]>)[] =
     persist === undefined ? [] : [persist];
   if (turn.outbox.length > 0) {
-    const promise = s.persists.findLast((one) => one.promise);
+    const promise = s.persists.findLast((pending) => pending.promise);
     const hold = turn.rules.mustHold(promise !== undefined);
     for (const { to, body } of turn.outbox) {
       if (!hold || promise === undefined) effects.push({ kind: "send", to, body });
@@ -183,8 +183,8 @@ export function finishTurn<K extends Kind>(
 }
 
 function takePersist(turn: {
-  readonly s: Draft<LogState>;
-  readonly persist: Persisting;
+  readonly s: Mutable<LogState>;
+  readonly persist: PersistRequest;
 }): SharedEffect | undefined {
   const { s, persist } = turn;
   const { entries, cutFrom, promise } = persist;
@@ -199,7 +199,7 @@ function takePersist(turn: {
 /** Sends the held messages whose term and vote are now durable. */
 export function releaseHeld<Message>(turn: {
   readonly s: { held: readonly HeldMessage<Message>[]; readonly persistedSeq: number };
-  readonly effects: Taker<Send<Message>>;
+  readonly effects: Sink<Send<Message>>;
 }): void {
   const { s } = turn;
   if (s.held.length === 0) return;

@@ -1,6 +1,6 @@
 import type { JsonValue } from "../../base/index.js";
 import { type ErrorData, fromErrorData, ReplicationError, toErrorData } from "../errors.js";
-import { noAnswer } from "../no-answer.js";
+import { toLeaderCallError } from "../no-answer.js";
 import { MessageType, type PeerMessage, type PeerPayload } from "../ports/index.js";
 import { PayloadFields } from "../wire/index.js";
 import type { Order } from "./mode.js";
@@ -27,7 +27,7 @@ export async function orderAtLeader(name: string, order: Order, call: Call): Pro
   try {
     return await answerTo(order, call);
   } catch (error) {
-    return noAnswer(name, error);
+    return toLeaderCallError(name, error);
   }
 }
 

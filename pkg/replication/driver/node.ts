@@ -11,7 +11,7 @@ import { ReplicationError } from "../errors.js";
 import type { ReplicationLimits } from "../limits.js";
 import { type LogStore, type StateMachine, StateMachineError } from "../ports/index.js";
 import type { Health, Mode as ModeName, ReplicatorEvent } from "../replicator.js";
-import type { LevelInForce } from "../upgrade/level-in-force.js";
+import type { FormatLevelCache } from "../upgrade/level-in-force.js";
 import type { ApplyWatchdog } from "./apply-watchdog.js";
 import { checkFit } from "./check-fit.js";
 import { Compaction } from "./compaction.js";
@@ -39,7 +39,7 @@ export interface NodeParts<State, I extends Kind, E extends Kind> {
   readonly log: LogStore;
   readonly stateMachine: StateMachine;
   /** The state machine's format level, if it has one. */
-  readonly level?: LevelInForce | undefined;
+  readonly level?: FormatLevelCache | undefined;
   /** If undefined, applies have no timeout. */
   readonly watchdog?: Pick<ApplyWatchdog, "stall"> | undefined;
   readonly fileSystem: FileSystem;

@@ -11,7 +11,7 @@ import {
   type ContentCheck,
   damageCount,
   damageText,
-  isSound,
+  isValidContent,
   type StateMachine,
 } from "../ports/index.js";
 
@@ -110,12 +110,12 @@ export class Scrubbing {
     let found = await content?.check?.();
     if (found === undefined || this.#closed) return;
     let result: (typeof RESULTS)[number] = "sound";
-    if (!isSound(found)) {
+    if (!isValidContent(found)) {
       // A repair blocks the writer, so do not retry one that already failed on the same corruption.
       const isNews = damageText(found) !== this.#known;
       const mended = isNews ? ((await content?.mend?.(found)) ?? []) : [];
       if (mended.length > 0) found = (await content?.check?.()) ?? found;
-      result = isSound(found) ? "mended" : "damaged";
+      result = isValidContent(found) ? "mended" : "damaged";
     }
     this.#checks.add(1, { result });
     this.#things.set(damageCount(found));
@@ -125,7 +125,7 @@ export class Scrubbing {
   #tell(found: ContentCheck): void {
     const { logger, onDamage } = this.#parts;
     const before = this.#known;
-    this.#known = isSound(found) ? undefined : damageText(found);
+    this.#known = isValidContent(found) ? undefined : damageText(found);
     if (this.#known !== undefined) onDamage(found);
     else if (before !== undefined) onDamage(undefined);
     if (this.#known === before) return;

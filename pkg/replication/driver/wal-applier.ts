@@ -14,7 +14,7 @@ import {
   type StateMachine,
   StateMachineError,
 } from "../ports/index.js";
-import type { LevelInForce } from "../upgrade/level-in-force.js";
+import type { FormatLevelCache } from "../upgrade/level-in-force.js";
 import { ApplyBatchSize } from "./apply-batch-size.js";
 import type { Input } from "./effects.js";
 
@@ -29,7 +29,7 @@ export interface WalApplierDeps {
   /** Called when a marker was applied; later entries wait until this resolves. Optional. */
   readonly atMarker?: ((marker: Entry) => Promise<void>) | undefined;
   /** The state machine's format level, if it has one. */
-  readonly level?: LevelInForce | undefined;
+  readonly level?: FormatLevelCache | undefined;
 }
 
 /** The driver's interface for its applier. */
@@ -172,7 +172,7 @@ export class WalApplier {
   }
 
   async #atHalt(entry: Entry): Promise<void> {
-    if (entry.kind === "level") await this.#deps.level?.look();
+    if (entry.kind === "level") await this.#deps.level?.refresh();
     else await this.#deps.atMarker?.(entry);
   }
 
@@ -237,7 +237,7 @@ export class WalApplier {
     this.#applyUpTo = position.index;
     this.dropGathered();
     // Ignore errors: a failed state machine reports them on its next batch.
-    this.#deps.level?.look().catch(() => {});
+    this.#deps.level?.refresh().catch(() => {});
   }
 
   resultAt(index: LogIndex): ApplyResult {

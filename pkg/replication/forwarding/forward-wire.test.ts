@@ -4,7 +4,12 @@ import type { LogIndex, Term } from "../../base/index.js";
 import { ReplicationError } from "../errors.js";
 import { MessageType, type PeerPayload } from "../ports/index.js";
 import { DURABILITIES } from "../replicator.js";
-import { answersMessage, answersOf, forwardedWrites, forwardMessage } from "./forward-wire.js";
+import {
+  decodeForwardResponse,
+  encodeForwardResponse,
+  forwardedWrites,
+  forwardMessage,
+} from "./forward-wire.js";
 
 const write = fc.record(
   {
@@ -43,7 +48,7 @@ describe("forwarded write encoding", () => {
       },
       { refused: new ReplicationError("NO_STANDBY", "none is there") },
     ];
-    const arrived = answersOf(answersMessage(answers));
+    const arrived = decodeForwardResponse(encodeForwardResponse(answers));
     expect(arrived[0]).toEqual(answers[0]);
     expect(arrived[1]).toMatchObject({ refused: { code: "NO_STANDBY", message: "none is there" } });
   });

@@ -67,7 +67,7 @@ function readDurabilities(fields: PayloadFields, count: number): (readonly [numb
   });
 }
 
-export function answersMessage(answers: readonly Answer[]): PeerMessage {
+export function encodeForwardResponse(answers: readonly Answer[]): PeerMessage {
   const list = answers.map((answer) =>
     "refused" in answer
       ? { error: toErrorData(answer.refused) }
@@ -78,16 +78,16 @@ export function answersMessage(answers: readonly Answer[]): PeerMessage {
 }
 
 /** @throws ReplicationError `INVALID` naming the field */
-export function answersOf(message: PeerMessage): Answer[] {
+export function decodeForwardResponse(message: PeerMessage): Answer[] {
   if (message.type !== MessageType.forwardResponse) throw badField("type", "forwardResponse");
   const list = new PayloadFields(message.payload, "forwardResponse").list(
     "answers",
     FORWARDED_WRITES_MAX,
   );
-  return list.map((item, at) => toAnswer(item, `forwardResponse.answers[${at}]`));
+  return list.map((item, at) => decodeWriteResult(item, `forwardResponse.answers[${at}]`));
 }
 
-function toAnswer(item: PeerPayload, where: string): Answer {
+function decodeWriteResult(item: PeerPayload, where: string): Answer {
   const fields = new PayloadFields(item, where);
   if (fields.value("error") !== undefined) {
     const error = fields.fields("error");

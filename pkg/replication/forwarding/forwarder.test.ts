@@ -6,19 +6,19 @@ import { type ErrorCode, ReplicationError } from "../errors.js";
 import { TransportError } from "../ports/index.js";
 import { Forwarder } from "./forwarder.js";
 
-const PATIENCE_MS = 1_000;
+const LEADER_WAIT_MS = 1_000;
 
 /**
  * Returns the final error code of a write whose forwarding attempts fail with these errors in turn.
  */
 async function outcomeOf(...refusals: readonly (ErrorCode | TransportError)[]): Promise<string> {
   const time = new VirtualTime();
-  const answers: Answer[] = [];
+  const results: Answer[] = [];
   const left = [...refusals];
   const forwarder = new Forwarder({
     clock: time,
-    patienceMs: PATIENCE_MS,
-    retryMs: PATIENCE_MS,
+    leaderWaitMs: LEADER_WAIT_MS,
+    retryMs: LEADER_WAIT_MS,
     self: "n1" as NodeId,
     leader: () => "n2" as NodeId,
     append: () => expect.unreachable(),
@@ -30,14 +30,14 @@ async function outcomeOf(...refusals: readonly (ErrorCode | TransportError)[]): 
     },
     noLeader: () => new ReplicationError("NO_LEADER", "nobody was found"),
   });
-  forwarder.submit([{ payload: new Uint8Array([1]), onAnswer: (last) => answers.push(last) }]);
-  for (let tries = 0; tries < 20 && answers.length === 0; tries += 1) {
+  forwarder.submit([{ payload: new Uint8Array([1]), onAnswer: (last) => results.push(last) }]);
+  for (let tries = 0; tries < 20 && results.length === 0; tries += 1) {
     await settle();
-    await time.advance(PATIENCE_MS / 10);
+    await time.advance(LEADER_WAIT_MS / 10);
     forwarder.retry();
   }
-  const [answer] = answers;
-  return answer !== undefined && "refused" in answer ? answer.refused.code : "no refusal";
+  const [result] = results;
+  return result !== undefined && "refused" in result ? result.refused.code : "no refusal";
 }
 
 describe("forwarded writes", () => {

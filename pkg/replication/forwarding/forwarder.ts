@@ -2,12 +2,12 @@ import type { NodeId } from "../../base/index.js";
 import type { Clock } from "../../runtime/index.js";
 import type { Answer, Write } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
-import { noAnswer } from "../no-answer.js";
+import { toLeaderCallError } from "../no-answer.js";
 
-export interface ForwarderParts {
+export interface ForwarderDeps {
   readonly clock: Clock;
   /** How long a write waits for a leader before it is refused, in milliseconds. */
-  readonly patienceMs: number;
+  readonly leaderWaitMs: number;
   /** How long a write with an unknown outcome is retried under its request id, in milliseconds. */
   readonly retryMs: number;
   readonly self: NodeId;
@@ -25,55 +25,55 @@ export interface ForwarderParts {
 export type ForwardedWrite = Pick<Write, "payload" | "durability">;
 
 /** A write across its retries. `onAnswer` receives the result of each attempt. */
-interface Attempted extends Write {
-  readonly onLastAnswer: Write["onAnswer"];
+interface PendingWrite extends Write {
+  readonly onFinalResult: Write["onAnswer"];
   readonly sinceMs: number;
   /** An earlier attempt may have been appended, so a later refusal no longer proves failure. */
-  maybe: boolean;
+  mayBeAppended: boolean;
 }
 
 /** Errors that concern routing, not the write itself, and are therefore retried. */
-const ELSEWHERE: ReadonlySet<string> = new Set(["NOT_LEADER", "NO_LEADER"]);
+const ROUTING_ERRORS: ReadonlySet<string> = new Set(["NOT_LEADER", "NO_LEADER"]);
 
 /**
  * Routes this node's writes to the leader and retries them across leader changes. The request id
  * makes a write take effect once, even if it is appended several times.
  */
 export class Forwarder {
-  readonly #parts: ForwarderParts;
-  #parked: Attempted[] = [];
+  readonly #deps: ForwarderDeps;
+  #parked: PendingWrite[] = [];
 
-  constructor(parts: ForwarderParts) {
-    this.#parts = parts;
+  constructor(deps: ForwarderDeps) {
+    this.#deps = deps;
   }
 
   submit(writes: readonly Write[]): void {
-    const sinceMs = this.#parts.clock.monotonicMs();
-    const attempted = writes.map(({ payload, durability, onAnswer: onLastAnswer }) => {
-      const onAnswer = (answer: Answer) => this.#answered(write, answer);
-      const write: Attempted = {
+    const sinceMs = this.#deps.clock.monotonicMs();
+    const pending = writes.map(({ payload, durability, onAnswer: onFinalResult }) => {
+      const onAnswer = (result: Answer) => this.#onAttemptResult(write, result);
+      const write: PendingWrite = {
         payload,
         durability,
         onAnswer,
-        onLastAnswer,
+        onFinalResult,
         sinceMs,
-        maybe: false,
+        mayBeAppended: false,
       };
       return write;
     });
-    this.#send(attempted);
+    this.#send(pending);
   }
 
-  #answered(write: Attempted, answer: Answer): void {
-    if (!("refused" in answer)) write.onLastAnswer(answer);
-    else if (this.#goesOn(write, answer.refused)) this.#parked.push(write);
-    else refuse(write, answer.refused);
+  #onAttemptResult(write: PendingWrite, result: Answer): void {
+    if (!("refused" in result)) write.onFinalResult(result);
+    else if (this.#shouldRetry(write, result.refused)) this.#parked.push(write);
+    else refuse(write, result.refused);
   }
 
   /** Retries the writes that wait for a leader. Called on every tick and on leader change. */
   retry(): void {
     if (this.#parked.length === 0) return;
-    if (this.#parts.leader() !== null) this.#send(this.#parked.splice(0));
+    if (this.#deps.leader() !== null) this.#send(this.#parked.splice(0));
     else this.#expire();
   }
 
@@ -83,60 +83,62 @@ export class Forwarder {
     for (const write of this.#parked.splice(0)) refuse(write, error);
   }
 
-  #goesOn(write: Attempted, error: ReplicationError): boolean {
+  #shouldRetry(write: PendingWrite, error: ReplicationError): boolean {
     if (error.details.committed !== undefined) return false;
     const unknown = error.code === "COMMIT_UNKNOWN";
-    if (unknown) write.maybe = true;
+    if (unknown) write.mayBeAppended = true;
     // The key may be blocked by this write's own earlier attempt, which will commit or be
     // truncated.
-    const inTheWay = write.maybe && error.code === "KEY_BLOCKED";
-    if (!unknown && !inTheWay && !ELSEWHERE.has(error.code)) return false;
-    return !this.#isLate(write);
+    const blockedByItself = write.mayBeAppended && error.code === "KEY_BLOCKED";
+    if (!unknown && !blockedByItself && !ROUTING_ERRORS.has(error.code)) return false;
+    return !this.#hasTimedOut(write);
   }
 
-  #isLate(write: Attempted): boolean {
-    const { clock, patienceMs, retryMs } = this.#parts;
-    return clock.monotonicMs() - write.sinceMs >= (write.maybe ? retryMs : patienceMs);
+  #hasTimedOut(write: PendingWrite): boolean {
+    const { clock, leaderWaitMs, retryMs } = this.#deps;
+    return clock.monotonicMs() - write.sinceMs >= (write.mayBeAppended ? retryMs : leaderWaitMs);
   }
 
-  #send(writes: readonly Attempted[]): void {
-    const leader = this.#parts.leader();
+  #send(writes: readonly PendingWrite[]): void {
+    const leader = this.#deps.leader();
     if (leader === null) this.#parked.push(...writes);
-    else if (leader === this.#parts.self) this.#parts.append(writes);
+    else if (leader === this.#deps.self) this.#deps.append(writes);
     else void this.#forward(leader, writes);
   }
 
   async #forward(leader: NodeId, writes: readonly Write[]): Promise<void> {
-    let answers: readonly Answer[];
+    let results: readonly Answer[];
     try {
-      answers = await this.#parts.forward(leader, writes);
+      results = await this.#deps.forward(leader, writes);
     } catch (error) {
-      const refused = noAnswer(leader, error);
-      answers = writes.map(() => ({ refused }));
+      const refused = toLeaderCallError(leader, error);
+      results = writes.map(() => ({ refused }));
     }
-    for (const [at, write] of writes.entries()) write.onAnswer(fromLeader(answers[at]));
+    for (const [at, write] of writes.entries()) write.onAnswer(fromLeader(results[at]));
   }
 
   #expire(): void {
-    const late = this.#parked.filter((write) => this.#isLate(write));
+    const late = this.#parked.filter((write) => this.#hasTimedOut(write));
     if (late.length === 0) return;
     this.#parked = this.#parked.filter((write) => !late.includes(write));
-    const error = this.#parts.noLeader();
+    const error = this.#deps.noLeader();
     for (const write of late) refuse(write, error);
   }
 }
 
-function refuse(write: Attempted, error: ReplicationError): void {
-  const isTrue = !write.maybe || error.code === "COMMIT_UNKNOWN";
+function refuse(write: PendingWrite, error: ReplicationError): void {
+  const isAccurate = !write.mayBeAppended || error.code === "COMMIT_UNKNOWN";
   const message = `the write may or may not take effect: ${error.message}`;
-  write.onLastAnswer({ refused: isTrue ? error : new ReplicationError("COMMIT_UNKNOWN", message) });
+  write.onFinalResult({
+    refused: isAccurate ? error : new ReplicationError("COMMIT_UNKNOWN", message),
+  });
 }
 
 /**
  * Maps the leader's `SHUTTING_DOWN` to `NO_LEADER`, so that the write is retried on its successor.
  */
-function fromLeader(answer: Answer | undefined): Answer {
-  if (answer === undefined) {
+function fromLeader(result: Answer | undefined): Answer {
+  if (result === undefined) {
     return {
       refused: new ReplicationError(
         "COMMIT_UNKNOWN",
@@ -144,6 +146,6 @@ function fromLeader(answer: Answer | undefined): Answer {
       ),
     };
   }
-  if (!("refused" in answer) || answer.refused.code !== "SHUTTING_DOWN") return answer;
-  return { refused: new ReplicationError("NO_LEADER", answer.refused.message) };
+  if (!("refused" in result) || result.refused.code !== "SHUTTING_DOWN") return result;
+  return { refused: new ReplicationError("NO_LEADER", result.refused.message) };
 }

@@ -5,6 +5,6 @@
  * refusal becomes `COMMIT_UNKNOWN`.
  */
 
-export { answersOf, forwardedWrites, forwardMessage } from "./forward-wire.js";
+export { decodeForwardResponse, forwardedWrites, forwardMessage } from "./forward-wire.js";
 export type { ForwardedWrite } from "./forwarder.js";
-export { Writes, type WritesParts } from "./writes.js";
+export { WriteRouter, type WriteRouterDeps } from "./writes.js";

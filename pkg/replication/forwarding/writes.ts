@@ -2,26 +2,31 @@ import type { NodeId } from "../../base/index.js";
 import type { Answer, Write } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
 import type { PeerMessage } from "../ports/index.js";
-import { answersMessage, answersOf, forwardedWrites, forwardMessage } from "./forward-wire.js";
-import { type ForwardedWrite, Forwarder, type ForwarderParts } from "./forwarder.js";
+import {
+  decodeForwardResponse,
+  encodeForwardResponse,
+  forwardedWrites,
+  forwardMessage,
+} from "./forward-wire.js";
+import { type ForwardedWrite, Forwarder, type ForwarderDeps } from "./forwarder.js";
 
 /** Maximum number of in-flight writes forwarded by other nodes. Further ones are refused. */
 const REMOTE_WRITES_MAX = 50_000;
 
-export interface WritesParts extends Omit<ForwarderParts, "forward"> {
+export interface WriteRouterDeps extends Omit<ForwarderDeps, "forward"> {
   call(to: NodeId, message: PeerMessage, timeoutMs: number): Promise<PeerMessage>;
 }
 
 /** Forwards local writes to the leader, and proposes the writes that other nodes forward here. */
-export class Writes {
-  readonly #parts: WritesParts;
+export class WriteRouter {
+  readonly #deps: WriteRouterDeps;
   readonly #forwarder: Forwarder;
   #remoteCount = 0;
 
-  constructor(parts: WritesParts) {
-    this.#parts = parts;
+  constructor(deps: WriteRouterDeps) {
+    this.#deps = deps;
     this.#forwarder = new Forwarder({
-      ...parts,
+      ...deps,
       forward: (leader, writes) => this.#forward(leader, writes),
     });
   }
@@ -35,7 +40,7 @@ export class Writes {
    * @throws ReplicationError `INVALID` naming the field
    */
   async take({ payload }: PeerMessage): Promise<PeerMessage> {
-    return answersMessage(await this.#appendOnce(forwardedWrites(payload)));
+    return encodeForwardResponse(await this.#appendOnce(forwardedWrites(payload)));
   }
 
   /**
@@ -43,14 +48,14 @@ export class Writes {
    * response arrives and the outcome is unknown.
    */
   async offer(writes: readonly ForwardedWrite[]): Promise<readonly Answer[]> {
-    const leader = this.#parts.leader();
-    if (leader === null) throw this.#parts.noLeader();
-    return leader === this.#parts.self ? this.#appendOnce(writes) : this.#forward(leader, writes);
+    const leader = this.#deps.leader();
+    if (leader === null) throw this.#deps.noLeader();
+    return leader === this.#deps.self ? this.#appendOnce(writes) : this.#forward(leader, writes);
   }
 
   async #forward(leader: NodeId, writes: readonly ForwardedWrite[]): Promise<readonly Answer[]> {
-    const { call, retryMs } = this.#parts;
-    return answersOf(await call(leader, forwardMessage(writes), retryMs));
+    const { call, retryMs } = this.#deps;
+    return decodeForwardResponse(await call(leader, forwardMessage(writes), retryMs));
   }
 
   /** Resolves when every write has a result or an error. */
@@ -64,18 +69,18 @@ export class Writes {
     }
     this.#remoteCount += writes.length;
     return new Promise((resolve) => {
-      const answers = new Array<Answer>(writes.length);
+      const results = new Array<Answer>(writes.length);
       let missing = writes.length;
       const owned = writes.map(({ payload, durability }, at) => {
-        const onAnswer = (answer: Answer) => {
-          answers[at] = answer;
+        const onAnswer = (result: Answer) => {
+          results[at] = result;
           this.#remoteCount -= 1;
           missing -= 1;
-          if (missing === 0) resolve(answers);
+          if (missing === 0) resolve(results);
         };
         return { payload, durability, onAnswer };
       });
-      this.#parts.append(owned);
+      this.#deps.append(owned);
     });
   }
 

@@ -1,10 +1,10 @@
 import type { NodeId } from "../../base/index.js";
 import type { Write } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
-import { Writes, type WritesParts } from "../forwarding/index.js";
+import { WriteRouter, type WriteRouterDeps } from "../forwarding/index.js";
 import type { HaView } from "./core/view.js";
 
-export interface HaWritesDeps extends Omit<WritesParts, "leader" | "noLeader"> {
+export interface HaWritesDeps extends Omit<WriteRouterDeps, "leader" | "noLeader"> {
   view(): HaView;
   /**
    * Whether the node speaks this implementation's protocol extensions, not just NornicDB's
@@ -17,7 +17,7 @@ export interface HaWritesDeps extends Omit<WritesParts, "leader" | "noLeader"> {
 }
 
 /** HB-21: routes client writes to the primary, forwarding them if this node is a standby. */
-export class HaWrites extends Writes {
+export class HaWrites extends WriteRouter {
   readonly #deps: HaWritesDeps;
 
   constructor(deps: HaWritesDeps) {

@@ -1,7 +1,7 @@
 import type { NodeId } from "../../base/index.js";
 import type { Logger } from "../../runtime/index.js";
 import { ReplicationError } from "../errors.js";
-import type { Arbiter, LeaseAnswer, LeaseRecord } from "../ports/index.js";
+import type { Arbiter, LeaseRecord, LeaseResponse } from "../ports/index.js";
 import type { ArbiterRequest, HaInput } from "./core/effects.js";
 
 export interface LeaseKeeperDeps {
@@ -67,7 +67,7 @@ export class LeaseKeeper {
     await this.#deps.arbiter.close();
   }
 
-  async #call(request: ArbiterRequest): Promise<LeaseAnswer> {
+  async #call(request: ArbiterRequest): Promise<LeaseResponse> {
     const { arbiter, ttlMs } = this.#deps;
     const self = this.#name(this.#deps.self);
     switch (request.op) {

@@ -2,7 +2,7 @@ import type { NodeId } from "../../base/index.js";
 import type { Clock, Logger, Metrics, Timers } from "../../runtime/index.js";
 import type { FailoverLog } from "../failover-log.js";
 import type { Arbiter, LogStore, Transport, VersionGuards } from "../ports/index.js";
-import type { LevelInForce } from "../upgrade/index.js";
+import type { FormatLevelCache } from "../upgrade/index.js";
 import type { Verification, VerificationHost } from "../verification/index.js";
 import type { HaSnapshots, HaSnapshotsHost } from "./copies.js";
 import type { HaEffect } from "./core/effects.js";
@@ -30,7 +30,7 @@ export interface HaModeDeps {
   readonly disk: string;
   readonly log: LogStore;
   /** The state machine's format level, if it has one. */
-  readonly level?: LevelInForce | undefined;
+  readonly level?: FormatLevelCache | undefined;
   readonly transport: Transport;
   readonly arbiter: Arbiter;
   readonly salvage: SalvageFiles;

@@ -411,7 +411,7 @@ export class HaMode
     if (action === ACCOUNT) return async () => ({ ...this.account() }) as never;
     if (action === "front ends") return async () => this.#frontEnds.own;
     if (action === "describe") return async () => ({ ...this.bound().health() }) as never;
-    const result = this.upgrade.tell(action);
+    const result = this.upgrade.queryLocal(action);
     return result === undefined ? this.upgrade.work(action) : async () => result;
   }
 

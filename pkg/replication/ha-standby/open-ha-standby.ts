@@ -11,7 +11,7 @@ import {
 } from "../../runtime/index.js";
 import { FailoverLog } from "../failover-log.js";
 import type { Arbiter, LogStore, StateMachine, Transport, VersionGuards } from "../ports/index.js";
-import type { LevelInForce } from "../upgrade/index.js";
+import type { FormatLevelCache } from "../upgrade/index.js";
 import { Verification } from "../verification/index.js";
 import { HaSnapshots } from "./copies.js";
 import { DEFAULT_HA_LIMITS, type HaTicks, type SyncMode } from "./core/options.js";
@@ -63,7 +63,7 @@ export interface OpenHaStandbyDeps {
   readonly directory: string;
   readonly log: LogStore;
   readonly stateMachine: StateMachine;
-  readonly level?: LevelInForce | undefined;
+  readonly level?: FormatLevelCache | undefined;
   /** Rewrites version guards during salvage replay. Without it, commands are replayed unchanged. */
   readonly guards?: VersionGuards | undefined;
   readonly transport: Transport;

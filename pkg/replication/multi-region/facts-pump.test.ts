@@ -1,19 +1,19 @@
 import { expect, test } from "vitest";
 import { settle, VirtualTime } from "../../../test/support/index.js";
 import { type Deferred, deferred, type LogIndex } from "../../base/index.js";
-import type { RegionFacts } from "../ports/index.js";
+import type { RegionInfo } from "../ports/index.js";
 import { FactsPump } from "./facts-pump.js";
 
 function open(pauseMs = 0) {
   const time = new VirtualTime();
-  const asked: Deferred<RegionFacts | undefined>[] = [];
+  const asked: Deferred<RegionInfo | undefined>[] = [];
   const seen: number[] = [];
   const failures: unknown[] = [];
   const state = { applied: 1 };
   const pump = new FactsPump({
     log: {
       facts: () => {
-        const answer = deferred<RegionFacts | undefined>();
+        const answer = deferred<RegionInfo | undefined>();
         asked.push(answer);
         return answer.promise;
       },

@@ -1,6 +1,6 @@
 import type { LogIndex } from "../../base/index.js";
 import type { Clock } from "../../runtime/index.js";
-import type { RegionFacts, RegionLog } from "../ports/index.js";
+import type { RegionInfo, RegionLog } from "../ports/index.js";
 
 export interface FactsPumpParts {
   readonly log: Pick<RegionLog, "facts">;
@@ -9,7 +9,7 @@ export interface FactsPumpParts {
   /** Between two questions, in milliseconds; 0 while somebody waits for the answer. */
   pauseMs(): number;
   /** What the state says, at least as of that entry. */
-  seen(facts: RegionFacts | undefined, index: LogIndex): void;
+  seen(facts: RegionInfo | undefined, index: LogIndex): void;
   failed(error: unknown): void;
 }
 
@@ -47,7 +47,7 @@ export class FactsPump {
     this.#underWay = true;
     this.#askedAt = index;
     this.#askedMs = this.#parts.clock.monotonicMs();
-    let facts: RegionFacts | undefined;
+    let facts: RegionInfo | undefined;
     try {
       facts = await this.#parts.log.facts();
     } catch (error) {

@@ -1,7 +1,7 @@
 import type { LogIndex } from "../../base/index.js";
 import type { Write } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
-import type { RegionFacts } from "../ports/index.js";
+import type { RegionInfo } from "../ports/index.js";
 import type { RegionOperation, RegionSettings } from "./operations.js";
 import type { OperationOutcome } from "./region-proposals.js";
 
@@ -83,7 +83,7 @@ export class Founding {
   }
 
   /** What the state says, at least as of that entry. */
-  seen(facts: RegionFacts | undefined, index: LogIndex): void {
+  seen(facts: RegionInfo | undefined, index: LogIndex): void {
     const isBusy = this.#phase === "asking" || this.#phase === "settling";
     if (this.#phase === "following" || isBusy || index < this.#since) return;
     const { settings } = this.#parts;
@@ -150,7 +150,7 @@ export class Founding {
   }
 }
 
-function isSame(facts: RegionFacts, { others, strategy, driftMsMax }: RegionSettings): boolean {
+function isSame(facts: RegionInfo, { others, strategy, driftMsMax }: RegionSettings): boolean {
   const isSameList = facts.others.join() === others.join();
   return isSameList && facts.strategy === strategy && facts.driftMsMax === driftMsMax;
 }
@@ -160,7 +160,7 @@ function isFinal({ code }: ReplicationError): boolean {
   return code === "CONFLICT" || code === "INVALID";
 }
 
-function foreign(facts: RegionFacts, { self }: RegionSettings): ReplicationError {
+function foreign(facts: RegionInfo, { self }: RegionSettings): ReplicationError {
   return new ReplicationError(
     "CONFLICT",
     `the data of this node is that of region "${facts.self}"; the configuration says "${self}"`,

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { settle, VirtualTime } from "../../../test/support/index.js";
-import type { FormatFacts, PeerConnection, PeerMessage } from "../ports/index.js";
+import type { FormatInfo, PeerConnection, PeerMessage } from "../ports/index.js";
 import { AP, EU, US } from "./core/testing.js";
 import { RegionLinks } from "./links.js";
 import { RegionFormats } from "./region-formats.js";
@@ -86,7 +86,7 @@ test("MR-51 a region is asked until its leader answers, and not for ever", async
 });
 
 test("MR-54 a region at a lower format level is asked, and told nothing until it has followed", async () => {
-  let said: FormatFacts | undefined;
+  let said: FormatInfo | undefined;
   const have = new Map();
   const answer = async () => toAnswerFrame({ kind: "accepted", have, learned: true }, said);
   const { links, formats, events } = open(answer, 2);

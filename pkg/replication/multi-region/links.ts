@@ -1,6 +1,6 @@
 import type { RegionId } from "../../base/index.js";
 import type { Clock, Timers } from "../../runtime/index.js";
-import type { FormatFacts, PeerConnection, Transport } from "../ports/index.js";
+import type { FormatInfo, PeerConnection, Transport } from "../ports/index.js";
 import type { ChangesAnswer, ChangesMessage, Vector } from "./core/index.js";
 import type { RegionFormats } from "./region-formats.js";
 import {
@@ -79,7 +79,7 @@ export class RegionLinks {
     region: RegionId,
     message: ChangesMessage,
     { patienceMs, isStreaming }: { readonly patienceMs: number; isStreaming(): boolean },
-  ): Promise<FormatFacts> {
+  ): Promise<FormatInfo> {
     const link = this.#links.get(region);
     const addresses = this.#parts.remotes.get(region) ?? [];
     if (link === undefined) throw new Error(`no address of region ${region} is known`);

@@ -7,7 +7,7 @@ import type { RaftMode } from "../raft/index.js";
  */
 export async function objectionOf(raft: Pick<RaftMode, "askMembers">): Promise<string | undefined> {
   const answers = await raft.askMembers({ action: "describe", args: {} });
-  const objections = answers.flatMap(({ node, answer }) => {
+  const objections = answers.flatMap(({ node, response: answer }) => {
     if (answer instanceof ReplicationError) return [`${node} does not say so (${answer.message})`];
     const mode = (answer as { readonly mode?: unknown } | null)?.mode;
     return mode === "multi_region" ? [] : [`${node} runs mode ${String(mode)}`];

@@ -3,7 +3,7 @@ import type { Logger, Metrics } from "../../runtime/index.js";
 import type { Order } from "../driver/mode.js";
 import type { PeerMessage, PeerPayload, RegionLog } from "../ports/index.js";
 import type { RaftMode } from "../raft/index.js";
-import type { LevelInForce, Neighbours } from "../upgrade/index.js";
+import type { FormatLevelCache, LinkedClusters } from "../upgrade/index.js";
 import type { RegionCore } from "./core/index.js";
 import type { RegionLinksParts } from "./links.js";
 import type { EncodeRegionOperation, RegionSettings } from "./operations.js";
@@ -14,9 +14,9 @@ export type RegionMessageHandler = (from: string, payload: PeerPayload) => Promi
 export interface MultiRegionParts extends Omit<RegionLinksParts, "remarks" | "formats"> {
   readonly settings: RegionSettings;
   /** The raft of this region, which the mode owns; `work` is what its leader can be ordered besides. */
-  readonly openRaft: (work: RegionWork, neighbours: Neighbours) => RaftMode;
+  readonly openRaft: (work: RegionWork, neighbours: LinkedClusters) => RaftMode;
   /** Of the state machine; missing: it has none. */
-  readonly level?: LevelInForce | undefined;
+  readonly level?: FormatLevelCache | undefined;
   readonly regionCore: RegionCore;
   /** Of the state machine. */
   readonly regions: RegionLog;

@@ -4,10 +4,10 @@ import type { Mode, ModeHealth, ModeHost, Order, SettleOrder, SettleRead } from 
 import { TickClock } from "../driver/tick-clock.js";
 import type { Write } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
-import type { ContentCheck, Entry, RegionFacts } from "../ports/index.js";
+import type { ContentCheck, Entry, RegionInfo } from "../ports/index.js";
 import type { RaftCore, RaftInput, RaftMode, RaftOwnEffect, RaftState } from "../raft/index.js";
 import type { ReadLevel, RegionHealth } from "../replicator.js";
-import type { Neighbours } from "../upgrade/index.js";
+import type { LinkedClusters } from "../upgrade/index.js";
 import { ClockAlarms } from "./clock-alarms.js";
 import type { Proposed, RegionProposal, Vector } from "./core/index.js";
 import { FactsPump } from "./facts-pump.js";
@@ -52,7 +52,7 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
   readonly #orders: RegionOrders;
   readonly #ticks: TickClock;
   #host: ModeHost<RaftState, RaftInput> | undefined;
-  #facts: RegionFacts | undefined;
+  #facts: RegionInfo | undefined;
   #read = { chars: 0, changes: 0 };
   #leader: string | null = null;
   #seldomMs: number;
@@ -300,7 +300,7 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
     });
   }
 
-  #seen(facts: RegionFacts | undefined, index: LogIndex): void {
+  #seen(facts: RegionInfo | undefined, index: LogIndex): void {
     this.#facts = facts;
     const { self } = this.#parts.settings;
     if (facts?.self === self) {
@@ -387,7 +387,7 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
   }
 
   /** One that was given up is told nothing any more. */
-  #surveyFormats(patienceMs: number): ReturnType<Neighbours> {
+  #surveyFormats(patienceMs: number): ReturnType<LinkedClusters> {
     const { self, others } = this.#parts.settings;
     const message = { from: self, contains: this.#facts?.have ?? new Map(), runs: [] };
     const asked = others.filter((region) => this.#facts?.lost.has(region) !== true);

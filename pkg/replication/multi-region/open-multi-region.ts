@@ -2,8 +2,8 @@ import type { RegionId } from "../../base/index.js";
 import { noMetrics } from "../../runtime/index.js";
 import { ReplicationError } from "../errors.js";
 import { MessageType, type Transport } from "../ports/index.js";
-import { type OpenRaftParts, openRaft, raftTickMs } from "../raft/index.js";
-import type { Neighbours } from "../upgrade/index.js";
+import { type OpenRaftDeps, openRaft, raftTickMs } from "../raft/index.js";
+import type { LinkedClusters } from "../upgrade/index.js";
 import { createRegionCore, type RegionCoreOptions } from "./core/index.js";
 import { REGION_STREAM_LIMITS } from "./limits.js";
 import { MultiRegionMode } from "./mode.js";
@@ -30,7 +30,7 @@ export interface MultiRegionSettings {
   readonly keptChangesMax: number;
 }
 
-export interface OpenMultiRegionParts extends Omit<OpenRaftParts, "work" | "neighbours"> {
+export interface OpenMultiRegionParts extends Omit<OpenRaftDeps, "work" | "neighbours"> {
   readonly region: MultiRegionSettings;
   /** To other regions, under a name that says of which one this node is; it never listens. */
   readonly links: Pick<Transport, "connect" | "close">;
@@ -64,7 +64,7 @@ export async function openMultiRegion(parts: OpenMultiRegionParts): Promise<Mult
     connect: (peer) => parts.transport.connect(peer),
     close: () => parts.transport.close(),
   };
-  let neighbours: Neighbours = async () => [];
+  let neighbours: LinkedClusters = async () => [];
   const raft = await openRaft({
     ...parts,
     transport,

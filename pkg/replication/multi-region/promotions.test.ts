@@ -1,11 +1,11 @@
 import { expect, it } from "vitest";
 import type { RegionId } from "../../base/index.js";
-import type { RegionFacts } from "../ports/index.js";
+import type { RegionInfo } from "../ports/index.js";
 import { Promotions } from "./promotions.js";
 
 it("MR-50 a promotion that this node sees come is told once, and none that was there before", () => {
   const changed: string[] = [];
-  let facts = { others: [], lost: new Set() } as unknown as RegionFacts;
+  let facts = { others: [], lost: new Set() } as unknown as RegionInfo;
   const look = (region?: string, epoch = 1) => {
     const promotion = region === undefined ? undefined : { region: region as RegionId, epoch };
     facts = { ...facts, promotion };

@@ -1,10 +1,10 @@
 import type { RegionId } from "../../base/index.js";
-import type { Promotion, RegionFacts } from "../ports/index.js";
+import type { Promotion, RegionInfo } from "../ports/index.js";
 import type { RegionOperation } from "./operations.js";
 import type { OperationOutcome } from "./region-proposals.js";
 
 export interface PromotionsParts {
-  facts(): RegionFacts | undefined;
+  facts(): RegionInfo | undefined;
   propose(operation: RegionOperation, done: (outcome: OperationOutcome) => void): void;
   /** Tells a region at once; rejects when it did not answer. */
   tell(region: RegionId): Promise<void>;

@@ -1,11 +1,11 @@
 import type { RegionId } from "../../base/index.js";
 import { ReplicationError } from "../errors.js";
 import type {
-  FormatFacts,
+  FormatInfo,
   PeerMessage,
   PeerPayload,
   Promotion,
-  RegionFacts,
+  RegionInfo,
 } from "../ports/index.js";
 import type { ChangesAnswer, ChangesMessage } from "./core/index.js";
 import {
@@ -17,16 +17,16 @@ import {
 } from "./wire/index.js";
 
 export interface ReceptionParts {
-  facts(): RegionFacts | undefined;
+  facts(): RegionInfo | undefined;
   isLeading(): boolean;
   /** Into the core. */
   take(message: ChangesMessage): Promise<ChangesAnswer>;
   /** What the sender says of the promoted region. */
   promoted(promotion: Promotion | undefined): void;
   /** Of this node's state machine. */
-  format(): FormatFacts | undefined;
+  format(): FormatInfo | undefined;
   /** What all members of this region can apply. */
-  surveyFormat(): Promise<FormatFacts>;
+  surveyFormat(): Promise<FormatInfo>;
   /** The other region's members apply everything at that level. */
   followFormat(level: number): void;
   /** Once, until it changes. */
@@ -86,7 +86,7 @@ export class Reception {
   }
 
   /** MR-49: what is merged by different rules would differ for ever. */
-  #disagrees(region: RegionId, facts: RegionFacts, theirs: RegionAgreement | undefined): boolean {
+  #disagrees(region: RegionId, facts: RegionInfo, theirs: RegionAgreement | undefined): boolean {
     const reason = theirs && difference(facts, theirs);
     if (reason === undefined) this.#objections.delete(region);
     else if (this.#objections.get(region) !== reason) {
@@ -98,7 +98,7 @@ export class Reception {
 }
 
 function difference(
-  { self, others, strategy }: RegionFacts,
+  { self, others, strategy }: RegionInfo,
   theirs: RegionAgreement,
 ): string | undefined {
   if (theirs.strategy !== strategy) {

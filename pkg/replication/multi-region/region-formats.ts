@@ -1,20 +1,20 @@
 import type { RegionId } from "../../base/index.js";
-import type { FormatFacts } from "../ports/index.js";
+import type { FormatInfo } from "../ports/index.js";
 
 /**
  * MR-54: the format level of each other region, as its nodes said last. What a region writes at its
  * level all members of a lower one may not apply alike, so it is told nothing until it is there, too.
  */
 export class RegionFormats {
-  readonly #own: () => FormatFacts | undefined;
-  readonly #heard = new Map<RegionId, FormatFacts>();
+  readonly #own: () => FormatInfo | undefined;
+  readonly #heard = new Map<RegionId, FormatInfo>();
   readonly #held = new Map<RegionId, string>();
 
-  constructor(own: () => FormatFacts | undefined) {
+  constructor(own: () => FormatInfo | undefined) {
     this.#own = own;
   }
 
-  heard(region: RegionId, facts: FormatFacts): void {
+  heard(region: RegionId, facts: FormatInfo): void {
     this.#heard.set(region, facts);
     if (this.#behind(region) === undefined) this.#held.delete(region);
   }

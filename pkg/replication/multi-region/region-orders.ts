@@ -1,7 +1,7 @@
 import { type JsonValue, parseRegionId, type RegionId } from "../../base/index.js";
 import type { Order } from "../driver/mode.js";
 import { ReplicationError } from "../errors.js";
-import type { RegionFacts, Vector } from "../ports/index.js";
+import type { RegionInfo, Vector } from "../ports/index.js";
 import type { RegionHealth } from "../replicator.js";
 import type { RegionOperation, RegionSettings } from "./operations.js";
 import type { OperationOutcome } from "./region-proposals.js";
@@ -10,7 +10,7 @@ export interface RegionOrdersParts {
   readonly settings: RegionSettings;
   leads(): boolean;
   propose(operation: RegionOperation, done: (outcome: OperationOutcome) => void): void;
-  facts(): RegionFacts | undefined;
+  facts(): RegionInfo | undefined;
   regions(): readonly RegionHealth[];
   /** How many changes a region said it had made itself. */
   heard(region: RegionId): number | undefined;
@@ -170,7 +170,7 @@ export class RegionOrders {
  */
 function toldOf(
   region: RegionId,
-  { have, known }: RegionFacts,
+  { have, known }: RegionInfo,
   heard: number | undefined,
 ): { readonly received: number; readonly told: number; readonly missing: number } {
   const received = have.get(region) ?? 0;

@@ -18,7 +18,7 @@ export interface LeaseRecord {
  * If `ok` is false, the arbiter refused the request without a change. `record` is the current
  * state.
  */
-export interface LeaseAnswer {
+export interface LeaseResponse {
   readonly ok: boolean;
   readonly record: LeaseRecord;
 }
@@ -79,21 +79,21 @@ export interface Arbiter {
    * - the candidate is not in the in-sync set, unless `force` is set or this is the first grant;
    * - `ifEpoch` or `ifInSync` does not match, even with `force`.
    */
-  acquire(request: AcquireRequest): Promise<LeaseAnswer>;
+  acquire(request: AcquireRequest): Promise<LeaseResponse>;
   /**
    * Extends the lease of exactly this epoch. An expired lease can be renewed unless it was released
    * or another node has acquired one.
    */
-  renew(request: RenewRequest): Promise<LeaseAnswer>;
+  renew(request: RenewRequest): Promise<LeaseResponse>;
   /**
    * Replaces the in-sync set. The holder of the newest epoch may do so until it releases the lease,
    * even after expiry. Does not extend the lease.
    */
-  recordInSync(request: InSyncRequest): Promise<LeaseAnswer>;
+  recordInSync(request: InSyncRequest): Promise<LeaseResponse>;
   /**
    * Ends the lease. Also succeeds if the lease of this epoch has expired or was already released.
    */
-  release(request: ReleaseRequest): Promise<LeaseAnswer>;
+  release(request: ReleaseRequest): Promise<LeaseResponse>;
   read(): Promise<LeaseRecord>;
   /**
    * Calls back with the initial record and then on each change. Best effort: changes may be skipped

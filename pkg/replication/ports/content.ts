@@ -16,9 +16,9 @@ export interface ComparableContent {
    * stored bytes; stored hashes and sums are not trusted.
    * @throws Error if no snapshot is pinned or it cannot be read
    */
-  inspect<Kind extends keyof ContentAnswers>(
+  inspect<Kind extends keyof ContentResults>(
     query: ContentQuery & { readonly kind: Kind },
-  ): Promise<ContentAnswers[Kind]>;
+  ): Promise<ContentResults[Kind]>;
   /** Releases the pinned snapshot. Idempotent. */
   release(): Awaitable<void>;
   /**
@@ -83,7 +83,7 @@ export type ContentQuery =
   | { readonly kind: "records"; readonly keys: readonly string[] }
   | { readonly kind: "commands"; readonly indexes: readonly number[] };
 
-export interface ContentAnswers {
+export interface ContentResults {
   readonly sums: ContentSums;
   readonly sample: readonly ShardSample[];
   /** The 1,024 bucket sums of each requested shard, in request order. */
@@ -136,7 +136,7 @@ export function damageCount({ damagedCount, shards, lookUps, other }: ContentChe
   return damagedCount + shards.length + lookUps + other.length;
 }
 
-export function isSound(found: ContentCheck): boolean {
+export function isValidContent(found: ContentCheck): boolean {
   return damageCount(found) === 0;
 }
 

@@ -3,7 +3,7 @@
  * behavior is gated on a higher level. An entry of kind `level` raises it at the same log index on
  * every node.
  */
-export interface FormatFacts {
+export interface FormatInfo {
   /** The level in effect at the applied position. */
   readonly level: number;
   /** The highest level that this version supports. */
@@ -11,13 +11,13 @@ export interface FormatFacts {
 }
 
 /** The format of versions that predate format levels. */
-export const FIRST_FORMAT: FormatFacts = { level: 1, newest: 1 };
+export const FIRST_FORMAT: FormatInfo = { level: 1, newest: 1 };
 
 /** Parses a peer's reported format. A peer that reports none predates format levels. */
-export function toFormat(said: unknown): FormatFacts {
-  const { level, newest } = (said ?? {}) as Partial<FormatFacts>;
-  const isSaid = Number.isSafeInteger(level) && Number.isSafeInteger(newest);
-  return isSaid ? { level: level as number, newest: newest as number } : FIRST_FORMAT;
+export function toFormat(reported: unknown): FormatInfo {
+  const { level, newest } = (reported ?? {}) as Partial<FormatInfo>;
+  const isReported = Number.isSafeInteger(level) && Number.isSafeInteger(newest);
+  return isReported ? { level: level as number, newest: newest as number } : FIRST_FORMAT;
 }
 
 /**

@@ -1,7 +1,7 @@
 import type { Awaitable, Position } from "../../base/index.js";
 import type { ComparableContent } from "./content.js";
 import type { Entry } from "./entry.js";
-import type { FormatFacts } from "./format-level.js";
+import type { FormatInfo } from "./format-level.js";
 import type { RegionLog } from "./regions.js";
 import type { ApplyResult, Digest, SnapshotReader, StateMachine } from "./state-machine.js";
 
@@ -33,7 +33,7 @@ export abstract class ForwardingStateMachine implements StateMachine {
     return this.inner.lost;
   }
 
-  format(): Awaitable<FormatFacts | undefined> {
+  format(): Awaitable<FormatInfo | undefined> {
     return this.invoke("format", () => this.inner.format?.());
   }
 

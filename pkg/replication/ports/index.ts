@@ -11,22 +11,22 @@ export {
   ArbiterError,
   type ArbiterErrorCode,
   type InSyncRequest,
-  type LeaseAnswer,
   type LeaseRecord,
+  type LeaseResponse,
   type ReleaseRequest,
   type RenewRequest,
 } from "./arbiter.js";
 export {
   type ComparableContent,
-  type ContentAnswers,
   type ContentCheck,
   type ContentKey,
   type ContentQuery,
   type ContentRecord,
+  type ContentResults,
   type ContentSums,
   damageCount,
   damageText,
-  isSound,
+  isValidContent,
   nameOfKey,
   type ShardSample,
 } from "./content.js";
@@ -35,7 +35,7 @@ export {
   decodeLevel,
   encodeLevel,
   FIRST_FORMAT,
-  type FormatFacts,
+  type FormatInfo,
   type RaisedLevel,
   toFormat,
 } from "./format-level.js";
@@ -45,10 +45,10 @@ export type { HardState, LogOutline, LogStore } from "./log-store.js";
 export { MessageType } from "./message-type.js";
 export type {
   ChangeLimits,
-  KeptChanges,
   Promotion,
-  RegionFacts,
+  RegionInfo,
   RegionLog,
+  RetainedChanges,
   Vector,
 } from "./regions.js";
 export {

@@ -11,7 +11,7 @@ export interface Promotion {
 }
 
 /** A region's replication metadata at the applied position. */
-export interface RegionFacts {
+export interface RegionInfo {
   readonly self: RegionId;
   /** The remote regions, in ascending order. */
   readonly others: readonly RegionId[];
@@ -41,7 +41,7 @@ export interface ChangeLimits {
 }
 
 /** Consecutive serialized changes from one origin region. */
-export interface KeptChanges {
+export interface RetainedChanges {
   /** Sequence number of the first change. */
   readonly firstSeq: number;
   /**
@@ -58,10 +58,10 @@ export interface RegionLog {
   /** True if a user-supplied function resolves conflicts (strategy `resolver`). */
   readonly resolves?: boolean | undefined;
   /** Returns undefined until the region is bootstrapped. */
-  facts(): Awaitable<RegionFacts | undefined>;
+  facts(): Awaitable<RegionInfo | undefined>;
   /**
    * Reads the retained changes of `origin`, local or remote, after sequence number `after`.
    * @throws ReplicationError `COMPACTED` if the next change is no longer retained
    */
-  changes(origin: RegionId, after: number, limits: ChangeLimits): Awaitable<KeptChanges>;
+  changes(origin: RegionId, after: number, limits: ChangeLimits): Awaitable<RetainedChanges>;
 }

@@ -2,7 +2,7 @@ import type { Awaitable, JsonValue, LogIndex, Position } from "../../base/index.
 import type { ErrorCode } from "../errors.js";
 import type { ComparableContent } from "./content.js";
 import type { Entry } from "./entry.js";
-import type { FormatFacts } from "./format-level.js";
+import type { FormatInfo } from "./format-level.js";
 import type { RegionLog } from "./regions.js";
 
 /** The result of one command. A rejection is also a result, and is identical on every node. */
@@ -60,7 +60,7 @@ export interface StateMachine {
    * Reports the format level. If the method or its result is undefined, the state machine is
    * unversioned and `level` entries only advance the position.
    */
-  format?(): Awaitable<FormatFacts | undefined>;
+  format?(): Awaitable<FormatInfo | undefined>;
   /**
    * Applies committed entries in order, starting at the applied index + 1. Kinds other than
    * `command` and `level` only advance the position. Effects and position change atomically. On

@@ -6,9 +6,9 @@ import {
   createProgress,
   maySend,
   onAcknowledged,
-  onAsked,
+  onHeartbeatAcknowledged,
   onRejected,
-  onRoundAnswered,
+  onSendRequested,
   onSent,
   type Progress,
   toProbe,
@@ -18,20 +18,20 @@ import {
 const at = (index: number) => index as LogIndex;
 const limits = { inflightMessagesMax: 2, inflightBytesMax: 100 };
 const LOSS_TICKS = 3;
-const streaming = onAcknowledged(onAsked(createProgress(at(6)), 0), at(5));
+const streaming = onAcknowledged(onSendRequested(createProgress(at(6)), 0), at(5));
 const sent = (progress: Progress, upTo: number, tick = 1) =>
-  onSent(onAsked(progress, tick), { upTo: at(upTo), bytes: 10, at: tick });
-const answered = (progress: Progress, tick: number, verified: number) =>
-  onRoundAnswered(progress, { at: tick, verified: at(verified) }, LOSS_TICKS);
+  onSent(onSendRequested(progress, tick), { upTo: at(upTo), bytes: 10, at: tick });
+const heartbeat = (progress: Progress, tick: number, verified: number) =>
+  onHeartbeatAcknowledged(progress, { at: tick, verified: at(verified) }, LOSS_TICKS);
 
 describe("progress", () => {
   it("RA-24 a probe allows one message in flight", () => {
     const probe = createProgress(at(6));
     expect(maySend(probe, limits)).toBe(true);
-    expect(maySend(onAsked(probe, 1), limits)).toBe(false);
-    expect(maySend(answered(onAsked(probe, 1), 4, 0), limits)).toBe(false);
-    expect(maySend(answered(onAsked(probe, 1), 5, 0), limits)).toBe(true);
-    const refused = onRejected(onAsked(probe, 1), { prevIndex: at(5), retryAt: at(3) });
+    expect(maySend(onSendRequested(probe, 1), limits)).toBe(false);
+    expect(maySend(heartbeat(onSendRequested(probe, 1), 4, 0), limits)).toBe(false);
+    expect(maySend(heartbeat(onSendRequested(probe, 1), 5, 0), limits)).toBe(true);
+    const refused = onRejected(onSendRequested(probe, 1), { prevIndex: at(5), retryAt: at(3) });
     expect(refused).toMatchObject({ phase: "probe", next: 3, paused: false });
     expect(streaming).toMatchObject({ phase: "replicate", match: 5, next: 6 });
   });
@@ -45,10 +45,10 @@ describe("progress", () => {
   });
 
   it("RA-24 treats in-flight entries as lost after a period without progress", () => {
-    const progress = sent(answered(streaming, 1, 5), 7, 3);
-    expect(answered(progress, 6, 5)).toBe(progress);
-    expect(answered(progress, 7, 5)).toMatchObject({ phase: "probe", next: 6, inflight: [] });
-    expect(answered(progress, 99, 7)).toMatchObject({ phase: "replicate", next: 8 });
+    const progress = sent(heartbeat(streaming, 1, 5), 7, 3);
+    expect(heartbeat(progress, 6, 5)).toBe(progress);
+    expect(heartbeat(progress, 7, 5)).toMatchObject({ phase: "probe", next: 6, inflight: [] });
+    expect(heartbeat(progress, 99, 7)).toMatchObject({ phase: "replicate", next: 8 });
   });
 
   it("RA-24 does not resend to a slow receiver that is making progress", () => {
@@ -58,10 +58,10 @@ describe("progress", () => {
       [7, 7],
       [10, 8],
     ] as const) {
-      progress = answered(progress, tick, verified);
+      progress = heartbeat(progress, tick, verified);
       expect(progress).toMatchObject({ phase: "replicate", next: 10 });
     }
-    expect(answered(progress, 14, 8)).toMatchObject({ phase: "probe", next: 6 });
+    expect(heartbeat(progress, 14, 8)).toMatchObject({ phase: "probe", next: 6 });
   });
 
   it("RA-24 treats entries as lost if they are still missing one round after a rejection", () => {
@@ -70,9 +70,9 @@ describe("progress", () => {
       retryAt: at(6),
     });
     expect(refused).toMatchObject({ phase: "replicate", next: 9, refused: true });
-    expect(answered(refused, 3, 5)).toMatchObject({ phase: "replicate", next: 9 });
-    expect(answered(refused, 4, 5)).toMatchObject({ phase: "probe", next: 6, refused: false });
-    expect(answered(refused, 4, 8)).toMatchObject({ phase: "replicate", next: 9 });
+    expect(heartbeat(refused, 3, 5)).toMatchObject({ phase: "replicate", next: 9 });
+    expect(heartbeat(refused, 4, 5)).toMatchObject({ phase: "probe", next: 6, refused: false });
+    expect(heartbeat(refused, 4, 8)).toMatchObject({ phase: "replicate", next: 9 });
   });
 
   it("RA-24 ignores stale and duplicate responses", () => {
@@ -106,9 +106,9 @@ describe("progress", () => {
       fc.tuple(index, fc.nat(9)).map(
         ([verified, tick]) =>
           (p: Progress) =>
-            answered(p, tick, verified),
+            heartbeat(p, tick, verified),
       ),
-      fc.constantFrom((p: Progress) => onAsked(p, 1), toProbe),
+      fc.constantFrom((p: Progress) => onSendRequested(p, 1), toProbe),
       index.map((min) => (p: Progress) => (min >= p.next ? toSnapshot(p, min) : p)),
     );
     fc.assert(

@@ -39,7 +39,7 @@ export interface WindowLimits {
   readonly inflightBytesMax: number;
 }
 
-const NOTHING_HEARD = { verified: 0 as LogIndex, at: Number.NEGATIVE_INFINITY };
+const NO_RESPONSE = { verified: 0 as LogIndex, at: Number.NEGATIVE_INFINITY };
 
 export function createProgress(next: LogIndex): Progress {
   return {
@@ -50,7 +50,7 @@ export function createProgress(next: LogIndex): Progress {
     inflightBytes: 0,
     paused: false,
     askedAt: Number.NEGATIVE_INFINITY,
-    heard: NOTHING_HEARD,
+    heard: NO_RESPONSE,
     refused: false,
   };
 }
@@ -81,7 +81,7 @@ export function maySend(progress: Progress, limits: WindowLimits): boolean {
 }
 
 /** Pauses sending until the driver reports the result of `send_entries`. */
-export function onAsked(progress: Progress, at: number): Progress {
+export function onSendRequested(progress: Progress, at: number): Progress {
   return changed(progress, { paused: true, askedAt: at });
 }
 
@@ -147,21 +147,21 @@ export function onRejected(
  * and resending the window to a slow receiver would overload it. An unanswered probe is also
  * retried after `lossTicks`.
  */
-export function onRoundAnswered(
+export function onHeartbeatAcknowledged(
   progress: Progress,
-  answer: { readonly at: number; readonly verified: LogIndex },
+  response: { readonly at: number; readonly verified: LogIndex },
   lossTicks: number,
 ): Progress {
   const { phase, paused, askedAt, inflight, heard, refused } = progress;
   if (phase === "snapshot") return progress;
   if (phase === "probe") {
-    return paused && answer.at - askedAt > lossTicks ? { ...progress, paused: false } : progress;
+    return paused && response.at - askedAt > lossTicks ? { ...progress, paused: false } : progress;
   }
-  const oldest = inflight.find(({ upTo }) => upTo > answer.verified);
-  if (refused && oldest !== undefined && oldest.at < answer.at) return toProbe(progress);
-  if (answer.verified > heard.verified) return { ...progress, heard: answer };
+  const oldest = inflight.find(({ upTo }) => upTo > response.verified);
+  if (refused && oldest !== undefined && oldest.at < response.at) return toProbe(progress);
+  if (response.verified > heard.verified) return { ...progress, heard: response };
   if (oldest === undefined) return progress;
-  return answer.at - Math.max(oldest.at, heard.at) > lossTicks ? toProbe(progress) : progress;
+  return response.at - Math.max(oldest.at, heard.at) > lossTicks ? toProbe(progress) : progress;
 }
 
 /** Discards the in-flight window and probes again from the match index. */
@@ -174,7 +174,7 @@ export function toProbe(progress: Progress): Progress {
     inflightBytes: 0,
     paused: false,
     askedAt: Number.NEGATIVE_INFINITY,
-    heard: NOTHING_HEARD,
+    heard: NO_RESPONSE,
     refused: false,
   };
 }

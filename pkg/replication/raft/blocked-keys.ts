@@ -12,14 +12,14 @@ export interface WrittenKeys {
 /** Must be pure. Returns no keys for a payload that it cannot decode. */
 export type KeysOf = (payload: Uint8Array) => WrittenKeys;
 
-export interface BlockedKeysParts {
+export interface BlockedKeysDeps {
   readonly log: Pick<LogStore, "last" | "read" | "termAt">;
   readonly keysOf: KeysOf;
   commit(): LogIndex;
 }
 
 /** Maximum payload bytes per log read. */
-const PIECE_BYTES_MAX = 1024 * 1024;
+const SCAN_BYTES_MAX = 1024 * 1024;
 /** Number of map entries for committed writes that are tolerated before a sweep. */
 const STALE_MAX = 1_024;
 
@@ -29,14 +29,14 @@ const STALE_MAX = 1_024;
  * blocks the same keys as the old one, and truncated entries block nothing.
  */
 export class BlockedKeys {
-  readonly #parts: BlockedKeysParts;
+  readonly #deps: BlockedKeysDeps;
   /** Index of the newest scanned entry that writes each key. */
   readonly #byKey = new Map<string, LogIndex>();
   readonly #byRequest = new Map<string, LogIndex>();
   #scanned: Position = NO_POSITION;
 
-  constructor(parts: BlockedKeysParts) {
-    this.#parts = parts;
+  constructor(deps: BlockedKeysDeps) {
+    this.#deps = deps;
   }
 
   /** Number of tracked keys and request ids, including stale ones of committed entries. */
@@ -55,24 +55,24 @@ export class BlockedKeys {
    * is none, or if the write is a retry of a pending entry
    */
   blocking(payload: Uint8Array): string | undefined {
-    const { requestId, keys } = this.#parts.keysOf(payload);
+    const { requestId, keys } = this.#deps.keysOf(payload);
     this.#scan();
-    const itself = requestId === "" ? undefined : this.#byRequest.get(requestId);
-    if (this.#uncommitted(itself) !== undefined) return undefined;
+    const ownIndex = requestId === "" ? undefined : this.#byRequest.get(requestId);
+    if (this.#uncommitted(ownIndex) !== undefined) return undefined;
     return keys.find((key) => this.#uncommitted(this.#byKey.get(key)) !== undefined);
   }
 
   #uncommitted(index: LogIndex | undefined): LogIndex | undefined {
-    return index !== undefined && index > this.#parts.commit() ? index : undefined;
+    return index !== undefined && index > this.#deps.commit() ? index : undefined;
   }
 
   #scan(): void {
-    const { log, keysOf } = this.#parts;
-    const commit = this.#parts.commit();
-    this.#forget(commit);
+    const { log, keysOf } = this.#deps;
+    const commit = this.#deps.commit();
+    this.#prune(commit);
     let from = Math.max(this.#scanned.index, commit) + 1;
     while (from <= log.last.index) {
-      const entries = log.read(from as LogIndex, log.last.index, PIECE_BYTES_MAX);
+      const entries = log.read(from as LogIndex, log.last.index, SCAN_BYTES_MAX);
       for (const { index, kind, payload } of entries) {
         if (kind !== "command") continue;
         const { requestId, keys } = keysOf(payload);
@@ -85,8 +85,8 @@ export class BlockedKeys {
   }
 
   /** Resets the maps after a log truncation, and sweeps committed entries from them. */
-  #forget(commit: LogIndex): void {
-    const { log } = this.#parts;
+  #prune(commit: LogIndex): void {
+    const { log } = this.#deps;
     const { index, term } = this.#scanned;
     if (index <= commit || index > log.last.index || log.termAt(index) !== term) {
       this.#byKey.clear();

@@ -5,7 +5,7 @@ import type { LogStore } from "../ports/index.js";
 import { BlockedKeys, type KeysOf } from "./blocked-keys.js";
 import type { RaftState } from "./core/state.js";
 
-export interface BlockedWritesParts {
+export interface BlockedWritesDeps {
   readonly log: LogStore;
   readonly keysOf: KeysOf;
   /** Time without quorum contact after which the leader assumes a write outage, in milliseconds. */
@@ -17,14 +17,14 @@ export interface BlockedWritesParts {
 
 /** RB-7: during a write outage, a second write of a key is refused instead of queued. */
 export class BlockedWrites {
-  readonly #parts: BlockedWritesParts;
+  readonly #deps: BlockedWritesDeps;
   readonly #keys: BlockedKeys;
   /** As of the last tick: too expensive to check per batch. */
   #isOutage = false;
 
-  constructor(parts: BlockedWritesParts) {
-    const { log, keysOf, state } = parts;
-    this.#parts = parts;
+  constructor(deps: BlockedWritesDeps) {
+    const { log, keysOf, state } = deps;
+    this.#deps = deps;
     this.#keys = new BlockedKeys({ log, keysOf, commit: () => state().hard.commit });
   }
 
@@ -34,9 +34,9 @@ export class BlockedWrites {
   }
 
   tick(): void {
-    const { lead, log, hard } = this.#parts.state();
-    const waits = lead !== null && log.last !== hard.commit;
-    this.#isOutage = waits && this.#parts.silentMs() > this.#parts.outageMs;
+    const { lead, log, hard } = this.#deps.state();
+    const hasUncommitted = lead !== null && log.last !== hard.commit;
+    this.#isOutage = hasUncommitted && this.#deps.silentMs() > this.#deps.outageMs;
   }
 
   /** Refuses the writes of blocked keys and returns the others. */
@@ -51,6 +51,6 @@ export class BlockedWrites {
 
   #blocked(key: string): ReplicationError {
     const text = `an earlier write of ${key} is waiting for a majority of the voters, which are not responding`;
-    return new ReplicationError("KEY_BLOCKED", text, { retryAfterMs: this.#parts.outageMs });
+    return new ReplicationError("KEY_BLOCKED", text, { retryAfterMs: this.#deps.outageMs });
   }
 }

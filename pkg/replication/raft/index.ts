@@ -45,10 +45,10 @@ export type { PeerView, RaftView } from "./core/view.js";
 export { MembersFile } from "./members-file.js";
 export type { RaftMessage } from "./messages.js";
 export type { RaftMode, RaftOwnEffect } from "./mode.js";
-export { type OpenRaftParts, openRaft, type RaftSettings, raftTickMs } from "./open-raft.js";
+export { type OpenRaftDeps, openRaft, type RaftSettings, raftTickMs } from "./open-raft.js";
 export {
-  makeOnlyVoter,
-  readStanding,
-  type Standing,
-  type StandingParts,
+  forceSingleVoter,
+  type RecoveryInfo,
+  type RecoveryInfoDeps,
+  readRecoveryInfo,
 } from "./recover-alone.js";

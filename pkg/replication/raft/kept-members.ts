@@ -5,11 +5,11 @@ import type { RaftState } from "./core/state.js";
 import { type MembersFile, neededFrom } from "./members-file.js";
 
 /** Saves to the members file the configurations that log compaction would remove. */
-export class KeptMembers {
+export class MembershipCheckpoint {
   readonly #file: MembersFile;
   readonly #log: LogStore;
   /** The configurations last written to the file. */
-  #kept: readonly ConfigEntry[] | undefined;
+  #saved: readonly ConfigEntry[] | undefined;
 
   constructor(file: MembersFile, log: LogStore) {
     this.#file = file;
@@ -22,9 +22,9 @@ export class KeptMembers {
     const { configs } = state();
     // The members file marks an install in progress and must not be overwritten until it ends.
     const isInstalling = () => state().installing !== null;
-    if (configs !== this.#kept && !isInstalling()) {
+    if (configs !== this.#saved && !isInstalling()) {
       await this.#file.write({ configs: neededFrom(configs, base.index), installing: null });
-      this.#kept = configs;
+      this.#saved = configs;
     }
     return isInstalling() ? base.index : upTo;
   }

@@ -5,7 +5,7 @@ import type { KeysOf } from "./blocked-keys.js";
 import { BlockedWrites } from "./blocked-writes.js";
 import type { RaftState } from "./core/state.js";
 
-export interface LeaderWritesParts {
+export interface LeaderWritesDeps {
   readonly log: LogStore;
   /** If undefined, no key is ever blocked. */
   readonly keysOf: KeysOf | undefined;
@@ -25,14 +25,14 @@ export interface LeaderWritesParts {
  * bounded by the in-flight limits of clients and forwarding nodes.
  */
 export class LeaderWrites {
-  readonly #parts: LeaderWritesParts;
+  readonly #deps: LeaderWritesDeps;
   readonly #blocked: BlockedWrites | undefined;
-  #early: Write[] = [];
+  #queued: Write[] = [];
 
-  constructor(parts: LeaderWritesParts) {
-    const { keysOf } = parts;
-    this.#parts = parts;
-    this.#blocked = keysOf && new BlockedWrites({ ...parts, keysOf });
+  constructor(deps: LeaderWritesDeps) {
+    const { keysOf } = deps;
+    this.#deps = deps;
+    this.#blocked = keysOf && new BlockedWrites({ ...deps, keysOf });
   }
 
   /** @returns the index of the newest uncommitted entry that writes the key, if any */
@@ -46,16 +46,18 @@ export class LeaderWrites {
 
   take(writes: readonly Write[]): void {
     const admitted = this.#blocked?.admit(writes) ?? writes;
-    if (isEarly(this.#parts.state())) for (const write of admitted) this.#early.push(write);
-    else if (admitted.length > 0) this.#parts.append(admitted);
+    if (awaitsFirstCommit(this.#deps.state()))
+      for (const write of admitted) this.#queued.push(write);
+    else if (admitted.length > 0) this.#deps.append(admitted);
   }
 
   /** Called after every step. */
   release(): void {
-    if (this.#early.length > 0 && !isEarly(this.#parts.state())) this.take(this.#early.splice(0));
+    if (this.#queued.length > 0 && !awaitsFirstCommit(this.#deps.state()))
+      this.take(this.#queued.splice(0));
   }
 }
 
-function isEarly({ lead, hard, phase }: RaftState): boolean {
+function awaitsFirstCommit({ lead, hard, phase }: RaftState): boolean {
   return phase === "ready" && lead !== null && hard.commit < lead.readyIndex;
 }

@@ -9,7 +9,7 @@ export interface LearnerSettingDeps {
   readonly logger: Logger;
   membership(): Membership;
   /** Sends an admin command to the leader. */
-  order(order: Order, settle: SettleOrder): void;
+  sendCommand(order: Order, settle: SettleOrder): void;
 }
 
 const RETRY_MS = 1_000;
@@ -29,7 +29,7 @@ export class LearnerSetting {
 
   /** Call while a leader is known. */
   tick(nowMs: number): void {
-    const { self, order } = this.#deps;
+    const { self, sendCommand: order } = this.#deps;
     const membership = this.#deps.membership();
     if (nowMs < this.#nextMs || isJoint(membership) || !findVoter(membership, self)) return;
     this.#nextMs = Number.POSITIVE_INFINITY;

@@ -9,7 +9,7 @@ const FORMAT = 1;
 const BYTES_MAX = 1024 * 1024;
 
 /** The membership state that a compacted log no longer holds. */
-export interface KeptMembers {
+export interface StoredMembers {
   /** In ascending index order. */
   readonly configs: readonly ConfigEntry[];
   /** Position of a snapshot whose install has started but not finished. */
@@ -30,14 +30,14 @@ export class MembersFile {
   }
 
   /** @throws ReplicationError `STORAGE_FAILED` if the file exists but cannot be parsed */
-  read(): KeptMembers {
+  read(): StoredMembers {
     const path = `${this.#directory}/${FILE}`;
     if (!this.#fileSystem.exists(path)) return { configs: [], installing: null };
     const file = this.#fileSystem.open(path, "read");
     try {
       const bytes = new Uint8Array(Math.min(file.sizeBytes(), BYTES_MAX));
       file.read(bytes, 0);
-      return toKept(JSON.parse(Buffer.from(bytes).toString("utf8")) as JsonValue);
+      return toStoredMembers(JSON.parse(Buffer.from(bytes).toString("utf8")) as JsonValue);
     } catch (cause) {
       throw new ReplicationError(
         "STORAGE_FAILED",
@@ -51,13 +51,13 @@ export class MembersFile {
   }
 
   /** Durable on return. Concurrent calls are serialized in call order. */
-  write(kept: KeptMembers): Promise<void> {
-    const written = this.#writing.then(() => this.#write(kept));
+  write(stored: StoredMembers): Promise<void> {
+    const written = this.#writing.then(() => this.#write(stored));
     this.#writing = written.catch(() => {});
     return written;
   }
 
-  async #write({ configs, installing }: KeptMembers): Promise<void> {
+  async #write({ configs, installing }: StoredMembers): Promise<void> {
     const text = JSON.stringify({
       format: FORMAT,
       configs: configs.map(({ index, membership }) => ({
@@ -82,7 +82,7 @@ export class MembersFile {
 
 type Fields = { readonly [name: string]: JsonValue };
 
-function toKept(value: JsonValue): KeptMembers {
+function toStoredMembers(value: JsonValue): StoredMembers {
   const { format, configs, installing } = value as Fields;
   if (format !== FORMAT || !Array.isArray(configs)) throw new Error(`format ${String(format)}`);
   return {

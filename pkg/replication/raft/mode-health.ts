@@ -7,7 +7,7 @@ import type { RaftState } from "./core/state.js";
 import type { RaftView } from "./core/view.js";
 import type { RaftTiming } from "./mode-parts.js";
 
-export interface ModeHealthParts {
+export interface ModeHealthDeps {
   readonly view: RaftView;
   readonly own: { readonly id: NodeId; readonly address: string };
   readonly tickMs: number;
@@ -25,27 +25,27 @@ export interface ModeHealthParts {
 const HEALTHY_SILENT_TICKS = 100;
 
 /** Builds the Raft part of the health report. */
-export function modeHealth(parts: ModeHealthParts): ModeHealth {
-  const { view, own } = parts;
+export function modeHealth(deps: ModeHealthDeps): ModeHealth {
+  const { view, own } = deps;
   const leader = view.leaderId;
-  const leaderAddr = leader === own.id ? own.address : leader && parts.addressOf(leader);
+  const leaderAddr = leader === own.id ? own.address : leader && deps.addressOf(leader);
   return {
     address: own.address,
     leaderAddr: leaderAddr ?? null,
-    peers: peerHealth(parts),
-    lagMs: Math.max(parts.behindMs(view.appliedIndex), parts.leaderSilentMs),
+    peers: peerHealth(deps),
+    lagMs: Math.max(deps.behindMs(view.appliedIndex), deps.leaderSilentMs),
   };
 }
 
 /** Reports the other members. Only the leader knows their replication progress. */
-function peerHealth(parts: ModeHealthParts): readonly PeerHealth[] {
-  const { view, own, tickMs } = parts;
+function peerHealth(deps: ModeHealthDeps): readonly PeerHealth[] {
+  const { view, own, tickMs } = deps;
   return memberIds(view.membership)
     .filter((id) => id !== own.id)
     .map((id) => {
       const seen = view.peers.find((peer) => peer.id === id);
-      const connected = parts.isConnected(id);
-      const common = { id, address: parts.addressOf(id) ?? "", role: roleOf(view, id) };
+      const connected = deps.isConnected(id);
+      const common = { id, address: deps.addressOf(id) ?? "", role: roleOf(view, id) };
       if (seen === undefined) {
         const state = connected ? "connected" : "unreachable";
         return {
@@ -59,17 +59,17 @@ function peerHealth(parts: ModeHealthParts): readonly PeerHealth[] {
       }
       return {
         ...common,
-        healthy: !seen.isCutOff && seen.silentTicks < HEALTHY_SILENT_TICKS,
-        lag: seen.isHeard ? view.lastIndex - seen.match : null,
-        lagMs: seen.isHeard ? parts.behindMs(seen.match) : null,
-        lagBytes: seen.isHeard ? parts.behindBytes(seen.match) : null,
-        state: seen.isHeard || connected ? seen.phase : "unreachable",
+        healthy: !seen.isDisconnected && seen.silentTicks < HEALTHY_SILENT_TICKS,
+        lag: seen.hasResponded ? view.lastIndex - seen.match : null,
+        lagMs: seen.hasResponded ? deps.behindMs(seen.match) : null,
+        lagBytes: seen.hasResponded ? deps.behindBytes(seen.match) : null,
+        state: seen.hasResponded || connected ? seen.phase : "unreachable",
         lastContactMs: seen.silentTicks * tickMs,
       };
     });
 }
 
-function roleOf({ settledVoters, leaderId }: RaftView, id: NodeId): string {
+function roleOf({ committedVoters: settledVoters, leaderId }: RaftView, id: NodeId): string {
   if (id === leaderId) return "leader";
   return settledVoters.includes(id) ? "follower" : "learner";
 }

@@ -3,7 +3,7 @@ import type { Clock, Logger, Timers } from "../../runtime/index.js";
 import type { Order } from "../driver/mode.js";
 import type { FailoverLog } from "../failover-log.js";
 import type { LogStore, Transport } from "../ports/index.js";
-import type { LevelInForce, Neighbours } from "../upgrade/index.js";
+import type { FormatLevelCache, LinkedClusters } from "../upgrade/index.js";
 import type { Verification, VerificationHost } from "../verification/index.js";
 import type { KeysOf } from "./blocked-keys.js";
 import type { ConfigEntry } from "./core/membership.js";
@@ -12,7 +12,7 @@ import type { MembersFile } from "./members-file.js";
 import type { RaftSnapshots, SnapshotsHost } from "./snapshots.js";
 import type { WireSender } from "./wire/index.js";
 
-export interface RaftModeParts {
+export interface RaftModeDeps {
   readonly core: RaftCore;
   readonly own: WireSender;
   /** The members listed in the settings. */
@@ -20,17 +20,17 @@ export interface RaftModeParts {
   readonly log: LogStore;
   readonly transport: Transport;
   readonly members: MembersFile;
-  readonly kept: readonly ConfigEntry[];
+  readonly storedConfigs: readonly ConfigEntry[];
   readonly openSnapshots: (host: SnapshotsHost) => Promise<RaftSnapshots>;
   readonly openVerification: (host: VerificationHost) => Verification;
   /** The state machine's format level, if it has one. */
-  readonly level?: LevelInForce | undefined;
+  readonly level?: FormatLevelCache | undefined;
   /** If undefined, no key is ever blocked. */
   readonly keysOf?: KeysOf | undefined;
   /** Resolves additional admin commands for the leader. Returns undefined for an unknown action. */
   readonly work?: ((order: Order) => (() => Promise<JsonValue>) | undefined) | undefined;
   /** Clusters that share the format level with this one. */
-  readonly neighbours?: Neighbours | undefined;
+  readonly neighbours?: LinkedClusters | undefined;
   readonly failovers: FailoverLog;
   /** See `RaftSettings.learner`. */
   readonly isLearner?: boolean | undefined;
@@ -49,7 +49,7 @@ export interface RaftTiming {
   /** Timeout of a call to a peer. */
   readonly callTimeoutMs: number;
   /** How long a write or read waits for a leader. */
-  readonly patienceMs: number;
+  readonly leaderWaitMs: number;
   /** How long a write with an unknown outcome is retried. */
   readonly retryMs: number;
   /** After this long without quorum contact, the leader refuses a second write of a key. */

@@ -6,9 +6,9 @@ import { PeerMode } from "../driver/peer-mode.js";
 import { sendEntries } from "../driver/send-entries.js";
 import type { Write } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
-import { Writes } from "../forwarding/index.js";
+import { WriteRouter } from "../forwarding/index.js";
 import {
-  type FormatFacts,
+  type FormatInfo,
   MessageType,
   type PeerConnection,
   type PeerMessage,
@@ -23,21 +23,21 @@ import { type ConfigEntry, isJoint, type Membership, memberIds } from "./core/me
 import type { RaftState } from "./core/state.js";
 import type { RaftCore } from "./core/step.js";
 import { isChanging } from "./core/view.js";
-import { KeptMembers } from "./kept-members.js";
+import { MembershipCheckpoint } from "./kept-members.js";
 import { LeaderWrites } from "./leader-writes.js";
 import { LearnerSetting } from "./learner-setting.js";
 import { toAppend } from "./messages.js";
 import { membersEvent, modeHealth, replicaPosition, silentMs } from "./mode-health.js";
-import type { RaftModeParts } from "./mode-parts.js";
+import type { RaftModeDeps } from "./mode-parts.js";
 import { noLeader } from "./no-leader.js";
-import { KEPT_NOTES, NOTES } from "./notes.js";
-import { RaftOrders, toId } from "./orders.js";
+import { HISTORY_EVENTS, NOTES } from "./notes.js";
+import { RaftAdminCommands, toId } from "./orders.js";
 import { RaftPeers } from "./peers.js";
 import { READ_HERE, ReadLevels } from "./read-levels.js";
 import { RaftReads } from "./reads.js";
 import { recoveredInput } from "./recovered.js";
 import type { RaftSnapshots } from "./snapshots.js";
-import { Whereabouts } from "./whereabouts.js";
+import { MemberDirectory } from "./whereabouts.js";
 
 type SharedKind = "persist" | "apply" | "answer" | "refuse" | "note";
 /** The Raft-specific effects, which the shared driver does not handle. */
@@ -46,9 +46,9 @@ export type RaftOwnEffect = Exclude<RaftEffect, { readonly kind: SharedKind }>;
 const VERIFY = "verify";
 const RESEED = "reseed";
 /** Timeout of a forwarded verify or reseed command, including repairs, in milliseconds. */
-const VERIFY_ORDER_MS = 2 * VERIFY_LIMITS.responseMsMax;
+const VERIFY_TIMEOUT_MS = 2 * VERIFY_LIMITS.responseMsMax;
 /** Timeout of a request for a member's front-end addresses, in milliseconds. */
-const FRONT_ENDS_CALL_MS = 1_000;
+const FRONT_ENDS_TIMEOUT_MS = 1_000;
 
 /**
  * Connects the Raft core to a node's timer, peers and snapshots, and routes writes, reads and admin
@@ -59,15 +59,15 @@ export class RaftMode
   implements Mode<RaftState, RaftInput, RaftOwnEffect>
 {
   readonly core: RaftCore;
-  readonly #parts: RaftModeParts;
+  readonly #deps: RaftModeDeps;
   readonly #peers: RaftPeers;
   readonly #reads: RaftReads;
   readonly #levels: ReadLevels;
-  readonly #writes: Writes;
+  readonly #writes: WriteRouter;
   readonly #leaderWrites: LeaderWrites;
   readonly #commitTimes = new CommitTimes();
-  protected readonly orders: RaftOrders;
-  readonly #whereabouts: Whereabouts;
+  protected readonly orders: RaftAdminCommands;
+  readonly #directory: MemberDirectory;
   readonly #learner: LearnerSetting;
   protected readonly verification: Verification;
   protected readonly upgrade: Upgrade;
@@ -75,35 +75,35 @@ export class RaftMode
   #configs: readonly ConfigEntry[] | undefined;
   /** Index of the last configuration announced to listeners. */
   #announced: LogIndex | undefined;
-  readonly #keptMembers: KeptMembers;
+  readonly #membershipCheckpoint: MembershipCheckpoint;
   #leader: NodeId | null = null;
 
-  constructor(parts: RaftModeParts) {
-    super(parts);
-    const { clock, timing, own } = parts;
-    this.core = parts.core;
-    this.#parts = parts;
-    this.#keptMembers = new KeptMembers(parts.members, parts.log);
+  constructor(deps: RaftModeDeps) {
+    super(deps);
+    const { clock, timing, own } = deps;
+    this.core = deps.core;
+    this.#deps = deps;
+    this.#membershipCheckpoint = new MembershipCheckpoint(deps.members, deps.log);
     this.#peers = this.#openPeers();
-    const looking = {
+    const routing = {
       clock,
-      patienceMs: timing.patienceMs,
+      patienceMs: timing.leaderWaitMs,
       self: own.id,
       leader: () => this.#leader,
       noLeader: () => this.#noLeader(),
     };
-    const order = (node: NodeId, order: Order) => this.orders.at(node, order);
+    const command = (node: NodeId, command: Order) => this.orders.at(node, command);
     const membership = () => this.#membership();
     this.#leaderWrites = this.#openLeaderWrites();
-    this.#writes = new Writes({
-      ...looking,
+    this.#writes = new WriteRouter({
+      ...routing,
       retryMs: timing.retryMs,
       append: (writes) => this.#leaderWrites.take(writes),
       call: (to, message, timeoutMs) => this.call(to, message, timeoutMs),
     });
     this.#reads = new RaftReads({
-      ...looking,
-      ask: (level, owner) => this.ask({ kind: "read", level }, owner),
+      ...routing,
+      requestIndex: (level, callback) => this.ask({ kind: "read", level }, callback),
       term: () => this.bound().view().term,
       blockedBy: (key) => this.#leaderWrites.blockedBy(key),
       applied: () => this.bound().applied().index,
@@ -114,39 +114,40 @@ export class RaftMode
       position: () => this.bound().applied(),
       membership,
       quarantine: () => this.verification.quarantine(),
-      order,
+      sendCommand: command,
     });
-    this.orders = new RaftOrders({
+    this.orders = new RaftAdminCommands({
       self: own.id,
       leader: () => this.#leader,
-      ask: (question, owner) => this.ask(question, owner),
+      submit: (request, callback) => this.ask(request, callback),
       isChanging: () => isChanging(this.bound().state()),
-      clock: parts.clock,
+      clock: deps.clock,
       waitMs: timing.handOverMs,
-      forward: (leader, message, action) => this.call(leader, message, this.#orderMs(action)),
-      work: (order) => this.#workOf(order),
-      tell: (action) => this.#tell(action),
+      forward: (leader, message, action) =>
+        this.call(leader, message, this.#commandTimeoutMs(action)),
+      work: (command) => this.#resolveTask(command),
+      queryLocal: (action) => this.#queryLocal(action),
     });
-    this.#whereabouts = new Whereabouts({
+    this.#directory = new MemberDirectory({
       self: own,
       membership,
       health: () => this.bound().health(),
-      call: (to, message) => this.call(to, message, FRONT_ENDS_CALL_MS),
-      order,
+      call: (to, message) => this.call(to, message, FRONT_ENDS_TIMEOUT_MS),
+      sendCommand: command,
     });
     this.#learner = this.#openLearnerSetting();
-    this.verification = parts.openVerification(this.verificationHost("transfer leadership"));
+    this.verification = deps.openVerification(this.verificationHost("transfer leadership"));
     this.upgrade = new Upgrade({
       self: own.id,
-      level: parts.level,
-      others: (order) => this.askMembers(order),
-      neighbours: parts.neighbours,
+      level: deps.level,
+      others: (command) => this.askMembers(command),
+      neighbours: deps.neighbours,
       append: (write) => this.append([write]),
     });
   }
 
   #openLeaderWrites(): LeaderWrites {
-    const { log, keysOf, timing } = this.#parts;
+    const { log, keysOf, timing } = this.#deps;
     return new LeaderWrites({
       log,
       keysOf,
@@ -159,15 +160,15 @@ export class RaftMode
 
   #openLearnerSetting(): LearnerSetting {
     return new LearnerSetting({
-      self: this.#parts.own.id,
-      logger: this.#parts.logger,
+      self: this.#deps.own.id,
+      logger: this.#deps.logger,
       membership: () => this.#membership(),
-      order: (order, settle) => this.orders.begin(order, settle),
+      sendCommand: (command, settle) => this.orders.begin(command, settle),
     });
   }
 
   #openPeers(): RaftPeers {
-    const { transport, own, configured, clock, timing } = this.#parts;
+    const { transport, own, configured, clock, timing } = this.#deps;
     return new RaftPeers({
       transport,
       own,
@@ -181,12 +182,12 @@ export class RaftMode
   }
 
   recovered(applied: Position): RaftInput {
-    return recoveredInput(this.#parts.log, this.#parts.kept, applied);
+    return recoveredInput(this.#deps.log, this.#deps.storedConfigs, applied);
   }
 
   async started(): Promise<void> {
     const host = this.bound();
-    this.#snapshots = await this.#parts.openSnapshots({
+    this.#snapshots = await this.#deps.openSnapshots({
       input: (input) => this.input(input),
       term: () => host.state().hard.term,
       applied: () => host.applied(),
@@ -207,7 +208,7 @@ export class RaftMode
         this.#peers.send(effect.to, effect.body);
         return;
       case "send_entries":
-        this.bound().input(sendEntries(effect, this.#parts.log, this.#peers, toAppend));
+        this.bound().input(sendEntries(effect, this.#deps.log, this.#peers, toAppend));
         return;
       case "send_snapshot":
         void this.#snapshots?.send(effect.to, effect.term);
@@ -236,37 +237,37 @@ export class RaftMode
     this.#leaderWrites.release();
   }
 
-  order(order: Order, settle: SettleOrder): void {
-    if (this.beginUpgrade(order, settle)) return;
-    if (order.action === "failovers") {
-      settle(this.#parts.failovers.list() as never);
+  order(command: Order, settle: SettleOrder): void {
+    if (this.beginUpgrade(command, settle)) return;
+    if (command.action === "failovers") {
+      settle(this.#deps.failovers.list() as never);
       return;
     }
-    if (order.action === ACCOUNTS) {
-      const { id } = this.#parts.own;
+    if (command.action === ACCOUNTS) {
+      const { id } = this.#deps.own;
       void this.askMembers({ action: ACCOUNT, args: {} }).then((others) =>
         settle(toAccounts(id, this.account(), others)),
       );
       return;
     }
-    if (order.action !== "front ends") {
-      this.orders.begin(order, settle);
+    if (command.action !== "front ends") {
+      this.orders.begin(command, settle);
       return;
     }
-    void this.#whereabouts.frontEnds(order.args).then(settle);
+    void this.#directory.frontEnds(command.args).then(settle);
   }
 
   abdicate(): void {
     this.ask({ kind: "step_down" }, () => {});
   }
 
-  #tell(action: string): JsonValue | undefined {
+  #queryLocal(action: string): JsonValue | undefined {
     if (action === ACCOUNT) return { ...this.account() } as never;
-    return this.#whereabouts.tell(action) ?? this.upgrade.tell(action);
+    return this.#directory.queryLocal(action) ?? this.upgrade.queryLocal(action);
   }
 
   /** Returns the format levels that all members of this cluster support. */
-  surveyFormat(): Promise<FormatFacts> {
+  surveyFormat(): Promise<FormatInfo> {
     return this.upgrade.survey();
   }
 
@@ -276,32 +277,32 @@ export class RaftMode
   }
 
   /** Runs an admin command on every other member and collects the responses. */
-  askMembers(order: Order) {
-    return this.orders.atOthers(memberIds(this.#membership()), order);
+  askMembers(command: Order) {
+    return this.orders.atOthers(memberIds(this.#membership()), command);
   }
 
-  #workOf(order: Order): (() => Promise<JsonValue>) | undefined {
-    if (order.action === READ_HERE) {
+  #resolveTask(command: Order): (() => Promise<JsonValue>) | undefined {
+    if (command.action === READ_HERE) {
       return () => this.bound().applyingAtOnce(() => this.#levels.here());
     }
-    if (order.action === VERIFY) return () => this.verification.verify();
-    if (order.action === RESEED) {
-      return async () => this.verification.reseed(toId(order.args.node_id, "node_id"));
+    if (command.action === VERIFY) return () => this.verification.verify();
+    if (command.action === RESEED) {
+      return async () => this.verification.reseed(toId(command.args.node_id, "node_id"));
     }
-    return this.#parts.work?.(order) ?? this.upgrade.work(order.action);
+    return this.#deps.work?.(command) ?? this.upgrade.work(command.action);
   }
 
-  #orderMs(action: string): number {
-    const { timing } = this.#parts;
-    if (action === VERIFY || action === RESEED) return VERIFY_ORDER_MS;
+  #commandTimeoutMs(action: string): number {
+    const { timing } = this.#deps;
+    if (action === VERIFY || action === RESEED) return VERIFY_TIMEOUT_MS;
     return action === READ_HERE || action === ACCOUNT ? timing.callTimeoutMs : timing.retryMs;
   }
 
   #noLeader(): ReplicationError {
     return noLeader({
       membership: this.#membership(),
-      self: this.#parts.own.id,
-      retryAfterMs: this.#parts.timing.patienceMs,
+      self: this.#deps.own.id,
+      retryAfterMs: this.#deps.timing.leaderWaitMs,
       isConnected: (id) => this.#peers.isConnected(id),
     });
   }
@@ -315,13 +316,13 @@ export class RaftMode
   }
 
   noted(event: string, cause: string): void {
-    if (!KEPT_NOTES.has(event)) return;
-    this.#parts.failovers.record({ event, epoch: this.bound().state().hard.term, cause });
+    if (!HISTORY_EVENTS.has(event)) return;
+    this.#deps.failovers.record({ event, epoch: this.bound().state().hard.term, cause });
   }
 
   health(): ModeHealth {
     const state = this.bound().state();
-    const { own, timing, clock, log } = this.#parts;
+    const { own, timing, clock, log } = this.#deps;
     const nowMs = clock.monotonicMs();
     const health = modeHealth({
       view: this.core.view(state),
@@ -342,8 +343,10 @@ export class RaftMode
   }
 
   async beforeCut(upTo: LogIndex): Promise<LogIndex> {
-    const mayCut = await this.#keptMembers.beforeCut(upTo, () => this.bound().state());
-    return Math.min(mayCut, this.#snapshots?.neededAfter() ?? mayCut) as LogIndex;
+    const compactable = await this.#membershipCheckpoint.beforeCut(upTo, () =>
+      this.bound().state(),
+    );
+    return Math.min(compactable, this.#snapshots?.neededAfter() ?? compactable) as LogIndex;
   }
 
   /** Waits for the leadership transfer that the core started on `stop`. */
@@ -356,12 +359,12 @@ export class RaftMode
   protected override async closeParts(): Promise<void> {
     await this.verification.close();
     this.#peers.close();
-    await this.#parts.transport.close();
+    await this.#deps.transport.close();
     await this.#snapshots?.close();
   }
 
   protected override compared() {
-    return comparedMembers(this.#membership());
+    return verifiedMembers(this.#membership());
   }
 
   protected override leader(): NodeId | null {
@@ -398,7 +401,7 @@ export class RaftMode
     if (newest === before || this.isReplayed((log.last + 1) as LogIndex)) return;
     this.#announced = newest;
     if (before === undefined) return;
-    this.bound().tell(membersEvent(this.#membership(), hard.term, this.#parts.clock.wallMs()));
+    this.bound().tell(membersEvent(this.#membership(), hard.term, this.#deps.clock.wallMs()));
   }
 
   protected override onTick(nowMs: number): void {
@@ -407,14 +410,14 @@ export class RaftMode
     this.orders.tick();
     this.#reads.retry();
     const { hard, leaderCommit } = this.bound().state();
-    this.#commitTimes.note(Math.max(hard.commit, leaderCommit) as LogIndex, nowMs);
+    this.#commitTimes.record(Math.max(hard.commit, leaderCommit) as LogIndex, nowMs);
   }
 
   protected override onSlowTick(nowMs: number): void {
     this.#peers.sweep();
-    if (this.#leader === null) this.#peers.lookElsewhere();
-    this.#whereabouts.tick(nowMs);
-    if (this.#parts.isLearner && this.#leader !== null) this.#learner.tick(nowMs);
+    if (this.#leader === null) this.#peers.tryAlternateAddresses();
+    this.#directory.tick(nowMs);
+    if (this.#deps.isLearner && this.#leader !== null) this.#learner.tick(nowMs);
   }
 
   async #onRequest(from: NodeId, message: PeerMessage): Promise<PeerMessage> {
@@ -423,13 +426,13 @@ export class RaftMode
     }
     if (message.type === MessageType.forward) return this.#writes.take(message);
     if (message.type === MessageType.verify) return this.verification.handle(message);
-    if (message.type === MessageType.order) return this.orders.answer(message);
+    if (message.type === MessageType.order) return this.orders.response(message);
     throw new ReplicationError("INVALID", `unknown Raft message type ${message.type}`);
   }
 }
 
 /** The members whose content is verified. */
-function comparedMembers(membership: Membership) {
+function verifiedMembers(membership: Membership) {
   return {
     voters: membership.voters.map(({ id }) => id),
     learners: membership.learners.map(({ id }) => id),

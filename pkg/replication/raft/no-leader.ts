@@ -2,7 +2,7 @@ import type { NodeId } from "../../base/index.js";
 import { ReplicationError } from "../errors.js";
 import type { Member, Membership } from "./core/membership.js";
 
-export interface NoLeaderParts {
+export interface NoLeaderDeps {
   readonly membership: Membership;
   readonly self: NodeId;
   readonly retryAfterMs: number;
@@ -13,8 +13,8 @@ export interface NoLeaderParts {
  * Builds the error for a request that timed out waiting for a leader: `NO_QUORUM` if this node
  * cannot reach a majority of the voters, otherwise `NO_LEADER`.
  */
-export function noLeader(parts: NoLeaderParts): ReplicationError {
-  const { membership, self, retryAfterMs, isConnected } = parts;
+export function noLeader(deps: NoLeaderDeps): ReplicationError {
+  const { membership, self, retryAfterMs, isConnected } = deps;
   const { voters, outgoing } = membership;
   const reached = (list: readonly Member[]) =>
     list.filter(({ id }) => id === self || isConnected(id)).length;

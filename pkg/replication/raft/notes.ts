@@ -41,7 +41,7 @@ const TEXTS: Readonly<Record<RaftNote, NoteText>> = {
 /** The log level and message for each core event. */
 export const NOTES: Readonly<Record<string, NoteText>> = TEXTS;
 
-const KEPT: readonly (RaftNote | "node_failed")[] = [
+const RECORDED: readonly (RaftNote | "node_failed")[] = [
   "founded",
   "became_leader",
   "leader_ready",
@@ -57,7 +57,7 @@ const KEPT: readonly (RaftNote | "node_failed")[] = [
 ];
 
 /** Region events, in mode `multi_region`. */
-const OF_REGIONS = ["region_promoted", "region_given_up", "region_needs_copy", "region_refuses"];
+const REGION_EVENTS = ["region_promoted", "region_given_up", "region_needs_copy", "region_refuses"];
 
 /** The events that are recorded in the failover history. */
-export const KEPT_NOTES: ReadonlySet<string> = new Set([...KEPT, ...OF_REGIONS]);
+export const HISTORY_EVENTS: ReadonlySet<string> = new Set([...RECORDED, ...REGION_EVENTS]);

@@ -11,21 +11,21 @@ import {
 } from "../../runtime/index.js";
 import { FailoverLog } from "../failover-log.js";
 import type { LogStore, StateMachine, Transport } from "../ports/index.js";
-import type { LevelInForce } from "../upgrade/index.js";
+import type { FormatLevelCache } from "../upgrade/index.js";
 import { Verification } from "../verification/index.js";
 import type { KeysOf } from "./blocked-keys.js";
 import { DEFAULT_RAFT_LIMITS, type RaftLimits, type RaftTicks } from "./core/options.js";
 import { createRaftCore } from "./core/step.js";
 import { MembersFile } from "./members-file.js";
 import { RaftMode } from "./mode.js";
-import type { RaftModeParts, RaftTiming } from "./mode-parts.js";
+import type { RaftModeDeps, RaftTiming } from "./mode-parts.js";
 import { RaftSnapshots } from "./snapshots.js";
 
 /** Operator settings. Times are in milliseconds. */
 export interface RaftSettings {
   readonly bootstrap: boolean;
   /** The voters at bootstrap, including this node. Later used as fallback addresses of members. */
-  readonly founders: readonly { readonly id: NodeId; readonly address: string }[];
+  readonly initialVoters: readonly { readonly id: NodeId; readonly address: string }[];
   /** This node's advertised address. */
   readonly address: string;
   readonly electionTimeoutMs: number;
@@ -43,7 +43,7 @@ export interface RaftSettings {
   readonly learner?: boolean | undefined;
 }
 
-export interface OpenRaftParts {
+export interface OpenRaftDeps {
   readonly nodeId: NodeId;
   /** Identifies the data directory. Wiping the directory changes it. */
   readonly diskId: string;
@@ -52,7 +52,7 @@ export interface OpenRaftParts {
   readonly directory: string;
   readonly log: LogStore;
   readonly stateMachine: StateMachine;
-  readonly level?: LevelInForce | undefined;
+  readonly level?: FormatLevelCache | undefined;
   readonly transport: Transport;
   readonly fileSystem: FileSystem;
   readonly clock: Clock;
@@ -65,26 +65,26 @@ export interface OpenRaftParts {
    */
   readonly keysOf?: KeysOf | undefined;
   /** See `RaftModeDeps`. */
-  readonly work?: RaftModeParts["work"];
-  readonly neighbours?: RaftModeParts["neighbours"];
+  readonly work?: RaftModeDeps["work"];
+  readonly neighbours?: RaftModeDeps["neighbours"];
 }
 
 /**
  * Opens Raft mode on a node's data directory, after completing any interrupted snapshot install.
  * @throws ReplicationError `STORAGE_FAILED` if the members file cannot be parsed
  */
-export async function openRaft(parts: OpenRaftParts): Promise<RaftMode> {
-  const { nodeId, settings, log, stateMachine, fileSystem, clock, timers, random } = parts;
-  const members = new MembersFile(fileSystem, parts.directory);
-  const kept = members.read();
-  await finishInstalling(parts, members, kept);
+export async function openRaft(deps: OpenRaftDeps): Promise<RaftMode> {
+  const { nodeId, settings, log, stateMachine, fileSystem, clock, timers, random } = deps;
+  const members = new MembersFile(fileSystem, deps.directory);
+  const stored = members.read();
+  await recoverInterruptedInstall(deps, members, stored);
   const timing = toTiming(settings);
   const core = createRaftCore({
     id: nodeId,
-    disk: parts.diskId,
+    disk: deps.diskId,
     seed: Buffer.from(random.bytes(4)).readUInt32LE(0),
     bootstrap: settings.bootstrap,
-    founders: settings.founders,
+    founders: settings.initialVoters,
     ticks: toTicks(settings, timing.tickMs),
     tickMs: timing.tickMs,
     limits: toLimits(settings),
@@ -92,25 +92,25 @@ export async function openRaft(parts: OpenRaftParts): Promise<RaftMode> {
   return new RaftMode({
     core,
     own: { id: nodeId, address: settings.address },
-    configured: settings.founders,
+    configured: settings.initialVoters,
     isLearner: settings.learner,
-    logger: parts.logger,
+    logger: deps.logger,
     log,
-    transport: parts.transport,
+    transport: deps.transport,
     members,
-    kept: kept.configs,
+    storedConfigs: stored.configs,
     openSnapshots: (host) =>
       RaftSnapshots.open(
         {
           nodeId,
-          directory: join(parts.directory, "incoming"),
+          directory: join(deps.directory, "incoming"),
           log,
           stateMachine,
           members,
           fileSystem,
           timers,
           random,
-          logger: parts.logger,
+          logger: deps.logger,
         },
         host,
       ),
@@ -119,21 +119,21 @@ export async function openRaft(parts: OpenRaftParts): Promise<RaftMode> {
         {
           stateMachine,
           fileSystem,
-          directory: join(parts.directory, "verification"),
+          directory: join(deps.directory, "verification"),
           clock,
           timers,
-          logger: parts.logger,
-          metrics: parts.metrics ?? noMetrics,
+          logger: deps.logger,
+          metrics: deps.metrics ?? noMetrics,
           intervalMs: settings.verifyIntervalMs ?? VERIFY_INTERVAL_MS,
           sampleRatio: settings.verifySampleRatio,
         },
         host,
       ),
-    failovers: FailoverLog.open(parts),
-    level: parts.level,
-    keysOf: parts.keysOf,
-    work: parts.work,
-    neighbours: parts.neighbours,
+    failovers: FailoverLog.open(deps),
+    level: deps.level,
+    keysOf: deps.keysOf,
+    work: deps.work,
+    neighbours: deps.neighbours,
     clock,
     timers,
     timing,
@@ -143,15 +143,15 @@ export async function openRaft(parts: OpenRaftParts): Promise<RaftMode> {
 /**
  * The state machine restores atomically, so after a crash only the log may still need its reset.
  */
-async function finishInstalling(
-  { stateMachine, log }: OpenRaftParts,
+async function recoverInterruptedInstall(
+  { stateMachine, log }: OpenRaftDeps,
   members: MembersFile,
   { configs, installing }: ReturnType<MembersFile["read"]>,
 ): Promise<void> {
   if (installing === null) return;
   const applied = await stateMachine.getWALPosition();
-  const isInPlace = applied.index === installing.index;
-  if (isInPlace && log.termAt(applied.index) !== applied.term) await log.reset(applied);
+  const isRestored = applied.index === installing.index;
+  if (isRestored && log.termAt(applied.index) !== applied.term) await log.reset(applied);
   await members.write({ configs, installing: null });
 }
 
@@ -179,7 +179,7 @@ function toTiming(settings: RaftSettings): RaftTiming {
     tickMs,
     stallMs: Math.max(5 * tickMs, Math.floor(leaderLeaseMs / 2)),
     callTimeoutMs: Math.max(1_000, 2 * electionTimeoutMs),
-    patienceMs: 4 * electionTimeoutMs,
+    leaderWaitMs: 4 * electionTimeoutMs,
     retryMs,
     outageMs: HEARTBEATS_MISSED * heartbeatMs,
     handOverMs: 2 * electionTimeoutMs,
@@ -187,11 +187,11 @@ function toTiming(settings: RaftSettings): RaftTiming {
 }
 
 /** Assumes that two clocks drift apart by less than a tenth of an election timeout. */
-const DRIFT_SHARE = 10;
+const DRIFT_DIVISOR = 10;
 
 function toTicks(settings: RaftSettings, tickMs: number): RaftTicks {
   const electionTicks = Math.ceil(settings.electionTimeoutMs / tickMs);
-  const driftTicks = Math.ceil(electionTicks / DRIFT_SHARE);
+  const driftTicks = Math.ceil(electionTicks / DRIFT_DIVISOR);
   const leaseTicks = Math.floor(settings.leaderLeaseMs / tickMs);
   return {
     heartbeatTicks: Math.max(1, Math.round(settings.heartbeatMs / tickMs)),

@@ -13,11 +13,11 @@ import { ReplicationError } from "../errors.js";
 import type { PeerMessage } from "../ports/index.js";
 import type { RaftEffect, RaftInput } from "./core/effects.js";
 
-export interface RaftOrdersParts {
+export interface RaftAdminCommandsDeps {
   readonly self: NodeId;
   leader(): NodeId | null;
   /** Submits a request to the core. */
-  ask(question: Question<RaftInput>, owner: (answer: Done | Refusal) => void): void;
+  submit(request: Question<RaftInput>, callback: (response: Done | Refusal) => void): void;
   /** True while a membership change is in progress. */
   isChanging(): boolean;
   readonly clock: Clock;
@@ -25,21 +25,21 @@ export interface RaftOrdersParts {
   readonly waitMs: number;
   forward(leader: NodeId, message: PeerMessage, action: string): Promise<PeerMessage>;
   /** Resolves a command that runs outside the core. Returns undefined for other actions. */
-  work(order: Order): (() => Promise<JsonValue>) | undefined;
+  work(command: Order): (() => Promise<JsonValue>) | undefined;
   /** Answers a query about this node. Returns undefined for other actions. */
-  tell(action: string): JsonValue | undefined;
+  queryLocal(action: string): JsonValue | undefined;
 }
 
-export interface MemberAnswer {
+export interface MemberResponse {
   readonly node: NodeId;
-  readonly answer: Outcome;
+  readonly response: Outcome;
 }
 
 type Args = Order["args"];
 type Done = Omit<Extract<RaftEffect, { kind: "done" }>, "kind">;
 
-interface OpenOrder {
-  readonly question: Question<RaftInput>;
+interface PendingCommand {
+  readonly request: Question<RaftInput>;
   readonly settle: SettleOrder;
   readonly untilMs: number;
 }
@@ -82,64 +82,66 @@ const ACTIONS: Readonly<Record<string, (args: Args) => Question<RaftInput>>> = {
 };
 
 /** Executes admin commands on the leader. Any other node forwards them to it. */
-export class RaftOrders {
-  readonly #parts: RaftOrdersParts;
+export class RaftAdminCommands {
+  readonly #deps: RaftAdminCommandsDeps;
   /** Membership changes waiting for the one in progress. */
-  #waiting: OpenOrder[] = [];
+  #waiting: PendingCommand[] = [];
 
-  constructor(parts: RaftOrdersParts) {
-    this.#parts = parts;
+  constructor(deps: RaftAdminCommandsDeps) {
+    this.#deps = deps;
   }
 
-  begin(order: Order, settle: SettleOrder): void {
-    const { self, forward } = this.#parts;
-    const leader = this.#parts.leader();
-    if (leader === null || leader === self) this.#carryOut(order, settle);
+  begin(command: Order, settle: SettleOrder): void {
+    const { self, forward } = this.#deps;
+    const leader = this.#deps.leader();
+    if (leader === null || leader === self) this.#execute(command, settle);
     else {
-      const call = (message: PeerMessage) => forward(leader, message, order.action);
-      void orderAtLeader(leader, order, call).then(settle);
+      const call = (message: PeerMessage) => forward(leader, message, command.action);
+      void orderAtLeader(leader, command, call).then(settle);
     }
   }
 
   /** Runs the command on `node`. Resolves with the result or the error; never rejects. */
-  at(node: NodeId, order: Order): Promise<Outcome> {
-    const { self, forward } = this.#parts;
-    if (node === self) return new Promise((settle) => this.#carryOut(order, settle));
-    return orderAt(node, order, (message) => forward(node, message, order.action));
+  at(node: NodeId, command: Order): Promise<Outcome> {
+    const { self, forward } = this.#deps;
+    if (node === self) return new Promise((settle) => this.#execute(command, settle));
+    return orderAt(node, command, (message) => forward(node, message, command.action));
   }
 
   /** Runs the command on each of `nodes` except this one. */
-  atOthers(nodes: readonly NodeId[], order: Order): Promise<readonly MemberAnswer[]> {
-    const others = nodes.filter((node) => node !== this.#parts.self);
-    return Promise.all(others.map(async (node) => ({ node, answer: await this.at(node, order) })));
+  atOthers(nodes: readonly NodeId[], command: Order): Promise<readonly MemberResponse[]> {
+    const others = nodes.filter((node) => node !== this.#deps.self);
+    return Promise.all(
+      others.map(async (node) => ({ node, answer: await this.at(node, command) })),
+    );
   }
 
   /** Handles a command forwarded by another node. */
-  answer(message: PeerMessage): Promise<PeerMessage> {
-    return answerOrder(message, (order) => this.at(this.#parts.self, order));
+  response(message: PeerMessage): Promise<PeerMessage> {
+    return answerOrder(message, (command) => this.at(this.#deps.self, command));
   }
 
-  #refused(order: OpenOrder, error: ReplicationError): void {
-    const { clock, isChanging } = this.#parts;
-    const mayWait = error.code === "CONFLICT" && clock.monotonicMs() < order.untilMs;
-    if (mayWait && isChanging()) this.#waiting.push(order);
-    else order.settle(error);
+  #refused(command: PendingCommand, error: ReplicationError): void {
+    const { clock, isChanging } = this.#deps;
+    const mayWait = error.code === "CONFLICT" && clock.monotonicMs() < command.untilMs;
+    if (mayWait && isChanging()) this.#waiting.push(command);
+    else command.settle(error);
   }
 
   /** Retries the waiting membership changes. */
   tick(): void {
     const waiting = this.#waiting;
     this.#waiting = [];
-    for (const order of waiting) this.#give(order);
+    for (const command of waiting) this.#submit(command);
   }
 
-  #carryOut({ action, args }: Order, settle: SettleOrder): void {
-    const told = this.#parts.tell(action);
-    if (told !== undefined) {
-      settle(told);
+  #execute({ action, args }: Order, settle: SettleOrder): void {
+    const localResult = this.#deps.queryLocal(action);
+    if (localResult !== undefined) {
+      settle(localResult);
       return;
     }
-    const work = this.#parts.work({ action, args });
+    const work = this.#deps.work({ action, args });
     if (work !== undefined) {
       work().then(settle, (error: unknown) => settle(toReplicationError(error)));
       return;
@@ -149,22 +151,22 @@ export class RaftOrders {
       settle(new ReplicationError("CONFLICT", `mode raft has no "${action}"`));
       return;
     }
-    let question: Question<RaftInput>;
+    let request: Question<RaftInput>;
     try {
-      question = make(args);
+      request = make(args);
     } catch (error) {
       if (!(error instanceof ReplicationError)) throw error;
       settle(error);
       return;
     }
-    const { clock, waitMs } = this.#parts;
-    this.#give({ question, settle, untilMs: clock.monotonicMs() + waitMs });
+    const { clock, waitMs } = this.#deps;
+    this.#submit({ request, settle, untilMs: clock.monotonicMs() + waitMs });
   }
 
-  #give(order: OpenOrder): void {
-    this.#parts.ask(order.question, (answer) => {
-      if ("refused" in answer) this.#refused(order, answer.refused);
-      else order.settle(toOutcome(answer));
+  #submit(command: PendingCommand): void {
+    this.#deps.submit(command.request, (response) => {
+      if ("refused" in response) this.#refused(command, response.refused);
+      else command.settle(toOutcome(response));
     });
   }
 }

@@ -3,11 +3,11 @@ import type { Order } from "../driver/mode.js";
 import type { ReplicationError } from "../errors.js";
 import type { Membership } from "./core/membership.js";
 
-export interface OwnAddressParts {
+export interface AddressAnnouncerDeps {
   readonly self: { readonly id: NodeId; readonly address: string };
   membership(): Membership;
   /** Runs an admin command on `node`. */
-  order(node: NodeId, order: Order): Promise<JsonValue | ReplicationError>;
+  sendCommand(node: NodeId, sendCommand: Order): Promise<JsonValue | ReplicationError>;
 }
 
 const RETRY_MS = 2_000;
@@ -17,30 +17,30 @@ const RETRY_MS = 2_000;
  * including itself, until the membership is updated. It cannot address only the leader, because no
  * leader can reach it to make itself known.
  */
-export class OwnAddress {
-  readonly #parts: OwnAddressParts;
-  #telling = false;
+export class AddressAnnouncer {
+  readonly #deps: AddressAnnouncerDeps;
+  #announcing = false;
   #nextMs = 0;
 
-  constructor(parts: OwnAddressParts) {
-    this.#parts = parts;
+  constructor(deps: AddressAnnouncerDeps) {
+    this.#deps = deps;
   }
 
   /** Does nothing while the membership has the current address. */
   tick(nowMs: number): void {
-    const { self, membership, order } = this.#parts;
+    const { self, membership, sendCommand } = this.#deps;
     const { voters, outgoing, learners } = membership();
     const members = [...voters, ...outgoing, ...learners];
     const known = members.find(({ id }) => id === self.id);
     if (known === undefined || known.address === self.address) return;
-    if (this.#telling || nowMs < this.#nextMs) return;
-    this.#telling = true;
+    if (this.#announcing || nowMs < this.#nextMs) return;
+    this.#announcing = true;
     this.#nextMs = nowMs + RETRY_MS;
     const args = { node_id: self.id, address: self.address };
     const ids = [...new Set(members.map(({ id }) => id))];
-    const told = ids.map((id) => order(id, { action: "move member", args }));
-    void Promise.all(told).then(() => {
-      this.#telling = false;
+    const responses = ids.map((id) => sendCommand(id, { action: "move member", args }));
+    void Promise.all(responses).then(() => {
+      this.#announcing = false;
     });
   }
 }

@@ -7,7 +7,7 @@ import type { PeerConnection, PeerMessage, Transport } from "../ports/index.js";
 import type { RaftMessage } from "./messages.js";
 import { isRaftType, toPeerMessage, toRaftMessage, type WireSender } from "./wire/index.js";
 
-export interface PeersParts {
+export interface RaftPeersDeps {
   readonly transport: Transport;
   readonly own: WireSender;
   /** Member addresses from the settings; see `tryAlternateAddresses`. */
@@ -21,21 +21,21 @@ export interface PeersParts {
   onRequest(from: NodeId, message: PeerMessage): Promise<PeerMessage>;
 }
 
-type AnswerKind =
+type ResponseKind =
   | "vote_response"
   | "append_response"
   | "heartbeat_response"
   | "read_index_response";
 
-const ANSWER_TO: Readonly<Partial<Record<RaftMessage["kind"], AnswerKind>>> = {
+const RESPONSE_KIND_OF: Readonly<Partial<Record<RaftMessage["kind"], ResponseKind>>> = {
   vote_request: "vote_response",
   append: "append_response",
   heartbeat: "heartbeat_response",
   read_index: "read_index_response",
 };
-const ANSWERS: ReadonlySet<string> = new Set(Object.values(ANSWER_TO));
+const RESPONSE_KINDS: ReadonlySet<string> = new Set(Object.values(RESPONSE_KIND_OF));
 
-interface Leaving {
+interface DrainingConnection {
   readonly id: NodeId;
   readonly connection: PeerConnection;
   readonly untilMs: number;
@@ -48,24 +48,24 @@ interface Leaving {
  * self-contained.
  */
 export class RaftPeers {
-  readonly #parts: PeersParts;
+  readonly #deps: RaftPeersDeps;
   readonly #connections = new Map<NodeId, PeerConnection>();
   readonly #addresses = new Map<NodeId, string>();
-  readonly #open: OpenQuestions;
-  readonly #unanswered = new Unanswered();
+  readonly #pendingRequests: OpenQuestions;
+  readonly #inFlightBytes = new Unanswered();
   /** Connections to removed members, closed after a grace period. */
-  #leaving: Leaving[] = [];
-  #nextLookMs: number;
+  #draining: DrainingConnection[] = [];
+  #nextAlternateMs: number;
   #closed = false;
 
-  constructor(parts: PeersParts) {
-    this.#parts = parts;
-    this.#nextLookMs = this.#untilMs();
-    this.#open = new OpenQuestions(parts.clock, parts.callTimeoutMs);
+  constructor(deps: RaftPeersDeps) {
+    this.#deps = deps;
+    this.#nextAlternateMs = this.#untilMs();
+    this.#pendingRequests = new OpenQuestions(deps.clock, deps.callTimeoutMs);
   }
 
   async listen(): Promise<void> {
-    await this.#parts.transport.listen((from, message) => this.#onRequest(from, message));
+    await this.#deps.transport.listen((from, message) => this.#onRequest(from, message));
   }
 
   /**
@@ -74,13 +74,13 @@ export class RaftPeers {
    */
   setMembers(members: readonly { readonly id: NodeId; readonly address: string }[]): void {
     const wanted = new Map(members.map(({ id, address }) => [id, address]));
-    wanted.delete(this.#parts.own.id);
+    wanted.delete(this.#deps.own.id);
     for (const [id, connection] of this.#connections) {
       const address = wanted.get(id);
       if (address === connection.address || address === this.#addresses.get(id)) continue;
       this.#connections.delete(id);
       if (wanted.has(id)) void connection.close();
-      else this.#leaving.push({ id, connection, untilMs: this.#untilMs() });
+      else this.#draining.push({ id, connection, untilMs: this.#untilMs() });
     }
     for (const [id, address] of wanted) {
       this.#addresses.set(id, address);
@@ -93,31 +93,32 @@ export class RaftPeers {
    * the log and the one in the settings, so that a cluster can reconnect after all its members have
    * moved.
    */
-  lookElsewhere(): void {
-    if (this.#parts.clock.monotonicMs() < this.#nextLookMs) return;
-    this.#nextLookMs = this.#untilMs();
-    for (const { id, address } of this.#parts.configured) {
+  tryAlternateAddresses(): void {
+    if (this.#deps.clock.monotonicMs() < this.#nextAlternateMs) return;
+    this.#nextAlternateMs = this.#untilMs();
+    for (const { id, address } of this.#deps.configured) {
       const connection = this.#connections.get(id);
       if (connection === undefined || connection.isConnected()) continue;
       const next = connection.address === address ? this.#addresses.get(id) : address;
       if (next === undefined || next === connection.address) continue;
       void connection.close();
-      this.#connections.set(id, this.#parts.transport.connect({ id, address: next }));
+      this.#connections.set(id, this.#deps.transport.connect({ id, address: next }));
     }
   }
 
   /**
    * Reuses the connection of a re-added member, since the transport keeps one per id and address.
    */
-  #returning(id: NodeId, address: string): PeerConnection | undefined {
-    const isBack = (one: Leaving) => one.id === id && one.connection.address === address;
-    const back = this.#leaving.find(isBack);
-    this.#leaving = this.#leaving.filter((one) => one !== back);
+  #reuseConnection(id: NodeId, address: string): PeerConnection | undefined {
+    const isBack = (draining: DrainingConnection) =>
+      draining.id === id && draining.connection.address === address;
+    const back = this.#draining.find(isBack);
+    this.#draining = this.#draining.filter((draining) => draining !== back);
     return back?.connection;
   }
 
   #untilMs(): number {
-    return this.#parts.clock.monotonicMs() + this.#parts.callTimeoutMs;
+    return this.#deps.clock.monotonicMs() + this.#deps.callTimeoutMs;
   }
 
   addressOf(id: NodeId): string | undefined {
@@ -132,73 +133,74 @@ export class RaftPeers {
     const known = this.#connections.get(id);
     const address = this.#addresses.get(id);
     if (known !== undefined || address === undefined || this.#closed) return known;
-    const made = this.#returning(id, address) ?? this.#parts.transport.connect({ id, address });
+    const made =
+      this.#reuseConnection(id, address) ?? this.#deps.transport.connect({ id, address });
     this.#connections.set(id, made);
     return made;
   }
 
   /** False while the limit of in-flight entries to the peer is reached. */
   hasRoom(to: NodeId): boolean {
-    return this.#unanswered.hasRoom(to);
+    return this.#inFlightBytes.hasRoom(to);
   }
 
   send(to: NodeId, body: RaftMessage): void {
-    const message = toPeerMessage(body, this.#parts.own);
-    const isAnswer = ANSWERS.has(body.kind);
-    if (isAnswer && this.#open.answer(to, body.kind, message, lastEntry(body))) return;
+    const message = toPeerMessage(body, this.#deps.own);
+    const isResponse = RESPONSE_KINDS.has(body.kind);
+    if (isResponse && this.#pendingRequests.answer(to, body.kind, message, lastEntry(body))) return;
     const connection = this.connection(to);
     if (connection === undefined) {
-      this.#parts.onUnreachable(to);
+      this.#deps.onUnreachable(to);
       return;
     }
     if (body.kind !== "append") {
-      void this.#ask(to, connection, message, "urgent");
+      void this.#call(to, connection, message, "urgent");
       return;
     }
-    const answered = this.#unanswered.sent(to, body.entries);
-    void this.#ask(to, connection, message, "normal", answered);
+    const completed = this.#inFlightBytes.sent(to, body.entries);
+    void this.#call(to, connection, message, "normal", completed);
   }
 
   /** Fails pending requests. The transport is closed by its owner. */
   close(): void {
     this.#closed = true;
-    this.#open.close();
+    this.#pendingRequests.close();
   }
 
   /** Expires timed-out requests and connections to removed members. Call periodically. */
   sweep(): void {
-    this.#open.sweep();
-    const nowMs = this.#parts.clock.monotonicMs();
-    for (const { connection, untilMs } of this.#leaving) {
+    this.#pendingRequests.sweep();
+    const nowMs = this.#deps.clock.monotonicMs();
+    for (const { connection, untilMs } of this.#draining) {
       if (untilMs <= nowMs) void connection.close();
     }
-    this.#leaving = this.#leaving.filter(({ untilMs }) => untilMs > nowMs);
+    this.#draining = this.#draining.filter(({ untilMs }) => untilMs > nowMs);
   }
 
-  async #ask(
+  async #call(
     to: NodeId,
     connection: PeerConnection,
     message: PeerMessage,
     priority: "urgent" | "normal",
     onSettled?: () => void,
   ): Promise<void> {
-    const options = { timeoutMs: this.#parts.callTimeoutMs, priority };
-    let answer: PeerMessage;
+    const options = { timeoutMs: this.#deps.callTimeoutMs, priority };
+    let response: PeerMessage;
     try {
-      answer = await connection.call(message, options);
+      response = await connection.call(message, options);
     } catch {
       onSettled?.();
-      if (!this.#closed) this.#parts.onUnreachable(to);
+      if (!this.#closed) this.#deps.onUnreachable(to);
       return;
     }
     onSettled?.();
-    if (!this.#closed && isRaftType(answer.type)) this.#receive(to, answer);
+    if (!this.#closed && isRaftType(response.type)) this.#receive(to, response);
   }
 
   #receive(from: NodeId, message: PeerMessage): RaftMessage | ReplicationError {
     try {
       const body = toRaftMessage(from, message);
-      this.#parts.onMessage(from, body);
+      this.#deps.onMessage(from, body);
       return body;
     } catch (error) {
       if (error instanceof ReplicationError) return error;
@@ -210,18 +212,20 @@ export class RaftPeers {
     if (this.#closed) {
       return Promise.reject(new ReplicationError("SHUTTING_DOWN", "this node is stopping"));
     }
-    if (!isRaftType(message.type)) return this.#parts.onRequest(from, message);
+    if (!isRaftType(message.type)) return this.#deps.onRequest(from, message);
     let body: RaftMessage;
     try {
       body = toRaftMessage(from, message);
     } catch (error) {
       return Promise.reject(error);
     }
-    const kind = ANSWER_TO[body.kind];
-    const answered =
-      kind === undefined ? Promise.resolve(TAKEN) : this.#open.ask(from, kind, lastEntry(body));
-    this.#parts.onMessage(from, body);
-    return answered;
+    const kind = RESPONSE_KIND_OF[body.kind];
+    const completed =
+      kind === undefined
+        ? Promise.resolve(TAKEN)
+        : this.#pendingRequests.ask(from, kind, lastEntry(body));
+    this.#deps.onMessage(from, body);
+    return completed;
   }
 }
 

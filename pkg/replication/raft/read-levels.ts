@@ -8,7 +8,7 @@ import type { RaftReads } from "./reads.js";
 /** The admin action that makes a voter run a quorum read and return its position. */
 export const READ_HERE = "read here";
 
-export interface ReadLevelsParts {
+export interface ReadLevelsDeps {
   readonly self: NodeId;
   readonly reads: RaftReads;
   membership(): Membership;
@@ -16,31 +16,31 @@ export interface ReadLevelsParts {
   quarantine(): ReplicationError | undefined;
   /** This node's applied position. */
   position(): Position;
-  order(node: NodeId, order: Order): Promise<JsonValue | ReplicationError>;
+  sendCommand(node: NodeId, sendCommand: Order): Promise<JsonValue | ReplicationError>;
 }
 
 /** Dispatches each read according to its consistency level. */
 export class ReadLevels {
-  readonly #parts: ReadLevelsParts;
+  readonly #deps: ReadLevelsDeps;
 
-  constructor(parts: ReadLevelsParts) {
-    this.#parts = parts;
+  constructor(deps: ReadLevelsDeps) {
+    this.#deps = deps;
   }
 
   begin(level: ReadLevel, key: string | undefined, settle: SettleRead): void {
     if (level === "ONE" || level === "LOCAL_ONE") {
-      settle(this.#parts.position());
+      settle(this.#deps.position());
       return;
     }
-    const quarantine = this.#parts.quarantine();
+    const quarantine = this.#deps.quarantine();
     if (quarantine !== undefined) settle(quarantine);
-    else if (level === "ALL") void this.#everywhere(key).then(settle);
-    else this.#parts.reads.begin(level === "LEADER" ? level : "QUORUM", key, settle);
+    else if (level === "ALL") void this.#readAtAll(key).then(settle);
+    else this.#deps.reads.begin(level === "LEADER" ? level : "QUORUM", key, settle);
   }
 
   /** Runs a quorum read on behalf of another node's read at ALL. */
   async here(): Promise<JsonValue> {
-    const outcome = this.#parts.quarantine() ?? (await this.#confirmed(undefined));
+    const outcome = this.#deps.quarantine() ?? (await this.#quorumRead(undefined));
     if (outcome instanceof ReplicationError) throw outcome;
     return { index: outcome.index, term: outcome.term };
   }
@@ -49,9 +49,9 @@ export class ReadLevels {
    * RB-8: runs a quorum read locally, then on every other voter. Their read indexes are at least
    * the local one, so on success every voter has applied it.
    */
-  async #everywhere(key: string | undefined): Promise<Position | ReplicationError> {
-    const { self, membership, order } = this.#parts;
-    const own = await this.#confirmed(key);
+  async #readAtAll(key: string | undefined): Promise<Position | ReplicationError> {
+    const { self, membership, sendCommand } = this.#deps;
+    const own = await this.#quorumRead(key);
     if (own instanceof ReplicationError) return own;
     const { voters, outgoing } = membership();
     const others = new Set(
@@ -59,8 +59,8 @@ export class ReadLevels {
     );
     const missing = await Promise.all(
       [...others].map(async (id) => {
-        const answer = await order(id, { action: READ_HERE, args: {} });
-        return answer instanceof ReplicationError ? [`${id} (${answer.message})`] : [];
+        const response = await sendCommand(id, { action: READ_HERE, args: {} });
+        return response instanceof ReplicationError ? [`${id} (${response.message})`] : [];
       }),
     );
     const names = missing.flat();
@@ -72,7 +72,7 @@ export class ReadLevels {
     });
   }
 
-  #confirmed(key: string | undefined): Promise<Position | ReplicationError> {
-    return new Promise((settle) => this.#parts.reads.begin("QUORUM", key, settle));
+  #quorumRead(key: string | undefined): Promise<Position | ReplicationError> {
+    return new Promise((settle) => this.#deps.reads.begin("QUORUM", key, settle));
   }
 }

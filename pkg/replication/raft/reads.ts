@@ -4,16 +4,16 @@ import type { SettleRead } from "../driver/mode.js";
 import type { Refusal } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
 
-export interface RaftReadsParts {
+export interface RaftReadsDeps {
   readonly clock: Clock;
   /** How long a read waits for a leader, in milliseconds. */
-  readonly patienceMs: number;
+  readonly leaderWaitMs: number;
   leader(): NodeId | null;
   readonly self: NodeId;
   /** Requests a read index from the core. */
-  ask(
+  requestIndex(
     level: "LEADER" | "QUORUM",
-    owner: (answer: { readonly index: LogIndex } | Refusal) => void,
+    callback: (response: { readonly index: LogIndex } | Refusal) => void,
   ): void;
   term(): Term;
   /** The newest uncommitted entry of this leader's log that writes the key. */
@@ -32,7 +32,7 @@ interface Read {
 }
 
 /** A confirmed read of a key that an uncommitted entry writes. */
-interface Held {
+interface BlockedRead {
   readonly read: Read;
   readonly position: Position;
   readonly until: LogIndex;
@@ -45,32 +45,32 @@ const HELD_READS_MAX = 10_000;
  * Runs reads that need the leader's confirmation, waiting briefly for a leader if there is none.
  */
 export class RaftReads {
-  readonly #parts: RaftReadsParts;
+  readonly #deps: RaftReadsDeps;
   #parked: Read[] = [];
-  #held: Held[] = [];
+  #held: BlockedRead[] = [];
 
-  constructor(parts: RaftReadsParts) {
-    this.#parts = parts;
+  constructor(deps: RaftReadsDeps) {
+    this.#deps = deps;
   }
 
   begin(level: "LEADER" | "QUORUM", key: string | undefined, settle: SettleRead): void {
-    this.#ask({ settle, level, key, sinceMs: this.#parts.clock.monotonicMs() });
+    this.#requestIndex({ settle, level, key, sinceMs: this.#deps.clock.monotonicMs() });
   }
 
   /** Only the leader has a lease. Other nodes use a quorum read, which is at least as strong. */
-  #ask(read: Read): void {
-    const leads = this.#parts.leader() === this.#parts.self;
-    this.#parts.ask(leads ? read.level : "QUORUM", (answer) => {
-      if ("refused" in answer) this.#refused(read, answer.refused);
-      else this.#ready(read, answer.index);
+  #requestIndex(read: Read): void {
+    const leads = this.#deps.leader() === this.#deps.self;
+    this.#deps.requestIndex(leads ? read.level : "QUORUM", (response) => {
+      if ("refused" in response) this.#refused(read, response.refused);
+      else this.#ready(read, response.index);
     });
   }
 
   /** RB-6: on the leader, a single-key read waits for uncommitted writes of that key. */
   #ready(read: Read, index: LogIndex): void {
-    const position = { index, term: this.#parts.term() };
-    const leads = this.#parts.leader() === this.#parts.self;
-    const until = leads && read.key !== undefined ? this.#parts.blockedBy(read.key) : undefined;
+    const position = { index, term: this.#deps.term() };
+    const leads = this.#deps.leader() === this.#deps.self;
+    const until = leads && read.key !== undefined ? this.#deps.blockedBy(read.key) : undefined;
     if (until === undefined) read.settle(position);
     else if (this.#held.length < HELD_READS_MAX) this.#held.push({ read, position, until });
     else read.settle(tooMany());
@@ -79,9 +79,9 @@ export class RaftReads {
   /** Releases reads whose key is no longer blocked. Called after every step. */
   release(): void {
     if (this.#held.length === 0) return;
-    const { leader, self, applied } = this.#parts;
+    const { leader, self, applied } = this.#deps;
     const leads = leader() === self;
-    const rest: Held[] = [];
+    const rest: BlockedRead[] = [];
     for (const held of this.#held) {
       if (applied() >= held.until) held.read.settle({ ...held.position, index: held.until });
       else if (leads) rest.push(held);
@@ -91,8 +91,8 @@ export class RaftReads {
   }
 
   #refused(read: Read, error: ReplicationError): void {
-    const elsewhere = error.code === "NOT_LEADER" || error.code === "NO_LEADER";
-    if (elsewhere && !this.#isLate(read)) this.#parked.push(read);
+    const isRoutingError = error.code === "NOT_LEADER" || error.code === "NO_LEADER";
+    if (isRoutingError && !this.#hasTimedOut(read)) this.#parked.push(read);
     else read.settle(error);
   }
 
@@ -101,14 +101,14 @@ export class RaftReads {
     const parked = this.#parked;
     this.#parked = [];
     for (const read of parked) {
-      if (this.#parts.leader() !== null) this.#ask(read);
-      else if (!this.#isLate(read)) this.#parked.push(read);
-      else read.settle(this.#parts.noLeader());
+      if (this.#deps.leader() !== null) this.#requestIndex(read);
+      else if (!this.#hasTimedOut(read)) this.#parked.push(read);
+      else read.settle(this.#deps.noLeader());
     }
   }
 
-  #isLate(read: Read): boolean {
-    return this.#parts.clock.monotonicMs() - read.sinceMs >= this.#parts.patienceMs;
+  #hasTimedOut(read: Read): boolean {
+    return this.#deps.clock.monotonicMs() - read.sinceMs >= this.#deps.leaderWaitMs;
   }
 }
 

@@ -11,7 +11,7 @@ import {
 import { MembersFile } from "./members-file.js";
 
 /** The log state of a stopped node, from which a forced recovery would continue. */
-export interface Standing {
+export interface RecoveryInfo {
   readonly last: Position;
   readonly term: Term;
   /** The locally known commit index. Later entries may or may not have been acknowledged. */
@@ -20,7 +20,7 @@ export interface Standing {
   readonly members: ConfigEntry | null;
 }
 
-export interface StandingParts {
+export interface RecoveryInfoDeps {
   readonly log: Pick<LogStore, "base" | "last" | "hardState" | "outline" | "read">;
   /** The directory of the members file. */
   readonly directory: string;
@@ -31,15 +31,15 @@ export interface StandingParts {
  * Reads the log state of a stopped node without modifying it.
  * @throws ReplicationError `CONFLICT` if a snapshot install was interrupted
  */
-export function readStanding({ log, directory, fileSystem }: StandingParts): Standing {
-  const kept = new MembersFile(fileSystem, directory).read();
-  if (kept.installing !== null) {
+export function readRecoveryInfo({ log, directory, fileSystem }: RecoveryInfoDeps): RecoveryInfo {
+  const stored = new MembersFile(fileSystem, directory).read();
+  if (stored.installing !== null) {
     throw new ReplicationError("CONFLICT", "a snapshot install was interrupted on this node", {
       hint: "start the node to finish the install, stop it, and run the command again",
     });
   }
   const { last, hardState, base } = log;
-  const before = kept.configs.findLast(({ index }) => index <= base.index);
+  const before = stored.configs.findLast(({ index }) => index <= base.index);
   const members = newestInLog(log) ?? before ?? null;
   return { last, term: hardState.term, commit: hardState.commit, members };
 }
@@ -50,7 +50,11 @@ export function readStanding({ log, directory, fileSystem }: StandingParts): Sta
  * itself and commits its whole log. Durable on return.
  * @returns the position of the configuration entry
  */
-export async function makeOnlyVoter(log: LogStore, self: Member, nowMs: number): Promise<Position> {
+export async function forceSingleVoter(
+  log: LogStore,
+  self: Member,
+  nowMs: number,
+): Promise<Position> {
   const { hardState, last } = log;
   const term = termOfNewHistory(Math.max(hardState.term, last.term) as Term, nowMs);
   const index = (last.index + 1) as LogIndex;
@@ -61,7 +65,7 @@ export async function makeOnlyVoter(log: LogStore, self: Member, nowMs: number):
   return { index, term };
 }
 
-function newestInLog(log: StandingParts["log"]): ConfigEntry | undefined {
+function newestInLog(log: RecoveryInfoDeps["log"]): ConfigEntry | undefined {
   const index = log.outline().configs.at(-1);
   if (index === undefined) return undefined;
   const [entry] = log.read(index, index, 1);

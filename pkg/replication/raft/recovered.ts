@@ -10,13 +10,13 @@ import { type ConfigEntry, decodeMembership } from "./core/membership.js";
  */
 export function recoveredInput(
   log: LogStore,
-  kept: readonly ConfigEntry[],
+  storedConfigs: readonly ConfigEntry[],
   applied: Position,
 ): RaftInput {
   const { terms, configs } = log.outline();
   const inLog = configs.map((index) => configAt(log, index));
   const { base } = log;
-  const before = kept.filter(({ index }) => index <= base.index).slice(-1);
+  const before = storedConfigs.filter(({ index }) => index <= base.index).slice(-1);
   return {
     kind: "recovered",
     hard: log.hardState,

@@ -14,7 +14,7 @@ import type { RaftInput } from "./core/effects.js";
 import { type ConfigEntry, encodeMembership } from "./core/membership.js";
 import { type MembersFile, neededFrom, toConfigEntry } from "./members-file.js";
 
-export interface RaftSnapshotsParts extends SnapshotTransfersDeps {
+export interface RaftSnapshotsDeps extends SnapshotTransfersDeps {
   readonly log: LogStore;
   readonly members: MembersFile;
 }
@@ -32,19 +32,19 @@ export interface SnapshotsHost extends SnapshotTransfersHost {
 
 /** Sends snapshots to members that need compacted entries, and installs received snapshots. */
 export class RaftSnapshots extends SnapshotTransfers {
-  readonly #parts: RaftSnapshotsParts;
+  readonly #deps: RaftSnapshotsDeps;
   readonly #host: SnapshotsHost;
 
-  private constructor(parts: RaftSnapshotsParts, host: SnapshotsHost, receiver: SnapshotReceiver) {
-    super(parts, host, receiver);
-    this.#parts = parts;
+  private constructor(deps: RaftSnapshotsDeps, host: SnapshotsHost, receiver: SnapshotReceiver) {
+    super(deps, host, receiver);
+    this.#deps = deps;
     this.#host = host;
   }
 
-  static async open(parts: RaftSnapshotsParts, host: SnapshotsHost): Promise<RaftSnapshots> {
+  static async open(deps: RaftSnapshotsDeps, host: SnapshotsHost): Promise<RaftSnapshots> {
     let made: RaftSnapshots | undefined;
-    const receiver = await openReceiver(parts, host, (snapshot) => made?.onReceived(snapshot));
-    made = new RaftSnapshots(parts, host, receiver);
+    const receiver = await openReceiver(deps, host, (snapshot) => made?.onReceived(snapshot));
+    made = new RaftSnapshots(deps, host, receiver);
     return made;
   }
 
@@ -68,7 +68,7 @@ export class RaftSnapshots extends SnapshotTransfers {
   #reached(sent: TransferOutcome): Position | null {
     if (sent.kind === "installed") return sent.position;
     if (sent.kind !== "not_needed") return null;
-    const term = this.#parts.log.termAt(sent.index);
+    const term = this.#deps.log.termAt(sent.index);
     return term === undefined ? null : { index: sent.index, term };
   }
 
@@ -95,7 +95,7 @@ export class RaftSnapshots extends SnapshotTransfers {
    * before the next. After a crash between any two, the next start completes the install.
    */
   async install(position: Position, config: ConfigEntry, keepTail: boolean): Promise<void> {
-    const { stateMachine, members, log } = this.#parts;
+    const { stateMachine, members, log } = this.#deps;
     const snapshot = this.take(position);
     if (snapshot === undefined) return;
     try {

@@ -5,38 +5,38 @@ import type { ReplicationError } from "../errors.js";
 import type { PeerMessage } from "../ports/index.js";
 import type { Health } from "../replicator.js";
 import { type Membership, memberIds } from "./core/membership.js";
-import { OwnAddress } from "./own-address.js";
+import { AddressAnnouncer } from "./own-address.js";
 
-export interface WhereaboutsParts {
+export interface MemberDirectoryDeps {
   readonly self: { readonly id: NodeId; readonly address: string };
   membership(): Membership;
   health(): Health;
   call(to: NodeId, message: PeerMessage): Promise<PeerMessage>;
   /** Runs an admin command on `node`. */
-  order(node: NodeId, order: Order): Promise<JsonValue | ReplicationError>;
+  sendCommand(node: NodeId, sendCommand: Order): Promise<JsonValue | ReplicationError>;
 }
 
 /** Exchanges member information that is not in the log: addresses, front ends and health. */
-export class Whereabouts {
-  readonly #parts: WhereaboutsParts;
+export class MemberDirectory {
+  readonly #deps: MemberDirectoryDeps;
   readonly #frontEnds: FrontEnds;
-  readonly #ownAddress: OwnAddress;
+  readonly #addressAnnouncer: AddressAnnouncer;
 
-  constructor(parts: WhereaboutsParts) {
-    const { self, membership, call, order } = parts;
-    this.#parts = parts;
+  constructor(deps: MemberDirectoryDeps) {
+    const { self, membership, call, sendCommand } = deps;
+    this.#deps = deps;
     this.#frontEnds = new FrontEnds({
       self: self.id,
       peers: () => memberIds(membership()).filter((id) => id !== self.id),
       call,
     });
-    this.#ownAddress = new OwnAddress({ self, membership, order });
+    this.#addressAnnouncer = new AddressAnnouncer({ self, membership, sendCommand });
   }
 
   /** Answers a query about this node. Returns undefined for other actions. */
-  tell(action: string): JsonValue | undefined {
+  queryLocal(action: string): JsonValue | undefined {
     if (action === "front ends") return this.#frontEnds.own;
-    return action === "describe" ? ({ ...this.#parts.health() } as never) : undefined;
+    return action === "describe" ? ({ ...this.#deps.health() } as never) : undefined;
   }
 
   /** Collects the front-end addresses of all members. */
@@ -45,6 +45,6 @@ export class Whereabouts {
   }
 
   tick(nowMs: number): void {
-    this.#ownAddress.tick(nowMs);
+    this.#addressAnnouncer.tick(nowMs);
   }
 }

@@ -3,9 +3,9 @@ import { ACCOUNTS, toAccounts } from "../accounts.js";
 import type { Mode, ModeHealth, ModeHost, Order, SettleOrder, SettleRead } from "../driver/mode.js";
 import type { Write } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
-import type { FormatFacts, LogStore } from "../ports/index.js";
+import type { FormatInfo, LogStore } from "../ports/index.js";
 import type { ReadLevel } from "../replicator.js";
-import { type LevelInForce, Upgrade } from "../upgrade/index.js";
+import { type FormatLevelCache, Upgrade } from "../upgrade/index.js";
 import type { StandaloneInput } from "./core/inputs.js";
 import type { StandaloneState } from "./core/state.js";
 import { standaloneCore } from "./core/step.js";
@@ -17,24 +17,24 @@ const NOTES: Readonly<Record<string, string>> = {
   stopping: "[replication] Stopping",
 };
 
-export interface StandaloneParts {
+export interface StandaloneDeps {
   readonly nodeId: NodeId;
   readonly log: LogStore;
   /** The state machine's format level, if it has one. */
-  readonly level?: LevelInForce | undefined;
+  readonly level?: FormatLevelCache | undefined;
 }
 
 /** The mode of a single node without peers. */
 export class StandaloneMode implements Mode<StandaloneState, StandaloneInput, never> {
   readonly core = standaloneCore;
-  readonly #parts: StandaloneParts;
+  readonly #deps: StandaloneDeps;
   readonly #upgrade: Upgrade;
   #host: ModeHost<StandaloneState, StandaloneInput> | undefined;
 
-  constructor(parts: StandaloneParts) {
-    this.#parts = parts;
+  constructor(deps: StandaloneDeps) {
+    this.#deps = deps;
     this.#upgrade = new Upgrade({
-      self: parts.nodeId,
+      self: deps.nodeId,
       level: this,
       others: async () => [],
       append: (write) => this.propose([write]),
@@ -46,15 +46,15 @@ export class StandaloneMode implements Mode<StandaloneState, StandaloneInput, ne
   }
 
   recovered(applied: Position): StandaloneInput {
-    const { hardState, last } = this.#parts.log;
-    const newest = this.#parts.level?.facts?.newest;
+    const { hardState, last } = this.#deps.log;
+    const newest = this.#deps.level?.facts?.newest;
     return { kind: "recovered", hard: hardState, last, applied, newest };
   }
 
   /** Reports a new store at the newest level, which its first entry will set. */
-  get facts(): FormatFacts | undefined {
-    const facts = this.#parts.level?.facts;
-    const isNew = this.#parts.log.last.index === 0;
+  get facts(): FormatInfo | undefined {
+    const facts = this.#deps.level?.facts;
+    const isNew = this.#deps.log.last.index === 0;
     return facts !== undefined && isNew ? { ...facts, level: facts.newest } : facts;
   }
 

@@ -4,5 +4,5 @@
  * their apply behavior at the same log index.
  */
 
-export { LevelInForce } from "./level-in-force.js";
-export { type MemberAnswer, type Neighbours, Upgrade, type UpgradeParts } from "./upgrade.js";
+export { FormatLevelCache } from "./level-in-force.js";
+export { type LinkedClusters, type MemberResponse, Upgrade, type UpgradeDeps } from "./upgrade.js";

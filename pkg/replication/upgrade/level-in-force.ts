@@ -1,27 +1,27 @@
-import type { FormatFacts, StateMachine } from "../ports/index.js";
+import type { FormatInfo, StateMachine } from "../ports/index.js";
 
 /** Caches the state machine's format level for synchronous access. */
-export class LevelInForce {
+export class FormatLevelCache {
   readonly #machine: Pick<StateMachine, "format">;
-  #facts: FormatFacts | undefined;
+  #format: FormatInfo | undefined;
 
   private constructor(machine: Pick<StateMachine, "format">) {
     this.#machine = machine;
   }
 
-  static async of(machine: Pick<StateMachine, "format">): Promise<LevelInForce> {
-    const level = new LevelInForce(machine);
-    await level.look();
+  static async of(machine: Pick<StateMachine, "format">): Promise<FormatLevelCache> {
+    const level = new FormatLevelCache(machine);
+    await level.refresh();
     return level;
   }
 
   /** Undefined if the state machine has no format levels. */
-  get facts(): FormatFacts | undefined {
-    return this.#facts;
+  get facts(): FormatInfo | undefined {
+    return this.#format;
   }
 
   /** Call after a `level` entry is applied or a snapshot is installed. */
-  async look(): Promise<void> {
-    this.#facts = await this.#machine.format?.();
+  async refresh(): Promise<void> {
+    this.#format = await this.#machine.format?.();
   }
 }

@@ -3,8 +3,8 @@ import { settle } from "../../../test/support/index.js";
 import type { JsonValue, NodeId } from "../../base/index.js";
 import type { Write } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
-import { decodeLevel, type FormatFacts } from "../ports/index.js";
-import { LevelInForce } from "./level-in-force.js";
+import { decodeLevel, type FormatInfo } from "../ports/index.js";
+import { FormatLevelCache } from "./level-in-force.js";
 import { Upgrade } from "./upgrade.js";
 
 const NEW = { level: 1, newest: 2 };
@@ -12,24 +12,24 @@ const OLD = new ReplicationError("CONFLICT", 'mode raft has no "format"');
 const SILENT = new ReplicationError("COMMIT_UNKNOWN", "b did not answer");
 
 /** Builds a leader with one other member. Its proposals are applied immediately. */
-async function lab(
+async function setup(
   answer: () => JsonValue | ReplicationError,
-  neighbour?: () => FormatFacts | ReplicationError,
+  neighbour?: () => FormatInfo | ReplicationError,
   newest = 2,
 ) {
   let level = 1;
-  const inForce = await LevelInForce.of({ format: () => ({ level, newest }) });
+  const cache = await FormatLevelCache.of({ format: () => ({ level, newest }) });
   const proposed: Write[] = [];
   const upgrade = new Upgrade({
     self: "a",
-    level: inForce,
+    level: cache,
     others: async () => [{ node: "b" as NodeId, answer: answer() }],
     neighbours: neighbour && (async () => [{ name: "region us", answer: neighbour() }]),
     append: (write) => {
       proposed.push(write);
       level = decodeLevel(write.payload)?.level ?? 0;
       const result = { index: 1, replayed: false, ok: true, value: null } as never;
-      void inForce.look().then(() => {
+      void cache.refresh().then(() => {
         write.onAnswer({ result, term: 1, durability: "quorum" });
       });
     },
@@ -38,7 +38,7 @@ async function lab(
 }
 
 it("UP-1 raises the level once every member supports it", async () => {
-  const { upgrade, proposed } = await lab(() => NEW);
+  const { upgrade, proposed } = await setup(() => NEW);
   expect(await upgrade.work("finish upgrade")?.()).toMatchObject({ level: 2, raised: true });
   expect(proposed).toMatchObject([{ kind: "level" }]);
   expect(await upgrade.work("finish upgrade")?.()).toMatchObject({ level: 2, raised: false });
@@ -51,7 +51,7 @@ it.each([
 ])(
   "UP-1 UP-2 refuses to raise the level while a member %s, and names it",
   async (_, answer, state, text) => {
-    const { upgrade, proposed } = await lab(() => answer);
+    const { upgrade, proposed } = await setup(() => answer);
     await expect(upgrade.work("finish upgrade")?.()).rejects.toMatchObject({
       code: "CONFLICT",
       message: expect.stringContaining(text),
@@ -65,7 +65,7 @@ it.each([
 
 it("UP-4 the first leader waits for silent members, and defers to the operator if one is older", async () => {
   let answer: JsonValue | ReplicationError = SILENT;
-  const { upgrade, proposed } = await lab(() => answer);
+  const { upgrade, proposed } = await setup(() => answer);
   const tick = async (atMs: number, readyIndex: number | null = 2) => {
     upgrade.tick(readyIndex, atMs);
     await settle();
@@ -79,7 +79,7 @@ it("UP-4 the first leader waits for silent members, and defers to the operator i
   await tick(4_000);
   expect(proposed).toHaveLength(1);
 
-  const mixed = await lab(() => answer);
+  const mixed = await setup(() => answer);
   answer = OLD;
   mixed.upgrade.tick(1, 0);
   await settle();
@@ -90,8 +90,8 @@ it("UP-4 the first leader waits for silent members, and defers to the operator i
 });
 
 it("UP-5 a region waits for the other regions, and follows one that has raised the level", async () => {
-  let other: FormatFacts | ReplicationError = SILENT;
-  const { upgrade, proposed } = await lab(
+  let other: FormatInfo | ReplicationError = SILENT;
+  const { upgrade, proposed } = await setup(
     () => NEW,
     () => other,
   );
@@ -109,7 +109,7 @@ it("UP-5 a region waits for the other regions, and follows one that has raised t
   await settle();
   expect(proposed).toHaveLength(1);
 
-  const late = await lab(() => OLD);
+  const late = await setup(() => OLD);
   expect(await late.upgrade.survey()).toEqual({ level: 1, newest: 1 });
   late.upgrade.follow(2);
   late.upgrade.tick(900, 5_000);
@@ -119,7 +119,7 @@ it("UP-5 a region waits for the other regions, and follows one that has raised t
 
 it("UP-4 a new cluster rises to the highest level that its oldest member supports", async () => {
   let member = NEW;
-  const { upgrade, proposed } = await lab(() => member, undefined, 3);
+  const { upgrade, proposed } = await setup(() => member, undefined, 3);
   upgrade.tick(1, 0);
   await settle();
   member = { level: 2, newest: 3 };
@@ -131,7 +131,7 @@ it("UP-4 a new cluster rises to the highest level that its oldest member support
 it.each([2, 3])(
   "UP-5 a region follows to level 2 and no further, with a member that supports %i",
   async (newest) => {
-    const { upgrade, proposed } = await lab(
+    const { upgrade, proposed } = await setup(
       () => ({ level: 1, newest }),
       () => ({ level: 2, newest: 2 }),
       3,

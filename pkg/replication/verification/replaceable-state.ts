@@ -5,7 +5,7 @@ import {
   type ComparableContent,
   type Digest,
   type Entry,
-  type FormatFacts,
+  type FormatInfo,
   type RegionLog,
   type SnapshotReader,
   type StateMachine,
@@ -32,7 +32,7 @@ export class ReplaceableState implements StateMachine {
   readonly #inner: StateMachine;
   readonly #logger: Logger;
   #lost: Lost | undefined;
-  #format: FormatFacts | undefined;
+  #format: FormatInfo | undefined;
 
   private constructor(inner: StateMachine, logger: Logger) {
     this.#inner = inner;
@@ -64,7 +64,7 @@ export class ReplaceableState implements StateMachine {
   }
 
   /** While the data is lost, returns the last known format. */
-  async format(): Promise<FormatFacts | undefined> {
+  async format(): Promise<FormatInfo | undefined> {
     if (this.#lost === undefined) this.#format = await this.#inner.format?.();
     return this.#format;
   }

@@ -1,6 +1,6 @@
 import { isSafeCount, renameKeys } from "../../base/index.js";
 import {
-  type ContentAnswers,
+  type ContentResults,
   MessageType,
   type PeerMessage,
   type PeerPayload,
@@ -165,7 +165,7 @@ function toResult(fields: PayloadFields, query: VerifyQuery): VerifyAnswers[keyo
   }
 }
 
-function toContentKeys(fields: PayloadFields): ContentAnswers["keys"] {
+function toContentKeys(fields: PayloadFields): ContentResults["keys"] {
   return fields.list("result", keysMax).map((item) => {
     const one = new PayloadFields(item, "verifyResponse.result");
     const key = toKey(one, one.value("key"));
@@ -173,7 +173,7 @@ function toContentKeys(fields: PayloadFields): ContentAnswers["keys"] {
   });
 }
 
-function toSamples(fields: PayloadFields, name: string): ContentAnswers["sample"] {
+function toSamples(fields: PayloadFields, name: string): ContentResults["sample"] {
   return fields.list(name, shards).map((item) => {
     const one = new PayloadFields(item, `verifyResponse.${name}`);
     return {

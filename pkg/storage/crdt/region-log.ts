@@ -2,9 +2,9 @@ import type { RegionId } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
 import type {
   ChangeLimits,
-  KeptChanges,
-  RegionFacts,
+  RegionInfo,
   RegionLog,
+  RetainedChanges,
 } from "../../replication/ports/index.js";
 import type { Connection, Statement } from "../sqlite/connection.js";
 import type { ChangeRun } from "./region-store.js";
@@ -25,7 +25,7 @@ export class WriterRegionLog implements RegionLog {
     );
   }
 
-  facts(): RegionFacts | undefined {
+  facts(): RegionInfo | undefined {
     const { region } = this.#rules;
     if (region === undefined) return undefined;
     const { settings, meta, floor, promotion } = region;
@@ -34,7 +34,7 @@ export class WriterRegionLog implements RegionLog {
     return this.#rules.hasUnpublishedSchema ? { ...facts, hasUnpublishedSchema: true } : facts;
   }
 
-  changes(origin: RegionId, after: number, limits: ChangeLimits): KeptChanges {
+  changes(origin: RegionId, after: number, limits: ChangeLimits): RetainedChanges {
     if (after < (this.#rules.region?.floor.get(origin) ?? 0)) throw notKept(origin, after + 1);
     const page = new Page(origin, after, limits);
     for (const run of this.#runs(origin, after)) if (!page.add(run)) break;

@@ -1,9 +1,9 @@
 import { crc32 } from "node:zlib";
 import { compareUtf8, type JsonValue, unreachable } from "../../base/index.js";
 import type {
-  ContentAnswers,
   ContentKey,
   ContentQuery,
+  ContentResults,
   ContentSums,
   ShardSample,
 } from "../../replication/ports/index.js";
@@ -54,7 +54,7 @@ export async function inspectContent<R>(
   source: ContentSource<R>,
   query: ContentQuery,
   pause: Pause,
-): Promise<ContentAnswers[keyof ContentAnswers]> {
+): Promise<ContentResults[keyof ContentResults]> {
   switch (query.kind) {
     case "sums":
       return sums(source, pause);

@@ -1,8 +1,8 @@
 import type { Position } from "../../base/index.js";
 import {
-  type ContentAnswers,
   type ContentCheck,
   type ContentQuery,
+  type ContentResults,
   StateMachineError,
 } from "../../replication/ports/index.js";
 import type { StateRules } from "../state-engine.js";
@@ -47,12 +47,12 @@ export class ContentView {
     }
   }
 
-  async inspect<Kind extends keyof ContentAnswers>(
+  async inspect<Kind extends keyof ContentResults>(
     query: ContentQuery & { readonly kind: Kind },
-  ): Promise<ContentAnswers[Kind]> {
+  ): Promise<ContentResults[Kind]> {
     const connection = this.#opened();
     const answer = await this.#model.inspect(connection, query, this.#pauseOn(connection));
-    return answer as ContentAnswers[Kind];
+    return answer as ContentResults[Kind];
   }
 
   /**

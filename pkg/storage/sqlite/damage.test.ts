@@ -7,7 +7,7 @@ import { Entries } from "../../../test/contract/entries.js";
 import { VirtualTime } from "../../../test/support/index.js";
 import { NO_POSITION } from "../../base/index.js";
 import { Scrubbing } from "../../replication/driver/scrubbing.js";
-import { type ContentCheck, isSound } from "../../replication/ports/index.js";
+import { type ContentCheck, isValidContent } from "../../replication/ports/index.js";
 import { noMetrics } from "../../runtime/index.js";
 import { openSqliteStorage } from "../open-sqlite-storage.js";
 import type { SqliteStorage } from "./sqlite-storage.js";
@@ -93,12 +93,12 @@ test("DG-2 a check reports corrupt records, missing records and missing label en
     await storage.close();
     return check;
   };
-  expect(isSound(await found())).toBe(true);
+  expect(isValidContent(await found())).toBe(true);
   expect(await found("UPDATE edges SET type = 'U'")).toMatchObject({ damaged: ["e:e"] });
   const missing = await found("DELETE FROM edges");
   expect(missing).toMatchObject({ damagedCount: 0, shards: [expect.any(Number)] });
   expect(await found("DELETE FROM node_labels WHERE node_id = 'a'")).toMatchObject({ lookUps: 1 });
-  expect(isSound(await found("DROP INDEX edges_by_to_type"))).toBe(true);
+  expect(isValidContent(await found("DROP INDEX edges_by_to_type"))).toBe(true);
   const stray = "INSERT INTO node_labels VALUES ('M', 'a')";
   expect(await found(stray)).toMatchObject({ lookUps: 1 });
   expect((await found("UPDATE applied SET effects = '[]'")).other).toHaveLength(1);
@@ -172,7 +172,7 @@ test("DG-6 rebuilds inconsistent secondary indexes when a command hits them", as
   const labels = ["L", "M"];
   await storage.applyBatch([entries.command([{ op: "put_node", id: "a", labels }])]);
   expect(await storage.getNode("a", NO_POSITION)).toMatchObject({ labels });
-  expect(isSound(await checkOf(storage))).toBe(true);
+  expect(isValidContent(await checkOf(storage))).toBe(true);
   await storage.close();
 });
 
@@ -188,7 +188,7 @@ test("DG-3 repairs bit flips, retained writes and indexes, but nothing that a ha
   const mended = await storage.content?.mend?.(await checkOf(storage));
   expect(mended).toEqual(expect.arrayContaining(['node "a"', 'node "long"']));
   await storage.content?.mend?.(await checkOf(storage));
-  expect(isSound(await checkOf(storage))).toBe(true);
+  expect(isValidContent(await checkOf(storage))).toBe(true);
   expect(await storage.getNode("a", NO_POSITION)).toMatchObject({ properties: { v: 1 } });
   expect(await storage.getNode("long", NO_POSITION)).toMatchObject({ properties: { v: LONG } });
   await storage.close();
@@ -216,7 +216,7 @@ test("DG-4 a store without checksums opens and passes the check", async () => {
   await storage.applyBatch([
     entries.command([{ op: "patch_node", id: "a", properties: { v: 5 } }]),
   ]);
-  expect(isSound(await checkOf(storage))).toBe(true);
+  expect(isValidContent(await checkOf(storage))).toBe(true);
   expect(await storage.changes(0 as never, 10)).toHaveLength(2);
   await storage.close();
 });

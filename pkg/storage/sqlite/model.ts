@@ -1,7 +1,7 @@
 import type {
-  ContentAnswers,
   ContentQuery,
   ContentRecord,
+  ContentResults,
   ContentSums,
   RegionLog,
 } from "../../replication/ports/index.js";
@@ -33,7 +33,7 @@ export interface SqliteModel<Rules extends StateRules> {
     connection: Connection,
     query: ContentQuery,
     pause: Pause,
-  ): Promise<ContentAnswers[keyof ContentAnswers]>;
+  ): Promise<ContentResults[keyof ContentResults]>;
   /**
    * Verifies all records and adds any corruption to `found`.
    * @returns the recomputed digest shards

@@ -4,7 +4,7 @@ import { basename, dirname, join } from "node:path";
 import type { Position } from "../../base/index.js";
 import {
   damageText,
-  isSound,
+  isValidContent,
   type SnapshotReader,
   StateMachineError,
 } from "../../replication/ports/index.js";
@@ -133,7 +133,7 @@ async function snapshotProblem(
       if (problem !== undefined) return problem;
       if (readState(copy) === undefined) return "the snapshot holds no state";
       const found = await checkStore(copy, converts ? growsFrom : { check: checkModel }, pause);
-      if (!isSound(found)) return `the snapshot contains corrupt data: ${damageText(found)}`;
+      if (!isValidContent(found)) return `the snapshot contains corrupt data: ${damageText(found)}`;
       copy.pragma("journal_mode = delete");
       return undefined;
     } finally {

@@ -7,7 +7,7 @@ import type {
   ComparableContent,
   Digest,
   Entry,
-  FormatFacts,
+  FormatInfo,
   RegionLog,
   SnapshotReader,
   StateMachine,
@@ -116,7 +116,7 @@ export class SqliteMachine<Rules extends StateRules, Reader> implements StateMac
     return this.#writer.applied;
   }
 
-  format(): FormatFacts | undefined {
+  format(): FormatInfo | undefined {
     return this.#writer.format;
   }
 

@@ -8,7 +8,7 @@ import {
   type ContentRecord,
   type Digest,
   type Entry,
-  type FormatFacts,
+  type FormatInfo,
   type RegionLog,
   StateMachineError,
 } from "../../replication/ports/index.js";
@@ -183,7 +183,7 @@ export class SqliteWriter<Rules extends StateRules> {
     return this.#store.regions;
   }
 
-  get format(): FormatFacts | undefined {
+  get format(): FormatInfo | undefined {
     return this.#engine.format;
   }
 

@@ -11,13 +11,13 @@ import {
   type ApplyResult,
   type ChangeLimits,
   type ComparableContent,
-  type ContentAnswers,
   type ContentCheck,
   type ContentQuery,
   type ContentRecord,
+  type ContentResults,
   type Digest,
   type Entry,
-  type FormatFacts,
+  type FormatInfo,
   type RegionLog,
   type SnapshotReader,
   type StateMachine,
@@ -170,8 +170,8 @@ class RemoteStateMachine implements StateMachine {
     this.applyAheadMax = applyAheadMax;
     const content: ComparableContent = {
       fix: () => client.call("contentFix", []),
-      inspect: <Kind extends keyof ContentAnswers>(query: ContentQuery & { kind: Kind }) =>
-        client.call<ContentAnswers[Kind]>("contentInspect", [query]),
+      inspect: <Kind extends keyof ContentResults>(query: ContentQuery & { kind: Kind }) =>
+        client.call<ContentResults[Kind]>("contentInspect", [query]),
       release: () => client.call("contentRelease", []),
       repair: (records, proof) => client.call("contentRepair", [records, proof]),
       ...(members.check && { check: () => client.call("contentCheck", []) }),
@@ -203,7 +203,7 @@ class RemoteStateMachine implements StateMachine {
     return this.#client.call("getWALPosition", []);
   }
 
-  format(): Promise<FormatFacts | undefined> {
+  format(): Promise<FormatInfo | undefined> {
     return this.#client.call("format", []);
   }
 

@@ -1,5 +1,5 @@
 import type { NodeId } from "../../base/index.js";
-import type { FormatFacts } from "../../replication/ports/index.js";
+import type { FormatInfo } from "../../replication/ports/index.js";
 import type {
   Address,
   Clock,
@@ -87,7 +87,7 @@ export interface TransportOptions {
    * This node's format levels, read at each handshake; peers with an incompatible level are
    * rejected. Omitted if the node applies no entries.
    */
-  readonly format?: { readonly facts: FormatFacts | undefined } | undefined;
+  readonly format?: { readonly facts: FormatInfo | undefined } | undefined;
   readonly limits?: Partial<TransportLimits> | undefined;
   readonly network: Network;
   readonly clock: Clock;

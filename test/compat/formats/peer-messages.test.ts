@@ -11,8 +11,8 @@ import { answerOrder, orderAt } from "../../../pkg/replication/driver/node-order
 import { TAKEN } from "../../../pkg/replication/driver/open-questions.js";
 import { ReplicationError } from "../../../pkg/replication/errors.js";
 import {
-  answersMessage,
-  answersOf,
+  decodeForwardResponse,
+  encodeForwardResponse,
   forwardedWrites,
   forwardMessage,
 } from "../../../pkg/replication/forwarding/forward-wire.js";
@@ -378,7 +378,7 @@ it("forwarded writes keep their bytes", () => {
     ({ payload }) => forwardedWrites(payload),
   );
   const { index } = position;
-  expectFrames<Parameters<typeof answersMessage>[0]>(
+  expectFrames<Parameters<typeof encodeForwardResponse>[0]>(
     "forward-responses",
     {
       applied: [
@@ -400,8 +400,8 @@ it("forwarded writes keep their bytes", () => {
       ],
       "not appended": [{ refused: new ReplicationError("NOT_LEADER", "why", { hint: "retry" }) }],
     },
-    answersMessage,
-    answersOf,
+    encodeForwardResponse,
+    decodeForwardResponse,
   );
 });
 

@@ -26,7 +26,7 @@ export const MUTATIONS: readonly Mutation[] = [
     seed: 1,
     rules: { voteAfter: (votedFor) => votedFor },
   },
-  { name: "no leader stickiness (FC-020)", seed: 92, rules: { isLoyal: never } },
+  { name: "no leader stickiness (FC-020)", seed: 92, rules: { hasLiveLeader: never } },
   {
     name: "messages are sent before the term and vote are durable (FC-002)",
     seed: 1,
@@ -57,7 +57,7 @@ export const MUTATIONS: readonly Mutation[] = [
     seed: 1,
     rules: { commitBound: (leaderCommit) => leaderCommit },
   },
-  { name: "no log consistency check", seed: 1, rules: { fits: always } },
+  { name: "no log consistency check", seed: 1, rules: { matchesPrevEntry: always } },
   {
     name: "a conflicting tail is kept",
     seed: 1,
@@ -68,8 +68,16 @@ export const MUTATIONS: readonly Mutation[] = [
     seed: 1,
     rules: { cutFrom: (_, afterPrev) => afterPrev },
   },
-  { name: "a leader of an older term is followed (FC-016)", seed: 491, rules: { obeys: always } },
-  { name: "votes of another term count (FC-010)", seed: 82, rules: { answersThisTerm: always } },
+  {
+    name: "a leader of an older term is followed (FC-016)",
+    seed: 491,
+    rules: { acceptsLeaderTerm: always },
+  },
+  {
+    name: "votes of another term count (FC-010)",
+    seed: 82,
+    rules: { isCurrentTermResponse: always },
+  },
   {
     name: "joint consensus uses only the new voters",
     seed: 18,
@@ -98,7 +106,7 @@ export const MUTATIONS: readonly Mutation[] = [
   {
     name: "a wiped voter still counts toward quorum (FC-071)",
     seed: 2,
-    rules: { speaksFor: always },
+    rules: { matchesDisk: always },
   },
   {
     name: "a membership change starts before the last one is committed (FC-063)",
@@ -145,9 +153,9 @@ export const MUTATIONS: readonly Mutation[] = [
   {
     name: "uncommitted writes stay pending after leadership is lost (FC-012)",
     seed: 1,
-    rules: { keepsWaiting: always },
+    rules: { staysPending: always },
   },
-  { name: "an old snapshot is installed (FC-055)", seed: 25, rules: { isNews: always } },
+  { name: "an old snapshot is installed (FC-055)", seed: 25, rules: { isNewerSnapshot: always } },
 ];
 
 export function mutate(mutation: Mutation): Rules {

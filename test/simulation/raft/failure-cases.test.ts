@@ -1,6 +1,9 @@
 import { describe, expect, it } from "vitest";
 import type { RequestId } from "../../../pkg/base/index.js";
-import { answersOf, forwardMessage } from "../../../pkg/replication/forwarding/index.js";
+import {
+  decodeForwardResponse,
+  forwardMessage,
+} from "../../../pkg/replication/forwarding/index.js";
 import { PayloadPacker } from "../../../pkg/replication/index.js";
 import type { RaftInput, RaftMessage } from "../../../pkg/replication/raft/index.js";
 import { encodeOperations } from "../../../pkg/storage/index.js";
@@ -151,7 +154,7 @@ describe("raft nodes: scripted failures", () => {
     const link = one.process?.transport?.connect(to) ?? expect.fail("it runs");
     const message = forwardMessage([{ payload: packer.take().bytes }]);
     const call = link.call(message, { timeoutMs: 1_000, priority: "normal" });
-    const [answer] = answersOf(await script.ended(call));
+    const [answer] = decodeForwardResponse(await script.ended(call));
     expect(answer).toMatchObject({ refused: { code: "NOT_LEADER" } });
     await script.elections(2);
     expect(stateOf(leader)?.log.last).toBe(last);

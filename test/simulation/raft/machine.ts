@@ -106,7 +106,7 @@ export class Machine {
     const { electionMs, heartbeatMs, leaseMs } = swarm.timing;
     this.#settings = {
       bootstrap,
-      founders: founders.map((founder) => ({ id: founder, address: addressOf(founder) })),
+      initialVoters: founders.map((founder) => ({ id: founder, address: addressOf(founder) })),
       address: this.address,
       electionTimeoutMs: electionMs,
       heartbeatMs,

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import type { NodeId } from "../../../pkg/base/index.js";
-import { type PeersParts, RaftPeers } from "../../../pkg/replication/raft/peers.js";
+import { RaftPeers, type RaftPeersDeps } from "../../../pkg/replication/raft/peers.js";
 import { noMetrics, silentLogger } from "../../../pkg/runtime/index.js";
 import { createTransport } from "../../../pkg/transport/index.js";
 import { SimNetwork, seededRandom, VirtualTime } from "../../support/index.js";
@@ -9,7 +9,7 @@ import { addressOf } from "./machine.js";
 const CALL_TIMEOUT_MS = 1_000;
 
 /** Returns the peer connections of one of two nodes that have no Raft core. */
-async function linked(configured: PeersParts["configured"] = []) {
+async function linked(configured: RaftPeersDeps["configured"] = []) {
   const time = new VirtualTime();
   const random = seededRandom("member-returns");
   const network = new SimNetwork({ time, random });
@@ -79,7 +79,7 @@ it("RB-14 a moved member is reached at its configured address, and keeps that co
   peers.setMembers([before]);
   for (let look = 0; look < 4 && !peers.isConnected(n2.id); look += 1) {
     await time.advance(CALL_TIMEOUT_MS);
-    peers.lookElsewhere();
+    peers.tryAlternateAddresses();
     await time.advance(100);
   }
   expect(peers.isConnected(n2.id)).toBe(true);

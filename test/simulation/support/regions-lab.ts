@@ -173,7 +173,7 @@ export class LabNode {
       diskId: `${this.name}-disk`,
       settings: {
         bootstrap: true,
-        founders: this.#lab
+        initialVoters: this.#lab
           .of(this.region)
           .map(({ id, name }) => ({ id, address: at(this.#settings.innerName ?? name) })),
         address: at(this.#settings.innerName ?? this.name),

@@ -3,8 +3,8 @@ import type {
   AcquireRequest,
   Arbiter,
   InSyncRequest,
-  LeaseAnswer,
   LeaseRecord,
+  LeaseResponse,
   PeerPayload,
   ReleaseRequest,
   RenewRequest,
@@ -72,19 +72,19 @@ export class EtcdArbiter implements Arbiter {
     this.#keys = { record: `${this.#prefix}/record`, holder: `${this.#prefix}/holder` };
   }
 
-  acquire(request: AcquireRequest): Promise<LeaseAnswer> {
+  acquire(request: AcquireRequest): Promise<LeaseResponse> {
     return this.#change({ kind: "acquire", ...request });
   }
 
-  renew(request: RenewRequest): Promise<LeaseAnswer> {
+  renew(request: RenewRequest): Promise<LeaseResponse> {
     return this.#change({ kind: "renew", ...request });
   }
 
-  recordInSync(request: InSyncRequest): Promise<LeaseAnswer> {
+  recordInSync(request: InSyncRequest): Promise<LeaseResponse> {
     return this.#change({ kind: "in_sync", ...request });
   }
 
-  release(request: ReleaseRequest): Promise<LeaseAnswer> {
+  release(request: ReleaseRequest): Promise<LeaseResponse> {
     return this.#change({ kind: "release", ...request });
   }
 
@@ -117,7 +117,7 @@ export class EtcdArbiter implements Arbiter {
     this.#deps.http.close();
   }
 
-  async #change(request: LeaseRequest): Promise<LeaseAnswer> {
+  async #change(request: LeaseRequest): Promise<LeaseResponse> {
     checkRequest(request);
     return this.#tryMembers(async () => {
       for (let attempt = 0; attempt < ARBITER_LIMITS.attemptsMax; attempt += 1) {
@@ -129,7 +129,7 @@ export class EtcdArbiter implements Arbiter {
   }
 
   /** @returns undefined if the record was changed concurrently */
-  async #attempt(request: LeaseRequest): Promise<LeaseAnswer | undefined> {
+  async #attempt(request: LeaseRequest): Promise<LeaseResponse | undefined> {
     const current = await this.#readKeys();
     const next = decide(current, request);
     if (next === undefined) return { ok: false, record: recordOf(current) };

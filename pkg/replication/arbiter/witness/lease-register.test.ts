@@ -4,7 +4,7 @@ import { type Clock, noMetrics } from "../../../runtime/index.js";
 import { seededRandom } from "../../../simulation/seeded-random.js";
 import { SimDisk } from "../../../simulation/sim-disk.js";
 import { VirtualTime } from "../../../simulation/virtual-time.js";
-import type { LeaseAnswer, LeaseRecord } from "../../ports/index.js";
+import type { LeaseRecord, LeaseResponse } from "../../ports/index.js";
 import { MessageType } from "../../ports/index.js";
 import { ARBITER_LIMITS } from "../limits.js";
 import { LeaseRegister } from "./lease-register.js";
@@ -41,12 +41,12 @@ class World {
     return this.time.run(promise, LIMIT);
   }
 
-  take(register: LeaseRegister, candidate = A, inSync = [A, B]): Promise<LeaseAnswer> {
+  take(register: LeaseRegister, candidate = A, inSync = [A, B]): Promise<LeaseResponse> {
     const request = { candidate, epoch: toTerm(0), inSync, ttlMs: TTL_MS };
     return this.run(register.ask("c", { kind: "acquire", ...request }));
   }
 
-  renew(register: LeaseRegister, holder: NodeId, epoch: number): Promise<LeaseAnswer> {
+  renew(register: LeaseRegister, holder: NodeId, epoch: number): Promise<LeaseResponse> {
     const request = { holder, epoch: toTerm(epoch), ttlMs: TTL_MS };
     return this.run(register.ask("c", { kind: "renew", ...request }));
   }

@@ -1,5 +1,5 @@
 import type { Cancel, Clock, FileSystem, Metrics, Timers } from "../../../runtime/index.js";
-import { ArbiterError, type LeaseAnswer, type LeaseRecord } from "../../ports/index.js";
+import { ArbiterError, type LeaseRecord, type LeaseResponse } from "../../ports/index.js";
 import {
   checkRequest,
   decide,
@@ -76,7 +76,7 @@ export class LeaseRegister {
   }
 
   /** @throws ArbiterError `INVALID`, `REFUSED` (no effect), `UNREACHABLE` (unknown outcome) */
-  async ask(cluster: string, request: LeaseRequest): Promise<LeaseAnswer> {
+  async ask(cluster: string, request: LeaseRequest): Promise<LeaseResponse> {
     checkRequest(request);
     return this.#serialized(cluster, async (slot) => {
       const response = await this.#execute(cluster, slot, request);
@@ -160,7 +160,7 @@ export class LeaseRegister {
     return turn;
   }
 
-  async #execute(cluster: string, slot: Slot, request: LeaseRequest): Promise<LeaseAnswer> {
+  async #execute(cluster: string, slot: Slot, request: LeaseRequest): Promise<LeaseResponse> {
     const next = decide(this.#state(slot), request);
     if (next === undefined) return { ok: false, record: recordOf(this.#state(slot)) };
     if (!sameStored(slot.stored, next)) await this.#persist(cluster, next);

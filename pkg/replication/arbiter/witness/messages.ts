@@ -1,4 +1,4 @@
-import type { LeaseAnswer, LeaseRecord, PeerMessage } from "../../ports/index.js";
+import type { LeaseRecord, LeaseResponse, PeerMessage } from "../../ports/index.js";
 import { MessageType } from "../../ports/index.js";
 import { PayloadFields } from "../../wire/index.js";
 import type { LeaseRequest } from "../lease.js";
@@ -55,12 +55,12 @@ function claim(fields: PayloadFields) {
   return { holder: fields.nodeId("holder"), epoch: fields.term("epoch") };
 }
 
-export function responseMessage({ ok, record }: LeaseAnswer): PeerMessage {
+export function responseMessage({ ok, record }: LeaseResponse): PeerMessage {
   return { type: MessageType.leaseResponse, payload: { ok, ...record } };
 }
 
 /** @throws ReplicationError `INVALID` naming the field */
-export function toResponse(message: PeerMessage): LeaseAnswer {
+export function toResponse(message: PeerMessage): LeaseResponse {
   const fields = new PayloadFields(message.payload, "leaseResponse");
   return { ok: fields.flag("ok"), record: toLeaseRecord(fields) };
 }

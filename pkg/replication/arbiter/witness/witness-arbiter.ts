@@ -6,8 +6,8 @@ import {
   ArbiterError,
   type ArbiterErrorCode,
   type InSyncRequest,
-  type LeaseAnswer,
   type LeaseRecord,
+  type LeaseResponse,
   type PeerConnection,
   type ReleaseRequest,
   type RenewRequest,
@@ -44,19 +44,19 @@ export class WitnessArbiter implements Arbiter {
     this.#connection = deps.transport.connect({ address: deps.address, appliesNothing: true });
   }
 
-  acquire(request: AcquireRequest): Promise<LeaseAnswer> {
+  acquire(request: AcquireRequest): Promise<LeaseResponse> {
     return this.#change({ kind: "acquire", ...request });
   }
 
-  renew(request: RenewRequest): Promise<LeaseAnswer> {
+  renew(request: RenewRequest): Promise<LeaseResponse> {
     return this.#change({ kind: "renew", ...request });
   }
 
-  recordInSync(request: InSyncRequest): Promise<LeaseAnswer> {
+  recordInSync(request: InSyncRequest): Promise<LeaseResponse> {
     return this.#change({ kind: "in_sync", ...request });
   }
 
-  release(request: ReleaseRequest): Promise<LeaseAnswer> {
+  release(request: ReleaseRequest): Promise<LeaseResponse> {
     return this.#change({ kind: "release", ...request });
   }
 
@@ -90,12 +90,16 @@ export class WitnessArbiter implements Arbiter {
     return this.#closing;
   }
 
-  async #change(request: LeaseRequest): Promise<LeaseAnswer> {
+  async #change(request: LeaseRequest): Promise<LeaseResponse> {
     checkRequest(request);
     return this.#call(request);
   }
 
-  async #call(request: WitnessRequest, heldOpenMs = 0, signal?: AbortSignal): Promise<LeaseAnswer> {
+  async #call(
+    request: WitnessRequest,
+    heldOpenMs = 0,
+    signal?: AbortSignal,
+  ): Promise<LeaseResponse> {
     if (this.#closing !== undefined) throw new ArbiterError("CLOSED", "the arbiter is closed");
     const timeoutMs = this.#deps.timeoutMs + heldOpenMs;
     const priority = request.kind === "wait" ? "normal" : "urgent";

@@ -1,5 +1,5 @@
 import type { LogIndex } from "../../../base/index.js";
-import { applyUpTo, releaseReads, retryApply, takeApplied } from "../../core/applying.js";
+import { applyUpTo, markApplied, releaseReads, retryApply } from "../../core/applying.js";
 import type { Durability } from "../../core/state.js";
 import { refuse } from "../../core/turn.js";
 import type { HaInput } from "./effects.js";
@@ -94,7 +94,7 @@ export function onApplied(turn: Turn, input: Of<"applied">): void {
   const mayAcknowledge = s.waiting.length > 0 && rules.mayAcknowledge(hasAuthority(turn));
   const positions = highestPositions(turn);
   const deferred: DeferredAck[] = [];
-  takeApplied(turn, input.upTo.index, ({ first, term, tickets, wants }, offset) => {
+  markApplied(turn, input.upTo.index, ({ first, term, tickets, wants }, offset) => {
     const index = (first + offset) as LogIndex;
     const ticket = tickets[offset] as number;
     const requested = wants?.[offset] ?? null;

@@ -1,5 +1,5 @@
 import type { LogIndex, Term } from "../../../base/index.js";
-import { recoverLog, refuseTail, takePersisted } from "../../core/log.js";
+import { markPersisted, recoverLog, refuseTail } from "../../core/log.js";
 import { note, releaseHeld, setLead } from "../../core/turn.js";
 import { onTruncated } from "../../progress/index.js";
 import { advanceCommit, applyCommitted } from "./commit.js";
@@ -40,7 +40,7 @@ export function onRecovered(turn: Turn, input: Of<"recovered">): void {
 export function onPersisted(turn: Turn, input: Of<"persisted">): void {
   const { s } = turn;
   const before = s.durable;
-  if (!takePersisted(turn, input.seq)) return;
+  if (!markPersisted(turn, input.seq)) return;
   s.logged = Math.max(s.logged, s.durable) as LogIndex;
   if (s.phase === "starting") s.phase = "ready";
   if (s.lead === null && s.aligned && s.follow !== null) {

@@ -4,7 +4,7 @@ import {
   createProgress,
   lastPosition,
   onAcknowledged,
-  onRoundAnswered,
+  onHeartbeatAcknowledged,
 } from "../../progress/index.js";
 import type { HaHeartbeatResponse, WalAck } from "../messages.js";
 import { definitelyInSync, hasAuthority } from "./failover/authority.js";
@@ -63,7 +63,7 @@ export function onHeartbeatResponse(turn: Turn, from: NodeId, response: HaHeartb
   if (!now.aligned) return;
   const round = { at: response.at, verified: response.received };
   const { heartbeatTicks } = turn.options.ticks;
-  setPeer(turn, from, { progress: onRoundAnswered(now.progress, round, heartbeatTicks) });
+  setPeer(turn, from, { progress: onHeartbeatAcknowledged(now.progress, round, heartbeatTicks) });
   replicateTo(turn, from);
 }
 

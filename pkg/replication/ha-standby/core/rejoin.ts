@@ -1,5 +1,5 @@
 import type { LogIndex, Position } from "../../../base/index.js";
-import { cutLog } from "../../core/log.js";
+import { truncateLog } from "../../core/log.js";
 import { note } from "../../core/turn.js";
 import { compacted, type LogTerms, lastPosition, termAt } from "../../progress/index.js";
 import type { EpochTable } from "../messages.js";
@@ -77,7 +77,7 @@ function truncateOrFetchSnapshot(turn: Turn, from: LogIndex, cutFrom: LogIndex |
     return;
   }
   if (from <= s.log.last) {
-    cutLog(turn, from);
+    truncateLog(turn, from);
     note(turn, "tail_dropped", `entries from ${from} on diverge from the primary's log`);
   }
   becomeAligned(turn);

@@ -1,5 +1,5 @@
 import type { NodeId } from "../../../base/index.js";
-import { askEntries, type EntriesSent, takeSent } from "../../core/sending.js";
+import { type EntriesSent, markSent, requestEntries } from "../../core/sending.js";
 import { leadershipOf, setPeer } from "../../core/turn.js";
 import { maySend, toProbe } from "../../progress/index.js";
 import type { Turn } from "./turn.js";
@@ -11,7 +11,7 @@ export function replicateTo(turn: Turn, to: NodeId): void {
   if (peer === undefined || !peer.aligned || !maySend(peer.progress, options.limits)) return;
   if (peer.progress.next > s.log.last) return;
   // The entries are compacted. The next epoch table makes the standby request a snapshot.
-  if (!askEntries(turn, to, peer.progress)) setPeer(turn, to, { aligned: false });
+  if (!requestEntries(turn, to, peer.progress)) setPeer(turn, to, { aligned: false });
 }
 
 export function replicateAll(turn: Turn): void {
@@ -19,7 +19,7 @@ export function replicateAll(turn: Turn): void {
 }
 
 export function onEntriesSent(turn: Turn, input: EntriesSent): void {
-  if (takeSent(turn, input)) replicateTo(turn, input.to);
+  if (markSent(turn, input)) replicateTo(turn, input.to);
 }
 
 /** Batches in flight may be lost. Pause the stream until the next heartbeat response. */

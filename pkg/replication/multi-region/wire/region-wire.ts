@@ -1,6 +1,6 @@
 import { isSafeCount, parseRegionId, type RegionId, unreachable } from "../../../base/index.js";
 import {
-  type FormatFacts,
+  type FormatInfo,
   MessageType,
   type PeerMessage,
   type PeerPayload,
@@ -24,7 +24,7 @@ export interface RegionAgreement {
 export interface RegionRemarks {
   readonly agreement?: RegionAgreement | undefined;
   readonly promotion?: Promotion | undefined;
-  readonly format?: FormatFacts | undefined;
+  readonly format?: FormatInfo | undefined;
   /** The answer is to say what all members there can apply, not only who answers. */
   readonly survey?: boolean | undefined;
 }
@@ -61,7 +61,7 @@ export function readRemarks(payload: PeerPayload): RegionRemarks {
 }
 
 /** Of the node that answers, or of all members there if that was asked for. */
-export function readAnswerFormat(payload: PeerPayload): FormatFacts {
+export function readAnswerFormat(payload: PeerPayload): FormatInfo {
   return toFormat(new PayloadFields(payload, "region_changes_response").value("format"));
 }
 
@@ -93,7 +93,7 @@ export function readChangesFrame(payload: PeerPayload): ChangesMessage {
   return { from: readRegion(fields, "from"), contains: readVector(fields, "contains"), runs };
 }
 
-export function toAnswerFrame(answer: ChangesAnswer, format?: FormatFacts): PeerMessage {
+export function toAnswerFrame(answer: ChangesAnswer, format?: FormatInfo): PeerMessage {
   const told = answerPayload(answer);
   const payload = format === undefined ? told : { ...told, format: { ...format } };
   return { type: MessageType.regionChangesResponse, payload };

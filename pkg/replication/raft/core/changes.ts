@@ -22,8 +22,8 @@ type Of<Kind extends RaftInput["kind"]> = Extract<RaftInput, { kind: Kind }>;
 type Refusal = { readonly code: ErrorCode; readonly reason: string; readonly hint?: string };
 type Planned = { readonly membership: Membership } | Refusal;
 
-const AGAIN = "run the command again in a moment";
-const LOOK = "list the members: nornicctl member list";
+const RETRY_HINT = "run the command again in a moment";
+const LIST_MEMBERS_HINT = "list the members: nornicctl member list";
 
 /**
  * RA-19: allows one change at a time, through the log, and refuses one that would lose the quorum.
@@ -31,17 +31,17 @@ const LOOK = "list the members: nornicctl member list";
 export function onChangeMembers(turn: Turn, input: Of<"change_members">): void {
   const { s } = turn;
   const { ticket, change } = input;
-  const refusal = notNow(turn);
+  const refusal = checkCanChange(turn);
   if (refusal !== undefined) {
-    refuse(turn, [ticket], refusal.code, refusal.reason, refusal.hint ?? AGAIN);
+    refuse(turn, [ticket], refusal.code, refusal.reason, refusal.hint ?? RETRY_HINT);
     return;
   }
   const planned = planChange(membershipOf(s), change);
   if ("code" in planned) {
-    refuse(turn, [ticket], planned.code, planned.reason, planned.hint ?? LOOK);
+    refuse(turn, [ticket], planned.code, planned.reason, planned.hint ?? LIST_MEMBERS_HINT);
     return;
   }
-  if (isJoint(planned.membership) && !isLive(turn, planned.membership)) {
+  if (isJoint(planned.membership) && !hasActiveQuorum(turn, planned.membership)) {
     const reason =
       "too few of the remaining voters are responding; the change would stop all writes";
     refuse(
@@ -57,7 +57,7 @@ export function onChangeMembers(turn: Turn, input: Of<"change_members">): void {
   proposeMembership(turn, planned.membership, describe(change));
 }
 
-function notNow(turn: Turn): Refusal | undefined {
+function checkCanChange(turn: Turn): Refusal | undefined {
   const { s } = turn;
   if (s.lead === null) {
     if (s.leader === null) {
@@ -85,60 +85,64 @@ function mayChange(turn: Turn): boolean {
   });
 }
 
-function planChange(now: Membership, change: MemberChange): Planned {
+function planChange(current: Membership, change: MemberChange): Planned {
   const { id } = change;
-  const isVoter = now.voters.some((member) => member.id === id);
+  const isVoter = current.voters.some((member) => member.id === id);
   if (change.kind === "add") {
-    if (includes(now, id)) return { code: "CONFLICT", reason: `${id} is already a member` };
-    if (memberIds(now).length >= MEMBERS_MAX) {
+    if (includes(current, id)) return { code: "CONFLICT", reason: `${id} is already a member` };
+    if (memberIds(current).length >= MEMBERS_MAX) {
       return { code: "INVALID", reason: `a cluster has at most ${MEMBERS_MAX} members` };
     }
     const { address, voter } = change;
-    const other = whoIsAt(now, address);
+    const other = memberAt(current, address);
     if (other !== undefined) {
       const hint = `give the address of ${id}, or remove ${other} first: nornicctl member remove ${other}`;
       return { code: "CONFLICT", reason: `${address} is the address of ${other}`, hint };
     }
     const learner: Learner = { id, address, disk: null, promote: voter };
-    return { membership: { ...now, learners: [...now.learners, learner] } };
+    return { membership: { ...current, learners: [...current.learners, learner] } };
   }
-  if (!includes(now, id)) return { code: "NOT_FOUND", reason: `${id} is not a member` };
-  if (change.kind === "address") return { membership: moved(now, id, change.address) };
+  if (!includes(current, id)) return { code: "NOT_FOUND", reason: `${id} is not a member` };
+  if (change.kind === "address") return { membership: withAddress(current, id, change.address) };
   if (change.kind === "promote") {
     if (isVoter) return { code: "CONFLICT", reason: `${id} is already a voter` };
-    const learners = now.learners.map((one) => (one.id === id ? { ...one, promote: true } : one));
-    return { membership: { ...now, learners } };
+    const learners = current.learners.map((one) =>
+      one.id === id ? { ...one, promote: true } : one,
+    );
+    return { membership: { ...current, learners } };
   }
   if (!isVoter) {
-    const others = now.learners.filter((one) => one.id !== id);
-    if (change.kind === "remove") return { membership: { ...now, learners: others } };
+    const others = current.learners.filter((one) => one.id !== id);
+    if (change.kind === "remove") return { membership: { ...current, learners: others } };
     return { code: "CONFLICT", reason: `${id} is already a learner` };
   }
-  if (now.voters.length === 1) return { code: "INVALID", reason: `${id} is the last voter` };
-  return { membership: withoutVote(now, id, change.kind === "demote" ? { promote: false } : null) };
+  if (current.voters.length === 1) return { code: "INVALID", reason: `${id} is the last voter` };
+  return {
+    membership: withoutVote(current, id, change.kind === "demote" ? { promote: false } : null),
+  };
 }
 
 /** Builds the joint configuration in which `id` is demoted to learner or removed. */
 function withoutVote(
-  now: Membership,
+  current: Membership,
   id: NodeId,
-  stays: { readonly promote: boolean } | null,
+  asLearner: { readonly promote: boolean } | null,
 ): Membership {
-  const voters = now.voters.filter((member) => member.id !== id);
-  const member = now.voters.find((one) => one.id === id) as Member;
-  const learner = stays === null ? [] : [{ ...member, disk: null, ...stays }];
-  return { voters, outgoing: now.voters, learners: [...now.learners, ...learner] };
+  const voters = current.voters.filter((member) => member.id !== id);
+  const member = current.voters.find((one) => one.id === id) as Member;
+  const learner = asLearner === null ? [] : [{ ...member, disk: null, ...asLearner }];
+  return { voters, outgoing: current.voters, learners: [...current.learners, ...learner] };
 }
 
-function moved(now: Membership, id: NodeId, address: string): Membership {
+function withAddress(current: Membership, id: NodeId, address: string): Membership {
   const move = <M extends Member>(member: M): M =>
     member.id === id ? { ...member, address } : member;
-  const { voters, outgoing, learners } = now;
+  const { voters, outgoing, learners } = current;
   return { voters: voters.map(move), outgoing: outgoing.map(move), learners: learners.map(move) };
 }
 
-function whoIsAt(now: Membership, address: string): NodeId | undefined {
-  const all = [...now.voters, ...now.outgoing, ...now.learners];
+function memberAt(current: Membership, address: string): NodeId | undefined {
+  const all = [...current.voters, ...current.outgoing, ...current.learners];
   return all.find((member) => member.address === address)?.id;
 }
 
@@ -147,14 +151,14 @@ function describe(change: MemberChange): string {
 }
 
 /** True if the currently active members form a quorum of `membership`. */
-function isLive(turn: Turn, membership: Membership): boolean {
+function hasActiveQuorum(turn: Turn, membership: Membership): boolean {
   const { s, options, rules } = turn;
   const { peers } = leadershipOf(turn);
   return hasQuorum(membership, (member) => {
     if (member.id === options.id) return true;
     const peer = peers.get(member.id);
     if (peer === undefined || !isActive(s, peer, options.ticks.electionTicks)) return false;
-    return rules.speaksFor(member, peer.disk, false);
+    return rules.matchesDisk(member, peer.disk, false);
   });
 }
 
@@ -172,7 +176,7 @@ function proposeMembership(turn: Turn, membership: Membership, reason: string): 
 /**
  * RA-19, RA-22: once a configuration is committed, leaves joint consensus or completes the change.
  */
-export function settleMembership(turn: Turn): void {
+export function onMembershipCommitted(turn: Turn): void {
   const { s } = turn;
   const lead = leadershipOf(turn);
   if (configIndexOf(s) > s.hard.commit || s.hard.commit < lead.readyIndex) return;
@@ -193,33 +197,35 @@ export function settleMembership(turn: Turn): void {
 }
 
 /** RA-18, RA-26: proposes the leader's automatic membership changes, one at a time. */
-export function tendMembership(turn: Turn): void {
+export function reconcileMembership(turn: Turn): void {
   const { s } = turn;
   // Retry: a full disk may have refused the entry that leaves joint consensus.
-  settleMembership(turn);
+  onMembershipCommitted(turn);
   if (leadershipOf(turn).transfer !== null || !mayChange(turn)) return;
   const membership = membershipOf(s);
   const planned =
-    sealDisks(turn, membership) ?? replaceWiped(turn, membership) ?? promoteOne(turn, membership);
+    recordDiskIds(turn, membership) ??
+    demoteWipedVoter(turn, membership) ??
+    promoteCaughtUpLearner(turn, membership);
   if (planned !== undefined) proposeMembership(turn, planned.membership, planned.reason);
 }
 
-type Tended = { readonly membership: Membership; readonly reason: string } | undefined;
+type AutomaticChange = { readonly membership: Membership; readonly reason: string } | undefined;
 
 /** Records the disk id of each initial voter that was absent at bootstrap, so that it counts. */
-function sealDisks(turn: Turn, membership: Membership): Tended {
+function recordDiskIds(turn: Turn, membership: Membership): AutomaticChange {
   const { peers } = leadershipOf(turn);
-  const sealed = membership.voters.map((member) =>
+  const recorded = membership.voters.map((member) =>
     member.disk === null ? { ...member, disk: peers.get(member.id)?.disk ?? null } : member,
   );
-  const changed = sealed.some((member, at) => member.disk !== membership.voters[at]?.disk);
+  const changed = recorded.some((member, at) => member.disk !== membership.voters[at]?.disk);
   return changed
-    ? { membership: { ...membership, voters: sealed }, reason: "disks known" }
+    ? { membership: { ...membership, voters: recorded }, reason: "disks known" }
     : undefined;
 }
 
 /** Demotes a voter that returned with a new disk id: it has lost its vote and its log. */
-function replaceWiped(turn: Turn, membership: Membership): Tended {
+function demoteWipedVoter(turn: Turn, membership: Membership): AutomaticChange {
   const { s, options } = turn;
   const { peers } = leadershipOf(turn);
   const wiped = membership.voters.find((member) => {
@@ -229,11 +235,11 @@ function replaceWiped(turn: Turn, membership: Membership): Tended {
   });
   if (wiped === undefined || membership.voters.length === 1) return undefined;
   const planned = withoutVote(membership, wiped.id, { promote: true });
-  if (!isLive(turn, planned)) return undefined;
+  if (!hasActiveQuorum(turn, planned)) return undefined;
   return { membership: planned, reason: `${wiped.id} has a new disk` };
 }
 
-function promoteOne(turn: Turn, membership: Membership): Tended {
+function promoteCaughtUpLearner(turn: Turn, membership: Membership): AutomaticChange {
   const { s, options } = turn;
   const { peers } = leadershipOf(turn);
   const ready = membership.learners.find((learner) => {

@@ -1,6 +1,6 @@
 import type { LogIndex } from "../../../base/index.js";
-import { applyUpTo, releaseReads, retryApply, takeApplied } from "../../core/applying.js";
-import type { Waiting } from "../../core/state.js";
+import { applyUpTo, markApplied, releaseReads, retryApply } from "../../core/applying.js";
+import type { PendingBatch } from "../../core/state.js";
 import { termAt } from "../../progress/index.js";
 import type { RaftInput } from "./effects.js";
 import { reachedByQuorum } from "./leader-quorum.js";
@@ -26,30 +26,34 @@ export function setCommit(turn: Turn, index: LogIndex): void {
   const { term, votedFor, commit, epoch } = turn.s.hard;
   if (index <= commit) return;
   turn.s.hard = { term, votedFor, commit: index, epoch };
-  applyMore(turn);
+  applyCommitted(turn);
 }
 
 /** RA-11: applies committed, durable entries, except during a snapshot install. */
-export function applyMore(turn: Turn): void {
-  if (turn.s.installing === null) applyUpTo(turn, appliable(turn));
+export function applyCommitted(turn: Turn): void {
+  if (turn.s.installing === null) applyUpTo(turn, applicableIndex(turn));
 }
 
 export function onApplyRetry(turn: Turn): void {
-  if (turn.s.installing === null) retryApply(turn, appliable(turn));
+  if (turn.s.installing === null) retryApply(turn, applicableIndex(turn));
 }
 
-function appliable({ s, rules }: Turn): LogIndex {
+function applicableIndex({ s, rules }: Turn): LogIndex {
   return rules.mayApply(s.hard.commit, s.durable) as LogIndex;
 }
 
 /** RA-12: acknowledges each write once, after it is applied locally, with the term of its entry. */
 export function onApplied(turn: Turn, input: Of<"applied">): void {
-  takeApplied(turn, input.upTo.index, (batch, offset) => answer(turn, batch, offset));
-  answerReads(turn);
-  applyMore(turn);
+  markApplied(turn, input.upTo.index, (batch, offset) => acknowledgeWrite(turn, batch, offset));
+  releaseReadyReads(turn);
+  applyCommitted(turn);
 }
 
-function answer(turn: Turn, { first, term, tickets }: Waiting, offset: number): void {
+function acknowledgeWrite(
+  turn: Turn,
+  { first, term, tickets }: PendingBatch,
+  offset: number,
+): void {
   turn.effects.push({
     kind: "answer",
     ticket: tickets[offset] as number,
@@ -60,6 +64,6 @@ function answer(turn: Turn, { first, term, tickets }: Waiting, offset: number): 
 }
 
 /** RA-16: releases the confirmed reads whose read index has been applied. */
-export function answerReads(turn: Turn): void {
+export function releaseReadyReads(turn: Turn): void {
   if (turn.s.readyReads.length > 0) releaseReads(turn, turn.rules.hasReached);
 }

@@ -1,16 +1,16 @@
 import type { LogIndex, Term } from "../../../base/index.js";
-import { recoverLog, refuseTail, takePersisted } from "../../core/log.js";
+import { markPersisted, recoverLog, refuseTail } from "../../core/log.js";
 import { leadershipOf, note, refuse, releaseHeld, setPeer } from "../../core/turn.js";
 import { FULL } from "../../driver/obstacles.js";
 import { onTruncated } from "../../progress/index.js";
-import { advanceCommit, applyMore } from "./commit.js";
+import { advanceCommit, applyCommitted } from "./commit.js";
 import type { RaftInput } from "./effects.js";
 import { countOwnVote } from "./election.js";
-import { followCommit, payAcknowledgement } from "./follower.js";
-import { foundingMembership } from "./membership.js";
+import { followCommit, sendPendingAck } from "./follower.js";
+import { bootstrapMembership } from "./membership.js";
 import { syncPeers } from "./peers.js";
 import { becomeFollower, restartElectionTimer } from "./roles.js";
-import { appendMembership, isFresh, type Turn } from "./turn.js";
+import { appendMembership, isBootstrapLog, type Turn } from "./turn.js";
 
 type Of<Kind extends RaftInput["kind"]> = Extract<RaftInput, { kind: Kind }>;
 
@@ -24,18 +24,18 @@ export function onRecovered(turn: Turn, input: Of<"recovered">): void {
     note(turn, "log_lost", reason);
   }
   const { electionTicks } = options.ticks;
-  s.sinceLeader = isFresh(s) ? electionTicks : rules.heardAtRestart(electionTicks);
+  s.sinceLeader = isBootstrapLog(s) ? electionTicks : rules.leaderSilenceAtRestart(electionTicks);
   // After a conversion from HA standby, `votedFor` names the last primary and is not a Raft vote.
   const hasVoted = s.hard.votedFor !== null && s.hard.epoch < s.hard.term;
   if (!options.bootstrap || s.configs.length > 0 || hasVoted || s.lost) return;
-  if (last.index === 0 && s.hard.term <= 1) found(turn);
-  else if (options.founders.length === 1) foundOver(turn);
+  if (last.index === 0 && s.hard.term <= 1) bootstrapCluster(turn);
+  else if (options.founders.length === 1) bootstrapOverLog(turn);
 }
 
 /** RA-18: all initial voters write the same first entry, so any start order yields one cluster. */
-function found(turn: Turn): void {
+function bootstrapCluster(turn: Turn): void {
   const { s, options } = turn;
-  const membership = foundingMembership(options.founders);
+  const membership = bootstrapMembership(options.founders);
   s.hard = { ...s.hard, term: 1 as Term };
   appendMembership(turn, membership);
   const members = membership.voters.map((member) => member.id).join(", ");
@@ -43,29 +43,33 @@ function found(turn: Turn): void {
 }
 
 /** RA-32: bootstraps a single-node cluster on top of this node's existing log. */
-function foundOver(turn: Turn): void {
+function bootstrapOverLog(turn: Turn): void {
   const { s, options } = turn;
   const voters = options.founders.map((member) => ({ ...member, disk: options.disk }));
   s.hard = { ...s.hard, term: (s.hard.term + 1) as Term, votedFor: null };
-  const had = s.log.last;
+  const existingEntries = s.log.last;
   appendMembership(turn, { voters, outgoing: [], learners: [] });
-  note(turn, "founded", `${options.id} bootstraps the cluster from its ${had} existing entries`);
+  note(
+    turn,
+    "founded",
+    `${options.id} bootstraps the cluster from its ${existingEntries} existing entries`,
+  );
 }
 
 /** RA-2, RA-8: hard state and entries up to `seq` are durable, so the held messages can be sent. */
 export function onPersisted(turn: Turn, input: Of<"persisted">): void {
   const { s } = turn;
-  if (!takePersisted(turn, input.seq)) return;
+  if (!markPersisted(turn, input.seq)) return;
   releaseHeld(turn);
   if (s.phase === "starting") {
     s.phase = "ready";
     restartElectionTimer(turn);
   }
   countOwnVote(turn);
-  payAcknowledgement(turn);
+  sendPendingAck(turn);
   if (s.role === "follower") followCommit(turn, s.told);
   advanceCommit(turn);
-  applyMore(turn);
+  applyCommitted(turn);
 }
 
 /** RA-28: the log is full. Rolls back the newest entries; the step's term and vote still stand. */

@@ -7,16 +7,16 @@ import { becomeLeader } from "./leadership.js";
 import { findVoter, includes, isVoter, type Member, memberIds } from "./membership.js";
 import {
   becomeFollower,
-  becomeQuiet,
-  endForwarded,
+  detach,
+  ELECTION_BACKOFF_MAX,
+  failForwardedReads,
   restartElectionTimer,
-  SETBACKS_MAX,
 } from "./roles.js";
 import type { RaftState } from "./state.js";
 import {
   committedConfig,
   configIndexOf,
-  isFresh,
+  isBootstrapLog,
   membershipOf,
   setTerm,
   setVote,
@@ -31,10 +31,10 @@ export function mayCampaign(turn: Turn): boolean {
   if (oldest !== undefined && s.now - oldest.at >= options.ticks.electionTicks) return false;
   // A node removed by an uncommitted configuration may be needed as leader to commit it.
   const since = committedConfig(s)?.index ?? 0;
-  const inForce = s.configs.filter((config) => config.index >= since);
-  if (inForce.some((one) => isVoter(one.membership, options.id, options.disk))) return true;
+  const activeConfigs = s.configs.filter((config) => config.index >= since);
+  if (activeConfigs.some((item) => isVoter(item.membership, options.id, options.disk))) return true;
   const founder = findVoter(membershipOf(s), options.id);
-  return options.bootstrap && isFresh(s) && founder !== undefined && founder.disk === null;
+  return options.bootstrap && isBootstrapLog(s) && founder !== undefined && founder.disk === null;
 }
 
 /** Starts a pre-vote after an election timeout without leader contact (Raft paper, section 5.2). */
@@ -55,29 +55,29 @@ function startPreVote(turn: Turn): void {
   s.role = "precandidate";
   s.votes = new Map();
   s.handedOver = false;
-  if (isFresh(s)) s.foundingTries += 1;
-  askForVotes(turn, true);
+  if (isBootstrapLog(s)) s.foundingTries += 1;
+  requestVotes(turn, true);
   countOwnVote(turn);
 }
 
 /**
  * RA-2: starts the real election. The new term and own vote are durable before requests are sent.
  */
-function startVote(turn: Turn, handedOver: boolean): void {
+function startElection(turn: Turn, isTransfer: boolean): void {
   const { s, options } = turn;
   s.role = "candidate";
   s.leader = null;
-  endForwarded(turn, "this node started an election");
+  failForwardedReads(turn, "this node started an election");
   s.votes = new Map();
-  s.handedOver = handedOver;
+  s.handedOver = isTransfer;
   setTerm(turn, (s.hard.term + 1) as Term);
   setVote(turn, options.id);
   restartElectionTimer(turn);
-  note(turn, "became_candidate", handedOver ? "leadership transfer" : "no leader was heard");
-  askForVotes(turn, false);
+  note(turn, "became_candidate", isTransfer ? "leadership transfer" : "no leader was heard");
+  requestVotes(turn, false);
 }
 
-function askForVotes(turn: Turn, preVote: boolean): void {
+function requestVotes(turn: Turn, preVote: boolean): void {
   const { s, options } = turn;
   const last = lastPosition(s.log);
   const body: VoteRequest = {
@@ -99,7 +99,7 @@ function askForVotes(turn: Turn, preVote: boolean): void {
 /** RA-2: counts the candidate's own vote once it is durable. */
 export function countOwnVote(turn: Turn): void {
   const { s, options } = turn;
-  if (s.role === "candidate" && s.persists.some((one) => one.promise)) return;
+  if (s.role === "candidate" && s.persists.some((item) => item.promise)) return;
   if (s.role !== "candidate" && s.role !== "precandidate") return;
   if (s.votes.has(options.id)) return;
   s.votes = new Map(s.votes).set(options.id, { granted: true, refusal: null, disk: options.disk });
@@ -108,32 +108,33 @@ export function countOwnVote(turn: Turn): void {
 
 export function onVoteRequest(turn: Turn, from: NodeId, request: VoteRequest): void {
   const { s } = turn;
-  const blocked = blockedBy(turn, from, request);
+  const blocked = rejectionBeforeTerm(turn, from, request);
   if (blocked !== null) {
     // Under leader stickiness the request's term is ignored, because adopting it would depose the
     // leader.
-    if (blocked !== "leader_active" || request.preVote) answerVote(turn, from, request, blocked);
+    if (blocked !== "leader_active" || request.preVote)
+      sendVoteResponse(turn, from, request, blocked);
     return;
   }
   if (!request.preVote && request.term > s.hard.term) {
-    const isHeir = s.lead?.transfer?.target === from;
+    const isTransferTarget = s.lead?.transfer?.target === from;
     becomeFollower(
       turn,
       request.term,
       null,
-      isHeir ? `handed over to ${from}` : `${from} campaigns`,
+      isTransferTarget ? `handed over to ${from}` : `${from} campaigns`,
     );
   }
-  const refusal = refusalOf(turn, from, request);
+  const refusal = voteRejection(turn, from, request);
   if (refusal === null && !request.preVote) {
     setVote(turn, from);
     restartElectionTimer(turn);
   }
-  answerVote(turn, from, request, refusal);
+  sendVoteResponse(turn, from, request, refusal);
 }
 
 /** Returns the rejections that apply regardless of term. In these cases the term is not adopted. */
-function blockedBy(turn: Turn, from: NodeId, request: VoteRequest): VoteRefusal | null {
+function rejectionBeforeTerm(turn: Turn, from: NodeId, request: VoteRequest): VoteRefusal | null {
   const { s, options, rules } = turn;
   const committed = committedConfig(s);
   if (
@@ -145,15 +146,16 @@ function blockedBy(turn: Turn, from: NodeId, request: VoteRequest): VoteRefusal 
     return "removed";
   }
   if (s.lost) return "lost";
-  if (request.lastIndex <= 1 && request.lastTerm <= 1 && !isFresh(s)) return "already_bootstrapped";
+  if (request.lastIndex <= 1 && request.lastTerm <= 1 && !isBootstrapLog(s))
+    return "already_bootstrapped";
   if (request.transfer) return null;
   const leads = s.role === "leader";
-  return leads || rules.isLoyal(s.sinceLeader, options.ticks.electionTicks)
+  return leads || rules.hasLiveLeader(s.sinceLeader, options.ticks.electionTicks)
     ? "leader_active"
     : null;
 }
 
-function refusalOf(turn: Turn, from: NodeId, request: VoteRequest): VoteRefusal | null {
+function voteRejection(turn: Turn, from: NodeId, request: VoteRequest): VoteRefusal | null {
   const { s, rules } = turn;
   const candidate: Position = { index: request.lastIndex, term: request.lastTerm };
   const upToDate = rules.upToDate(candidate, lastPosition(s.log));
@@ -167,7 +169,7 @@ function refusalOf(turn: Turn, from: NodeId, request: VoteRequest): VoteRefusal 
   return upToDate ? null : "log_behind";
 }
 
-function answerVote(
+function sendVoteResponse(
   turn: Turn,
   to: NodeId,
   request: VoteRequest,
@@ -184,22 +186,26 @@ function answerVote(
   });
 }
 
-export function onVoteResponse(turn: Turn, from: NodeId, answer: VoteResponse): void {
+export function onVoteResponse(turn: Turn, from: NodeId, response: VoteResponse): void {
   const { s, rules } = turn;
-  if (answer.term > s.hard.term && !answer.granted) {
-    becomeFollower(turn, answer.term, null, `${from} has a newer term`);
+  if (response.term > s.hard.term && !response.granted) {
+    becomeFollower(turn, response.term, null, `${from} has a newer term`);
     return;
   }
-  const asked = s.role === "precandidate" ? s.hard.term + 1 : s.hard.term;
-  if (!rules.answersThisTerm(answer.forTerm, asked as Term)) return;
-  if (s.role !== (answer.preVote ? "precandidate" : "candidate")) return;
-  if (answer.refusal === "removed" || (answer.refusal === "already_bootstrapped" && isFresh(s))) {
-    const why = answer.refusal === "removed" ? "no longer a member" : "the cluster already exists";
-    becomeQuiet(turn, `${from} reports: ${why}`);
-    becomeFollower(turn, s.hard.term, null, why);
+  const campaignTerm = s.role === "precandidate" ? s.hard.term + 1 : s.hard.term;
+  if (!rules.isCurrentTermResponse(response.forTerm, campaignTerm as Term)) return;
+  if (s.role !== (response.preVote ? "precandidate" : "candidate")) return;
+  if (
+    response.refusal === "removed" ||
+    (response.refusal === "already_bootstrapped" && isBootstrapLog(s))
+  ) {
+    const reason =
+      response.refusal === "removed" ? "no longer a member" : "the cluster already exists";
+    detach(turn, `${from} reports: ${reason}`);
+    becomeFollower(turn, s.hard.term, null, reason);
     return;
   }
-  const { granted, refusal, disk } = answer;
+  const { granted, refusal, disk } = response;
   s.votes = new Map(s.votes).set(from, { granted, refusal, disk });
   tally(turn);
 }
@@ -207,16 +213,17 @@ export function onVoteResponse(turn: Turn, from: NodeId, answer: VoteResponse): 
 function tally(turn: Turn): void {
   const { s, rules } = turn;
   const membership = membershipOf(s);
-  const founding = isFresh(s);
+  const bootstrapping = isBootstrapLog(s);
   const voteOf = (member: Member) => {
     const vote = s.votes.get(member.id);
-    if (vote === undefined || !rules.speaksFor(member, vote.disk, founding)) return undefined;
+    if (vote === undefined || !rules.matchesDisk(member, vote.disk, bootstrapping))
+      return undefined;
     return vote.granted;
   };
   const result = countVotes(rules.electorate(membership), voteOf);
   if (result === "lost") {
     const behind = [...s.votes.values()].some((vote) => vote.refusal === "log_behind");
-    if (behind) s.setbacks = Math.min(s.setbacks + 1, SETBACKS_MAX);
+    if (behind) s.setbacks = Math.min(s.setbacks + 1, ELECTION_BACKOFF_MAX);
     becomeFollower(
       turn,
       s.hard.term,
@@ -226,7 +233,7 @@ function tally(turn: Turn): void {
   }
   if (result !== "won") return;
   if (s.role === "candidate") becomeLeader(turn);
-  else if (!founding || isFoundingHeard(turn.s, membership.voters)) startVote(turn, false);
+  else if (!bootstrapping || mayBootstrap(turn.s, membership.voters)) startElection(turn, false);
 }
 
 /**
@@ -234,7 +241,7 @@ function tally(turn: Turn): void {
  * cluster can reject a second bootstrap. Later attempts need only a quorum, so an unreachable node
  * cannot block startup.
  */
-function isFoundingHeard(state: RaftState, voters: readonly Member[]): boolean {
+function mayBootstrap(state: RaftState, voters: readonly Member[]): boolean {
   return state.foundingTries > 1 || voters.every((member) => state.votes.has(member.id));
 }
 
@@ -244,5 +251,5 @@ function isFoundingHeard(state: RaftState, voters: readonly Member[]): boolean {
 export function onTimeoutNow(turn: Turn, from: NodeId, message: TimeoutNow): void {
   const { s } = turn;
   if (message.term !== s.hard.term || s.leader !== from || s.role !== "follower") return;
-  if (mayCampaign(turn)) startVote(turn, true);
+  if (mayCampaign(turn)) startElection(turn, true);
 }

@@ -1,5 +1,5 @@
 import type { LogIndex, NodeId } from "../../../base/index.js";
-import { cutLog } from "../../core/log.js";
+import { truncateLog } from "../../core/log.js";
 import { note, send } from "../../core/turn.js";
 import { obstacleOf } from "../../driver/obstacles.js";
 import type { Entry } from "../../ports/index.js";
@@ -7,8 +7,8 @@ import { firstOfTerm, termAt } from "../../progress/index.js";
 import type { Append, Heartbeat } from "../messages.js";
 import { setCommit } from "./commit.js";
 import { decodeMembership } from "./membership.js";
-import { areSound } from "./replication.js";
-import { heardLeader } from "./roles.js";
+import { areValidEntries } from "./replication.js";
+import { recordLeaderContact } from "./roles.js";
 import { appendAll, type Turn } from "./turn.js";
 
 /**
@@ -16,7 +16,7 @@ import { appendAll, type Turn } from "./turn.js";
  */
 export function onAppend(turn: Turn, from: NodeId, message: Append): void {
   const { s, rules } = turn;
-  if (!rules.obeys(message.term, s.hard.term)) {
+  if (!rules.acceptsLeaderTerm(message.term, s.hard.term)) {
     reject(turn, from, message.prevIndex);
     return;
   }
@@ -24,11 +24,11 @@ export function onAppend(turn: Turn, from: NodeId, message: Append): void {
     note(turn, "message_refused", `${from} claims to be leader of the term that this node leads`);
     return;
   }
-  if (!areSound(message.entries, message) || message.entries.some(isUnreadable)) {
+  if (!areValidEntries(message.entries, message) || message.entries.some(isMalformedConfig)) {
     note(turn, "message_refused", `entries from ${from} are out of sequence or malformed`);
     return;
   }
-  heardLeader(turn, from, message.term, message.commit);
+  recordLeaderContact(turn, from, message.term, message.commit);
   if (s.installing !== null || s.lost) return;
   const skipped = Math.min(
     message.entries.length,
@@ -41,19 +41,19 @@ export function onAppend(turn: Turn, from: NodeId, message: Append): void {
     return;
   }
   const prevTerm = skipped > 0 ? s.log.base.term : message.prevTerm;
-  if (!rules.fits(termAt(s.log, prevIndex), prevTerm) || prevIndex > s.log.last) {
+  if (!rules.matchesPrevEntry(termAt(s.log, prevIndex), prevTerm) || prevIndex > s.log.last) {
     reject(turn, from, prevIndex);
     return;
   }
-  if (!takeEntries(turn, message.entries.slice(skipped), prevIndex)) return;
+  if (!mergeEntries(turn, message.entries.slice(skipped), prevIndex)) return;
   acknowledge(turn, end, message.commit);
 }
 
-function isUnreadable(entry: Entry): boolean {
+function isMalformedConfig(entry: Entry): boolean {
   return entry.kind === "config" && decodeMembership(entry.payload) === undefined;
 }
 
-function takeEntries(turn: Turn, entries: readonly Entry[], prevIndex: LogIndex): boolean {
+function mergeEntries(turn: Turn, entries: readonly Entry[], prevIndex: LogIndex): boolean {
   const { s, rules } = turn;
   const conflict = entries.find(
     (entry) => entry.index <= s.log.last && termAt(s.log, entry.index) !== entry.term,
@@ -64,27 +64,27 @@ function takeEntries(turn: Turn, entries: readonly Entry[], prevIndex: LogIndex)
       note(turn, "message_refused", `entry ${from} is committed and differs from the leader's`);
       return false;
     }
-    cutLog(turn, from);
+    truncateLog(turn, from);
     s.verified = Math.min(s.verified, from - 1) as LogIndex;
     const configs = s.configs.filter((config) => rules.keepsConfig(config.index, from));
     // Observers compare the array by identity, so replace it only if it changed.
     if (configs.length !== s.configs.length) s.configs = configs;
     note(turn, "tail_replaced", `entries from ${from} on were never committed`);
   }
-  const news = entries.filter((entry) => entry.index > s.log.last);
-  if (news.length > 0) appendAll(turn, news);
+  const newEntries = entries.filter((entry) => entry.index > s.log.last);
+  if (newEntries.length > 0) appendAll(turn, newEntries);
   return true;
 }
 
 /** RA-7, RA-8: marks entries as matched immediately, and acknowledges them once durable. */
 function acknowledge(turn: Turn, upTo: LogIndex, commit: LogIndex): void {
   const { s } = turn;
-  const again = upTo <= s.verified;
+  const isDuplicate = upTo <= s.verified;
   s.verified = Math.max(s.verified, upTo) as LogIndex;
   s.ackOwed = true;
-  if (again) s.acked = -1;
+  if (isDuplicate) s.acked = -1;
   followCommit(turn, commit);
-  payAcknowledgement(turn);
+  sendPendingAck(turn);
 }
 
 /**
@@ -98,7 +98,7 @@ export function followCommit(turn: Turn, leaderCommit: LogIndex): void {
 }
 
 /** RA-8: sends the leader the durable match index if it has advanced. */
-export function payAcknowledgement(turn: Turn): void {
+export function sendPendingAck(turn: Turn): void {
   const { s, rules, options } = turn;
   if (!s.ackOwed || s.leader === null || s.role !== "follower") return;
   const matchIndex = rules.acknowledged(s.verified, s.durable) as LogIndex;
@@ -132,13 +132,13 @@ function reject(turn: Turn, to: NodeId, prevIndex: LogIndex): void {
 /** RA-14, RA-25: records leader contact, and detects the loss of acknowledged entries. */
 export function onHeartbeat(turn: Turn, from: NodeId, message: Heartbeat): void {
   const { s, rules, options } = turn;
-  if (rules.obeys(message.term, s.hard.term)) {
+  if (rules.acceptsLeaderTerm(message.term, s.hard.term)) {
     if (s.role === "leader" && message.term === s.hard.term) {
       note(turn, "message_refused", `${from} claims to be leader of the term that this node leads`);
       return;
     }
-    heardLeader(turn, from, message.term, message.commit);
-    checkIntact(turn, message);
+    recordLeaderContact(turn, from, message.term, message.commit);
+    detectLostEntries(turn, message);
     if (!s.lost && s.installing === null) followCommit(turn, message.commit);
   }
   send(turn, from, {
@@ -154,7 +154,7 @@ export function onHeartbeat(turn: Turn, from: NodeId, message: Heartbeat): void 
   });
 }
 
-function checkIntact(turn: Turn, message: Heartbeat): void {
+function detectLostEntries(turn: Turn, message: Heartbeat): void {
   const { s, options } = turn;
   if (message.disk !== options.disk || s.installing !== null || s.lost) return;
   if (message.prevIndex <= s.log.base.index) return;

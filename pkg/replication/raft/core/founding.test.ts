@@ -12,7 +12,7 @@ const at = (index: number, term: number): Position => ({
   index: toLogIndex(index),
   term: toTerm(term),
 });
-const founder = (name: string) => ({ id: id(name), address: `${name}:7688` });
+const initialVoter = (name: string) => ({ id: id(name), address: `${name}:7688` });
 
 interface Disk {
   readonly term: number;
@@ -27,20 +27,20 @@ interface Disk {
  * Starts a bootstrapping node on `disk` and returns what it persists within three election
  * timeouts.
  */
-function start(disk: Disk, over: Partial<RaftOptions> = {}) {
+function start(disk: Disk, overrides: Partial<RaftOptions> = {}) {
   const core = createRaftCore({
     id: id("n1"),
     disk: "disk-n1",
     seed: 1,
     bootstrap: true,
-    founders: [founder("n1")],
+    founders: [initialVoter("n1")],
     ticks: DEFAULT_TICKS,
     limits: DEFAULT_RAFT_LIMITS,
-    ...over,
+    ...overrides,
   });
   const { base, last } = disk;
   const written: Entry[] = [];
-  const asked: string[] = [];
+  const contacted: string[] = [];
   const queued: RaftInput[] = [
     {
       kind: "recovered",
@@ -73,17 +73,17 @@ function start(disk: Disk, over: Partial<RaftOptions> = {}) {
         queued.push({ kind: "persisted", seq: effect.seq, upTo: state.log.last });
       } else if (effect.kind === "apply") {
         queued.push({ kind: "applied", upTo: { index: effect.upTo, term: state.hard.term } });
-      } else if (effect.kind === "send") asked.push(effect.to);
+      } else if (effect.kind === "send") contacted.push(effect.to);
     }
   }
-  return { state, written, asked: [...new Set(asked)] };
+  return { state, written, asked: [...new Set(contacted)] };
 }
 
-const NOTHING = at(0, 0);
+const EMPTY = at(0, 0);
 
 describe("bootstrap over an existing log", () => {
   it("RA-32 a sole initial voter keeps its log and commits all of it in a later term (FC-161)", () => {
-    const { state, written } = start({ term: 1, base: NOTHING, last: at(7, 1), commit: 4 });
+    const { state, written } = start({ term: 1, base: EMPTY, last: at(7, 1), commit: 4 });
     expect(written.map(({ index, term, kind }) => [index, term, kind])).toEqual([
       [8, 2, "config"],
       [9, 3, "noop"],
@@ -103,7 +103,7 @@ describe("bootstrap over an existing log", () => {
   });
 
   it("RA-32 a former HA primary bootstraps over its log; its epoch owner is not a vote (FC-161)", () => {
-    const pair = { term: 4, votedFor: "n1", epoch: 4, base: NOTHING, last: at(7, 4) };
+    const pair = { term: 4, votedFor: "n1", epoch: 4, base: EMPTY, last: at(7, 4) };
     const { state, written } = start(pair);
     expect(written[0]).toMatchObject({ index: 8, term: 5, kind: "config" });
     expect(state).toMatchObject({ role: "leader", applied: 9, hard: { commit: 9, epoch: 4 } });
@@ -112,25 +112,29 @@ describe("bootstrap over an existing log", () => {
   });
 
   it("RA-32 does not bootstrap over existing entries with several initial voters", () => {
-    const founders = ["n1", "n2", "n3"].map(founder);
-    const { state, written, asked } = start(
-      { term: 1, base: NOTHING, last: at(7, 1) },
-      { founders },
-    );
-    expect([written, asked, state.role]).toEqual([[], [], "follower"]);
+    const founders = ["n1", "n2", "n3"].map(initialVoter);
+    const {
+      state,
+      written,
+      asked: contacted,
+    } = start({ term: 1, base: EMPTY, last: at(7, 1) }, { founders });
+    expect([written, contacted, state.role]).toEqual([[], [], "follower"]);
   });
 
   it("RA-32 does not bootstrap after voting, or after losing committed entries", () => {
-    const voted = start({ term: 4, votedFor: "n1", base: NOTHING, last: at(7, 1) });
+    const voted = start({ term: 4, votedFor: "n1", base: EMPTY, last: at(7, 1) });
     expect([voted.written, voted.state.role]).toEqual([[], "follower"]);
-    const lost = start({ term: 1, commit: 9, base: NOTHING, last: at(7, 1) });
+    const lost = start({ term: 1, commit: 9, base: EMPTY, last: at(7, 1) });
     expect([lost.written, lost.state.role]).toEqual([[], "follower"]);
   });
 
   it("RA-18 bootstraps an existing but empty data directory like a new one", () => {
-    const founders = ["n1", "n2", "n3"].map(founder);
-    const { written, asked } = start({ term: 1, base: NOTHING, last: NOTHING }, { founders });
+    const founders = ["n1", "n2", "n3"].map(initialVoter);
+    const { written, asked: contacted } = start(
+      { term: 1, base: EMPTY, last: EMPTY },
+      { founders },
+    );
     expect(written).toMatchObject([{ index: 1, term: 1, kind: "config" }]);
-    expect(asked).toEqual(["n2", "n3"]);
+    expect(contacted).toEqual(["n2", "n3"]);
   });
 });

@@ -13,7 +13,7 @@ export function reachedByQuorum(turn: Turn, own: number, of: (peer: Peer) => num
       return member.disk === options.disk ? own : Number.NEGATIVE_INFINITY;
     const peer = peers.get(member.id);
     if (peer === undefined || peer.lost) return Number.NEGATIVE_INFINITY;
-    return rules.speaksFor(member, peer.disk, false) ? of(peer) : Number.NEGATIVE_INFINITY;
+    return rules.matchesDisk(member, peer.disk, false) ? of(peer) : Number.NEGATIVE_INFINITY;
   });
 }
 

@@ -1,14 +1,14 @@
 import { type LogIndex, NO_POSITION, type NodeId, type Position } from "../../../base/index.js";
 import { appendOwn } from "../../core/log.js";
 import { inSeconds, leadershipOf, note, send, setLead, setPeer } from "../../core/turn.js";
-import { onAcknowledged, onRoundAnswered, termAt } from "../../progress/index.js";
+import { onAcknowledged, onHeartbeatAcknowledged, termAt } from "../../progress/index.js";
 import type { HeartbeatResponse } from "../messages.js";
 import { advanceCommit } from "./commit.js";
 import type { Membership } from "./membership.js";
-import { hear, syncPeers } from "./peers.js";
+import { recordPeerContact, syncPeers } from "./peers.js";
 import { replicateTo } from "./replication.js";
 import { becomeFollower } from "./roles.js";
-import { appendMembership, isFresh, membershipOf, type Turn } from "./turn.js";
+import { appendMembership, isBootstrapLog, membershipOf, type Turn } from "./turn.js";
 
 /** RA-24: in-flight entries count as lost after this many heartbeats without progress. */
 const LOSS_ROUNDS = 3;
@@ -16,9 +16,9 @@ const LOSS_ROUNDS = 3;
 /** RA-9: appends the term's first entry: a no-op or, at bootstrap, the voters' disk ids. */
 export function becomeLeader(turn: Turn): void {
   const { s, options } = turn;
-  const founding = isFresh(s);
+  const bootstrapping = isBootstrapLog(s);
   const votes = s.votes;
-  const reason = causeOf(turn, founding);
+  const reason = electionReason(turn, bootstrapping);
   s.role = "leader";
   s.leader = options.id;
   s.handedOver = false;
@@ -38,7 +38,7 @@ export function becomeLeader(turn: Turn): void {
     leaving: [],
   };
   note(turn, "became_leader", reason);
-  if (founding) {
+  if (bootstrapping) {
     const membership = withDisks(membershipOf(s), (id) =>
       votes.get(id)?.granted === true ? (votes.get(id)?.disk ?? null) : null,
     );
@@ -52,9 +52,9 @@ export function becomeLeader(turn: Turn): void {
 }
 
 /** Describes why this node became leader, for the failover history and the log. */
-function causeOf(turn: Turn, founding: boolean): string {
+function electionReason(turn: Turn, bootstrapping: boolean): string {
   const { handedOver, lastLeader, lastLeaderAt, now, hard } = turn.s;
-  if (founding) return "first leader of the cluster";
+  if (bootstrapping) return "first leader of the cluster";
   if (lastLeader === null) return `elected in term ${hard.term}; no leader was heard before`;
   if (handedOver) return `${lastLeader} handed over`;
   return `${lastLeader} has been silent for ${inSeconds(turn, now - lastLeaderAt)}`;
@@ -101,30 +101,31 @@ export function replicateAll(turn: Turn): void {
 }
 
 /** RA-14, RA-15, RA-24: records that the peer still followed this leader in that round. */
-export function onHeartbeatResponse(turn: Turn, from: NodeId, answer: HeartbeatResponse): void {
+export function onHeartbeatResponse(turn: Turn, from: NodeId, response: HeartbeatResponse): void {
   const { s, rules, options } = turn;
-  if (answer.term > s.hard.term) {
-    becomeFollower(turn, answer.term, null, `${from} has a newer term`);
+  if (response.term > s.hard.term) {
+    becomeFollower(turn, response.term, null, `${from} has a newer term`);
     return;
   }
-  if (s.lead === null || !rules.answersThisTerm(answer.term, s.hard.term)) return;
-  const peer = hear(turn, from, answer.disk);
-  if (peer === undefined || answer.at > s.now) return;
-  if (!answer.intact && !peer.lost) {
+  if (s.lead === null || !rules.isCurrentTermResponse(response.term, s.hard.term)) return;
+  const peer = recordPeerContact(turn, from, response.disk);
+  if (peer === undefined || response.at > s.now) return;
+  if (!response.intact && !peer.lost) {
     note(turn, "member_wiped", `${from} lost entries it acknowledged and is excluded from quorums`);
   }
-  const told = answer.matchIndex <= s.log.last ? answer.matchIndex : peer.progress.match;
-  const { at, verified } = answer;
+  const reportedMatch =
+    response.matchIndex <= s.log.last ? response.matchIndex : peer.progress.match;
+  const { at, verified } = response;
   const lossTicks = LOSS_ROUNDS * options.ticks.heartbeatTicks;
-  const known = onAcknowledged(peer.progress, told);
-  const progress = onRoundAnswered(known, { at, verified }, lossTicks);
+  const known = onAcknowledged(peer.progress, reportedMatch);
+  const progress = onHeartbeatAcknowledged(known, { at, verified }, lossTicks);
   setPeer(turn, from, {
-    lost: peer.lost || !answer.intact,
-    full: answer.full === true,
-    round: Math.max(peer.round, answer.round),
-    askedAt: Math.max(peer.askedAt, answer.at),
+    lost: peer.lost || !response.intact,
+    full: response.full === true,
+    round: Math.max(peer.round, response.round),
+    askedAt: Math.max(peer.askedAt, response.at),
     progress,
   });
   if (progress.match > peer.progress.match) advanceCommit(turn);
-  if (answer.intact) replicateTo(turn, from);
+  if (response.intact) replicateTo(turn, from);
 }

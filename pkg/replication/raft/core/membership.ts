@@ -71,10 +71,10 @@ export function isVoter(membership: Membership, id: NodeId, disk: string | null)
 }
 
 /** The bootstrap configuration. Sorted and without disk ids, so all nodes encode the same bytes. */
-export function foundingMembership(
-  founders: readonly { readonly id: NodeId; readonly address: string }[],
+export function bootstrapMembership(
+  initialVoters: readonly { readonly id: NodeId; readonly address: string }[],
 ): Membership {
-  const voters = founders.map(({ id, address }) => ({ id, address, disk: null }));
+  const voters = initialVoters.map(({ id, address }) => ({ id, address, disk: null }));
   voters.sort((a, b) => (a.id < b.id ? -1 : 1));
   return { voters, outgoing: [], learners: [] };
 }
@@ -120,12 +120,12 @@ function isRecord(value: JsonValue | undefined): value is Fields & JsonValue {
 
 function toList<T extends Member>(
   value: JsonValue | undefined,
-  toOne: (value: JsonValue) => T | undefined,
+  parseMember: (value: JsonValue) => T | undefined,
 ): readonly T[] | undefined {
   if (!Array.isArray(value) || value.length > MEMBERS_MAX) return undefined;
   const list: T[] = [];
   for (const one of value as readonly JsonValue[]) {
-    const member = toOne(one);
+    const member = parseMember(one);
     if (member === undefined || list.some((other) => other.id === member.id)) return undefined;
     list.push(member);
   }

@@ -91,7 +91,7 @@ export function checkRaftOptions(options: RaftOptions): void {
   );
   invariant(options.disk.length > 0, "the disk id must not be empty");
   if (!options.bootstrap) return;
-  const ids = options.founders.map((founder) => founder.id);
+  const ids = options.founders.map((voter) => voter.id);
   invariant(ids.includes(options.id), "a bootstrapping node must be an initial voter");
   invariant(new Set(ids).size === ids.length, "initial voters must be distinct");
 }

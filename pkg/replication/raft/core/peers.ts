@@ -28,7 +28,7 @@ export function syncPeers(turn: Turn): void {
 }
 
 /** Records a response of the current term. A changed disk id resets the peer's progress. */
-export function hear(turn: Turn, from: NodeId, disk: string): Peer | undefined {
+export function recordPeerContact(turn: Turn, from: NodeId, disk: string): Peer | undefined {
   const { s } = turn;
   const peer = leadershipOf(turn).peers.get(from);
   if (peer === undefined) return undefined;

@@ -19,14 +19,14 @@ export function onRead(turn: Turn, input: Of<"read">): void {
     refuse(turn, [ticket], code, `the node is ${s.phase}`);
     return;
   }
-  if (readsOf(turn) >= options.limits.readsMax) {
+  if (pendingReadCount(turn) >= options.limits.readsMax) {
     refuse(turn, [ticket], "OVERLOADED", `${options.limits.readsMax} reads are already waiting`);
     return;
   }
   if (s.lead !== null) {
     const ready = rules.mayRead(s.hard.commit, s.lead.readyIndex);
     if (level === "LEADER" && ready && holdsLease(turn)) {
-      readyAt(turn, ticket, s.hard.commit);
+      serveReadAt(turn, ticket, s.hard.commit);
       return;
     }
     queueRead(turn, { ticket });
@@ -42,7 +42,7 @@ export function onRead(turn: Turn, input: Of<"read">): void {
   }
 }
 
-function readsOf(turn: Turn): number {
+function pendingReadCount(turn: Turn): number {
   const { s } = turn;
   const round = s.lead?.readRound?.readers.length ?? 0;
   const leading = round + (s.lead?.queuedReads.length ?? 0);
@@ -50,7 +50,7 @@ function readsOf(turn: Turn): number {
   return leading + following + s.readyReads.length;
 }
 
-function readyAt(turn: Turn, ticket: number, index: LogIndex): void {
+function serveReadAt(turn: Turn, ticket: number, index: LogIndex): void {
   const { s, rules } = turn;
   if (rules.hasReached(s.applied, index)) {
     turn.effects.push({ kind: "read_ready", ticket, index });
@@ -79,17 +79,17 @@ export function confirmReads(turn: Turn): void {
   const { s, rules } = turn;
   const readRound = s.lead?.readRound;
   if (readRound === null || readRound === undefined) return;
-  const answered = reachedByQuorum(turn, s.round, (peer) => peer.round);
-  if (!rules.confirms(answered, readRound.round)) return;
+  const acknowledgedRound = reachedByQuorum(turn, s.round, (peer) => peer.round);
+  if (!rules.confirms(acknowledgedRound, readRound.round)) return;
   setLead(turn, { readRound: null });
   for (const reader of readRound.readers) {
-    if ("ticket" in reader) readyAt(turn, reader.ticket, readRound.index);
-    else answerFollower(turn, reader.from, reader.id, readRound.index);
+    if ("ticket" in reader) serveReadAt(turn, reader.ticket, readRound.index);
+    else sendReadIndexResponse(turn, reader.from, reader.id, readRound.index);
   }
   startReadRound(turn);
 }
 
-function answerFollower(turn: Turn, to: NodeId, id: number, index: LogIndex | null): void {
+function sendReadIndexResponse(turn: Turn, to: NodeId, id: number, index: LogIndex | null): void {
   send(turn, to, { kind: "read_index_response", term: turn.s.hard.term, id, index });
 }
 
@@ -107,23 +107,23 @@ export function forwardReads(turn: Turn): void {
 export function onReadIndex(turn: Turn, from: NodeId, message: ReadIndex): void {
   const { s, options } = turn;
   if (s.lead === null || message.term !== s.hard.term) {
-    answerFollower(turn, from, message.id, null);
-  } else if (readsOf(turn) < options.limits.readsMax) {
+    sendReadIndexResponse(turn, from, message.id, null);
+  } else if (pendingReadCount(turn) < options.limits.readsMax) {
     queueRead(turn, { from, id: message.id });
   }
 }
 
 /** RA-14: accepts a response only if its request id, leader and term all match. */
-export function onReadIndexResponse(turn: Turn, from: NodeId, answer: ReadIndexResponse): void {
+export function onReadIndexResponse(turn: Turn, from: NodeId, response: ReadIndexResponse): void {
   const { s } = turn;
   const { forwarded } = s;
-  if (forwarded === null || forwarded.id !== answer.id || from !== s.leader) return;
+  if (forwarded === null || forwarded.id !== response.id || from !== s.leader) return;
   s.forwarded = null;
-  if (answer.index === null || answer.term !== s.hard.term) {
+  if (response.index === null || response.term !== s.hard.term) {
     refuse(turn, forwarded.tickets, "NO_LEADER", `${from} could not confirm its leadership`);
   } else {
-    followCommit(turn, answer.index);
-    for (const ticket of forwarded.tickets) readyAt(turn, ticket, answer.index);
+    followCommit(turn, response.index);
+    for (const ticket of forwarded.tickets) serveReadAt(turn, ticket, response.index);
   }
   forwardReads(turn);
 }

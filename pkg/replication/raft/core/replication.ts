@@ -1,5 +1,5 @@
 import { invariant, type LogIndex, type NodeId } from "../../../base/index.js";
-import { askEntries, type EntriesSent, takeSent } from "../../core/sending.js";
+import { type EntriesSent, markSent, requestEntries } from "../../core/sending.js";
 import { leadershipOf, note, setPeer } from "../../core/turn.js";
 import type { Entry } from "../../ports/index.js";
 import {
@@ -14,7 +14,7 @@ import {
 import type { AppendResponse } from "../messages.js";
 import { advanceCommit } from "./commit.js";
 import type { RaftInput } from "./effects.js";
-import { hear } from "./peers.js";
+import { recordPeerContact } from "./peers.js";
 import { becomeFollower } from "./roles.js";
 import type { Peer } from "./state.js";
 import type { Turn } from "./turn.js";
@@ -28,9 +28,9 @@ export function replicateTo(turn: Turn, to: NodeId): void {
   const peer = leadershipOf(turn).peers.get(to);
   if (peer === undefined || peer.lost || !maySend(peer.progress, options.limits)) return;
   const { next, match, phase } = peer.progress;
-  const searches = phase === "probe" && next - 1 > match;
-  if (next > s.log.last && !searches) return;
-  if (!askEntries(turn, to, peer.progress)) startSnapshot(turn, to, peer);
+  const isProbing = phase === "probe" && next - 1 > match;
+  if (next > s.log.last && !isProbing) return;
+  if (!requestEntries(turn, to, peer.progress)) startSnapshot(turn, to, peer);
 }
 
 /** RA-21: sends a snapshot to a follower whose next entry was compacted. */
@@ -47,7 +47,7 @@ function startSnapshot(turn: Turn, to: NodeId, peer: Peer): void {
 }
 
 export function onEntriesSent(turn: Turn, input: EntriesSent): void {
-  if (takeSent(turn, input)) replicateTo(turn, input.to);
+  if (markSent(turn, input)) replicateTo(turn, input.to);
 }
 
 /**
@@ -72,22 +72,22 @@ export function onSnapshotSent(turn: Turn, input: Of<"snapshot_sent">): void {
 }
 
 /** Advances the follower's match index, or backtracks after a rejection. */
-export function onAppendResponse(turn: Turn, from: NodeId, answer: AppendResponse): void {
+export function onAppendResponse(turn: Turn, from: NodeId, response: AppendResponse): void {
   const { s, rules } = turn;
-  if (answer.term > s.hard.term) {
-    becomeFollower(turn, answer.term, null, `${from} has a newer term`);
+  if (response.term > s.hard.term) {
+    becomeFollower(turn, response.term, null, `${from} has a newer term`);
     return;
   }
-  if (s.lead === null || !rules.answersThisTerm(answer.term, s.hard.term)) return;
-  const peer = hear(turn, from, answer.disk);
+  if (s.lead === null || !rules.isCurrentTermResponse(response.term, s.hard.term)) return;
+  const peer = recordPeerContact(turn, from, response.disk);
   if (peer === undefined) return;
-  if (answer.success) {
-    if (answer.matchIndex > s.log.last) return;
-    setPeer(turn, from, { progress: onAcknowledged(peer.progress, answer.matchIndex) });
-    if (answer.matchIndex > peer.progress.match) advanceCommit(turn);
+  if (response.success) {
+    if (response.matchIndex > s.log.last) return;
+    setPeer(turn, from, { progress: onAcknowledged(peer.progress, response.matchIndex) });
+    if (response.matchIndex > peer.progress.match) advanceCommit(turn);
   } else {
-    const retryAt = retryIndex(turn, answer);
-    const { prevIndex } = answer;
+    const retryAt = retryIndex(turn, response);
+    const { prevIndex } = response;
     setPeer(turn, from, { progress: onRejected(peer.progress, { prevIndex, retryAt }) });
   }
   replicateTo(turn, from);
@@ -96,16 +96,18 @@ export function onAppendResponse(turn: Turn, from: NodeId, answer: AppendRespons
 /**
  * RA-7: uses the follower's conflict term to backtrack by whole terms (Raft paper, section 5.3).
  */
-function retryIndex(turn: Turn, answer: Rejection): LogIndex {
+function retryIndex(turn: Turn, response: Rejection): LogIndex {
   const { log } = turn.s;
-  if (answer.conflictTerm === null) return answer.conflictIndex;
-  const ours = lastUpToTerm(log, answer.conflictTerm);
-  const shared = termAt(log, ours) === answer.conflictTerm && ours > log.base.index;
-  return shared ? ((ours + 1) as LogIndex) : (Math.min(answer.conflictIndex, ours + 1) as LogIndex);
+  if (response.conflictTerm === null) return response.conflictIndex;
+  const ours = lastUpToTerm(log, response.conflictTerm);
+  const shared = termAt(log, ours) === response.conflictTerm && ours > log.base.index;
+  return shared
+    ? ((ours + 1) as LogIndex)
+    : (Math.min(response.conflictIndex, ours + 1) as LogIndex);
 }
 
 /** True if indexes are consecutive, and terms never decrease or exceed the leader's term. */
-export function areSound(
+export function areValidEntries(
   entries: readonly Entry[],
   after: { readonly prevIndex: LogIndex; readonly prevTerm: number; readonly term: number },
 ): boolean {

@@ -1,16 +1,16 @@
 import type { LogIndex, NodeId, Term } from "../../../base/index.js";
-import type { Waiting } from "../../core/state.js";
+import type { PendingBatch } from "../../core/state.js";
 import { note, refuse } from "../../core/turn.js";
-import { draw, isFresh, setTerm, type Turn } from "./turn.js";
+import { isBootstrapLog, randomBelow, setTerm, type Turn } from "./turn.js";
 
 /** Cap on the election backoff, in additional election timeouts. */
-export const SETBACKS_MAX = 2;
+export const ELECTION_BACKOFF_MAX = 2;
 
 /**
  * The Raft paper randomizes between one and two timeouts (section 9.3). Pre-vote makes a split vote
  * cheap, so half that range is used to elect a leader sooner.
  */
-const ELECTION_JITTER_SHARE = 2;
+const ELECTION_JITTER_DIVISOR = 2;
 
 /**
  * RA-3: resets the election timer to a new random timeout. Consecutive failures add a backoff, so
@@ -19,7 +19,7 @@ const ELECTION_JITTER_SHARE = 2;
 export function restartElectionTimer(turn: Turn): void {
   const { electionTicks } = turn.options.ticks;
   turn.s.electionElapsed = 0;
-  const jitter = draw(turn, Math.ceil(electionTicks / ELECTION_JITTER_SHARE));
+  const jitter = randomBelow(turn, Math.ceil(electionTicks / ELECTION_JITTER_DIVISOR));
   turn.s.electionTimeout = electionTicks * (1 + turn.s.setbacks) + jitter;
 }
 
@@ -40,7 +40,7 @@ export function becomeFollower(
     s.leaderCommit = 0 as LogIndex;
     s.acked = -1;
     s.ackOwed = false;
-    endForwarded(turn, "the leader changed");
+    failForwardedReads(turn, "the leader changed");
   }
   if (s.role === "leader") endLeadership(turn, reason);
   setTerm(turn, term);
@@ -61,11 +61,11 @@ function endLeadership(turn: Turn, reason: string): void {
   s.lead = null;
   s.sinceLeader = turn.options.ticks.electionTicks;
   if (lead === null) return;
-  const kept: Waiting[] = [];
+  const kept: PendingBatch[] = [];
   const unknown: number[] = [];
   for (const batch of s.waiting) {
     const stays = batch.tickets.filter((_, offset) =>
-      rules.keepsWaiting((batch.first + offset) as LogIndex, s.hard.commit),
+      rules.staysPending((batch.first + offset) as LogIndex, s.hard.commit),
     );
     unknown.push(...batch.tickets.slice(stays.length));
     if (stays.length > 0) kept.push({ ...batch, tickets: stays });
@@ -90,7 +90,7 @@ function endLeadership(turn: Turn, reason: string): void {
 }
 
 /** Fails the follower reads that are queued or in flight to the leader. */
-export function endForwarded(turn: Turn, reason: string): void {
+export function failForwardedReads(turn: Turn, reason: string): void {
   const { s } = turn;
   if (s.forwarded === null && s.queuedForwards.length === 0) return;
   refuse(turn, [...(s.forwarded?.tickets ?? []), ...s.queuedForwards], "NO_LEADER", reason);
@@ -99,7 +99,7 @@ export function endForwarded(turn: Turn, reason: string): void {
 }
 
 /** RA-22: stops campaigning until a leader makes contact, and fails reads that wait for entries. */
-export function becomeQuiet(turn: Turn, reason: string): void {
+export function detach(turn: Turn, reason: string): void {
   const { s } = turn;
   s.quiet = true;
   note(turn, "removed", `${reason}; waiting for a leader to make contact`);
@@ -109,7 +109,7 @@ export function becomeQuiet(turn: Turn, reason: string): void {
 }
 
 /** Records a valid message from the current leader (Raft paper, section 5.2). */
-export function heardLeader(turn: Turn, from: NodeId, term: Term, commit: LogIndex): void {
+export function recordLeaderContact(turn: Turn, from: NodeId, term: Term, commit: LogIndex): void {
   const { s } = turn;
   if (term > s.hard.term || s.role !== "follower" || s.leader !== from) {
     becomeFollower(turn, term, from, `${from} leads`);
@@ -120,5 +120,5 @@ export function heardLeader(turn: Turn, from: NodeId, term: Term, commit: LogInd
   s.lastLeader = from;
   s.lastLeaderAt = s.now;
   s.quiet = false;
-  if (!isFresh(s)) s.foundingTries = 0;
+  if (!isBootstrapLog(s)) s.foundingTries = 0;
 }

@@ -13,13 +13,13 @@ export interface Rules {
   /** RA-4: at most one vote per term. */
   mayVote(votedFor: NodeId | null, candidate: NodeId): boolean;
   /** RA-4: the vote is cleared only when the term increases. */
-  voteAfter(votedFor: NodeId | null, grew: boolean): NodeId | null;
+  voteAfter(votedFor: NodeId | null, termIncreased: boolean): NodeId | null;
   /** RA-5: leader stickiness. A voter with recent leader contact rejects vote requests. */
-  isLoyal(sinceLeader: number, electionTicks: number): boolean;
+  hasLiveLeader(sinceLeader: number, electionTicks: number): boolean;
   /** RA-5: the ticks since the last leader contact that a restarted node must assume. */
-  heardAtRestart(electionTicks: number): number;
+  leaderSilenceAtRestart(electionTicks: number): number;
   /** RA-2: messages are held while a change of term or vote is not yet durable. */
-  mustHold(promiseUnderWay: boolean): boolean;
+  mustHold(isHardStatePending: boolean): boolean;
   /** RA-8: the match index that a follower acknowledges. */
   acknowledged(verified: LogIndex, durable: LogIndex): number;
   /** RA-8: the leader's own match index. */
@@ -29,17 +29,17 @@ export interface Rules {
   /** RA-7: the highest commit index that a follower may adopt. */
   commitBound(leaderCommit: LogIndex, verified: LogIndex): number;
   /** RA-7: the log consistency check on the entry that precedes the new ones. */
-  fits(ownTerm: Term | undefined, prevTerm: Term): boolean;
+  matchesPrevEntry(ownTerm: Term | undefined, prevTerm: Term): boolean;
   /** RA-6: the index from which the log is truncated, or null. */
   cutFrom(firstConflict: LogIndex | null, afterPrev: LogIndex): LogIndex | null;
   /** RA-1: a leader's message from an older term is rejected. */
-  obeys(messageTerm: Term, term: Term): boolean;
+  acceptsLeaderTerm(messageTerm: Term, term: Term): boolean;
   /** RA-10: a response counts only in the term in which it was sent. */
-  answersThisTerm(answerTerm: Term, term: Term): boolean;
+  isCurrentTermResponse(responseTerm: Term, term: Term): boolean;
   /** RA-17: the voter sets that form quorums. */
   electorate(membership: Membership): Electorate<Member>;
   /** RA-18: a response counts only if its disk id matches the configuration. */
-  speaksFor(member: Member, disk: string | null, founding: boolean): boolean;
+  matchesDisk(member: Member, disk: string | null, bootstrapping: boolean): boolean;
   /** RA-19: when the membership may change. */
   mayChange(state: {
     readonly configIndex: LogIndex;
@@ -52,7 +52,7 @@ export interface Rules {
   /** RA-13: reads wait for the first commit of the term. */
   mayRead(commit: LogIndex, readyIndex: LogIndex): boolean;
   /** RA-14: only a heartbeat round that started after the read confirms it. */
-  confirms(answeredRound: number, readRound: number): boolean;
+  confirms(acknowledgedRound: number, readRound: number): boolean;
   /** RA-15: the lease is measured from when the heartbeat was sent. */
   leaseHolds(lease: {
     readonly now: number;
@@ -67,38 +67,39 @@ export interface Rules {
   /** RA-11: only committed, locally durable entries are applied. */
   mayApply(commit: LogIndex, durable: LogIndex): number;
   /** RA-12: only committed writes stay pending when leadership is lost. */
-  keepsWaiting(index: LogIndex, commit: LogIndex): boolean;
+  staysPending(index: LogIndex, commit: LogIndex): boolean;
   /** RA-21: only a snapshot beyond the commit index is installed. */
-  isNews(snapshot: Position, commit: LogIndex): boolean;
+  isNewerSnapshot(snapshot: Position, commit: LogIndex): boolean;
 }
 
 export const RULES: Rules = {
   upToDate: (candidate, own) =>
     candidate.term > own.term || (candidate.term === own.term && candidate.index >= own.index),
   mayVote: (votedFor, candidate) => votedFor === null || votedFor === candidate,
-  voteAfter: (votedFor, grew) => (grew ? null : votedFor),
-  isLoyal: (sinceLeader, electionTicks) => sinceLeader < electionTicks,
-  heardAtRestart: () => 0,
-  mustHold: (promiseUnderWay) => promiseUnderWay,
+  voteAfter: (votedFor, termIncreased) => (termIncreased ? null : votedFor),
+  hasLiveLeader: (sinceLeader, electionTicks) => sinceLeader < electionTicks,
+  leaderSilenceAtRestart: () => 0,
+  mustHold: (isHardStatePending) => isHardStatePending,
   acknowledged: (verified, durable) => Math.min(verified, durable),
   ownMatch: (durable) => durable,
   commitsByCounting: (entryTerm, term) => entryTerm === term,
   commitBound: (leaderCommit, verified) => Math.min(leaderCommit, verified),
-  fits: (ownTerm, prevTerm) => ownTerm === prevTerm,
+  matchesPrevEntry: (ownTerm, prevTerm) => ownTerm === prevTerm,
   cutFrom: (firstConflict) => firstConflict,
-  obeys: (messageTerm, term) => messageTerm >= term,
-  answersThisTerm: (answerTerm, term) => answerTerm === term,
+  acceptsLeaderTerm: (messageTerm, term) => messageTerm >= term,
+  isCurrentTermResponse: (responseTerm, term) => responseTerm === term,
   electorate: (membership) => membership,
-  speaksFor: (member, disk, founding) => (member.disk === null ? founding : member.disk === disk),
+  matchesDisk: (member, disk, bootstrapping) =>
+    member.disk === null ? bootstrapping : member.disk === disk,
   mayChange: ({ configIndex, commit, readyIndex, joint }) =>
     configIndex <= commit && commit >= readyIndex && !joint,
   keepsConfig: (configIndex, cutFrom) => configIndex < cutFrom,
   mayRead: (commit, readyIndex) => commit >= readyIndex,
-  confirms: (answeredRound, readRound) => answeredRound >= readRound,
+  confirms: (acknowledgedRound, readRound) => acknowledgedRound >= readRound,
   leaseHolds: ({ now, askedAt, leaseTicks, forfeited }) => !forfeited && now - askedAt < leaseTicks,
   leaseFloor: (now) => now,
   hasReached: (applied, index) => applied >= index,
   mayApply: (commit, durable) => Math.min(commit, durable),
-  keepsWaiting: (index, commit) => index <= commit,
-  isNews: (snapshot, commit) => snapshot.index > commit,
+  staysPending: (index, commit) => index <= commit,
+  isNewerSnapshot: (snapshot, commit) => snapshot.index > commit,
 };

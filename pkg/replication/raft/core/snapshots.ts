@@ -1,8 +1,8 @@
 import type { LogIndex } from "../../../base/index.js";
-import type { Waiting } from "../../core/state.js";
+import type { PendingBatch } from "../../core/state.js";
 import { note, refuse, send } from "../../core/turn.js";
 import { compacted, termAt } from "../../progress/index.js";
-import { answerReads, applyMore, setCommit } from "./commit.js";
+import { applyCommitted, releaseReadyReads, setCommit } from "./commit.js";
 import type { RaftInput } from "./effects.js";
 import { becomeFollower } from "./roles.js";
 import type { Turn } from "./turn.js";
@@ -17,7 +17,11 @@ export function onSnapshotReceived(turn: Turn, input: Of<"snapshot_received">): 
   if (input.term > s.hard.term) {
     becomeFollower(turn, input.term, null, `${input.from} sent a snapshot in a newer term`);
   }
-  if (!rules.isNews(position, s.hard.commit) || s.installing !== null || s.role !== "follower") {
+  if (
+    !rules.isNewerSnapshot(position, s.hard.commit) ||
+    s.installing !== null ||
+    s.role !== "follower"
+  ) {
     turn.effects.push({ kind: "discard_snapshot", position });
     note(turn, "snapshot_ignored", `entry ${position.index} is not ahead of the commit`);
     return;
@@ -53,10 +57,10 @@ export function onInstalled(turn: Turn, input: Of<"installed">): void {
   s.applying = index;
   s.answered = Math.max(s.answered, index) as LogIndex;
   s.verified = Math.max(keepTail ? s.verified : 0, index) as LogIndex;
-  endOvertaken(turn, index);
+  failWritesCoveredBySnapshot(turn, index);
   setCommit(turn, index);
-  answerReads(turn);
-  applyMore(turn);
+  releaseReadyReads(turn);
+  applyCommitted(turn);
   if (s.leader === null) return;
   s.acked = Math.max(s.acked, index);
   send(turn, s.leader, {
@@ -69,9 +73,9 @@ export function onInstalled(turn: Turn, input: Of<"installed">): void {
 }
 
 /** Fails pending writes covered by the snapshot, because their results are not known locally. */
-function endOvertaken(turn: Turn, index: LogIndex): void {
+function failWritesCoveredBySnapshot(turn: Turn, index: LogIndex): void {
   const { s } = turn;
-  const kept: Waiting[] = [];
+  const kept: PendingBatch[] = [];
   for (const batch of s.waiting) {
     if (batch.first > index) kept.push(batch);
     else

@@ -2,7 +2,7 @@ import { type NodeId, unreachable } from "../../../base/index.js";
 import { onApplyRefused } from "../../core/applying.js";
 import { beginTurn, finishTurn, inSeconds, note } from "../../core/turn.js";
 import type { RaftMessage } from "../messages.js";
-import { onChangeMembers, settleMembership } from "./changes.js";
+import { onChangeMembers, onMembershipCommitted } from "./changes.js";
 import { onApplied, onApplyRetry } from "./commit.js";
 import { onPersisted, onPersistRefused, onRecovered } from "./durability.js";
 import type { RaftInput, RaftStep } from "./effects.js";
@@ -14,12 +14,12 @@ import { onHeartbeatResponse } from "./leadership.js";
 import { checkRaftOptions, type RaftOptions } from "./options.js";
 import { confirmReads, onRead, onReadIndex, onReadIndexResponse, startReadRound } from "./reads.js";
 import { onAppendResponse, onEntriesSent, onSnapshotSent, onUnreachable } from "./replication.js";
-import { becomeQuiet } from "./roles.js";
+import { detach } from "./roles.js";
 import { RULES, type Rules } from "./rules.js";
 import { onCompacted, onInstalled, onSnapshotReceived, startInstall } from "./snapshots.js";
 import { copyState, INITIAL_RAFT_STATE, type RaftState } from "./state.js";
 import { onStalled, onTick } from "./tick.js";
-import { advanceTransfer, onStepDown, onTransfer, retire } from "./transfer.js";
+import { advanceTransfer, onStepDown, onTransfer, stepDownAfterRemoval } from "./transfer.js";
 import { configIndexOf, type Raft, type Turn } from "./turn.js";
 import { type RaftView, viewOf } from "./view.js";
 import { onDisk, onPropose, onStop } from "./writes.js";
@@ -36,26 +36,26 @@ export interface RaftCore {
 /** @throws InvariantViolation if the options contradict each other */
 export function createRaftCore(options: RaftOptions, rules: Rules = RULES): RaftCore {
   checkRaftOptions(options);
-  const parts = { options, rules };
+  const deps = { options, rules };
   const random = (options.seed >>> 0) ^ 0x9e3779b9 || 1;
   // Derive ReadIndex ids from the seed, so that responses from before a restart cannot match.
   const initial = { ...INITIAL_RAFT_STATE, random, forwardId: (options.seed >>> 0) * 2 ** 20 };
   return {
     initial,
     step: (state, input) => {
-      const turn = beginTurn<Raft>(parts, copyState(state));
+      const turn = beginTurn<Raft>(deps, copyState(state));
       const before = state.hard.commit;
       handle(turn, input);
-      settle(turn, before);
+      afterInput(turn, before);
       return finishTurn(turn);
     },
-    view: (state) => viewOf(parts, state),
+    view: (state) => viewOf(deps, state),
     assertInvariants: assertRaftInvariants,
   };
 }
 
 /** Runs the follow-up work that any input may have unblocked. */
-function settle(turn: Turn, commitBefore: number): void {
+function afterInput(turn: Turn, commitBefore: number): void {
   const { s } = turn;
   if (s.installing !== null) startInstall(turn);
   if (s.lead === null) return;
@@ -69,9 +69,9 @@ function settle(turn: Turn, commitBefore: number): void {
       note(turn, "leader_ready", `from entry ${readyIndex} on${paused}`);
     }
     const fresh = commitBefore < readyIndex || configIndexOf(s) > commitBefore;
-    if (fresh) settleMembership(turn);
+    if (fresh) onMembershipCommitted(turn);
     if (isLeaderGone(turn)) {
-      retire(turn);
+      stepDownAfterRemoval(turn);
       return;
     }
   }
@@ -139,17 +139,20 @@ function handle(turn: Turn, input: RaftInput): void {
     case "change_members":
     case "transfer":
     case "step_down":
-      onAsked(turn, input);
+      onRequest(turn, input);
       break;
     default:
       unreachable(input);
   }
 }
 
-type Asked = Extract<RaftInput, { kind: "read" | "change_members" | "transfer" | "step_down" }>;
+type RequestInput = Extract<
+  RaftInput,
+  { kind: "read" | "change_members" | "transfer" | "step_down" }
+>;
 
 /** Dispatches client and admin requests. Each has a ticket that gets exactly one response. */
-function onAsked(turn: Turn, input: Asked): void {
+function onRequest(turn: Turn, input: RequestInput): void {
   if (input.kind === "read") onRead(turn, input);
   else if (input.kind === "change_members") onChangeMembers(turn, input);
   else if (input.kind === "transfer") onTransfer(turn, input);
@@ -199,5 +202,5 @@ function onMessage(turn: Turn, from: NodeId, body: RaftMessage): void {
  */
 function onForget(turn: Turn, configIndex: number): void {
   if (configIndex <= configIndexOf(turn.s)) return;
-  becomeQuiet(turn, "the leader reports that this node is no longer a member");
+  detach(turn, "the leader reports that this node is no longer a member");
 }

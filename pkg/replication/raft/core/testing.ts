@@ -13,13 +13,13 @@ export const at = (index: number) => index as LogIndex;
 export const inTerm = (term: number) => term as Term;
 export const name = (id: string) => id as NodeId;
 
-interface Letter {
+interface Envelope {
   readonly from: NodeId;
   readonly to: NodeId;
   readonly body: RaftMessage;
 }
 
-export interface LabNode {
+export interface TestNode {
   readonly id: NodeId;
   readonly core: RaftCore;
   state: RaftState;
@@ -34,25 +34,25 @@ export interface LabNode {
  * Test cluster of Raft cores. Disks and state machines respond at once; messages wait for
  * `deliver`.
  */
-export class Lab {
-  readonly nodes = new Map<NodeId, LabNode>();
+export class TestCluster {
+  readonly nodes = new Map<NodeId, TestNode>();
   readonly cut = new Set<string>();
-  letters: Letter[] = [];
+  messages: Envelope[] = [];
   /** Messages of this kind are dropped. */
-  loses: RaftMessage["kind"] | null = null;
-  readonly founders: readonly { id: NodeId; address: string }[];
+  droppedKind: RaftMessage["kind"] | null = null;
+  readonly initialVoters: readonly { id: NodeId; address: string }[];
 
   constructor(ids: readonly string[]) {
-    this.founders = ids.map((id) => ({ id: name(id), address: `${id}:1` }));
+    this.initialVoters = ids.map((id) => ({ id: name(id), address: `${id}:1` }));
   }
 
-  options(id: string, over: Partial<RaftOptions> = {}): RaftOptions {
+  options(id: string, overrides: Partial<RaftOptions> = {}): RaftOptions {
     return {
       id: name(id),
       disk: `${id}-disk`,
       seed: id.charCodeAt(id.length - 1),
       bootstrap: false,
-      founders: this.founders,
+      founders: this.initialVoters,
       ticks: {
         heartbeatTicks: 2,
         electionTicks: ELECTION,
@@ -62,7 +62,7 @@ export class Lab {
         transferTicks: 10,
       },
       limits: DEFAULT_RAFT_LIMITS,
-      ...over,
+      ...overrides,
     };
   }
 
@@ -74,9 +74,9 @@ export class Lab {
     id: string,
     terms: readonly number[],
     hard: { term?: number; votedFor?: string } = {},
-    over: Partial<RaftOptions> = {},
-  ): LabNode {
-    const members: Member[] = this.founders.map((one) => ({ ...one, disk: `${one.id}-disk` }));
+    overrides: Partial<RaftOptions> = {},
+  ): TestNode {
+    const members: Member[] = this.initialVoters.map((one) => ({ ...one, disk: `${one.id}-disk` }));
     const payload = encodeMembership({ voters: members, outgoing: [], learners: [] });
     const first: Entry = { index: at(1), term: inTerm(1), kind: "config", payload };
     const rest = terms.map(
@@ -87,16 +87,16 @@ export class Lab {
         payload: new Uint8Array([term]),
       }),
     );
-    return this.start(this.options(id, over), [first, ...rest], hard);
+    return this.start(this.options(id, overrides), [first, ...rest], hard);
   }
 
   start(
     options: RaftOptions,
     entries: readonly Entry[],
     hard: { term?: number; votedFor?: string } = {},
-  ): LabNode {
+  ): TestNode {
     const core = createRaftCore(options);
-    const node: LabNode = {
+    const node: TestNode = {
       id: options.id,
       core,
       state: core.initial,
@@ -134,8 +134,8 @@ export class Lab {
     return node;
   }
 
-  node(id: string): LabNode {
-    return this.nodes.get(name(id)) as LabNode;
+  node(id: string): TestNode {
+    return this.nodes.get(name(id)) as TestNode;
   }
 
   input(id: string, input: RaftInput): readonly RaftEffect[] {
@@ -144,25 +144,25 @@ export class Lab {
     node.core.assertInvariants(step.state);
     node.state = step.state;
     const follow: RaftInput[] = [];
-    for (const effect of step.effects) this.#carryOut(node, effect, follow);
+    for (const effect of step.effects) this.#execute(node, effect, follow);
     node.effects.push(...step.effects);
     for (const next of follow) this.input(id, next);
     return step.effects;
   }
 
-  #carryOut(node: LabNode, effect: RaftEffect, follow: RaftInput[]): void {
+  #execute(node: TestNode, effect: RaftEffect, follow: RaftInput[]): void {
     if (effect.kind === "persist") {
       const kept = effect.truncateFrom ?? Number.POSITIVE_INFINITY;
       node.entries = [...node.entries.filter((entry) => entry.index < kept), ...effect.entries];
       if (node.syncs) follow.push({ kind: "persisted", seq: effect.seq, upTo: at(0) });
       else node.unsynced.push(effect.seq);
     } else if (effect.kind === "send") {
-      this.letters.push({ from: node.id, to: effect.to, body: effect.body });
+      this.messages.push({ from: node.id, to: effect.to, body: effect.body });
     } else if (effect.kind === "send_entries") {
       const { to, term, from, upTo } = effect;
       const entries = node.entries.filter((one) => one.index >= from && one.index <= upTo);
       const body = toAppend(effect, entries);
-      this.letters.push({ from: node.id, to, body });
+      this.messages.push({ from: node.id, to, body });
       follow.push({ kind: "sent", to, term, upTo, bytes: 1, compacted: false });
     } else if (effect.kind === "apply") {
       const term = node.entries.find((entry) => entry.index === effect.upTo)?.term ?? inTerm(0);
@@ -183,11 +183,11 @@ export class Lab {
 
   /** Delivers messages until none is left. Those on a cut link are dropped. */
   deliver(): void {
-    for (let count = 0; this.letters.length > 0; count += 1) {
+    for (let count = 0; this.messages.length > 0; count += 1) {
       if (count > 10_000) throw new Error("message delivery does not terminate");
-      const { from, to, body } = this.letters.shift() as Letter;
+      const { from, to, body } = this.messages.shift() as Envelope;
       if (this.cut.has(`${from}>${to}`) || !this.nodes.has(to)) continue;
-      if (body.kind === this.loses) continue;
+      if (body.kind === this.droppedKind) continue;
       this.message(from, to, body);
     }
   }
@@ -199,10 +199,10 @@ export class Lab {
     }
   }
 
-  isolate(id: string, way: "in" | "out" | "both" = "both"): void {
+  isolate(id: string, direction: "in" | "out" | "both" = "both"): void {
     for (const other of this.nodes.keys()) {
-      if (way !== "out") this.cut.add(`${other}>${id}`);
-      if (way !== "in") this.cut.add(`${id}>${other}`);
+      if (direction !== "out") this.cut.add(`${other}>${id}`);
+      if (direction !== "in") this.cut.add(`${id}>${other}`);
     }
   }
 
@@ -222,7 +222,7 @@ export class Lab {
   }
 
   /** Returns the node's responses since the last call. */
-  answers(id: string): readonly RaftEffect[] {
+  takeResponses(id: string): readonly RaftEffect[] {
     const node = this.node(id);
     const kinds = ["answer", "refuse", "done", "read_ready"];
     const found = node.effects.filter((effect) => kinds.includes(effect.kind));

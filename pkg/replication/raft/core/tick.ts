@@ -1,12 +1,12 @@
 import { formatList } from "../../../base/index.js";
 import { inSeconds, leadershipOf, setLead } from "../../core/turn.js";
-import { tendMembership } from "./changes.js";
+import { reconcileMembership } from "./changes.js";
 import { onElectionTimeout } from "./election.js";
 import { hearsQuorum } from "./leader-quorum.js";
 import { broadcastHeartbeat } from "./leadership.js";
 import { expireForwarded } from "./reads.js";
-import { becomeFollower, restartElectionTimer, SETBACKS_MAX } from "./roles.js";
-import { expireTransfer, leaveForRoom } from "./transfer.js";
+import { becomeFollower, ELECTION_BACKOFF_MAX, restartElectionTimer } from "./roles.js";
+import { expireTransfer, transferIfDiskFull } from "./transfer.js";
 import type { Turn } from "./turn.js";
 
 export function onTick(turn: Turn): void {
@@ -24,8 +24,8 @@ function leaderTick(turn: Turn): void {
   setLead(turn, { heartbeatElapsed: lead.heartbeatElapsed + 1 });
   const oldest = s.persists[0];
   if (!hearsQuorum(turn)) {
-    s.setbacks = Math.min(s.setbacks + 1, SETBACKS_MAX);
-    becomeFollower(turn, s.hard.term, null, silence(turn));
+    s.setbacks = Math.min(s.setbacks + 1, ELECTION_BACKOFF_MAX);
+    becomeFollower(turn, s.hard.term, null, describeSilentPeers(turn));
     return;
   }
   if (oldest !== undefined && s.now - oldest.at >= diskStallTicks) {
@@ -41,12 +41,12 @@ function leaderTick(turn: Turn): void {
   // Otherwise an idle follower would learn the last commit index one heartbeat interval late.
   if (due || s.hard.commit > lead.sentCommit) broadcastHeartbeat(turn);
   expireTransfer(turn);
-  leaveForRoom(turn);
-  tendMembership(turn);
+  transferIfDiskFull(turn);
+  reconcileMembership(turn);
 }
 
 /** RA-42: names the silent peers, as the reason for stepping down. */
-function silence(turn: Turn): string {
+function describeSilentPeers(turn: Turn): string {
   const { s, options } = turn;
   const { electionTicks } = options.ticks;
   const silent = [...leadershipOf(turn).peers]

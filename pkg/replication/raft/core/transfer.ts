@@ -30,7 +30,7 @@ export function onTransfer(turn: Turn, input: Of<"transfer">): void {
     refuse(turn, [ticket], "NO_QUORUM", reason, "start another voter first: nornicctl member list");
   } else if (target === self) {
     refuse(turn, [ticket], "CONFLICT", `${target} is already the leader`, "no action is needed");
-  } else if (!mayTakeOver(turn, target)) {
+  } else if (!isEligibleSuccessor(turn, target)) {
     const reason = `${target} is not an active voter; ${self} stays leader`;
     refuse(turn, [ticket], "INVALID", reason, "choose another voter: nornicctl member list");
   } else startTransfer(turn, target, ticket);
@@ -42,38 +42,44 @@ export function onStepDown(turn: Turn, { ticket }: Of<"step_down">): void {
 }
 
 /** Transfers leadership at shutdown, if there is an eligible successor. */
-export function handOver(turn: Turn): void {
+export function transferAtShutdown(turn: Turn): void {
   if (turn.s.lead === null || turn.s.lead.transfer !== null) return;
   const target = bestSuccessor(turn);
   if (target !== undefined) startTransfer(turn, target, null);
 }
 
-function mayTakeOver(turn: Turn, id: NodeId): boolean {
+function isEligibleSuccessor(turn: Turn, id: NodeId): boolean {
   const { s, options, rules } = turn;
   const peer = leadershipOf(turn).peers.get(id);
   if (peer === undefined || !isActive(s, peer, options.ticks.electionTicks)) return false;
-  const member = membershipOf(s).voters.find((one) => one.id === id);
-  return member !== undefined && rules.speaksFor(member, peer.disk, false);
+  const member = membershipOf(s).voters.find((candidate) => candidate.id === id);
+  return member !== undefined && rules.matchesDisk(member, peer.disk, false);
 }
 
 /** Prefers a voter with free disk space, then the one with the highest match index. */
 function bestSuccessor(turn: Turn): NodeId | undefined {
   let best: readonly [NodeId, Peer] | undefined;
-  for (const one of leadershipOf(turn).peers) {
-    if (mayTakeOver(turn, one[0]) && (best === undefined || isBetter(one[1], best[1]))) best = one;
+  for (const candidate of leadershipOf(turn).peers) {
+    if (
+      isEligibleSuccessor(turn, candidate[0]) &&
+      (best === undefined || isBetter(candidate[1], best[1]))
+    )
+      best = candidate;
   }
   return best?.[0];
 }
 
-function isBetter(one: Peer, other: Peer): boolean {
-  return one.full === other.full ? one.progress.match > other.progress.match : !one.full;
+function isBetter(candidate: Peer, other: Peer): boolean {
+  return candidate.full === other.full
+    ? candidate.progress.match > other.progress.match
+    : !candidate.full;
 }
 
 /**
  * RA-33: transfers leadership away from a full disk, so that one node cannot stop all writes. Waits
  * one election timeout first, so that leadership does not flap when several disks fill up together.
  */
-export function leaveForRoom(turn: Turn): void {
+export function transferIfDiskFull(turn: Turn): void {
   const { s, options } = turn;
   const lead = leadershipOf(turn);
   if (s.phase !== "ready" || lead.transfer !== null || obstacleOf(s.obstacles) === null) return;
@@ -112,7 +118,7 @@ export function expireTransfer(turn: Turn): void {
 }
 
 /** RA-22: a leader that is no longer a voter sends TimeoutNow to a successor and steps down. */
-export function retire(turn: Turn): void {
+export function stepDownAfterRemoval(turn: Turn): void {
   const { s } = turn;
   const successor = bestSuccessor(turn);
   if (successor !== undefined) send(turn, successor, { kind: "timeout_now", term: s.hard.term });

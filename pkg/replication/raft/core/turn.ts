@@ -19,7 +19,7 @@ export interface Raft {
   readonly rules: Rules;
 }
 
-export type CoreParts = core.CoreParts<Raft>;
+export type CoreDeps = core.CoreParts<Raft>;
 export type Turn = core.Turn<Raft>;
 
 /** The current configuration: the newest in the log, committed or not. */
@@ -37,12 +37,12 @@ export function committedConfig(state: RaftState) {
 }
 
 /** True if the log is empty or holds only the bootstrap entry. */
-export function isFresh(state: RaftState): boolean {
+export function isBootstrapLog(state: RaftState): boolean {
   return state.log.last <= 1 && state.log.base.index === 0;
 }
 
 /** Returns an integer from 0 to `bound - 1`, using the 32-bit xorshift generator in the state. */
-export function draw(turn: Turn, bound: number): number {
+export function randomBelow(turn: Turn, bound: number): number {
   let x = turn.s.random;
   x ^= x << 13;
   x ^= x >>> 17;

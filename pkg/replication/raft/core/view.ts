@@ -6,10 +6,10 @@ import { hearsQuorum, holdsLease, quorumSilence } from "./leader-quorum.js";
 import { findVoter, isJoint, type Member, type Membership } from "./membership.js";
 import type { RaftState } from "./state.js";
 import {
-  type CoreParts,
+  type CoreDeps,
   committedConfig,
   configIndexOf,
-  isFresh,
+  isBootstrapLog,
   membershipOf,
   type Raft,
 } from "./turn.js";
@@ -23,9 +23,9 @@ export interface PeerView {
   readonly silentTicks: number;
   readonly lost: boolean;
   /** It has responded in this term. Until then its match index is unknown. */
-  readonly isHeard: boolean;
+  readonly hasResponded: boolean;
   /** Its connection broke and it has not responded since. */
-  readonly isCutOff: boolean;
+  readonly isDisconnected: boolean;
 }
 
 export interface RaftView extends CoreView {
@@ -41,7 +41,7 @@ export interface RaftView extends CoreView {
    * The voters that count in any next election. A new voter is included once its change is
    * committed.
    */
-  readonly settledVoters: readonly NodeId[];
+  readonly committedVoters: readonly NodeId[];
   /** Reads at level LEADER need no heartbeat round. */
   readonly hasLease: boolean;
   readonly hearsQuorum: boolean;
@@ -55,8 +55,8 @@ export interface RaftView extends CoreView {
 const NOT_ADDED = "not a member yet; add it: nornicctl member add";
 const REMOVED = "removed from the cluster; this process may be stopped";
 
-export function viewOf(parts: CoreParts, s: RaftState): RaftView {
-  return new StateView(parts, s);
+export function viewOf(deps: CoreDeps, s: RaftState): RaftView {
+  return new StateView(deps, s);
 }
 
 /** Created after every step, so rarely used properties are computed lazily in getters. */
@@ -69,20 +69,20 @@ class StateView implements RaftView {
   readonly commitIndex: LogIndex;
   readonly appliedIndex: LogIndex;
   readonly leaderId: NodeId | null;
-  readonly #parts: CoreParts;
+  readonly #deps: CoreDeps;
   readonly #s: RaftState;
 
-  constructor(parts: CoreParts, s: RaftState) {
+  constructor(deps: CoreDeps, s: RaftState) {
     const obstacle = obstacleOf(s.obstacles);
-    this.role = roleOf(parts, s);
+    this.role = roleOf(deps, s);
     this.state = s.phase === "ready" && obstacle !== null ? "read_only" : s.phase;
-    this.reason = obstacle ?? (s.quiet ? (isFresh(s) ? NOT_ADDED : REMOVED) : null);
+    this.reason = obstacle ?? (s.quiet ? (isBootstrapLog(s) ? NOT_ADDED : REMOVED) : null);
     this.isLeader = s.lead !== null && s.phase === "ready" && s.applied >= s.lead.readyIndex;
     this.term = s.hard.term;
     this.commitIndex = s.hard.commit;
     this.appliedIndex = s.applied;
     this.leaderId = s.leader;
-    this.#parts = parts;
+    this.#deps = deps;
     this.#s = s;
   }
 
@@ -109,12 +109,12 @@ class StateView implements RaftView {
   get membershipCommitted() {
     return this.membershipIndex <= this.commitIndex;
   }
-  get settledVoters() {
+  get committedVoters() {
     const s = this.#s;
     const { voters, outgoing } = committedConfig(s)?.membership ?? this.membership;
     const hasNewDisk = ({ id, disk }: Member) => {
-      const heard = s.lead?.peers.get(id)?.disk ?? disk;
-      return disk !== null && heard !== disk;
+      const reportedDisk = s.lead?.peers.get(id)?.disk ?? disk;
+      return disk !== null && reportedDisk !== disk;
     };
     return (outgoing.length > 0 ? outgoing : voters)
       .filter((member) => !hasNewDisk(member))
@@ -140,7 +140,7 @@ class StateView implements RaftView {
   }
 
   #turn() {
-    return beginTurn<Raft>(this.#parts, this.#s);
+    return beginTurn<Raft>(this.#deps, this.#s);
   }
 }
 
@@ -164,9 +164,9 @@ function peersOf(s: RaftState): PeerView[] {
   }));
 }
 
-function roleOf(parts: CoreParts, s: RaftState): string {
+function roleOf(deps: CoreDeps, s: RaftState): string {
   if (s.role === "precandidate") return "candidate";
   if (s.role !== "follower") return s.role;
   if (s.lost || s.quiet) return "detached";
-  return findVoter(membershipOf(s), parts.options.id) === undefined ? "learner" : "follower";
+  return findVoter(membershipOf(s), deps.options.id) === undefined ? "learner" : "follower";
 }

@@ -5,7 +5,7 @@ import { afterDiskCheck, fullnessOf } from "../../driver/obstacles.js";
 import { advanceCommit } from "./commit.js";
 import type { RaftEffect, RaftInput } from "./effects.js";
 import { replicateAll } from "./leadership.js";
-import { handOver } from "./transfer.js";
+import { transferAtShutdown } from "./transfer.js";
 import type { Turn } from "./turn.js";
 
 type Of<Kind extends RaftInput["kind"]> = Extract<RaftInput, { kind: Kind }>;
@@ -52,7 +52,7 @@ export function onStop(turn: Turn): void {
   if (turn.s.phase === "stopping") return;
   turn.s.phase = "stopping";
   note(turn, "stopping", "asked to");
-  handOver(turn);
+  transferAtShutdown(turn);
 }
 
 export function onDisk(turn: Turn, input: Of<"disk">): void {

@@ -22,7 +22,7 @@ const index = fc.nat(2 ** 40).map(toLogIndex);
 const term = fc.integer({ min: 1, max: 2 ** 40 }).map(toTerm);
 const count = fc.maxSafeNat();
 const disk = fc.stringMatching(/^[ -~]{0,128}$/);
-const place = fc.oneof(
+const position = fc.oneof(
   fc.constant({ index: toLogIndex(0), term: toTerm(0) }),
   fc.record({ index: fc.integer({ min: 1, max: 2 ** 40 }).map(toLogIndex), term }),
 );
@@ -62,7 +62,7 @@ function entriesAfter(
 }
 
 const append = fc
-  .tuple(place, fc.array(fc.tuple(content, fc.nat(1)), { maxLength: 6 }), index)
+  .tuple(position, fc.array(fc.tuple(content, fc.nat(1)), { maxLength: 6 }), index)
   .map(([prev, contents, commit]): RaftMessage => {
     const entries = entriesAfter(prev, contents);
     const last = entries.at(-1)?.term ?? toTerm(prev.term + 1);
@@ -85,7 +85,7 @@ const refusal = fc.constantFrom(
   "stale" as const,
   "lost" as const,
 );
-const voteRequest = fc.tuple(term, term, fc.boolean(), fc.boolean(), place, index).map(
+const voteRequest = fc.tuple(term, term, fc.boolean(), fc.boolean(), position, index).map(
   ([now, forTerm, preVote, transfer, last, configIndex]): RaftMessage => ({
     kind: "vote_request",
     term: now,
@@ -98,13 +98,13 @@ const voteRequest = fc.tuple(term, term, fc.boolean(), fc.boolean(), place, inde
   }),
 );
 const voteResponse = fc.tuple(term, term, fc.boolean(), fc.option(refusal), disk).map(
-  ([now, forTerm, preVote, why, id]): RaftMessage => ({
+  ([now, forTerm, preVote, reason, id]): RaftMessage => ({
     kind: "vote_response",
     term: now,
     forTerm,
     preVote,
-    granted: why === null,
-    refusal: why,
+    granted: reason === null,
+    refusal: reason,
     disk: id,
   }),
 );
@@ -126,7 +126,7 @@ const appendResponse = fc.oneof(
     disk,
   }),
 );
-const heartbeat = fc.tuple(place, index, count, count, fc.option(disk)).map(
+const heartbeat = fc.tuple(position, index, count, count, fc.option(disk)).map(
   ([prev, commit, round, at, id]): RaftMessage => ({
     kind: "heartbeat",
     term: toTerm(prev.term + 1),

@@ -196,7 +196,7 @@ export function toRaftMessage(from: NodeId, message: PeerMessage): RaftMessage {
 }
 
 /** Returns the extension fields. NornicDB's own messages have none. */
-function extras(fields: PayloadFields): PayloadFields | undefined {
+function extensions(fields: PayloadFields): PayloadFields | undefined {
   return fields.value("x") === undefined ? undefined : fields.fields("x");
 }
 
@@ -205,7 +205,7 @@ function checkSender(fields: PayloadFields, name: string, from: NodeId): void {
 }
 
 /** Reads a log position. The term must be 0 exactly when the index is 0. */
-function place(fields: PayloadFields, indexName: string, termName: string): Position {
+function readPosition(fields: PayloadFields, indexName: string, termName: string): Position {
   const index = fields.index(indexName);
   const term = fields.term(termName);
   if ((index === 0) !== (term === 0))
@@ -220,9 +220,9 @@ function diskId(x: PayloadFields | undefined): string {
 function toVoteRequest(from: NodeId, payload: PeerPayload, preVote: boolean): VoteRequest {
   const fields = new PayloadFields(payload, "vote_request");
   checkSender(fields, "candidate_id", from);
-  const x = extras(fields);
+  const x = extensions(fields);
   const term = fields.term("term");
-  const last = place(fields, "last_log_index", "last_log_term");
+  const last = readPosition(fields, "last_log_index", "last_log_term");
   return {
     kind: "vote_request",
     term,
@@ -238,7 +238,7 @@ function toVoteRequest(from: NodeId, payload: PeerPayload, preVote: boolean): Vo
 function toVoteResponse(from: NodeId, payload: PeerPayload, preVote: boolean): VoteResponse {
   const fields = new PayloadFields(payload, "vote_response");
   checkSender(fields, "voter_id", from);
-  const x = extras(fields);
+  const x = extensions(fields);
   const term = fields.term("term");
   const granted = fields.flag("vote_granted");
   const named = x !== undefined && x.value("refusal") !== null;
@@ -262,13 +262,17 @@ function toVoteResponse(from: NodeId, payload: PeerPayload, preVote: boolean): V
 function toAppend(from: NodeId, payload: PeerPayload): RaftMessage {
   const fields = new PayloadFields(payload, "append");
   checkSender(fields, "leader_id", from);
-  const { index: prevIndex, term: prevTerm } = place(fields, "prev_log_index", "prev_log_term");
+  const { index: prevIndex, term: prevTerm } = readPosition(
+    fields,
+    "prev_log_index",
+    "prev_log_term",
+  );
   const term = fields.term("term");
   const commit = fields.index("leader_commit");
   if (prevTerm > term) throw fields.bad("prev_log_term", "at most the term");
   const follows = { index: prevIndex, term: prevTerm, termMax: term };
   const entries = toEntries(fields.value("entries"), follows);
-  const x = extras(fields);
+  const x = extensions(fields);
   if (x === undefined) return { kind: "append", term, prevIndex, prevTerm, commit, entries };
   if (entries.length > 0) throw fields.bad("entries", "null in a heartbeat");
   const disk = x.value("disk") === null ? null : diskId(x);
@@ -279,7 +283,7 @@ function toAppend(from: NodeId, payload: PeerPayload): RaftMessage {
 function toResponse(from: NodeId, payload: PeerPayload): AppendResponse | HeartbeatResponse {
   const fields = new PayloadFields(payload, "append_response");
   checkSender(fields, "responder_id", from);
-  const x = extras(fields);
+  const x = extensions(fields);
   const disk = diskId(x);
   const term = fields.term("term");
   const success = fields.flag("success");

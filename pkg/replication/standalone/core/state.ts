@@ -2,7 +2,7 @@ import { invariant, type LogIndex, type Term } from "../../../base/index.js";
 import { NO_OBSTACLES, type Obstacles } from "../../driver/obstacles.js";
 
 /** A batch of pending writes. `tickets[i]` waits for entry `first + i`. */
-export interface Waiting {
+export interface PendingBatch {
   readonly first: LogIndex;
   readonly tickets: readonly number[];
 }
@@ -18,7 +18,7 @@ export interface StandaloneState {
   readonly applied: LogIndex;
   /** The highest index ever applied. Writes up to it have been acknowledged. */
   readonly answered: LogIndex;
-  readonly waiting: readonly Waiting[];
+  readonly waiting: readonly PendingBatch[];
   readonly obstacles: Obstacles;
   /** The format level at which a new log starts; undefined if the state machine has no levels. */
   readonly newest?: number | undefined;

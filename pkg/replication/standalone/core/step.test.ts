@@ -182,7 +182,7 @@ describe("standalone core: write admission by phase", () => {
 });
 
 /** A model driver that executes effects in any legal order. */
-class World {
+class ModelDriver {
   state = ready;
   inLog = 0;
   synced = 0;
@@ -243,16 +243,16 @@ describe("standalone core: any order of events", () => {
   it("SA-1 SA-7 invariants hold and every write gets exactly one response", () => {
     fc.assert(
       fc.property(fc.array(fc.integer({ min: 0, max: 8 }), { maxLength: 80 }), (actions) => {
-        const world = new World();
-        for (const action of actions) world.act(action);
-        world.step({ kind: "disk", low: false });
+        const driver = new ModelDriver();
+        for (const action of actions) driver.act(action);
+        driver.step({ kind: "disk", low: false });
         for (let round = 0; round < 4; round += 1) {
-          world.act(3);
-          world.act(6);
-          if (world.applying !== undefined) world.finishApply(world.applying.upTo);
+          driver.act(3);
+          driver.act(6);
+          if (driver.applying !== undefined) driver.finishApply(driver.applying.upTo);
         }
-        expect([...world.answers.keys()].sort((a, b) => a - b)).toEqual([...world.proposed]);
-        expect([...world.answers.values()].every((times) => times === 1)).toBe(true);
+        expect([...driver.answers.keys()].sort((a, b) => a - b)).toEqual([...driver.proposed]);
+        expect([...driver.answers.values()].every((times) => times === 1)).toBe(true);
       }),
       { numRuns: 2_000 },
     );

@@ -12,8 +12,8 @@ import type { StandaloneInput } from "./inputs.js";
 import {
   assertStandaloneInvariants,
   INITIAL_STATE,
+  type PendingBatch,
   type StandaloneState,
-  type Waiting,
 } from "./state.js";
 
 type Of<Kind extends Input["kind"]> = Extract<Input, { kind: Kind }>;
@@ -50,7 +50,7 @@ function onPropose(state: StandaloneState, input: Of<"propose">): StandaloneStep
   }
   if (input.proposals.length === 0) return { state, effects: [] };
   const entries = toEntries(state, input.proposals);
-  const batch: Waiting = {
+  const batch: PendingBatch = {
     first: (state.last + 1) as LogIndex,
     tickets: input.proposals.map((proposal) => proposal.ticket),
   };
@@ -135,7 +135,7 @@ function onApplied(state: StandaloneState, input: Of<"applied">): StandaloneStep
   const applied = input.upTo.index;
   const answered = Math.max(state.answered, applied) as LogIndex;
   const effects: Effect[] = [];
-  const waiting: Waiting[] = [];
+  const waiting: PendingBatch[] = [];
   for (const batch of state.waiting) {
     const reached = Math.min(batch.tickets.length, Math.max(0, applied - batch.first + 1));
     for (let offset = 0; offset < reached; offset += 1) {

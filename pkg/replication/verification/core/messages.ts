@@ -1,5 +1,5 @@
 import type { LogIndex, NodeId } from "../../../base/index.js";
-import type { ContentAnswers, ContentQuery } from "../../ports/index.js";
+import type { ContentQuery, ContentResults } from "../../ports/index.js";
 
 /**
  * The payload of a marker entry. Every replica pins its content when it applies the marker, so all
@@ -34,10 +34,10 @@ export type VerifyQuery =
   /** Ends the round. `matchesMajority` is true if this node's content matches the majority's. */
   | { readonly kind: "end"; readonly matchesMajority: boolean };
 
-export interface VerifyAnswers extends ContentAnswers {
+export interface VerifyAnswers extends ContentResults {
   readonly digest: {
     readonly shards: readonly number[];
-    readonly sample: ContentAnswers["sample"] | null;
+    readonly sample: ContentResults["sample"] | null;
   };
   readonly progress: "running" | "done" | "failed";
   readonly snapshot: boolean;

@@ -1,6 +1,6 @@
 import type { NodeId, Term } from "../../../../base/index.js";
 import { note, send } from "../../../core/turn.js";
-import type { LeaseAnswer } from "../../../ports/index.js";
+import type { LeaseResponse } from "../../../ports/index.js";
 import type { FenceResponse, PositionAnswer } from "../../messages.js";
 import type { ArbiterOutcome } from "../effects.js";
 import { isSameSet } from "../lease.js";
@@ -100,7 +100,7 @@ export function onPromotionArbiterResponse(turn: Turn, { id, answer }: ArbiterOu
 /**
  * HA-32: whether the lease was refused because the in-sync set changed after the candidate read it.
  */
-function hasInSyncSetChanged({ ok, record }: LeaseAnswer, attempt: PromotionAttempt): boolean {
+function hasInSyncSetChanged({ ok, record }: LeaseResponse, attempt: PromotionAttempt): boolean {
   if (ok || attempt.record === null || attempt.round >= ATTEMPT_RESTARTS_MAX) return false;
   const { epoch, inSync } = attempt.record;
   return record.epoch === epoch && !isSameSet(record.inSync, inSync);
