@@ -17,7 +17,11 @@ export {
 } from "../storage/crdt/region-settings.js";
 export type { Choice } from "../storage/crdt/resolve-conflict.js";
 export {
+  FEATURE_LEVELS,
+  /** @deprecated Use `FEATURE_LEVELS`. */
   FEATURE_LEVELS as APPLIES_FROM,
+  isFeatureEnabled,
+  /** @deprecated Use `isFeatureEnabled`. */
   isFeatureEnabled as isInForce,
   LEVEL_FIRST,
   LEVEL_NEWEST,
@@ -26,8 +30,12 @@ export {
 export {
   type DecodedCommand,
   decodeCommand,
+  encodeCanonicalOperations,
+  /** @deprecated Use `encodeCanonicalOperations`. */
   encodeCanonicalOperations as encodeRepeatable,
   encodeOperations,
+  encodeQueryWrites,
+  /** @deprecated Use `encodeQueryWrites`. */
   encodeQueryWrites as encodeOfQuery,
 } from "../storage/graph/commands.js";
 export type {
@@ -94,6 +102,8 @@ export {
 } from "../storage/objects/open-object-catalogue.js";
 export {
   type EvictionPlan,
+  type EvictionRequest,
+  /** @deprecated Use `EvictionRequest`. */
   type EvictionRequest as EvictionWish,
   planEviction,
 } from "../storage/objects/plan-eviction.js";
@@ -111,7 +121,11 @@ export { type GraphSnapshot, GraphSnapshots } from "../storage/sqlite/graph-snap
 export { renameCluster } from "../storage/sqlite/rename-cluster.js";
 export type {
   RowOverlay,
+  UncommittedRow,
+  /** @deprecated Use `UncommittedRow`. */
   UncommittedRow as OwnRow,
+  UncommittedSteps,
+  /** @deprecated Use `UncommittedSteps`. */
   UncommittedSteps as OwnSteps,
 } from "../storage/sqlite/row-overlay.js";
 export { isRegionFileError } from "../storage/sqlite/schema.js";
@@ -119,7 +133,11 @@ export { type SqlExtensions, SqlReader, type SqlRows } from "../storage/sqlite/s
 export type { SqliteStorage, SqliteStorageOptions } from "../storage/sqlite/sqlite-storage.js";
 export type { Storage } from "../storage/storage.js";
 export { encodeRows, type RowCommand, type RowStep } from "../storage/tables/row-command.js";
-export { NOTIFICATION_KEYSPACE as NOTICE_SPACE } from "../storage/tables/row-store.js";
+export {
+  NOTIFICATION_KEYSPACE,
+  /** @deprecated Use `NOTIFICATION_KEYSPACE`. */
+  NOTIFICATION_KEYSPACE as NOTICE_SPACE,
+} from "../storage/tables/row-store.js";
 export { serveSharedWriter } from "../storage/threads/serve-shared-writer.js";
 export {
   connectStateMachine,
