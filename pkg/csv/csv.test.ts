@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { openQueryFixture, type QueryFixture } from "../../test/support/query-room.js";
+import { openQueryFixture, type QueryFixture } from "../../test/support/query-fixture.js";
 
 let folder: string;
 let room: QueryFixture;

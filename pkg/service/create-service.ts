@@ -33,21 +33,27 @@ import {
   nodeKey,
 } from "../storage/index.js";
 import { Admission } from "./admission.js";
-import { type AuthenticationPolicy, Authenticator } from "./authentication.js";
+import { type AuthenticationPolicy, Authenticator } from "./auth/authentication.js";
 import { parseBookmark, toBookmark } from "./bookmark.js";
-import { ByteSemaphore } from "./byte-turns.js";
+import { ByteSemaphore } from "./byte-semaphore.js";
 import { ChangeFeed } from "./change-feed.js";
-import { checkChangeSize } from "./check-changes.js";
+import { checkChangeSize } from "./change-size.js";
 import { conflictActions } from "./conflict-actions.js";
-import { ConflictMetrics } from "./conflict-meter.js";
-import { EventBroadcaster } from "./event-fan.js";
-import { CHECK_NAMES, type CheckName, runChecks, withCheckTimeout } from "./health-checks.js";
-import { History } from "./history.js";
-import { countLeaderChanges } from "./leader-changes.js";
-import { normalizeOperations } from "./lenient-operations.js";
-import { FormatLevels } from "./levels.js";
+import { FormatLevels } from "./format-levels.js";
 import { SERVICE_LIMITS, type ServiceLimits } from "./limits.js";
-import { ReplicationGauges } from "./replication-gauges.js";
+import { ConflictMetrics } from "./monitoring/conflict-metrics.js";
+import { EventBroadcaster } from "./monitoring/event-broadcaster.js";
+import {
+  CHECK_NAMES,
+  type CheckName,
+  runChecks,
+  withCheckTimeout,
+} from "./monitoring/health-checks.js";
+import { History } from "./monitoring/history.js";
+import { countLeaderChanges } from "./monitoring/leader-changes.js";
+import { ReplicationGauges } from "./monitoring/replication-gauges.js";
+import { WriteMetrics } from "./monitoring/write-metrics.js";
+import { normalizeOperations } from "./normalize-operations.js";
 import { toRequestId } from "./request-id.js";
 import type {
   AdminAction,
@@ -64,8 +70,7 @@ import type {
   WriteResult,
 } from "./service.js";
 import type { ServiceStorage } from "./service-storage.js";
-import { VerificationRunner } from "./verifications.js";
-import { WriteMetrics } from "./write-meters.js";
+import { VerificationRunner } from "./verification-runner.js";
 import { wrongMode } from "./wrong-mode.js";
 
 export interface ServiceDeps {

@@ -46,8 +46,8 @@ export type {
   PropertyValue,
 } from "../storage/index.js";
 export { DEFINITION_TYPES, OPERATION_FIELDS } from "../storage/index.js";
-export { isReadOnlyRequest } from "./access-mode.js";
 export { Admission } from "./admission.js";
+export { isReadOnlyRequest } from "./auth/access-mode.js";
 export {
   type AuthenticationPolicy,
   Authenticator,
@@ -59,13 +59,18 @@ export {
   type ScramChallenge,
   SecretDigest,
   type TokenEntry,
-} from "./authentication.js";
+} from "./auth/authentication.js";
+export { ScramSalts } from "./auth/scram.js";
 export { parseBookmark, toBookmark } from "./bookmark.js";
 export { createService, type ServiceDeps } from "./create-service.js";
-export { CHECK_NAMES, type CheckName, type CheckResult, toCheckName } from "./health-checks.js";
-export type { HistoryEntry } from "./history.js";
 export { SERVICE_LIMITS, type ServiceLimits } from "./limits.js";
-export { ScramSalts } from "./scram.js";
+export {
+  CHECK_NAMES,
+  type CheckName,
+  type CheckResult,
+  toCheckName,
+} from "./monitoring/health-checks.js";
+export type { HistoryEntry } from "./monitoring/history.js";
 export type {
   AdminAction,
   AdminActions,
@@ -80,4 +85,4 @@ export type {
   WriteResult,
 } from "./service.js";
 export type { ServiceStorage } from "./service-storage.js";
-export { parseTimeoutMs } from "./wait.js";
+export { parseTimeoutMs } from "./timeout.js";

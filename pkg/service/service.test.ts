@@ -3,11 +3,11 @@ import { settle, VirtualTime } from "../../test/support/index.js";
 import { deferred, type NodeId, toLogIndex, toTerm } from "../base/index.js";
 import { ReplicationError } from "../replication/index.js";
 import { prometheusMetrics } from "../runtime/node/index.js";
-import { parseTokens, SecretDigest } from "./authentication.js";
+import { parseTokens, SecretDigest } from "./auth/authentication.js";
 import { parseBookmark, toBookmark } from "./bookmark.js";
 import { SERVICE_LIMITS } from "./limits.js";
 import { createTestService } from "./testing.js";
-import { parseTimeoutMs } from "./wait.js";
+import { parseTimeoutMs } from "./timeout.js";
 
 const time = new VirtualTime();
 const world = (parts: Partial<Parameters<typeof createTestService>[0]> = {}) =>

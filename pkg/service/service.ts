@@ -21,10 +21,10 @@ import type {
   RowCommand,
 } from "../storage/index.js";
 import type { Admission } from "./admission.js";
-import type { Authenticator } from "./authentication.js";
-import type { CheckName, CheckResult } from "./health-checks.js";
-import type { HistoryEntry } from "./history.js";
+import type { Authenticator } from "./auth/authentication.js";
 import type { ServiceLimits } from "./limits.js";
+import type { CheckName, CheckResult } from "./monitoring/health-checks.js";
+import type { HistoryEntry } from "./monitoring/history.js";
 
 export interface WriteOptions {
   /** The idempotency key: 1 to 128 printable ASCII characters. */

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, it } from "vitest";
 import { seededRandom } from "../../test/support/index.js";
-import { openQueryFixture, type QueryFixture } from "../../test/support/query-room.js";
+import { openQueryFixture, type QueryFixture } from "../../test/support/query-fixture.js";
 import { systemTimers } from "../runtime/node/index.js";
 
 let room: QueryFixture;

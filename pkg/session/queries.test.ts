@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { allRows, openQueryFixture, type QueryFixture } from "../../test/support/query-room.js";
+import { allRows, openQueryFixture, type QueryFixture } from "../../test/support/query-fixture.js";
 import { QueryError } from "./index.js";
 
 let room: QueryFixture;

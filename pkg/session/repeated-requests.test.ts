@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, it } from "vitest";
-import { allRows, openQueryFixture, type QueryFixture } from "../../test/support/query-room.js";
+import { allRows, openQueryFixture, type QueryFixture } from "../../test/support/query-fixture.js";
 import type { JsonObject } from "../base/index.js";
 import type { RowFormat } from "./index.js";
 

@@ -2,7 +2,7 @@ import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { allRows, openQueryFixture, type QueryFixture } from "../../test/support/query-room.js";
+import { allRows, openQueryFixture, type QueryFixture } from "../../test/support/query-fixture.js";
 import { silentLogger } from "../runtime/index.js";
 import { systemClock, systemRandom, systemTimers } from "../runtime/node/index.js";
 import { createTestService } from "../service/testing.js";

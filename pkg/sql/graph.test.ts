@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { corruptRows } from "../../test/support/sql/damage-rows.js";
-import { openSqlFixture, type SqlFixture } from "../../test/support/sql/sql-room.js";
+import { corruptRows } from "../../test/support/sql/corrupt-rows.js";
+import { openSqlFixture, type SqlFixture } from "../../test/support/sql/sql-fixture.js";
 import { systemClock } from "../runtime/node/index.js";
 import type { Operation } from "../storage/index.js";
 

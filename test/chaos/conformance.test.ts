@@ -9,7 +9,7 @@ import { Authenticator } from "../../pkg/service/index.js";
 import { ROOT } from "../harness/nornicd.js";
 import { requires } from "../harness/prerequisites.js";
 import { readScenarios, runScenario } from "../support/cypher/tck-scenarios.js";
-import { openQueryFixture } from "../support/query-room.js";
+import { openQueryFixture } from "../support/query-fixture.js";
 import { graphOf } from "./support/driver-graph.js";
 
 type Testing = typeof import("../../cmd/testing/index.js");

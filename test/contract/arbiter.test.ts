@@ -1,5 +1,5 @@
 import { describe, test } from "vitest";
-import { WitnessSimulation } from "../simulation/support/witness-world.js";
+import { WitnessSimulation } from "../simulation/support/witness-simulation.js";
 import { arbiterContract } from "./arbiter-contract.js";
 
 describe("arbiter contract: witness", () => {

@@ -3,7 +3,7 @@ import { toLogIndex, toTerm } from "../../pkg/base/index.js";
 import { type Entry, type HardState, LogError } from "../../pkg/replication/ports/index.js";
 import type { SegmentedLog } from "../../pkg/wal/index.js";
 import { type SeededRandom, seededRandom, settle } from "../support/index.js";
-import { runsOf } from "../support/quick-share.js";
+import { runsOf } from "../support/lane-sampling.js";
 import {
   crashingFileSystem,
   entry,

@@ -4,7 +4,7 @@ import { type Entry, LogError } from "../../pkg/replication/ports/index.js";
 import type { FileSystem } from "../../pkg/runtime/index.js";
 import type { SegmentedLog } from "../../pkg/wal/index.js";
 import { SECTOR_BYTES, seededRandom, settle } from "../support/index.js";
-import { runsOf } from "../support/quick-share.js";
+import { runsOf } from "../support/lane-sampling.js";
 import {
   entry,
   hardState,

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { simulate } from "../../cmd/testing/index.js";
 import { example } from "../support/key-value-workload.js";
-import { runsOf } from "../support/quick-share.js";
+import { runsOf } from "../support/lane-sampling.js";
 
 describe("the key-value example", () => {
   it.each([

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { NO_POSITION } from "../../pkg/base/index.js";
 import { type SeededRandom, SimDisk, seededRandom, VirtualTime } from "../support/index.js";
-import { runsOf } from "../support/quick-share.js";
+import { runsOf } from "../support/lane-sampling.js";
 import { SimNode } from "./support/sim-node.js";
 
 const SEEDS = runsOf(1_000);

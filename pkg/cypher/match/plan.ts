@@ -1,4 +1,4 @@
-import type { WriteSet } from "../graph/draft.js";
+import type { WriteSet } from "../graph/write-set.js";
 import { chooseRange, type RangePlan } from "./range.js";
 import type { Condition, EdgeSpec, MatchSpec, NodeSpec, Seek, Test } from "./spec.js";
 

@@ -9,7 +9,7 @@ import {
   PathValue,
   type Value,
 } from "../../values/index.js";
-import type { Page } from "../graph/draft.js";
+import type { Page } from "../graph/write-set.js";
 import { CYPHER_LIMITS } from "../limits.js";
 import type { Row, Rows, Running } from "../run/running.js";
 import { expandGroup } from "./group.js";

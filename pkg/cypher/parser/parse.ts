@@ -1,7 +1,7 @@
 import type { Value } from "../../values/index.js";
 import { CypherError, syntaxError } from "../errors.js";
 import type { Expression, SchemaCommand, Statement } from "./ast.js";
-import { QueryParser } from "./query-syntax.js";
+import { QueryParser } from "./query-parser.js";
 
 /**
  * Parses one statement, with an optional trailing semicolon.

@@ -1,5 +1,5 @@
 import type { Value, ValueMap } from "../../values/index.js";
-import type { WriteSet } from "../graph/draft.js";
+import type { WriteSet } from "../graph/write-set.js";
 
 /** Everything a statement cannot know by itself. The same context and graph give the same result. */
 export interface QueryContext {

@@ -1,5 +1,5 @@
 import { float, type NodeValue, type Value } from "../../values/index.js";
-import type { WriteSet } from "../graph/draft.js";
+import type { WriteSet } from "../graph/write-set.js";
 import { CYPHER_LIMITS } from "../limits.js";
 import type { Counters, QueryContext } from "./context.js";
 

@@ -4,7 +4,7 @@ import type { Service } from "../../service/index.js";
 import type { OriginGuard } from "../socket/index.js";
 import type { ClientAddressOf } from "./client-address.js";
 import type { ConnectionSignals } from "./connection-signals.js";
-import type { Cors } from "./cross-origin.js";
+import type { Cors } from "./cors.js";
 import type { HttpLimits } from "./limits.js";
 import type { PathTable } from "./path-table.js";
 

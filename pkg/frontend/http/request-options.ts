@@ -9,7 +9,7 @@ import {
   type Query,
   stringParam,
   timeout,
-} from "./query.js";
+} from "./query-string.js";
 
 export function writeOptions(
   context: HttpContext,

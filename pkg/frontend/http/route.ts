@@ -1,9 +1,9 @@
 import type { FastifyInstance, FastifyReply, FastifyRequest, FastifySchema } from "fastify";
 import { type Credentials, ReplicationError, type Role } from "../../service/index.js";
-import { sendProblem } from "./answer.js";
 import type { HttpContext } from "./context.js";
 import { orRevocation, revocationOf, setPrincipal } from "./principal.js";
-import { checkEncoding, checkQuery, type Query } from "./query.js";
+import { checkEncoding, checkQuery, type Query } from "./query-string.js";
+import { sendProblem } from "./response.js";
 import { PROBLEM_REF, type Schema } from "./schemas.js";
 
 export interface RouteCall {

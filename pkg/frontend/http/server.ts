@@ -7,20 +7,20 @@ import type { Address, Logger, Random, Timers } from "../../runtime/index.js";
 import { ReplicationError, type Service } from "../../service/index.js";
 import { NEO4J_VERSION, type Queries } from "../../session/index.js";
 import { OriginGuard, type OriginPolicy } from "../socket/index.js";
-import { sendJson, sendProblem } from "./answer.js";
 import { clientAddresses } from "./client-address.js";
 import { ConnectionSignals } from "./connection-signals.js";
 import type { HttpContext } from "./context.js";
-import { Cors } from "./cross-origin.js";
-import { EventSockets } from "./events.js";
+import { Cors } from "./cors.js";
 import { readJsonBody } from "./json-body.js";
 import { HTTP_LIMITS, type HttpLimits } from "./limits.js";
-import { TYPED_JSON } from "./neo4j-typed.js";
+import { TYPED_JSON } from "./neo4j/typed-json.js";
 import { OpenSockets } from "./open-sockets.js";
 import { PathTable } from "./path-table.js";
 import { declarePrincipal } from "./principal.js";
 import { HttpError, toProblem, toReplicationError } from "./problem.js";
-import { addRoutes, NO_SCHEMAS } from "./routes.js";
+import { sendJson, sendProblem } from "./response.js";
+import { EventSockets } from "./routes/events.js";
+import { addRoutes, NO_SCHEMAS } from "./routes/register.js";
 
 /** PEM-encoded TLS material. With `ca`, clients must present a certificate signed by it. */
 export interface HttpTls {
@@ -189,7 +189,7 @@ class FastifyHttpServer implements HttpServer {
     context.paths.add("GET", "/openapi.json");
     let description: Promise<unknown> | undefined;
     app.get("/openapi.json", async (_request, reply) => {
-      description ??= import("./describe-api.js").then(({ describeApi }) =>
+      description ??= import("./openapi.js").then(({ describeApi }) =>
         describeApi(context, queries),
       );
       sendJson(reply, 200, await description);

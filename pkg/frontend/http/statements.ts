@@ -4,9 +4,9 @@ import { isReadOnlyRequest, parseBookmark, ReplicationError } from "../../servic
 import { QueryError, type QueryResult, type TransactionOptions } from "../../session/index.js";
 import { fromJson, type JsonFormat, toStoredMap, type ValueMap } from "../../values/index.js";
 import type { HttpContext } from "./context.js";
-import { fromTypedMap } from "./neo4j-typed.js";
+import { fromTypedMap } from "./neo4j/typed-json.js";
 import { principalOf } from "./principal.js";
-import { invalid } from "./query.js";
+import { invalid } from "./query-string.js";
 import { readOptions, writeOptions } from "./request-options.js";
 import type { RouteCall } from "./route.js";
 import { ANY } from "./schemas.js";

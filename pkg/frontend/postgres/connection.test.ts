@@ -8,8 +8,8 @@ import {
   STARTUP,
   settle,
 } from "../../../test/support/sql/bare-connection.js";
-import { openSqlFixture, type SqlFixture } from "../../../test/support/sql/sql-room.js";
-import { readFirstPacket } from "./greeting.js";
+import { openSqlFixture, type SqlFixture } from "../../../test/support/sql/sql-fixture.js";
+import { readFirstPacket } from "./first-packet.js";
 import type { PostgresLimits } from "./limits.js";
 
 let fixture: SqlFixture;

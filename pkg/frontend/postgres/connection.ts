@@ -11,11 +11,11 @@ import {
   type SqlResult,
   type SqlSession,
 } from "../../session/index.js";
-import { runProtocol } from "./conversation.js";
+import type { AuthenticatedClient, Effect, StartupInfo } from "./effects.js";
 import { type Frame, FrameDecoder } from "./frames.js";
 import type { PostgresLimits } from "./limits.js";
 import { errorResponse } from "./messages.js";
-import type { AuthenticatedClient, Effect, StartupInfo } from "./steps.js";
+import { runProtocol } from "./protocol.js";
 
 export interface ConnectionDeps {
   readonly sql: Sql;

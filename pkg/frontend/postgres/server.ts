@@ -4,7 +4,7 @@ import type { Authenticator } from "../../service/index.js";
 import type { Sql } from "../../session/index.js";
 import { type ServerTls, SocketServer } from "../socket/index.js";
 import { PostgresConnection } from "./connection.js";
-import { type FirstPacket, readFirstPacket } from "./greeting.js";
+import { type FirstPacket, readFirstPacket } from "./first-packet.js";
 import { POSTGRES_LIMITS, type PostgresLimits } from "./limits.js";
 import { errorResponse } from "./messages.js";
 

@@ -5,7 +5,7 @@ import {
   requests,
   settle,
 } from "../../../test/support/sql/bare-connection.js";
-import { openSqlFixture, type SqlFixture } from "../../../test/support/sql/sql-room.js";
+import { openSqlFixture, type SqlFixture } from "../../../test/support/sql/sql-fixture.js";
 
 let fixture: SqlFixture;
 beforeAll(async () => {

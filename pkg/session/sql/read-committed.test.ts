@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
 import { openAuthenticated, settle } from "../../../test/support/sql/bare-connection.js";
-import { openSqlFixture, type SqlFixture } from "../../../test/support/sql/sql-room.js";
+import { openSqlFixture, type SqlFixture } from "../../../test/support/sql/sql-fixture.js";
 
 let room: SqlFixture;
 beforeAll(async () => {

@@ -1,7 +1,7 @@
 import { execFileSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { expect, it } from "vitest";
-import { openSqlFixture, type SqlFixture } from "../../../test/support/sql/sql-room.js";
+import { openSqlFixture, type SqlFixture } from "../../../test/support/sql/sql-fixture.js";
 import { SqlError } from "../errors.js";
 
 /**

@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished } from "vitest";
 import type { RowFormat } from "../../../pkg/session/index.js";
-import { allRows, openQueryFixture } from "../../support/query-room.js";
-import { openSqlFixture } from "../../support/sql/sql-room.js";
+import { allRows, openQueryFixture } from "../../support/query-fixture.js";
+import { openSqlFixture } from "../../support/sql/sql-fixture.js";
 import { type Cases, expectFixture } from "./fixture.js";
 import { readStored } from "./state-log.js";
 

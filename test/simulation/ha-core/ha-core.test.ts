@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { RULES } from "../../../pkg/replication/ha-standby/core/index.js";
-import { partsOf, runsOf, someOf } from "../../support/quick-share.js";
+import { partsOf, runsOf, someOf } from "../../support/lane-sampling.js";
 import { findMutation } from "./find-mutations.js";
 import { MUTATIONS } from "./mutations.js";
 import { runAdminCommands, runSeed } from "./run.js";

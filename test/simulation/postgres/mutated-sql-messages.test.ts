@@ -7,7 +7,7 @@ import {
   STARTUP,
   settle,
 } from "../../support/sql/bare-connection.js";
-import { openSqlFixture, type SqlFixture } from "../../support/sql/sql-room.js";
+import { openSqlFixture, type SqlFixture } from "../../support/sql/sql-fixture.js";
 
 /** The number of corrupted messages, each sent among valid ones. `SIM_COUNT` overrides it. */
 const COUNT = Number(process.env.SIM_COUNT ?? 500);

@@ -1,7 +1,7 @@
 import { beforeAll, expect, it } from "vitest";
 import { encodeOperations } from "../../../pkg/storage/index.js";
 import type { Machine } from "./machine.js";
-import { QueriesSimulation } from "./world.js";
+import { QueriesSimulation } from "./simulation.js";
 
 /** A seed that selects `semi_sync`, in which a pair accepts writes without its standby. */
 const SEED = 1;

@@ -2,9 +2,9 @@ import type { JsonObject, Position } from "../../../pkg/base/index.js";
 import { type ErrorCode, ReplicationError } from "../../../pkg/replication/index.js";
 import { type Queries, QueryError, type RowFormat } from "../../../pkg/session/index.js";
 import type { SeededRandom } from "../../support/index.js";
-import { allRows } from "../../support/query-room.js";
+import { allRows } from "../../support/query-fixture.js";
 import type { NodeProcess } from "./machine.js";
-import type { Cluster, QueriesSimulation } from "./world.js";
+import type { Cluster, QueriesSimulation } from "./simulation.js";
 
 const JSON_ROWS: RowFormat = { kind: "json", style: "readable" };
 

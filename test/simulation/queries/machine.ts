@@ -20,7 +20,7 @@ import {
   type SimNetwork,
   type VirtualTime,
 } from "../../support/index.js";
-import { type PlantedBug, withPlantedBug } from "./mistakes.js";
+import { type PlantedBug, withPlantedBug } from "./planted-bugs.js";
 
 interface MachineContext {
   readonly time: VirtualTime;

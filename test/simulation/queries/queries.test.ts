@@ -1,7 +1,7 @@
 import { beforeAll, describe, expect, it } from "vitest";
 import { MODES } from "../../../pkg/simulation/topology.js";
-import { runsOf, someOf } from "../../support/quick-share.js";
-import { PLANTED_BUGS, type PlantedBug } from "./mistakes.js";
+import { runsOf, someOf } from "../../support/lane-sampling.js";
+import { PLANTED_BUGS, type PlantedBug } from "./planted-bugs.js";
 import { runSeed } from "./run.js";
 
 /** `SIM_SEED` sets the first seed, and `SIM_COUNT` the number of runs. */

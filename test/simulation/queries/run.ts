@@ -1,7 +1,7 @@
 import type { ModeName } from "../../../pkg/simulation/topology.js";
 import { Clients } from "./clients.js";
-import type { PlantedBug } from "./mistakes.js";
-import { QueriesSimulation } from "./world.js";
+import type { PlantedBug } from "./planted-bugs.js";
+import { QueriesSimulation } from "./simulation.js";
 
 const EVENTS_MAX = 2_000_000;
 

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
-import { runsOf, someOf } from "../../support/quick-share.js";
+import { runsOf, someOf } from "../../support/lane-sampling.js";
 import { type Report, runSeed } from "./run.js";
 
 const FIRST_SEED = Number(process.env.SIM_SEED ?? 1);

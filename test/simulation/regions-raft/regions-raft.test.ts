@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { partsOf, runsOf, someOf } from "../../support/quick-share.js";
+import { partsOf, runsOf, someOf } from "../../support/lane-sampling.js";
 import { findMutation } from "./find-mutations.js";
 import { MUTATIONS } from "./mutations.js";
 import { runSeed } from "./run.js";

@@ -7,7 +7,7 @@ import { type AuthenticationPolicy, Authenticator } from "../../../pkg/service/i
 import type { SqlHost } from "../../../pkg/session/sql/sql-host.js";
 import { SqlSession } from "../../../pkg/session/sql/sql-session.js";
 import { type DecodedMessage, ResponseDecoder } from "./response-decoder.js";
-import type { SqlFixture } from "./sql-room.js";
+import type { SqlFixture } from "./sql-fixture.js";
 
 /**
  * Builds a frontend message from its type byte and null-terminated strings, 32-bit integers or raw

@@ -1,0 +1,155 @@
+import type { OutgoingHttpHeaders } from "node:http";
+import type { FastifyInstance } from "fastify";
+import {
+  isTermOfNewHistory,
+  type LogIndex,
+  type Position,
+  toLogIndex,
+  withCanonicalIntegers,
+} from "../../../base/index.js";
+import { type Change, parseBookmark, toBookmark } from "../../../service/index.js";
+import type { JsonFormat } from "../../../values/index.js";
+import type { HttpContext } from "../context.js";
+import { serializeResponse } from "../plain-data.js";
+import { revocationOf } from "../principal.js";
+import { toProblem, toReplicationError } from "../problem.js";
+import { booleanParam, invalid, jsonFormatParam, stringParam } from "../query-string.js";
+import { singleHeader } from "../request-options.js";
+import { ResponseStream } from "../response-stream.js";
+import { addRoute, type RouteCall } from "../route.js";
+import { ANY, TYPES_QUERY } from "../schemas.js";
+
+/** How a stream format encodes a change, an error and a heartbeat. */
+interface Framing {
+  readonly type: string;
+  readonly change: (change: Change, jsonFormat: JsonFormat) => string;
+  readonly error: (problem: string) => string;
+  readonly heartbeat: string;
+}
+
+function serializeChange(change: Change, jsonFormat: JsonFormat): string {
+  const { index, requestId, effects } = change;
+  const body = { index, bookmark: toBookmark(change), requestId, effects };
+  return withCanonicalIntegers(serializeResponse(body, jsonFormat));
+}
+
+/**
+ * Uses the plain index while it is unambiguous, because clients may parse the id as a number. After
+ * a restore it is a bookmark.
+ */
+function toEventId(change: Change): string {
+  return isTermOfNewHistory(change.term) ? toBookmark(change) : String(change.index);
+}
+
+const NDJSON: Framing = {
+  type: "application/x-ndjson; charset=utf-8",
+  change: (change, jsonFormat) => `${serializeChange(change, jsonFormat)}\n`,
+  error: (problem) => `{"error":${problem}}\n`,
+  heartbeat: "",
+};
+const SERVER_SENT_EVENTS: Framing = {
+  type: "text/event-stream; charset=utf-8",
+  change: (change, jsonFormat) =>
+    `id: ${toEventId(change)}\nevent: change\ndata: ${serializeChange(change, jsonFormat)}\n\n`,
+  // `EventSource` also fires `error` for a lost connection, so send a distinct `problem` event
+  // first.
+  error: (problem) => `event: problem\ndata: ${problem}\n\nevent: error\ndata: ${problem}\n\n`,
+  heartbeat: ": still here\n\n",
+};
+
+export function addChangeRoutes(app: FastifyInstance, context: HttpContext): void {
+  addRoute(app, context, {
+    method: "GET",
+    url: "/changes",
+    tag: "changes",
+    role: "read",
+    summary: "Stream the changes after a log position, in order and without duplicates",
+    description:
+      "Returns newline-delimited JSON, or server-sent events with Accept: text/event-stream. " +
+      "To resume, pass the bookmark of the last change received; browsers do so " +
+      "automatically with Last-Event-ID. Its index also works, unless the store was restored from a " +
+      "snapshot. 410 COMPACTED means that changes were compacted, or undone by a restore or failover; reload the data.",
+    query: {
+      after: {
+        type: ["integer", "string"],
+        default: 0,
+        description: "The bookmark of a change, a read or a write, or the index of a change.",
+      },
+      follow: {
+        type: "boolean",
+        default: true,
+        description: "If false, the stream stops at the current end of the log.",
+      },
+      ...TYPES_QUERY,
+    },
+    headers: { "Last-Event-ID": { type: "string" } },
+    problems: [410],
+    responses: { 200: ANY },
+    responseTypes: ["application/x-ndjson", "text/event-stream"],
+    handle: async ({ request, reply, query }) => {
+      const lastEventId = singleHeader(request, "last-event-id");
+      const after =
+        lastEventId === undefined
+          ? toPosition(stringParam(query, "after") ?? "0", "after")
+          : toPosition(lastEventId, "last-event-id");
+      const follow = booleanParam(query, "follow") ?? true;
+      const jsonFormat = jsonFormatParam(query);
+      const { closing, signals, service } = context;
+      const signal = AbortSignal.any([closing, signals.of(request)]);
+      const batches = await service.changes({ after, follow, signal });
+      await stream(context, { request, reply }, batches, jsonFormat);
+    },
+  });
+}
+
+function toPosition(given: string, field: string): LogIndex | Position {
+  if (/^\d{1,15}$/.test(given)) return toLogIndex(Number(given));
+  if (given.startsWith("nb")) return parseBookmark(given, field);
+  throw invalid(field, "must be a bookmark or the index of a change");
+}
+
+async function stream(
+  context: HttpContext,
+  { request, reply }: Pick<RouteCall, "request" | "reply">,
+  batches: AsyncIterable<readonly Change[]>,
+  jsonFormat: JsonFormat,
+): Promise<void> {
+  const framing = request.raw.headers.accept?.includes("text/event-stream")
+    ? SERVER_SENT_EVENTS
+    : NDJSON;
+  if (request.method === "HEAD") {
+    await batches[Symbol.asyncIterator]().return?.();
+    reply.header("content-type", framing.type).send();
+    return;
+  }
+  reply.hijack();
+  const { streamStallMs: stallMs, streamHeartbeatMs: heartbeatMs } = context.limits;
+  const { heartbeat } = framing;
+  const out = new ResponseStream(reply.raw, context.timers, { stallMs, heartbeatMs, heartbeat });
+  reply.raw.writeHead(200, {
+    ...(reply.getHeaders() as OutgoingHttpHeaders),
+    "content-type": framing.type,
+    "cache-control": "no-store",
+    "nornic-served-by": context.service.nodeId,
+    ...(context.closing.aborted ? { connection: "close" } : {}),
+  });
+  reply.raw.flushHeaders();
+  const checkAccess = () => {
+    const revocation = revocationOf(context, request);
+    if (revocation !== undefined) throw revocation;
+  };
+  try {
+    for await (const batch of batches) {
+      for (const change of batch) {
+        checkAccess();
+        if (!(await out.write(framing.change(change, jsonFormat)))) return;
+      }
+    }
+    checkAccess();
+  } catch (thrown) {
+    const problem = toProblem(toReplicationError(thrown, false), context.httpOf);
+    await out.write(framing.error(JSON.stringify(problem)));
+  } finally {
+    out.end();
+  }
+}

@@ -1,0 +1,120 @@
+import type { OutgoingHttpHeaders } from "node:http";
+import type { FastifyInstance, FastifyReply } from "fastify";
+import { withCanonicalIntegers } from "../../../base/index.js";
+import { toBookmark } from "../../../service/index.js";
+import type { CommittedResult, Queries } from "../../../session/index.js";
+import type { HttpContext } from "../context.js";
+import { orRevocation } from "../principal.js";
+import { toProblem, toReplicationError } from "../problem.js";
+import { jsonFormatParam } from "../query-string.js";
+import { sendJsonText } from "../response.js";
+import { ResponseStream } from "../response-stream.js";
+import { addRoute, type RouteCall } from "../route.js";
+import { listOf, object, TYPES_QUERY } from "../schemas.js";
+import {
+  allRows,
+  parseStatementRequest,
+  rowTexts,
+  STATEMENT,
+  toHttpError,
+  transactionOptions,
+  withoutSocketTimeout,
+} from "../statements.js";
+
+export function addCypherRoutes(
+  app: FastifyInstance,
+  context: HttpContext,
+  queries: Queries,
+): void {
+  addRoute(app, context, {
+    method: "POST",
+    url: "/query",
+    tag: "graph",
+    role: "read",
+    summary: "Run an openCypher query",
+    description:
+      "Each row is an array in the order of `columns`. With Accept: application/x-ndjson the response " +
+      "is a stream of unlimited length: a line with the columns, one per row, and one with the summary " +
+      "or an error. `types=exact` uses type tags for parameters and results that JSON cannot represent.",
+    query: {
+      ...TYPES_QUERY,
+      timeout: { type: "string", description: "Query timeout." },
+      consistency: { type: "string" },
+      after: { type: "string", description: "A bookmark." },
+    },
+    headers: { "Idempotency-Key": { type: "string" } },
+    body: object({ ...STATEMENT, mode: { enum: ["read", "write"], default: "write" } }, [
+      "statement",
+    ]),
+    responses: { 200: object({ columns: listOf({ type: "string" }), rows: listOf({}) }) },
+    problems: [409, 413, 504],
+    handle: (call) =>
+      withoutSocketTimeout(call, context, () => handleQuery(context, queries, call)).catch(
+        (error) => {
+          throw toHttpError(error);
+        },
+      ),
+  });
+}
+
+async function handleQuery(context: HttpContext, queries: Queries, call: RouteCall): Promise<void> {
+  const { request, reply, query } = call;
+  const jsonFormat = jsonFormatParam(query);
+  const parsed = parseStatementRequest(request, jsonFormat);
+  const format = { kind: "json", face: jsonFormat } as const;
+  const options = transactionOptions(context, call, parsed);
+  const result = await queries.run(parsed.statement, parsed.parameters, format, options);
+  reply
+    .header("nornic-bookmark", toBookmark(result.bookmark))
+    .header("nornic-served-by", context.service.nodeId);
+  if (request.raw.headers.accept?.includes("application/x-ndjson")) {
+    await stream(context, reply, result);
+    return;
+  }
+  const { rows, summary } = await allRows(result, context).catch((error: unknown) => {
+    throw result.withOutcome(error);
+  });
+  sendJsonText(
+    reply,
+    200,
+    `{"columns":${JSON.stringify(result.columns)},"rows":[${rows.join(",")}],"summary":${JSON.stringify(summary)}}`,
+  );
+}
+
+async function stream(
+  context: HttpContext,
+  reply: FastifyReply,
+  result: CommittedResult,
+): Promise<void> {
+  reply.hijack();
+  const { streamStallMs: stallMs, streamHeartbeatMs: heartbeatMs } = context.limits;
+  const options = { stallMs, heartbeatMs, heartbeat: "" };
+  const out = new ResponseStream(reply.raw, context.timers, options);
+  reply.raw.writeHead(200, {
+    ...(reply.getHeaders() as OutgoingHttpHeaders),
+    "content-type": "application/x-ndjson; charset=utf-8",
+    "cache-control": "no-store",
+  });
+  let text = `{"columns":${JSON.stringify(result.columns)}}\n`;
+  try {
+    for (;;) {
+      const batch = await result.fetch(-1);
+      text += rowTexts(batch)
+        .map((row) => `${row}\n`)
+        .join("");
+      if (batch.summary !== undefined) text += `{"summary":${JSON.stringify(batch.summary)}}\n`;
+      const isConnected = await out.write(withCanonicalIntegers(text));
+      text = "";
+      if (batch.summary !== undefined) break;
+      if (!isConnected) {
+        await result.discard();
+        return;
+      }
+    }
+  } catch (error) {
+    const cause = orRevocation(context, reply.request, toHttpError(result.withOutcome(error)));
+    const problem = toProblem(toReplicationError(cause, false), context.httpOf);
+    await out.write(`{"error":${JSON.stringify(problem)}}\n`);
+  }
+  out.end();
+}

@@ -1,0 +1,90 @@
+import type { IncomingMessage } from "node:http";
+import type { Duplex } from "node:stream";
+import { type WebSocket, WebSocketServer } from "ws";
+import { stringifyJson } from "../../../base/index.js";
+import { type Principal, ReplicationError } from "../../../service/index.js";
+import type { HttpContext } from "../context.js";
+import { toProblem, toReplicationError } from "../problem.js";
+import { toCredentials } from "../route.js";
+import { replicationHealth } from "./health-body.js";
+
+/** Serves `WS /events`: the node's current state, then one JSON message per event. */
+export class EventSockets {
+  readonly #context: HttpContext;
+  readonly #server = new WebSocketServer({ noServer: true, maxPayload: 1024 });
+
+  constructor(context: HttpContext) {
+    this.#context = context;
+  }
+
+  /** Handles a WebSocket upgrade request, or rejects it with an HTTP error. */
+  onUpgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void {
+    socket.on("error", () => socket.destroy());
+    let principal: Principal;
+    try {
+      principal = this.#admit(request);
+    } catch (error) {
+      refuse(socket, this.#context, error);
+      return;
+    }
+    this.#server.handleUpgrade(request, socket, head, (client) => this.#serve(client, principal));
+  }
+
+  close(): void {
+    for (const client of this.#server.clients) client.close(1001, "the node is shutting down");
+  }
+
+  /** Disconnects clients that did not complete the closing handshake. */
+  terminate(): void {
+    for (const client of this.#server.clients) client.terminate();
+  }
+
+  #admit(request: IncomingMessage): Principal {
+    const { service, closing, guard } = this.#context;
+    const { headers } = request;
+    // A browser attaches cached credentials to a WebSocket, so the origin matters with them too.
+    const rejection = guard.check(headers) ?? guard.checkOrigin(headers);
+    if (rejection !== undefined) throw rejection;
+    if (closing.aborted) throw new ReplicationError("SHUTTING_DOWN", "this node is shutting down");
+    const path = (request.url ?? "/").split("?", 1)[0];
+    if (path !== "/events")
+      throw new ReplicationError("NOT_FOUND", "the only WebSocket endpoint is /events");
+    const { authenticator } = service;
+    const credentials = toCredentials(authenticator.required ? headers.authorization : undefined);
+    const principal = authenticator.authenticate(credentials, this.#context.addressOf(request));
+    authenticator.authorize(principal, "read");
+    return principal;
+  }
+
+  #serve(client: WebSocket, principal: Principal): void {
+    const { service, limits } = this.#context;
+    const send = (message: unknown) => {
+      if (client.readyState !== client.OPEN) return;
+      if (client.bufferedAmount > limits.eventBytesMax) client.terminate();
+      else client.send(stringifyJson(message));
+    };
+    client.on("error", () => client.terminate());
+    const revoked = () => client.close(1008, "access was revoked; connect with valid credentials");
+    client.once("close", service.authenticator.grantOf(principal).onRevoked(revoked));
+    try {
+      const stop = service.onEvent(send);
+      client.once("close", stop);
+    } catch {
+      client.close(1013, "too many event listeners");
+      return;
+    }
+    service.health().then(
+      (health) => send({ kind: "state_now", replication: replicationHealth(health) }),
+      () => client.close(1011, "the node is not responding"),
+    );
+  }
+}
+
+function refuse(socket: Duplex, context: HttpContext, thrown: unknown): void {
+  const problem = toProblem(toReplicationError(thrown, false), context.httpOf);
+  const body = JSON.stringify(problem);
+  socket.end(
+    `HTTP/1.1 ${problem.status} ${problem.title}\r\nconnection: close\r\n` +
+      `content-type: application/problem+json\r\ncontent-length: ${Buffer.byteLength(body)}\r\n\r\n${body}`,
+  );
+}

@@ -1,0 +1,136 @@
+import type { FastifyReply, FastifyRequest } from "fastify";
+import { type Precondition, ReplicationError, type WriteResult } from "../../../service/index.js";
+import type { HttpContext } from "../context.js";
+import { toStoredData } from "../plain-data.js";
+import { booleanParam, invalid, jsonFormatParam } from "../query-string.js";
+import { parsePrecondition, toETag, writeOptions } from "../request-options.js";
+import { receiptText, redirectFromFollower, redirectToLeader, sendJsonText } from "../response.js";
+import type { RouteCall } from "../route.js";
+import { storedOperations } from "./write-back.js";
+
+/** Applies one operation with the request's preconditions and sends the response. */
+export async function writeOne(
+  context: HttpContext,
+  call: RouteCall,
+  operation: Readonly<Record<string, unknown>>,
+): Promise<void> {
+  const { request, reply } = call;
+  const expected = parsePrecondition(request);
+  const guarded =
+    expected === undefined
+      ? operation
+      : { ...operation, if: await precondition(context, operation, expected) };
+  const written = await write(
+    context,
+    call,
+    [guarded],
+    (field) => field.replace(/^ops\[0\]\.?/, "") || "body",
+  );
+  if (!written) return;
+  const [result] = written.results;
+  const { id, outcome, version, value } = result!;
+  setWriteHeaders(context, reply, written);
+  if (outcome !== "deleted") reply.header("etag", toETag(version));
+  const text = `{"id":${JSON.stringify(id)},"outcome":"${outcome}","version":${version}${value === undefined ? "" : `,"value":${value}`},"receipt":${receiptText(written.receipt)}}`;
+  sendJsonText(reply, outcome === "created" && request.method !== "PATCH" ? 201 : 200, text);
+}
+
+/**
+ * For a list of ETags, picks the one that matches the current version. The write then checks it
+ * again atomically.
+ */
+async function precondition(
+  { service }: HttpContext,
+  { op, id }: Readonly<Record<string, unknown>>,
+  expected: NonNullable<ReturnType<typeof parsePrecondition>>,
+): Promise<Precondition> {
+  if ("exists" in expected) return expected;
+  const [first = 0, ...others] = expected.versions;
+  if (others.length === 0) return { version: first };
+  const entity = String(op).endsWith("_edge")
+    ? await service.getEdge(String(id), { level: "QUORUM" })
+    : await service.getNode(String(id), { level: "QUORUM" });
+  return { version: expected.versions.find((one) => one === entity.value?.version) ?? first };
+}
+
+/** Applies a batch of operations and responds with all results. */
+export async function writeBatch(
+  context: HttpContext,
+  call: RouteCall,
+  batch: { readonly operations: unknown; readonly requestId?: string | undefined },
+): Promise<void> {
+  const rename = (field: string) => field.replace(/^ops/, "commands");
+  const written = await write(context, call, batch.operations, rename, batch.requestId);
+  if (!written) return;
+  setWriteHeaders(context, call.reply, written);
+  const results = JSON.stringify(written.results);
+  sendJsonText(call.reply, 200, `{"results":${results},"receipt":${receiptText(written.receipt)}}`);
+}
+
+/** @returns undefined if the client was redirected to the leader */
+async function write(
+  context: HttpContext,
+  call: RouteCall,
+  operations: unknown,
+  rename: (field: string) => string,
+  requestId?: string,
+): Promise<WriteResult | undefined> {
+  const { request, reply, query } = call;
+  const options = writeOptions(context, request, query, requestId);
+  const redirect = booleanParam(query, "redirect");
+  if (redirect && (await redirectFromFollower(context, request, reply))) return undefined;
+  try {
+    const found =
+      jsonFormatParam(query) === "exact"
+        ? { operations: toStoredData(operations, "exact"), depends: false }
+        : storedOperations(context.service, operations);
+    const { operations: stored, depends } = found instanceof Promise ? await found : found;
+    return await context.service.write(stored, depends ? { isQuery: true, ...options } : options);
+  } catch (error) {
+    if (redirect && (await redirectToLeader(context, request, reply, error))) return undefined;
+    throw renamed(error, rename);
+  }
+}
+
+/** Rewrites the field path of an error (`ops[0].…`) to the name used in the HTTP request. */
+function renamed(error: unknown, rename: (field: string) => string): unknown {
+  if (!(error instanceof ReplicationError) || error.details.field === undefined) return error;
+  const { field } = error.details;
+  const name = rename(field);
+  const message = error.message.startsWith(field)
+    ? `${name}${error.message.slice(field.length)}`
+    : error.message;
+  return new ReplicationError(error.code, message, { ...error.details, field: name });
+}
+
+function setWriteHeaders(context: HttpContext, reply: FastifyReply, written: WriteResult): void {
+  reply
+    .header("nornic-bookmark", written.bookmark)
+    .header("nornic-served-by", context.service.nodeId);
+}
+
+/** @returns the body as an object; `{}` if it is absent and `optional` is set */
+export function objectBody(
+  request: FastifyRequest,
+  optional = false,
+): Readonly<Record<string, unknown>> {
+  const body: unknown = request.body;
+  if (body === undefined && optional) return {};
+  if (typeof body === "object" && body !== null && !Array.isArray(body)) {
+    return body as Record<string, unknown>;
+  }
+  throw invalid("body", "must be a JSON object");
+}
+
+/** Rejects unknown fields, so that none is silently ignored. */
+export function rejectUnknownFields(
+  body: Readonly<Record<string, unknown>>,
+  known: readonly string[],
+): void {
+  for (const field in body) {
+    if (!known.includes(field)) {
+      const fields = known.length > 0 ? `expected ${known.join(", ")}` : "this body has no fields";
+      throw invalid(field.slice(0, 64), `unknown field; ${fields}`);
+    }
+  }
+}

@@ -1,0 +1,141 @@
+import type { Health } from "../../../service/index.js";
+
+/** The `replication` object of `/health`, with NornicDB's field names. */
+export function replicationHealth(health: Health) {
+  return {
+    mode: health.mode,
+    node_id: health.nodeId,
+    cluster_id: health.clusterId,
+    address: health.address,
+    role: health.role,
+    is_leader: health.isLeader,
+    leader_id: health.leaderId,
+    leader_addr: health.leaderAddr,
+    state: health.state,
+    reason: health.reason,
+    healthy: health.healthy,
+    term: health.term,
+    commit_index: health.commitIndex,
+    applied_index: health.appliedIndex,
+    lag_entries: health.lagEntries,
+    lag_ms: health.lagMs,
+    ...regionHealth(health),
+    ...(health.stage === undefined ? {} : pairHealth(health)),
+    peers: health.peers.map(({ lastContactMs, lagMs, lagBytes, ...peer }) => ({
+      ...peer,
+      lag_ms: lagMs ?? null,
+      lag_bytes: lagBytes ?? null,
+      last_contact: lastContactMs,
+    })),
+  };
+}
+
+/** This node's region and, in multi-region mode, the lag and clock offset of the other regions. */
+function regionHealth({ region, regions }: Health) {
+  if (regions === undefined) return { region };
+  return {
+    region,
+    regions: regions.map(({ lagEntries, lagBytes, lagMs, clockAheadMs, ...other }) => ({
+      ...other,
+      lag_entries: lagEntries,
+      lag_bytes: lagBytes,
+      lag_ms: lagMs,
+      clock_ahead_ms: clockAheadMs,
+    })),
+  };
+}
+
+function pairHealth({ stage, inSync, splitBrainPossible, failoverPausedUntilMs }: Health) {
+  return {
+    stage,
+    in_sync: inSync,
+    split_brain_possible: splitBrainPossible,
+    failover_paused_until: failoverPausedUntilMs ?? null,
+  };
+}
+
+/**
+ * Lists the reporting node and its peers. `match_index` is the last log index a member has, or null
+ * if only the leader knows it.
+ */
+export function members(health: Health) {
+  const self = {
+    id: health.nodeId as string,
+    address: health.address,
+    state: health.state as string,
+    role: health.role,
+    healthy: health.healthy,
+    match_index: health.durableIndex as number | null,
+    lag: health.lagEntries as number | null,
+    lag_ms: health.lagMs as number | null,
+    lag_bytes: health.isLeader ? 0 : (null as number | null),
+  };
+  const others = health.peers.map(
+    ({ id, address, role, state, healthy, lag, lagMs, lagBytes }) => ({
+      id,
+      address,
+      state,
+      role,
+      healthy,
+      match_index: lag === null ? null : Math.max(0, health.lastIndex - lag),
+      lag,
+      lag_ms: lagMs ?? null,
+      lag_bytes: lagBytes ?? null,
+    }),
+  );
+  return [self, ...others];
+}
+
+export function clusterStatus(health: Health) {
+  return {
+    cluster_id: health.clusterId,
+    mode: health.mode,
+    leader: health.leaderId === null ? null : { id: health.leaderId, address: health.leaderAddr },
+    members: members(health),
+    commit_index: health.commitIndex,
+    term: health.term,
+    ...(health.regions === undefined ? {} : regionHealth(health)),
+    as_seen_by: health.nodeId,
+    write_outage: health.leaderId === null,
+  };
+}
+
+/**
+ * Reports this node's lag, as the larger of its own and the leader's figure, and the lag of its
+ * peers.
+ */
+export function replicationLag(own: Health, cluster: Health) {
+  const all = members(cluster);
+  const asSeen = all.find(({ id }) => id === own.nodeId);
+  return {
+    lag_entries: Math.max(own.lagEntries, asSeen?.lag ?? 0),
+    lag_ms: Math.max(own.lagMs, asSeen?.lag_ms ?? 0),
+    lag_bytes: asSeen?.lag_bytes ?? null,
+    as_seen_by: cluster.nodeId,
+    peers: all
+      .filter(({ id }) => id !== own.nodeId)
+      .map(({ id, role, lag, lag_ms, lag_bytes }) => ({
+        id,
+        role,
+        lag_entries: lag,
+        lag_ms,
+        lag_bytes,
+      })),
+  };
+}
+
+export function raftState(health: Health) {
+  return {
+    mode: health.mode,
+    role: health.role,
+    term: health.term,
+    leader_id: health.leaderId,
+    first_index: health.firstIndex,
+    last_index: health.lastIndex,
+    durable_index: health.durableIndex,
+    commit_index: health.commitIndex,
+    applied_index: health.appliedIndex,
+    log_bytes: health.logBytes,
+    pending_proposals: health.pendingProposals,
+  };
+}

@@ -1,0 +1,28 @@
+import type { FastifyInstance, FastifyServerOptions } from "fastify";
+import type { Queries } from "../../../session/index.js";
+import type { HttpContext } from "../context.js";
+import { addNeo4jRoutes } from "../neo4j/routes.js";
+import { addAdminRoutes } from "./admin.js";
+import { addChangeRoutes } from "./changes.js";
+import { addCypherRoutes } from "./cypher.js";
+import { addGraphRoutes } from "./graph.js";
+import { addHealthRoutes } from "./health.js";
+
+/** No-op compilers, which keep Fastify from loading its own. The service validates requests. */
+export const NO_SCHEMAS = {
+  compilersFactory: {
+    buildValidator: () => () => () => true,
+    buildSerializer: () => () => JSON.stringify,
+  },
+} as unknown as NonNullable<FastifyServerOptions["schemaController"]>;
+
+export function addRoutes(app: FastifyInstance, context: HttpContext, queries?: Queries): void {
+  addGraphRoutes(app, context);
+  if (queries !== undefined) {
+    addCypherRoutes(app, context, queries);
+    addNeo4jRoutes(app, context, queries);
+  }
+  addChangeRoutes(app, context);
+  addHealthRoutes(app, context);
+  addAdminRoutes(app, context);
+}

@@ -1,0 +1,469 @@
+import { createHash, timingSafeEqual } from "node:crypto";
+import { invariant } from "../../base/index.js";
+import { ReplicationError } from "../../replication/index.js";
+import { type Clock, type Logger, silentLogger } from "../../runtime/index.js";
+import { Grant } from "./grant.js";
+import {
+  matchesStoredKey,
+  recoverStoredKey,
+  type ScramKeys,
+  type ScramSalts,
+  serverSignature,
+} from "./scram.js";
+
+const ROLES = ["monitor", "read", "write", "admin"] as const;
+/**
+ * Each role includes the rights of those before it. `monitor` can read health and metrics, but no
+ * data.
+ */
+export type Role = (typeof ROLES)[number];
+
+/** An authenticated identity. It holds no secret, so it is safe to log. */
+export interface Principal {
+  readonly name: string;
+  readonly role: Role;
+}
+
+/**
+ * The credentials a client presented, in any protocol. With a tokens file, a password is treated as
+ * a token.
+ */
+export type Credentials =
+  | { readonly kind: "none" }
+  | { readonly kind: "basic"; readonly user: string; readonly password: string }
+  | { readonly kind: "bearer"; readonly token: string };
+
+/** Holds only the SHA-256 of a secret, and redacts it in logs, JSON and `inspect`. */
+export class SecretDigest {
+  readonly #sha256: Buffer;
+
+  private constructor(sha256: Buffer) {
+    this.#sha256 = sha256;
+  }
+
+  static of(secret: string): SecretDigest {
+    return new SecretDigest(sha256(secret));
+  }
+
+  static ofHex(hex: string): SecretDigest {
+    const bytes = Buffer.from(hex, "hex");
+    invariant(bytes.length === 32, "a SHA-256 has 32 bytes");
+    return new SecretDigest(bytes);
+  }
+
+  /** Compares in constant time. */
+  matches(secretSha256: Buffer): boolean {
+    return timingSafeEqual(this.#sha256, secretSha256);
+  }
+
+  equals(other: SecretDigest): boolean {
+    return other.matches(this.#sha256);
+  }
+
+  toJSON(): string {
+    return "[redacted]";
+  }
+
+  toString(): string {
+    return "[redacted]";
+  }
+}
+
+function sha256(text: string): Buffer {
+  return createHash("sha256").update(text, "utf8").digest();
+}
+
+export type AuthenticationPolicy =
+  | { readonly kind: "none" }
+  | {
+      readonly kind: "password";
+      readonly user: string;
+      readonly password: SecretDigest;
+      readonly scram?: Scram | undefined;
+    }
+  | {
+      readonly kind: "tokens";
+      readonly tokens: readonly TokenEntry[];
+      readonly scram?: Scram | undefined;
+    };
+
+/** The verifiers for SCRAM authentication. */
+export interface Scram {
+  readonly salts: ScramSalts;
+  /** By user or token name. Several tokens may share a name. */
+  readonly keys: ReadonlyMap<string, readonly ScramEntry[]>;
+}
+
+type ScramEntry = ScramKeys & Pick<TokenEntry, "role" | "token">;
+
+export interface TokenEntry {
+  readonly name: string;
+  readonly role: Role;
+  readonly token: SecretDigest;
+}
+
+const TOKENS_MAX = 1000;
+const TOKEN_CHARS_MIN = 16;
+/** Straight or typographic quotes around a value, as spreadsheets and word processors add them. */
+const QUOTED = /^["'\u2018-\u201f\u00ab].*["'\u2018-\u201f\u00bb]$/;
+
+/**
+ * Parses `none` or `user:password`.
+ * @throws ReplicationError `INVALID`; the message never contains the input
+ */
+export function parsePasswordPolicy(text: string, salts?: ScramSalts): AuthenticationPolicy {
+  if (text === "none") return { kind: "none" };
+  const colon = text.indexOf(":");
+  if (colon < 1 || colon === text.length - 1) {
+    throw new ReplicationError("INVALID", "authentication: neither `none` nor `user:password`", {
+      field: "authentication",
+    });
+  }
+  const [user, password] = [text.slice(0, colon), text.slice(colon + 1)];
+  const token = SecretDigest.of(password);
+  const keysOf = (known: ScramSalts) =>
+    ({ ...known.keysOf(user, password), role: "admin", token }) as const;
+  const scram = salts && { salts, keys: new Map([[user, [keysOf(salts)]]]) };
+  return { kind: "password", user, password: token, scram };
+}
+
+/**
+ * Parses a tokens file: one `ROLE NAME TOKEN` per line. `#` starts a comment, and `sha256:HEX`
+ * gives a token by its hash.
+ * @throws ReplicationError `INVALID`, naming the line but never the token
+ */
+export function parseTokens(text: string, salts?: ScramSalts): AuthenticationPolicy {
+  const tokens: ParsedToken[] = [];
+  for (const [at, line] of text.split(/\r?\n/).entries()) {
+    const words = line.replace(/(^|\s)#.*$/, "").trim();
+    if (words === "") continue;
+    tokens.push(parseTokenLine(words.split(/\s+/), at + 1));
+  }
+  if (tokens.length === 0 || tokens.length > TOKENS_MAX) {
+    throw new ReplicationError("INVALID", `tokens file: must contain 1 to ${TOKENS_MAX} tokens`, {
+      field: "tokens",
+    });
+  }
+  return {
+    kind: "tokens",
+    tokens: tokens.map(({ name, role, token }) => ({ name, role, token })),
+    scram: salts && { salts, keys: keysOfTokens(tokens, salts) },
+  };
+}
+
+type ParsedToken = TokenEntry & { readonly text?: string | undefined };
+
+/**
+ * Derives the SCRAM verifiers. A name with a hashed token gets none, so its clients use cleartext
+ * authentication.
+ */
+function keysOfTokens(tokens: readonly ParsedToken[], salts: ScramSalts): Scram["keys"] {
+  const keys = new Map<string, readonly ScramEntry[]>();
+  for (const { name, text, role, token } of tokens) {
+    if (text !== undefined)
+      keys.set(name, [...(keys.get(name) ?? []), { ...salts.keysOf(name, text), role, token }]);
+  }
+  for (const { name, text } of tokens) if (text === undefined) keys.set(name, []);
+  return keys;
+}
+
+function parseTokenLine(words: readonly string[], line: number): ParsedToken {
+  const [role, name, token, ...rest] = words;
+  const invalidLine = (what: string) =>
+    new ReplicationError("INVALID", `tokens file, line ${line}: ${what}`, {
+      field: "tokens",
+      hint: "write: ROLE NAME TOKEN, with ROLE one of monitor, read, write, admin",
+    });
+  if (!ROLES.includes(role as Role))
+    throw invalidLine("the role is not monitor, read, write or admin");
+  if (name === undefined || token === undefined || rest.length > 0)
+    throw invalidLine("expected three fields");
+  if (QUOTED.test(name) || QUOTED.test(token))
+    throw invalidLine("quotes would be part of the token or name");
+  if (token.startsWith("sha256:")) {
+    if (!/^sha256:[0-9a-fA-F]{64}$/.test(token)) throw invalidLine("sha256: takes 64 hex digits");
+    return { name, role: role as Role, token: SecretDigest.ofHex(token.slice(7)) };
+  }
+  if (token.length < TOKEN_CHARS_MIN)
+    throw invalidLine(`a token must have at least ${TOKEN_CHARS_MIN} characters`);
+  return { name, role: role as Role, token: SecretDigest.of(token), text: token };
+}
+
+interface AuthenticationLimits {
+  /** Distinct wrong secrets allowed per client address before it is rate limited. */
+  readonly failuresMax: number;
+  /** Interval at which the failure count drops by one. */
+  readonly decayIntervalMs: number;
+  /** Maximum client addresses tracked. The oldest is evicted first. */
+  readonly sourcesMax: number;
+}
+
+const AUTHENTICATION_LIMITS: AuthenticationLimits = {
+  failuresMax: 10,
+  decayIntervalMs: 6000,
+  sourcesMax: 10_000,
+};
+
+/** How a client authenticated: by sending its secret, or by SCRAM. */
+type Method = "secret" | "scram";
+
+/** A credential that a client has used, with the role it had then. */
+interface UsedCredential extends TokenEntry {
+  readonly method: Method;
+  readonly principal: Principal;
+}
+
+const hasRole = (role: Role, requiredRole: Role): boolean =>
+  ROLES.indexOf(role) >= ROLES.indexOf(requiredRole);
+
+/** Whether the credential would authenticate under `policy`, with its name and at least its role. */
+function isValid(policy: AuthenticationPolicy, used: TokenEntry, method: Method): boolean {
+  if (policy.kind === "none") return false;
+  if (policy.kind === "password")
+    return policy.user === used.name && policy.password.equals(used.token);
+  const entries = policy.tokens.filter(({ token }) => token.equals(used.token));
+  const entry =
+    method === "scram" ? entries.find(({ name }) => name === used.name) : entries.at(-1);
+  return entry?.name === used.name && hasRole(entry.role, used.role);
+}
+
+interface Failures {
+  /**
+   * Digests of the wrong secrets. Repeating one indicates a stale credential, not a guess, so it
+   * counts once.
+   */
+  readonly secrets: Set<string>;
+  count: number;
+  sinceMs: number;
+}
+
+/**
+ * Authentication and authorization for all front ends, with per-address rate limiting of failed
+ * attempts.
+ */
+export class Authenticator {
+  #policy: AuthenticationPolicy;
+  readonly #clock: Clock;
+  readonly #logger: Logger;
+  readonly #limits: AuthenticationLimits;
+  readonly #failures = new Map<string, Failures>();
+  /**
+   * Digests of credentials that have authenticated. They bypass the rate limit, so that a guessing
+   * client cannot lock out others at its address.
+   */
+  readonly #knownGood = new Set<string>();
+  /** By name. All clients of one credential share a principal, and with it a grant. */
+  readonly #used = new Map<string, readonly UsedCredential[]>();
+  readonly #grants = new WeakMap<Principal, Grant>();
+  /** The principal of every client while authentication is off. */
+  #anonymous = this.#newPrincipal("everybody", "admin");
+
+  constructor(
+    policy: AuthenticationPolicy,
+    clock: Clock,
+    logger: Logger = silentLogger,
+    limits = AUTHENTICATION_LIMITS,
+  ) {
+    this.#policy = policy;
+    this.#clock = clock;
+    this.#logger = logger;
+    this.#limits = limits;
+  }
+
+  /**
+   * Replaces the policy, and revokes the grant of each credential that was removed, changed, renamed
+   * or given a lower role. A policy that requires authentication revokes anonymous access.
+   */
+  reload(policy: AuthenticationPolicy): void {
+    this.#policy = policy;
+    this.#knownGood.clear();
+    if (this.required) {
+      const anonymous = this.#anonymous;
+      this.#anonymous = this.#newPrincipal(anonymous.name, anonymous.role);
+      this.grantOf(anonymous).revoke("the server now requires authentication");
+    }
+    for (const [name, all] of this.#used) {
+      const valid = all.filter((used) => isValid(policy, used, used.method));
+      if (valid.length === 0) this.#used.delete(name);
+      else this.#used.set(name, valid);
+      for (const { principal } of all.filter((used) => !valid.includes(used)))
+        this.grantOf(principal).revoke(`the credentials of ${name} were revoked or changed`);
+    }
+  }
+
+  /** @param principal - one that this authenticator returned */
+  grantOf(principal: Principal): Grant {
+    const grant = this.#grants.get(principal);
+    invariant(grant !== undefined, "the principal must come from this authenticator");
+    return grant;
+  }
+
+  get required(): boolean {
+    return this.#policy.kind !== "none";
+  }
+
+  /**
+   * @param source - the client address, for rate limiting
+   * @throws ReplicationError `UNAUTHENTICATED`; `OVERLOADED` after too many failures from `source`
+   */
+  authenticate(credentials: Credentials, source: string): Principal {
+    if (this.#policy.kind === "none") return this.#anonymous;
+    if (credentials.kind === "none") {
+      throw new ReplicationError(
+        "UNAUTHENTICATED",
+        "no credentials were sent; use a user and password, or a token",
+      );
+    }
+    const fingerprint = fingerprintOf(credentials);
+    if (!this.#knownGood.has(fingerprint)) this.#checkRateLimit(source);
+    const principal = this.#find(credentials);
+    if (principal) {
+      this.#knownGood.add(fingerprint);
+      return principal;
+    }
+    this.#countFailure(source, fingerprint);
+    throw new ReplicationError("UNAUTHENTICATED", "wrong user, password or token");
+  }
+
+  /**
+   * Starts a SCRAM exchange.
+   * @param user - the user or token name
+   * @returns undefined if the server has only a hash of the secret, so the client must send it in
+   * cleartext
+   */
+  challenge(user: string): ScramChallenge | undefined {
+    if (this.#policy.kind === "none" || this.#policy.scram === undefined) return undefined;
+    const { salts, keys } = this.#policy.scram;
+    const known = keys.get(user);
+    if (known?.length === 0) return undefined;
+    return {
+      salt: salts.saltOf(user),
+      iterations: salts.iterations,
+      prove: (message, proof, source) => {
+        const first: ScramKeys = known?.[0] ?? salts.mockKeys(user);
+        const fingerprint = `scram ${user} ${recoverStoredKey(first, message, proof).toString("base64")}`;
+        if (!this.#knownGood.has(fingerprint)) this.#checkRateLimit(source);
+        const right = known?.find((one) =>
+          matchesStoredKey(one, recoverStoredKey(one, message, proof)),
+        );
+        // The policy may have been replaced since the challenge was sent.
+        const entry = right && { name: user, role: right.role, token: right.token };
+        if (right === undefined || entry === undefined || !isValid(this.#policy, entry, "scram")) {
+          this.#countFailure(source, fingerprint);
+          throw new ReplicationError("UNAUTHENTICATED", "wrong user, password or token");
+        }
+        this.#knownGood.add(fingerprint);
+        const principal = this.#principalOf(entry, "scram");
+        return { principal, signature: serverSignature(right, message) };
+      },
+    };
+  }
+
+  /** @throws ReplicationError `FORBIDDEN` */
+  authorize(principal: Principal, requiredRole: Role): void {
+    if (hasRole(principal.role, requiredRole)) return;
+    throw new ReplicationError(
+      "FORBIDDEN",
+      `${principal.name} has the role ${principal.role}; this request requires ${requiredRole}`,
+    );
+  }
+
+  #find(credentials: Exclude<Credentials, { kind: "none" }>): Principal | undefined {
+    const policy = this.#policy;
+    const secret = credentials.kind === "basic" ? credentials.password : credentials.token;
+    const digest = sha256(secret);
+    if (policy.kind === "password") {
+      const right = policy.password.matches(digest);
+      const user = credentials.kind === "basic" ? credentials.user : "";
+      const known = SecretDigest.of(policy.user).matches(sha256(user));
+      const entry = { name: policy.user, role: "admin", token: policy.password } as const;
+      return right && known ? this.#principalOf(entry, "secret") : undefined;
+    }
+    if (policy.kind === "tokens") {
+      let found: TokenEntry | undefined;
+      for (const entry of policy.tokens) if (entry.token.matches(digest)) found = entry;
+      return found && this.#principalOf(found, "secret");
+    }
+    return this.#anonymous;
+  }
+
+  #principalOf({ name, role, token }: TokenEntry, method: Method): Principal {
+    const all = this.#used.get(name) ?? [];
+    const known = all.find(
+      (used) => used.role === role && used.method === method && used.token.equals(token),
+    );
+    if (known !== undefined) return known.principal;
+    const principal = this.#newPrincipal(name, role);
+    this.#used.set(name, [...all, { name, role, token, method, principal }]);
+    return principal;
+  }
+
+  #newPrincipal(name: string, role: Role): Principal {
+    const principal = { name, role };
+    this.#grants.set(principal, new Grant());
+    return principal;
+  }
+
+  #checkRateLimit(source: string): void {
+    const count = this.#failuresOf(source);
+    if (count < this.#limits.failuresMax) return;
+    throw new ReplicationError("OVERLOADED", "too many failed authentication attempts", {
+      retryAfterMs: this.#limits.decayIntervalMs,
+    });
+  }
+
+  #failuresOf(source: string): number {
+    const failures = this.#failures.get(source);
+    if (!failures) return 0;
+    const decayed = Math.floor(
+      (this.#clock.monotonicMs() - failures.sinceMs) / this.#limits.decayIntervalMs,
+    );
+    if (decayed >= failures.count) {
+      this.#failures.delete(source);
+      return 0;
+    }
+    if (decayed > 0) failures.secrets.clear();
+    failures.count -= decayed;
+    failures.sinceMs += decayed * this.#limits.decayIntervalMs;
+    return failures.count;
+  }
+
+  #countFailure(source: string, fingerprint: string): void {
+    const failures = this.#failures.get(source);
+    if (failures === undefined) {
+      if (this.#failures.size >= this.#limits.sourcesMax) {
+        const oldest = this.#failures.keys().next();
+        if (!oldest.done) this.#failures.delete(oldest.value);
+      }
+      const sinceMs = this.#clock.monotonicMs();
+      this.#failures.set(source, { secrets: new Set([fingerprint]), count: 1, sinceMs });
+      return;
+    }
+    if (failures.secrets.has(fingerprint)) return;
+    failures.secrets.add(fingerprint);
+    failures.count += 1;
+    if (failures.count < this.#limits.failuresMax) return;
+    const message = "Too many failed authentication attempts from one address; rate limiting it";
+    this.#logger.log("warn", "sign_in_refused", message, { source });
+  }
+}
+
+export interface ScramChallenge {
+  readonly salt: Buffer;
+  readonly iterations: number;
+  /**
+   * @throws ReplicationError `UNAUTHENTICATED`; `OVERLOADED` after too many failures from `source`
+   */
+  prove(
+    message: string,
+    proof: Buffer,
+    source: string,
+  ): { readonly principal: Principal; readonly signature: Buffer };
+}
+
+/** A fingerprint that identifies credentials without revealing them. */
+function fingerprintOf(credentials: Exclude<Credentials, { kind: "none" }>): string {
+  const { kind } = credentials;
+  const text = kind === "basic" ? `${credentials.user}:${credentials.password}` : credentials.token;
+  return sha256(`${kind} ${text}`).toString("base64");
+}

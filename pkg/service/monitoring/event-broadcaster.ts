@@ -1,0 +1,103 @@
+import type { Replicator } from "../../replication/index.js";
+import { ReplicationError } from "../../replication/index.js";
+import type { Cancel, Clock, Timers } from "../../runtime/index.js";
+import type { ConflictNotice, ConflictReads } from "../../storage/index.js";
+import type { ServiceEvent } from "../service.js";
+
+export interface EventSources {
+  readonly replicator: Replicator;
+  readonly clock: Clock;
+  readonly timers: Timers;
+  readonly storage: Partial<ConflictReads>;
+}
+
+/**
+ * Broadcasts the node's events to a bounded number of listeners. While there is a listener, it also
+ * polls lag and conflicts and emits an event when they change.
+ */
+export class EventBroadcaster {
+  readonly #replicator: Replicator;
+  readonly #clock: Clock;
+  readonly #timers: Timers;
+  readonly #limits: { readonly eventListenersMax: number; readonly lagPollMs: number };
+  readonly #listeners = new Set<(event: ServiceEvent) => void>();
+  readonly #storage: Partial<ConflictReads>;
+  readonly #stop: () => void;
+  #cancelPoll: Cancel = () => {};
+  #lag = "";
+  #conflictsSeen = 0;
+
+  constructor(
+    { replicator, clock, timers, storage }: EventSources,
+    limits: { readonly eventListenersMax: number; readonly lagPollMs: number },
+  ) {
+    this.#replicator = replicator;
+    this.#clock = clock;
+    this.#timers = timers;
+    this.#storage = storage;
+    this.#limits = limits;
+    this.#stop = replicator.onEvent((event) => this.#emit(event));
+  }
+
+  /** @throws ReplicationError `OVERLOADED` */
+  add(listener: (event: ServiceEvent) => void): () => void {
+    const max = this.#limits.eventListenersMax;
+    if (this.#listeners.size >= max) {
+      throw new ReplicationError("OVERLOADED", `the limit of ${max} event listeners is reached`, {
+        retryAfterMs: 1000,
+      });
+    }
+    this.#listeners.add(listener);
+    if (this.#listeners.size === 1) {
+      this.#newConflicts().catch(() => {});
+      this.#poll();
+    }
+    return () => {
+      this.#listeners.delete(listener);
+      if (this.#listeners.size === 0) this.#cancelPoll();
+    };
+  }
+
+  close(): void {
+    this.#stop();
+    this.#cancelPoll();
+    this.#listeners.clear();
+  }
+
+  #emit(event: ServiceEvent): void {
+    for (const listener of [...this.#listeners]) listener(event);
+  }
+
+  #poll(): void {
+    this.#cancelPoll();
+    this.#cancelPoll = this.#timers.after(this.#limits.lagPollMs, () => {
+      void Promise.allSettled([this.#emitLag(), this.#emitConflicts()]).finally(() => {
+        if (this.#listeners.size > 0) this.#poll();
+      });
+    });
+  }
+
+  async #emitLag(): Promise<void> {
+    const { lagEntries, lagMs } = await this.#replicator.health();
+    const lag = `${lagEntries} ${lagMs}`;
+    if (lag === this.#lag) return;
+    this.#lag = lag;
+    this.#emit({ kind: "lag", lagEntries, lagMs, at: this.#clock.wallMs() });
+  }
+
+  async #emitConflicts(): Promise<void> {
+    for (const { kind, ...notice } of await this.#newConflicts()) {
+      this.#emit({ kind: "conflict", conflict: kind, ...notice, at: this.#clock.wallMs() });
+    }
+  }
+
+  /**
+   * Returns the conflicts since the last call. Those detected while there was no listener are
+   * skipped.
+   */
+  async #newConflicts(): Promise<readonly ConflictNotice[]> {
+    const update = await this.#storage.conflictNews?.(this.#conflictsSeen);
+    this.#conflictsSeen = update?.total ?? 0;
+    return update?.notices ?? [];
+  }
+}

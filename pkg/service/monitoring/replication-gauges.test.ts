@@ -1,0 +1,22 @@
+import { expect, it } from "vitest";
+import type { Health, PeerHealth } from "../../replication/index.js";
+import type { Metrics } from "../../runtime/index.js";
+import { ReplicationGauges } from "./replication-gauges.js";
+
+it("RB-10 a raft node publishes each member's lag in bytes only while it leads", () => {
+  const shown = new Map<string | undefined, number>();
+  const gauge: Metrics["gauge"] = (name) => {
+    const values = name === "nornicdb_replication_lag_bytes" ? shown : new Map();
+    return {
+      set: (value, labels) => void values.set(labels?.peer, value),
+      forget: (labels) => void values.delete(labels.peer),
+    };
+  };
+  const gauges = new ReplicationGauges({ gauge } as Metrics);
+  const report = (...peers: Partial<PeerHealth>[]) =>
+    gauges.set({ mode: "raft", peers } as unknown as Health, []);
+  report({ id: "n2", lagBytes: 0 }, { id: "n3", lagBytes: 4_096 }, { id: "n4", lagBytes: null });
+  expect(Object.fromEntries(shown)).toEqual({ n2: 0, n3: 4_096 });
+  report({ id: "n2" }, { id: "n3" });
+  expect(shown.size).toBe(0);
+});

@@ -1,0 +1,80 @@
+import type { Health } from "../../replication/index.js";
+import type { Gauge, Metrics } from "../../runtime/index.js";
+import type { CheckResult } from "./health-checks.js";
+
+/** Gauges that are set from a health report. Counters are incremented where their events occur. */
+export class ReplicationGauges {
+  readonly #gauges;
+  readonly #metrics: Metrics;
+  #lagBytes: Gauge | undefined;
+  #peers: ReadonlySet<string> = new Set();
+
+  constructor(metrics: Metrics) {
+    this.#metrics = metrics;
+    const gauge = (name: string, help: string, labels: readonly string[] = []) =>
+      metrics.gauge(name, help, labels);
+    this.#gauges = {
+      mode: gauge("nornicdb_replication_mode", "1 for the mode this node runs in", ["mode"]),
+      isLeader: gauge("nornicdb_replication_is_leader", "1 while this node accepts writes"),
+      commitIndex: gauge("nornicdb_replication_commit_index", "Last committed log index"),
+      appliedIndex: gauge("nornicdb_replication_applied_index", "Last applied log index"),
+      lagEntries: gauge(
+        "nornicdb_replication_lag_entries",
+        "Replication lag of this node in log entries",
+      ),
+      lagSeconds: gauge(
+        "nornicdb_replication_lag_seconds",
+        "Replication lag of this node in seconds",
+      ),
+      peerHealthy: gauge("nornicdb_replication_peer_healthy", "1 while the peer responds", [
+        "peer",
+      ]),
+      peer: gauge("nornicdb_peer_healthy", "1 while the peer responds", ["peer"]),
+      term: gauge("nornicdb_raft_term", "Current term"),
+      walPosition: gauge("nornicdb_wal_position", "Last index in the write-ahead log"),
+      pending: gauge("nornicdb_proposals_pending", "Writes waiting for acknowledgement"),
+      ready: gauge("nornicdb_ready", "1 while the /readyz check passes", ["check"]),
+    };
+  }
+
+  /**
+   * If `health` is undefined because the node did not respond, only the readiness gauges are
+   * updated.
+   */
+  set(health: Health | undefined, checks: readonly CheckResult[]): void {
+    const gauges = this.#gauges;
+    for (const { name, ok } of checks) gauges.ready.set(ok ? 1 : 0, { check: name });
+    if (health === undefined) return;
+    gauges.mode.set(1, { mode: health.mode });
+    gauges.isLeader.set(health.isLeader && health.state === "ready" ? 1 : 0);
+    gauges.commitIndex.set(health.commitIndex);
+    gauges.appliedIndex.set(health.appliedIndex);
+    gauges.lagEntries.set(health.lagEntries);
+    gauges.lagSeconds.set(health.lagMs / 1000);
+    gauges.term.set(health.term);
+    gauges.walPosition.set(health.lastIndex);
+    gauges.pending.set(health.pendingProposals);
+    const before = this.#peers;
+    this.#peers = new Set(health.peers.map(({ id }) => id));
+    for (const gauge of [gauges.peerHealthy, gauges.peer]) {
+      for (const { id, healthy } of health.peers) gauge.set(healthy ? 1 : 0, { peer: id });
+      for (const peer of before) if (!this.#peers.has(peer)) gauge.forget({ peer });
+    }
+    if (health.mode === "raft" || health.mode === "multi_region") this.#setLagBytes(health, before);
+  }
+
+  /**
+   * Only the leader knows this lag. In `ha_standby` mode the primary publishes the metric itself.
+   */
+  #setLagBytes({ peers }: Health, before: ReadonlySet<string>): void {
+    this.#lagBytes ??= this.#metrics.gauge(
+      "nornicdb_replication_lag_bytes",
+      "Bytes of the leader's log that a member has not acknowledged, estimated from the mean entry size",
+      ["peer"],
+    );
+    for (const peer of before) this.#lagBytes.forget({ peer });
+    for (const { id, lagBytes } of peers) {
+      if (typeof lagBytes === "number") this.#lagBytes.set(lagBytes, { peer: id });
+    }
+  }
+}
