@@ -106,7 +106,7 @@ export interface GraphParts {
   readonly close: () => Promise<void>;
 }
 
-const EXACT = { kind: "json", face: "exact" } as const;
+const EXACT = { kind: "json", jsonFormat: "exact" } as const;
 /**
  * Maximum attempts of a transaction that fails with a transient error, such as a write conflict.
  */

@@ -78,7 +78,7 @@ it("QU-27 an index changes no row of any answer, whatever the types of the value
 });
 
 async function planOf(text: string): Promise<string> {
-  const format = { kind: "json", face: "readable" } as const;
+  const format = { kind: "json", jsonFormat: "readable" } as const;
   const result = await room.queries.run(`EXPLAIN ${text}`, {}, format);
   const { summary } = await result.fetch(-1);
   return `${summary?.plan?.map(({ operator, details }) => `${operator} ${details}`)}`;
@@ -104,7 +104,7 @@ it("QU-28 comparisons, prefixes, alternatives, the first rows and parts of an in
   expect(await planOf(both)).toContain("NodeIndexSeek m:P(s)");
   const first = "MATCH (n:P) WHERE n.a IS NOT NULL RETURN n.a ORDER BY n.a DESC LIMIT 3";
   expect(await planOf(first)).toContain(`${range}(a)`);
-  const format = { kind: "json", face: "readable" } as const;
+  const format = { kind: "json", jsonFormat: "readable" } as const;
   const result = await room.queries.run(`PROFILE ${first}`, {}, format);
   const { summary } = await result.fetch(-1);
   expect(summary?.plan?.[0]?.rows).toBeLessThan(10);

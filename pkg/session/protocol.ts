@@ -11,7 +11,7 @@ export type Survey = "few-nodes" | "not-begun" | "filling" | "holds" | { readonl
  * Parameters are in the stored form (`toStoredMap`), rows are encoded where they are made.
  */
 export type RowFormat =
-  | { readonly kind: "json"; readonly style: JsonFormat }
+  | { readonly kind: "json"; readonly jsonFormat: JsonFormat }
   | ({ readonly kind: "packstream" } & PackStreamFormat);
 
 export interface StatementText {

@@ -8,7 +8,7 @@ beforeEach(async () => {
 });
 afterEach(() => room.close());
 
-const JSON_ROWS = { kind: "json", face: "readable" } as const;
+const JSON_ROWS = { kind: "json", jsonFormat: "readable" } as const;
 
 describe("statements", () => {
   it("QU-1 what a statement creates is one command, and the next one reads it", async () => {

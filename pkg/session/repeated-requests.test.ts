@@ -16,7 +16,7 @@ const taken = () => room.rows("MATCH (j:Job {state: 'taken'}) RETURN j.n ORDER B
 
 /** As a driver does it: the records come before the commit. */
 async function take(requestId: string, parameters: JsonObject = { by: "a" }) {
-  const format: RowFormat = { kind: "json", style: "readable" };
+  const format: RowFormat = { kind: "json", jsonFormat: "readable" };
   const transaction = await room.queries.begin({ requestId });
   const rows = await allRows(await transaction.run(TAKE, parameters, format));
   await transaction.commit();

@@ -69,14 +69,18 @@ export function encodeNote(
 function encodeResult(result: CachedResult): StoredResult {
   const { columns, type, rows, ends, summary } = result;
   const format: StoredResult["format"] =
-    result.format.kind === "json" ? { kind: "json", face: result.format.style } : result.format;
+    result.format.kind === "json"
+      ? { kind: "json", face: result.format.jsonFormat }
+      : result.format;
   return { asked: result.asked, columns, type, format, rows, ends, summary };
 }
 
 function decodeResult(stored: StoredResult): CachedResult {
   const { columns, type, rows, ends, summary } = stored;
   const format: RowFormat =
-    stored.format.kind === "json" ? { kind: "json", style: stored.format.face } : stored.format;
+    stored.format.kind === "json"
+      ? { kind: "json", jsonFormat: stored.format.face }
+      : stored.format;
   return { asked: stored.asked, columns, type, format, rows, ends, summary };
 }
 

@@ -10,7 +10,7 @@ export interface RowWriter {
 }
 
 export function rowWriter(format: RowFormat): RowWriter {
-  return format.kind === "json" ? new JsonRows(format.style) : new PackedRows(format);
+  return format.kind === "json" ? new JsonRows(format.jsonFormat) : new PackedRows(format);
 }
 
 class PackedRows implements RowWriter {
@@ -41,12 +41,12 @@ class PackedRows implements RowWriter {
 }
 
 class JsonRows implements RowWriter {
-  readonly #face: (RowFormat & { readonly kind: "json" })["style"];
+  readonly #face: (RowFormat & { readonly kind: "json" })["jsonFormat"];
   #texts: string[] = [];
   #ends: number[] = [];
   #size = 0;
 
-  constructor(face: (RowFormat & { readonly kind: "json" })["style"]) {
+  constructor(face: (RowFormat & { readonly kind: "json" })["jsonFormat"]) {
     this.#face = face;
   }
 

@@ -15,7 +15,7 @@ beforeEach(async () => {
 });
 afterEach(() => room.close());
 
-const JSON_ROWS = { kind: "json", face: "readable" } as const;
+const JSON_ROWS = { kind: "json", jsonFormat: "readable" } as const;
 const WORLD = { clock: systemClock, timers: systemTimers };
 const TERMINATED = { code: "Neo.ClientError.Transaction.TransactionTerminated" };
 

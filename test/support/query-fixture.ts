@@ -16,7 +16,7 @@ import {
 } from "../../pkg/storage/index.js";
 import { Entries } from "../contract/entries.js";
 
-const JSON_ROWS: RowFormat = { kind: "json", style: "readable" };
+const JSON_ROWS: RowFormat = { kind: "json", jsonFormat: "readable" };
 
 /**
  * Runs Cypher queries on a real store, with an array in place of the log. Each commit is one entry.

@@ -11,7 +11,7 @@ const RANDOM_NAME = /[0-9a-z]{11}[0-9a-f]{10}(?![0-9a-z])/g;
 it("the cached results of idempotent Cypher requests keep their bytes", async () => {
   const session = await openQueryFixture();
   onTestFinished(() => session.close());
-  const json: RowFormat = { kind: "json", style: "readable" };
+  const json: RowFormat = { kind: "json", jsonFormat: "readable" };
   const packStream: RowFormat = { kind: "packstream", elementIds: true, utc: false };
   const requests: Record<string, [string, RowFormat]> = {
     json: ["CREATE (n:Person {v: $v}) RETURN n.v AS v", json],

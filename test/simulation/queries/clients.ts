@@ -6,7 +6,7 @@ import { allRows } from "../../support/query-fixture.js";
 import type { NodeProcess } from "./machine.js";
 import type { Cluster, QueriesSimulation } from "./simulation.js";
 
-const JSON_ROWS: RowFormat = { kind: "json", style: "readable" };
+const JSON_ROWS: RowFormat = { kind: "json", jsonFormat: "readable" };
 
 /** Sizes of the workload's data. */
 const ACCOUNTS = 4;

@@ -33,7 +33,7 @@ const BODY = object({
   includeCounters: {},
   maxExecutionTime: { type: "number", description: "Transaction timeout in seconds." },
 });
-const ROWS = { kind: "json", face: "exact" } as const;
+const ROWS = { kind: "json", jsonFormat: "exact" } as const;
 const URL = "/db/:name/query/v2";
 
 /** Registers Neo4j's Query API: autocommit statements and explicit transactions. */

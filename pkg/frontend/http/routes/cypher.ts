@@ -61,7 +61,7 @@ async function handleQuery(context: HttpContext, queries: Queries, call: RouteCa
   const { request, reply, query } = call;
   const jsonFormat = jsonFormatParam(query);
   const parsed = parseStatementRequest(request, jsonFormat);
-  const format = { kind: "json", face: jsonFormat } as const;
+  const format = { kind: "json", jsonFormat } as const;
   const options = transactionOptions(context, call, parsed);
   const result = await queries.run(parsed.statement, parsed.parameters, format, options);
   reply
