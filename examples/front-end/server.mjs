@@ -2,7 +2,7 @@
 import { createServer } from "node:http";
 import { text } from "node:stream/consumers";
 import { openReplicator } from "nornic-replication";
-import { encodeRepeatable } from "nornic-replication/storage";
+import { encodeCanonicalOperations } from "nornic-replication/storage";
 
 const node = await openReplicator({ env: process.env });
 const { replicator, storage } = node;
@@ -14,7 +14,7 @@ async function handle(request) {
   if (id === undefined) return [404, { message: "use /keys/KEY or /health" }];
   if (request.method === "PUT") {
     const properties = { value: await text(request) };
-    const command = encodeRepeatable([{ op: "put_node", id, properties }]);
+    const command = encodeCanonicalOperations([{ op: "put_node", id, properties }]);
     const requestId = request.headers["idempotency-key"];
     return [200, await replicator.apply({ ...command, requestId })];
   }

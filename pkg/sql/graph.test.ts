@@ -77,8 +77,8 @@ describe("views", () => {
 
   it("SQ-8 a damaged row ends the statement, and is never part of an answer", () => {
     corruptRows(room.path, "nodes", "properties", "Bob", "Bab");
-    expect(() => room.show("select name from person")).toThrow(/node 2 is damaged|damaged/);
-    expect(() => room.show("select count(*) from nodes")).toThrow(/damaged/);
+    expect(() => room.show("select name from person")).toThrow(/is corrupt/);
+    expect(() => room.show("select count(*) from nodes")).toThrow(/is corrupt/);
     expect(room.show("select name from person where _id = '1'")).toBe("Ann");
   });
 });

@@ -67,7 +67,7 @@ test("DG-1 NC-30 a node alone that cannot apply a write says at each start what 
     const patch = await ask(`${node.url}/nodes/k1`, "PATCH", { properties: { late: 1 } });
     expect(patch.body).toMatchObject({ code: "COMMIT_UNKNOWN", outcome: "unknown" });
     expect((await node.exited).code).toBe(70);
-    const said = /node \\"k1\\" is damaged.*nornicctl damage repair/;
+    const said = /node \\"k1\\" is corrupt.*nornicctl damage repair/;
     await expect(startNornicd({ dataDir })).rejects.toThrow(said);
     const repair = ["damage", "repair", "--accept-loss", "--data-dir", dataDir];
     const text = execFileSync(process.execPath, [NORNICCTL, ...repair], { encoding: "utf8" });

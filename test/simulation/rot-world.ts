@@ -119,7 +119,12 @@ export class BitRotCluster {
       const path = join(cluster.#folder, `${id}.db`);
       const opened = await cluster.#open(id, path, disk);
       const member = { id, path, disk, applied: 0, applying: false };
-      const fresh = { isDown: false, hurtMs: undefined, staleFrom: undefined, earlier: undefined };
+      const fresh = {
+        isDown: false,
+        corruptedMs: undefined,
+        staleFrom: undefined,
+        earlier: undefined,
+      };
       cluster.members.set(id, { ...member, ...fresh, ...opened });
     }
     for (const { verification, scrubbing } of cluster.members.values()) {

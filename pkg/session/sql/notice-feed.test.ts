@@ -33,7 +33,7 @@ it("PW-24 a listener is told when changes went by that it has not seen", async (
   const before = woken();
   for (const id of ["b", "c", "d", "e"]) await put(id);
   await time.advance(50);
-  expect(listener.lost).toContain("not all kept");
+  expect(listener.lost).toContain("no longer retained");
   expect(woken()).toBe(before + 1);
 });
 

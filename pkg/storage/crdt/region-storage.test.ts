@@ -319,7 +319,7 @@ test("MR-25 a graph, and a region that is not founded, have nothing to tell", as
   const graph = createMemoryStorage();
   serveStateMachine(port1, graph);
   const remote = connectStateMachine(port2).regions;
-  await expect(remote?.facts()).rejects.toThrow("not that of a region");
+  await expect(remote?.facts()).rejects.toThrow("does not belong to a region");
   port1.close();
 });
 

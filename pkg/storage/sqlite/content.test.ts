@@ -238,7 +238,9 @@ test("ST-35 a content query fails when its snapshot is released, and yields betw
   await content.fix();
   const interrupted = content.inspect({ kind: "sums" }).catch((error: Error) => error.message);
   await content.release();
-  expect(await time.run(interrupted, { ticksMax: 100 })).toBe("what was fixed has been let go");
+  expect(await time.run(interrupted, { ticksMax: 100 })).toBe(
+    "the content snapshot has been released",
+  );
   await storage.close();
 });
 

@@ -48,7 +48,7 @@ function repairFindings(connection: Connection, found: ContentCheck): readonly s
 export function repairIndexes(connection: Connection): readonly string[] {
   const noFindings = { position: NO_POSITION, things: 0, shards: [], damaged: [], damagedCount: 0 };
   return selfRepairStore(connection, { ...noFindings, lookUps: 1, other: [] }).map(
-    () => "all look-ups",
+    () => "all secondary indexes",
   );
 }
 

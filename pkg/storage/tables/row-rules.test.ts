@@ -192,7 +192,7 @@ test("ST-76 a store with table rows cannot be converted to a region store", asyn
   expect(await apply(storage, log, [row("a", "[1]")])).toBe("ok");
   await storage.close();
   await expect(openRegionStorage({ path, threads: "single" } as never)).rejects.toThrow(
-    /SQL tables, which several regions cannot keep/,
+    /SQL tables, which multi_region mode does not support/,
   );
   const again = await openSqlite();
   expect(await apply(again, log, [row("a", null)])).toBe("ok");
