@@ -9,11 +9,11 @@ import {
   type SettingName,
 } from "../pkg/config/index.js";
 import { parseTokens } from "../pkg/service/index.js";
-import { endOf, readText, toCertificates } from "../pkg/wiring/index.js";
+import { expiryOf, readText, toCertificates } from "../pkg/wiring/index.js";
 
 const DAY_MS = 86_400_000;
 /** Warn about certificates that expire within this many days. */
-const ENDS_SOON_DAYS = 30;
+const EXPIRY_WARNING_DAYS = 30;
 
 type Report = (setting: SettingName, sentence: string, warning?: true) => void;
 
@@ -26,9 +26,15 @@ export function withFilesChecked(loaded: LoadedConfig): LoadedConfig {
   const { config, origins } = loaded;
   const problems: Problem[] = [];
   const warnings: Problem[] = [];
-  const spelt = (name: SettingName) => origins.get(name)?.detail ?? name;
+  const displayName = (name: SettingName) => origins.get(name)?.detail ?? name;
   const report: Report = (name, sentence, warning) => {
-    const problem = { setting: spelt(name), given: null, allowed: null, nearest: null, sentence };
+    const problem = {
+      setting: displayName(name),
+      given: null,
+      allowed: null,
+      nearest: null,
+      sentence,
+    };
     (warning ? warnings : problems).push(problem);
   };
   const attempt = (run: () => void) => {
@@ -41,7 +47,7 @@ export function withFilesChecked(loaded: LoadedConfig): LoadedConfig {
   };
   const { authTokensFile } = config;
   if (authTokensFile !== null) {
-    const text = () => readText(authTokensFile, spelt("auth_tokens_file"));
+    const text = () => readText(authTokensFile, displayName("auth_tokens_file"));
     attempt(() => checkTokens(text(), authTokensFile, report));
   }
   if (config.clientTls.enabled) checkOwn("tls", config.clientTls, report, true);
@@ -76,8 +82,8 @@ function checkCertificates(tls: LoadedConfig["config"]["tls"], report: Report): 
   const { caFile, insecureSkipVerify } = tls;
   const waived = insecureSkipVerify ? true : undefined;
   checkOwn("cluster.tls", tls, report, waived);
-  const authorities = certificatesIn(caFile, "cluster.tls.ca_file", report);
-  const newest = authorities?.toSorted((a, b) => endOf(b) - endOf(a))[0];
+  const caCertificates = certificatesIn(caFile, "cluster.tls.ca_file", report);
+  const newest = caCertificates?.toSorted((a, b) => expiryOf(b) - expiryOf(a))[0];
   if (newest !== undefined) checkDates(newest, "cluster.tls.ca_file", caFile, report, waived);
 }
 
@@ -142,14 +148,14 @@ function checkDates(
 ): void {
   const now = Date.now();
   const begins = Date.parse(certificate.validFrom);
-  const ends = endOf(certificate);
+  const ends = expiryOf(certificate);
   const day = (ms: number) => new Date(ms).toISOString();
   if (ends < now) {
     report(name, `the certificate in ${path} expired at ${day(ends)}; renew it`, waived);
   } else if (begins > now) {
     const clock = "renew it, or set this machine's clock";
     report(name, `the certificate in ${path} is not valid before ${day(begins)}; ${clock}`, waived);
-  } else if (ends - now < ENDS_SOON_DAYS * DAY_MS) {
+  } else if (ends - now < EXPIRY_WARNING_DAYS * DAY_MS) {
     report(name, `the certificate in ${path} expires at ${day(ends)}; renew it before then`, true);
   }
 }

@@ -2,7 +2,7 @@ import type { Client, Json } from "./client.js";
 import { list, object, unexpected } from "./shown.js";
 
 /** A role change or other lifecycle event from a node's persistent history. */
-export interface Kept {
+export interface HistoryEvent {
   readonly node: string;
   readonly at: number;
   readonly event: string;
@@ -13,7 +13,7 @@ export interface Kept {
 }
 
 /** One minute of a node's latency history: client writes and fsyncs. */
-export interface Minute {
+export interface LatencyMinute {
   readonly node: string;
   readonly at: number;
   readonly writes: number;
@@ -25,7 +25,7 @@ export interface Minute {
 }
 
 /** The diagnostics that one member reports. */
-export interface Member {
+export interface MemberDiagnostics {
   readonly id: string;
   /** Why the member did not respond. */
   readonly silent?: string;
@@ -36,20 +36,20 @@ export interface Member {
 }
 
 /** The merged diagnostics of all members. */
-export interface Cluster {
+export interface ClusterDiagnostics {
   readonly nowMs: number;
   readonly mode: string;
-  readonly members: readonly Member[];
+  readonly members: readonly MemberDiagnostics[];
   /** Events of all members, oldest first. */
-  readonly events: readonly Kept[];
-  readonly minutes: readonly Minute[];
+  readonly events: readonly HistoryEvent[];
+  readonly minutes: readonly LatencyMinute[];
 }
 
 /** Queries one node, which collects the diagnostics of the others. */
-export async function askAccounts(client: Client, nowMs: number): Promise<Cluster> {
-  const told = await client.json("/admin/accounts");
-  const members = Object.entries(told).map(([id, account]): Member => {
-    const { silent, older, health, http } = object(account);
+export async function fetchDiagnostics(client: Client, nowMs: number): Promise<ClusterDiagnostics> {
+  const response = await client.json("/admin/accounts");
+  const members = Object.entries(response).map(([id, diagnostics]): MemberDiagnostics => {
+    const { silent, older, health, http } = object(diagnostics);
     return {
       id,
       isOlder: older === true,
@@ -61,19 +61,19 @@ export async function askAccounts(client: Client, nowMs: number): Promise<Cluste
   const own = members.find(({ health }) => health.mode !== undefined);
   if (typeof own?.health.mode !== "string") throw unexpected(client, "/admin/accounts");
   const of = <Part>(name: "failovers" | "pace") =>
-    Object.entries(told).flatMap(([node, account]) =>
-      list(object(account)[name]).map((part) => ({ ...part, node }) as Part),
+    Object.entries(response).flatMap(([node, diagnostics]) =>
+      list(object(diagnostics)[name]).map((part) => ({ ...part, node }) as Part),
     );
   // Order by epoch first, because the members' clocks may differ.
-  const events = of<Kept>("failovers").sort((a, b) => a.epoch - b.epoch || a.at - b.at);
-  return { nowMs, mode: own.health.mode, members, events, minutes: of<Minute>("pace") };
+  const events = of<HistoryEvent>("failovers").sort((a, b) => a.epoch - b.epoch || a.at - b.at);
+  return { nowMs, mode: own.health.mode, members, events, minutes: of<LatencyMinute>("pace") };
 }
 
 /**
  * The member that reports being leader in the highest term. A leader too old to report that is
  * identified by its followers.
  */
-export function leaderOf({ members }: Cluster): Member | undefined {
+export function leaderOf({ members }: ClusterDiagnostics): MemberDiagnostics | undefined {
   const newest = members
     .filter(({ health }) => health.isLeader === true)
     .sort((a, b) => Number(b.health.term) - Number(a.health.term))[0];
@@ -84,6 +84,6 @@ export function leaderOf({ members }: Cluster): Member | undefined {
 }
 
 /** Formats a command line that targets this member. */
-export function commandAt({ http }: Member, command: string): string {
+export function commandAt({ http }: MemberDiagnostics, command: string): string {
   return http === undefined ? `nornicctl ${command}` : `nornicctl --endpoint ${http} ${command}`;
 }

@@ -1,13 +1,13 @@
 import type { ExitCode } from "../exit-codes.js";
 
 /** The result of a subcommand, as text and as JSON for `--json`. */
-export interface Answer {
+export interface CommandResult {
   readonly exit: ExitCode;
   readonly json: object;
   /** Ends in a newline. */
   readonly text: string;
   /** Print to standard error, because standard output carries a snapshot. */
-  readonly isAside?: boolean;
+  readonly toStderr?: boolean;
 }
 
 /** Aligns rows in columns separated by two spaces. */

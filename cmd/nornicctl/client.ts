@@ -7,12 +7,12 @@ import { printable } from "./printable.js";
 import { request } from "./request.js";
 
 /** Default request timeout; after it the node counts as unreachable. */
-const ANSWER_MS_MAX = 10_000;
+const REQUEST_TIMEOUT_MS = 10_000;
 /** Timeout for requests that scan or copy the whole store. */
-export const SLOW_ANSWER_MS_MAX = 290_000;
+export const SLOW_REQUEST_TIMEOUT_MS = 290_000;
 const ENDPOINTS_MAX = 64;
 /** Limit for buffered responses. Snapshots are streamed and exempt. */
-const ANSWER_BYTES_MAX = 64 * 1024 * 1024;
+const RESPONSE_BYTES_MAX = 64 * 1024 * 1024;
 
 const CA_FILE = "NORNICDB_CA_FILE";
 
@@ -37,7 +37,7 @@ export interface ClientOptions {
   readonly caFile?: string | undefined;
 }
 
-export interface Ask {
+export interface CallOptions {
   readonly method?: "GET" | "POST";
   /** Sent as JSON. */
   readonly body?: Json;
@@ -50,9 +50,9 @@ export interface Ask {
 export class Client {
   readonly #endpoints: readonly URL[];
   readonly #headers: Readonly<Record<string, string>>;
-  readonly #trust: string | undefined;
+  readonly #ca: string | undefined;
   /** The endpoint that responded; later requests stick to it. */
-  #chosen: URL | undefined;
+  #current: URL | undefined;
 
   /** @throws Failure `USAGE` for an invalid URL list; ConfigError for an unreadable CA file */
   constructor(options: ClientOptions, env: Readonly<Record<string, string | undefined>>) {
@@ -61,37 +61,37 @@ export class Client {
     const token = options.token ?? env.NORNICDB_TOKEN;
     this.#headers = token ? { authorization: authorization(token) } : {};
     const caFile = options.caFile ?? env[CA_FILE];
-    this.#trust = caFile ? readText(caFile, options.caFile ? "--ca-file" : CA_FILE) : undefined;
+    this.#ca = caFile ? readText(caFile, options.caFile ? "--ca-file" : CA_FILE) : undefined;
   }
 
   get endpoint(): string {
-    return (this.#chosen ?? this.#endpoints[0])!.href.replace(/\/$/, "");
+    return (this.#current ?? this.#endpoints[0])!.href.replace(/\/$/, "");
   }
 
-  async json(path: string, ask: Ask = {}): Promise<Json> {
-    return this.#firstAnswer(path, ask, async (response, endpoint) => {
+  async json(path: string, options: CallOptions = {}): Promise<Json> {
+    return this.#requestAny(path, options, async (response, endpoint) => {
       const body = await bodyOf(response, endpoint);
-      if (body === undefined) throw notOurs(endpoint, path);
+      if (body === undefined) throw notNornicd(endpoint, path);
       return body;
     });
   }
 
   /** Streams the response body; the caller must consume it. */
   async bytes(path: string): Promise<AsyncIterable<Uint8Array>> {
-    const ask = { answerMsMax: SLOW_ANSWER_MS_MAX };
-    return this.#firstAnswer(path, ask, async ({ body }, endpoint) => {
-      if (body === null) throw notOurs(endpoint, path);
+    const options = { answerMsMax: SLOW_REQUEST_TIMEOUT_MS };
+    return this.#requestAny(path, options, async ({ body }, endpoint) => {
+      if (body === null) throw notNornicd(endpoint, path);
       return bytesOf(body, endpoint);
     });
   }
 
-  async #firstAnswer<T>(path: string, ask: Ask, read: Read<T>): Promise<T> {
+  async #requestAny<T>(path: string, options: CallOptions, read: Read<T>): Promise<T> {
     const failures: Failure[] = [];
-    for (const endpoint of this.#chosen ? [this.#chosen] : this.#endpoints) {
+    for (const endpoint of this.#current ? [this.#current] : this.#endpoints) {
       try {
-        const answer = await this.#askOne(endpoint, path, ask, read);
-        this.#chosen = endpoint;
-        return answer;
+        const result = await this.#requestOne(endpoint, path, options, read);
+        this.#current = endpoint;
+        return result;
       } catch (error) {
         if (!(error instanceof Failure)) throw error;
         if (error.exit !== EXIT.unreachable && error.exit !== EXIT.tryAgain) throw error;
@@ -104,23 +104,28 @@ export class Client {
   }
 
   /** The timeout also covers `read`. */
-  async #askOne<T>(endpoint: URL, path: string, ask: Ask, read: Read<T>): Promise<T> {
+  async #requestOne<T>(
+    endpoint: URL,
+    path: string,
+    options: CallOptions,
+    read: Read<T>,
+  ): Promise<T> {
     const abort = new AbortController();
-    const limitMs = ask.answerMsMax ?? ANSWER_MS_MAX;
+    const limitMs = options.answerMsMax ?? REQUEST_TIMEOUT_MS;
     const timer = setTimeout(() => abort.abort(), limitMs);
     const at = endpoint.href.replace(/\/$/, "");
     try {
       const response = await request(new URL(path.slice(1), endpoint), {
-        method: ask.method ?? "GET",
+        method: options.method ?? "GET",
         headers: {
           ...this.#headers,
-          ...(ask.body ? { "content-type": "application/json" } : {}),
+          ...(options.body ? { "content-type": "application/json" } : {}),
         },
-        ...(ask.body ? { body: stringifyJson(ask.body) } : {}),
+        ...(options.body ? { body: stringifyJson(options.body) } : {}),
         signal: abort.signal,
-        trust: this.#trust,
+        trust: this.#ca,
       });
-      if (response.ok || ask.alsoOk?.includes(response.status)) return await read(response, at);
+      if (response.ok || options.alsoOk?.includes(response.status)) return await read(response, at);
       throw problemFailure(at, path, response.status, await bodyOf(response, at));
     } catch (error) {
       if (abort.signal.aborted)
@@ -138,9 +143,9 @@ function parseEndpoints(list: string): URL[] {
   const texts = list.split(",").map((text) => text.trim());
   if (texts.length > ENDPOINTS_MAX) throw badEndpoint(list, `more than ${ENDPOINTS_MAX} URLs`);
   return texts.map((text) => {
-    const spelt = text.includes("://") ? text : `http://${text}`;
-    if (text === "" || !URL.canParse(spelt)) throw badEndpoint(text, "not a URL");
-    const url = new URL(spelt);
+    const withScheme = text.includes("://") ? text : `http://${text}`;
+    if (text === "" || !URL.canParse(withScheme)) throw badEndpoint(text, "not a URL");
+    const url = new URL(withScheme);
     if (!/^https?:$/.test(url.protocol))
       throw badEndpoint(text, "the scheme must be http:// or https://");
     if (url.username || url.password) {
@@ -188,8 +193,8 @@ export async function textOf({ body }: Response, endpoint: string): Promise<stri
   let bytes = 0;
   for await (const chunk of (body ?? []) as AsyncIterable<Uint8Array>) {
     bytes += chunk.length;
-    if (bytes > ANSWER_BYTES_MAX) {
-      const message = `the response of ${endpoint} exceeds ${ANSWER_BYTES_MAX} bytes`;
+    if (bytes > RESPONSE_BYTES_MAX) {
+      const message = `the response of ${endpoint} exceeds ${RESPONSE_BYTES_MAX} bytes`;
       throw new Failure(
         EXIT.failed,
         "NOT_OURS",
@@ -224,24 +229,24 @@ function networkReason(error: unknown): string {
 
 function unreachable(endpoint: string, reason: string, cause: unknown): Failure {
   const { code } = Object(cause) as { readonly code?: unknown };
-  const next = NEXT_OF_TLS[String(code)] ?? NEXT_OF_SILENCE;
+  const next = TLS_HINTS[String(code)] ?? UNREACHABLE_HINT;
   return new Failure(EXIT.unreachable, "UNREACHABLE", `${endpoint}: ${reason}`, next, { cause });
 }
 
-const NEXT_OF_SILENCE =
+const UNREACHABLE_HINT =
   "check that the node is running and that --endpoint is its HTTP address; nornicctl doctor";
-const GIVE_AUTHORITY = `pass the CA certificate with --ca-file or ${CA_FILE}`;
+const CA_HINT = `pass the CA certificate with --ca-file or ${CA_FILE}`;
 
-const NEXT_OF_TLS: Readonly<Record<string, string>> = {
-  DEPTH_ZERO_SELF_SIGNED_CERT: GIVE_AUTHORITY,
-  SELF_SIGNED_CERT_IN_CHAIN: GIVE_AUTHORITY,
-  UNABLE_TO_GET_ISSUER_CERT_LOCALLY: GIVE_AUTHORITY,
-  UNABLE_TO_VERIFY_LEAF_SIGNATURE: GIVE_AUTHORITY,
+const TLS_HINTS: Readonly<Record<string, string>> = {
+  DEPTH_ZERO_SELF_SIGNED_CERT: CA_HINT,
+  SELF_SIGNED_CERT_IN_CHAIN: CA_HINT,
+  UNABLE_TO_GET_ISSUER_CERT_LOCALLY: CA_HINT,
+  UNABLE_TO_VERIFY_LEAF_SIGNATURE: CA_HINT,
   ERR_TLS_CERT_ALTNAME_INVALID: "use a host name from the node's certificate in --endpoint",
   EPROTO: "the node may not use TLS: try --endpoint with http://",
 };
 
-function notOurs(endpoint: string, path: string): Failure {
+function notNornicd(endpoint: string, path: string): Failure {
   return new Failure(
     EXIT.failed,
     "NOT_OURS",
@@ -254,7 +259,7 @@ function problemFailure(at: string, path: string, status: number, body: Json | u
   const { code, detail, hint, retryAfterMs, leader } = body ?? {};
   if (typeof code !== "string") {
     return status === 404
-      ? notOurs(at, path)
+      ? notNornicd(at, path)
       : new Failure(
           EXIT.failed,
           "NOT_OURS",
@@ -262,16 +267,16 @@ function problemFailure(at: string, path: string, status: number, body: Json | u
           "set --endpoint to the HTTP address of a node",
         );
   }
-  const again = RETRY_CODES.includes(code) || retryAfterMs !== undefined;
+  const isRetryable = RETRY_CODES.includes(code) || retryAfterMs !== undefined;
   const { http } = Object(leader) as { readonly http?: unknown };
   const next =
     typeof http === "string"
       ? `retry on the leader: --endpoint ${printable(http)}`
       : typeof hint === "string"
         ? printable(hint)
-        : nextOf(code, again);
+        : hintFor(code, isRetryable);
   return new Failure(
-    again ? EXIT.tryAgain : EXIT.failed,
+    isRetryable ? EXIT.tryAgain : EXIT.failed,
     printable(code),
     `${at}: ${printable(typeof detail === "string" ? detail : code)}`,
     next,
@@ -279,7 +284,7 @@ function problemFailure(at: string, path: string, status: number, body: Json | u
 }
 
 /** Default hints, for errors to which the node attaches none. */
-const NEXT: Readonly<Record<string, string>> = {
+const HINTS: Readonly<Record<string, string>> = {
   INVALID: "correct the input and run the command again; nornicctl --help lists the options",
   TOO_LARGE: "send a smaller request",
   NOT_FOUND: "check the name or id: nornicctl status",
@@ -289,7 +294,7 @@ const NEXT: Readonly<Record<string, string>> = {
   COMMIT_UNKNOWN: "check whether it took effect before you retry: nornicctl status",
 };
 
-function nextOf(code: string, again: boolean): string {
+function hintFor(code: string, isRetryable: boolean): string {
   if (code === "UNAUTHENTICATED" || code === "FORBIDDEN") {
     return "pass credentials with --token or NORNICDB_TOKEN: a token, or user:password";
   }
@@ -298,5 +303,5 @@ function nextOf(code: string, again: boolean): string {
   }
   if (code === "LAGGING" || code === "NO_STANDBY")
     return "find the cause of the lag: nornicctl explain lag";
-  return again ? "run the command again in a moment" : (NEXT[code] ?? "nornicctl status");
+  return isRetryable ? "run the command again in a moment" : (HINTS[code] ?? "nornicctl status");
 }

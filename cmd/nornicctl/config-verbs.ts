@@ -1,12 +1,12 @@
 import { renderConfig, renderProblems } from "../../pkg/config/index.js";
 import { withFilesChecked } from "../check-files.js";
 import { EXIT } from "../exit-codes.js";
-import type { Answer } from "./answer.js";
+import type { CommandResult } from "./answer.js";
 import type { Io } from "./io.js";
 import { type SettingsOptions, settingsFrom } from "./settings.js";
 
 /** Prints the effective settings as nornicd would load them, with secrets redacted. */
-export function configShow(options: SettingsOptions & { origin?: boolean }, io: Io): Answer {
+export function configShow(options: SettingsOptions & { origin?: boolean }, io: Io): CommandResult {
   const loaded = settingsFrom(options, io);
   const origins = Object.fromEntries(loaded.origins);
   return {
@@ -17,7 +17,7 @@ export function configShow(options: SettingsOptions & { origin?: boolean }, io: 
 }
 
 /** @throws ConfigError listing every problem */
-export function configCheck(options: SettingsOptions, io: Io): Answer {
+export function configCheck(options: SettingsOptions, io: Io): CommandResult {
   const { warnings } = withFilesChecked(settingsFrom(options, io));
   const notes = warnings.length === 0 ? "" : `${renderProblems(warnings)}\n`;
   return {

@@ -1,6 +1,6 @@
 import { findRoundedInteger, stringifyJson } from "../../pkg/base/index.js";
 import { EXIT } from "../exit-codes.js";
-import { type Answer, table } from "./answer.js";
+import { type CommandResult, table } from "./answer.js";
 import type { Client, Json } from "./client.js";
 import { Failure } from "./failure.js";
 import { list, object, show, unexpected } from "./shown.js";
@@ -14,7 +14,7 @@ export interface ListOptions {
 }
 
 /** Lists conflicts between concurrent writes of different regions, as seen by this node. */
-export async function conflictList(client: Client, options: ListOptions): Promise<Answer> {
+export async function conflictList(client: Client, options: ListOptions): Promise<CommandResult> {
   const { ended, after, limit } = options;
   const query = new URLSearchParams({
     state: ended ? "ended" : "open",
@@ -35,28 +35,35 @@ export async function conflictList(client: Client, options: ListOptions): Promis
 
 function row(conflict: Json): readonly string[] {
   const { id, key, field, kind, winner, losers } = conflict;
-  const others = list(losers).map((loser) => side(loser));
-  return [show(id), show(key), show(field), show(kind), side(object(winner)), others.join(", ")];
+  const others = list(losers).map((loser) => versionSummary(loser));
+  return [
+    show(id),
+    show(key),
+    show(field),
+    show(kind),
+    versionSummary(object(winner)),
+    others.join(", "),
+  ];
 }
 
 /** Formats a region and its value. Long values do not fit in a table row. */
-function side({ origin, value }: Json): string {
+function versionSummary({ origin, value }: Json): string {
   if (value === undefined) return `${show(origin)} (gone)`;
   const text = stringifyJson(value);
   return `${show(origin)} ${text.length > 40 ? "(see show)" : text}`;
 }
 
-export async function conflictShow(client: Client, id: string): Promise<Answer> {
-  const body = await client.json(place(id));
+export async function conflictShow(client: Client, id: string): Promise<CommandResult> {
+  const body = await client.json(conflictPath(id));
   const { how, endedBy } = body;
-  const facts = [
+  const fields = [
     ["id", show(body.id)],
     ["thing", show(body.key)],
     ["place", show(body.field)],
     ["kind", show(body.kind)],
-    ["state", how === undefined ? "open" : `${show(how)} by ${dot(object(endedBy))}`],
+    ["state", how === undefined ? "open" : `${show(how)} by ${writeId(object(endedBy))}`],
   ];
-  const sides = [
+  const versions = [
     ["", "by", "clock", "value"],
     ["winner", ...version(object(body.winner))],
     ...list(body.losers).map((loser) => ["loser", ...version(loser)]),
@@ -64,17 +71,17 @@ export async function conflictShow(client: Client, id: string): Promise<Answer> 
   return {
     exit: EXIT.ok,
     json: { endpoint: client.endpoint, ...body },
-    text: `${table(facts)}\n${table(sides)}`,
+    text: `${table(fields)}\n${table(versions)}`,
   };
 }
 
 function version(one: Json): readonly string[] {
   const value = one.value === undefined ? "gone" : stringifyJson(one.value);
-  return [dot(one), show(one.clock), value];
+  return [writeId(one), show(one.clock), value];
 }
 
 /** Formats a write's id in the syntax of `--loser`. */
-function dot({ origin, seq }: Json): string {
+function writeId({ origin, seq }: Json): string {
   return `${show(origin)}:${show(seq)}`;
 }
 
@@ -89,8 +96,8 @@ export async function conflictResolve(
   client: Client,
   id: string,
   options: ResolveOptions,
-): Promise<Answer> {
-  const body = await client.json(`${place(id)}/resolve`, {
+): Promise<CommandResult> {
+  const body = await client.json(`${conflictPath(id)}/resolve`, {
     method: "POST",
     body: choiceOf(options),
   });
@@ -104,34 +111,34 @@ export async function conflictResolve(
 function choiceOf({ keep, loser, value }: ResolveOptions): Json {
   const given = [keep, loser, value].filter((one) => one !== undefined).length;
   if (given !== 1)
-    throw misused("specify exactly one of --keep winner, --loser REGION:NUMBER or --value JSON");
+    throw usageError("specify exactly one of --keep winner, --loser REGION:NUMBER or --value JSON");
   if (loser !== undefined) {
     const [, origin, seq] = /^(.+):(\d{1,15})$/.exec(loser) ?? [];
     if (origin === undefined)
-      throw misused(`--loser ${loser}: expected REGION:NUMBER, such as eu:2`);
+      throw usageError(`--loser ${loser}: expected REGION:NUMBER, such as eu:2`);
     return { keep: "loser", origin, seq: Number(seq) };
   }
   if (keep !== undefined) {
     if (keep !== "winner")
-      throw misused(
+      throw usageError(
         `--keep ${keep}: only "winner" is allowed; to choose another version use --loser REGION:NUMBER`,
       );
     return { keep };
   }
   const rounded = findRoundedInteger(value as string);
   if (rounded !== undefined)
-    throw misused(`--value: the number ${rounded} would be rounded; write it as a string`);
+    throw usageError(`--value: the number ${rounded} would be rounded; write it as a string`);
   try {
     return { value: JSON.parse(value as string) as unknown };
   } catch (cause) {
-    throw misused(`--value ${value}: not JSON; write 12 or '"text"'`, cause);
+    throw usageError(`--value ${value}: not JSON; write 12 or '"text"'`, cause);
   }
 }
 
-function misused(message: string, cause?: unknown): Failure {
+function usageError(message: string, cause?: unknown): Failure {
   const next = "nornicctl conflicts show ID lists the conflicting versions";
   return new Failure(EXIT.usage, "USAGE", message, next, { cause });
 }
 
-const place = (id: string) => `/admin/conflicts/${encodeURIComponent(id)}`;
+const conflictPath = (id: string) => `/admin/conflicts/${encodeURIComponent(id)}`;
 const quoted = (value: unknown) => `'${show(value)}'`;

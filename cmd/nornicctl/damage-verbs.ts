@@ -10,12 +10,17 @@ import {
 import { nodeFileSystem, systemClock } from "../../pkg/runtime/node/index.js";
 import type { SqliteStorage } from "../../pkg/storage/index.js";
 import { firstIndexOf } from "../../pkg/wal/index.js";
-import { type DataFolders, databaseFile, logFolder, setAside } from "../../pkg/wiring/index.js";
+import {
+  type DataDirectories,
+  databaseFile,
+  setAside,
+  walDirectory,
+} from "../../pkg/wiring/index.js";
 import { EXIT } from "../exit-codes.js";
-import type { Answer } from "./answer.js";
+import type { CommandResult } from "./answer.js";
 import { Failure } from "./failure.js";
-import { RestorePlace } from "./restore-place.js";
-import { foldersOf } from "./settings.js";
+import { RestoreTarget } from "./restore-place.js";
+import { directoriesOf } from "./settings.js";
 import { openStored } from "./snapshot-save.js";
 
 const REPAIR = "next: nornicctl damage repair";
@@ -23,34 +28,37 @@ const RESTORE = "next: nornicctl snapshot restore --force FILE";
 const ACCEPT = `${RESTORE}\nor drop the corrupt records: nornicctl damage repair --accept-loss`;
 
 /** Scans the whole store of a stopped node and lists the corrupt records. */
-export function damageList(loaded: LoadedConfig): Promise<Answer> {
-  return withData(loaded, async (storage) => {
+export function damageList(loaded: LoadedConfig): Promise<CommandResult> {
+  return withStore(loaded, async (storage) => {
     const found = await check(storage);
     const next = found.other.length > 0 || !isValidContent(found) ? REPAIR : "";
-    return answerOf(found, [], next);
+    return toResult(found, [], next);
   });
 }
 
 /** Repairs what is recoverable. `acceptLoss` drops the rest so that the node can start. */
-export async function damageRepair(loaded: LoadedConfig, acceptLoss: boolean): Promise<Answer> {
-  const folders = foldersOf(loaded);
-  const outcome = await withData(loaded, async (storage) => {
+export async function damageRepair(
+  loaded: LoadedConfig,
+  acceptLoss: boolean,
+): Promise<CommandResult> {
+  const folders = directoriesOf(loaded);
+  const outcome = await withStore(loaded, async (storage) => {
     let found = await check(storage);
     if (!isValidContent(found)) await storage.content?.mend?.(found);
     found = await check(storage);
-    if (isValidContent(found) || isInLog(folders) || !acceptLoss)
-      return answerOf(found, [], ACCEPT);
-    const lost = await dropDamaged(storage, found);
-    return answerOf(await check(storage), lost, RESTORE);
+    if (isValidContent(found) || isLogComplete(folders) || !acceptLoss)
+      return toResult(found, [], ACCEPT);
+    const lost = await dropCorrupt(storage, found);
+    return toResult(await check(storage), lost, RESTORE);
   });
-  if (outcome.exit === EXIT.ok || !isInLog(folders)) return outcome;
+  if (outcome.exit === EXIT.ok || !isLogComplete(folders)) return outcome;
   const kept = setAside(databaseFile(folders), systemClock.wallMs());
   const text = `the log is complete: the next start rebuilds the data from it\nthe corrupt data is kept in ${kept}\n`;
   return { exit: EXIT.ok, json: { sound: false, from_log: true, kept }, text };
 }
 
-function isInLog(folders: DataFolders): boolean {
-  return firstIndexOf({ directory: logFolder(folders), fileSystem: nodeFileSystem() }) === 1;
+function isLogComplete(folders: DataDirectories): boolean {
+  return firstIndexOf({ directory: walDirectory(folders), fileSystem: nodeFileSystem() }) === 1;
 }
 
 async function check(storage: SqliteStorage): Promise<ContentCheck> {
@@ -64,7 +72,7 @@ async function check(storage: SqliteStorage): Promise<ContentCheck> {
  * counts.
  * @returns descriptions of what was lost
  */
-async function dropDamaged(
+async function dropCorrupt(
   storage: SqliteStorage,
   first: ContentCheck,
 ): Promise<readonly string[]> {
@@ -100,28 +108,28 @@ async function edgesAt(storage: SqliteStorage, nodeId: string): Promise<readonly
   return ids;
 }
 
-async function withData(
+async function withStore(
   loaded: LoadedConfig,
-  look: (storage: SqliteStorage) => Promise<Answer>,
-): Promise<Answer> {
-  const folders = foldersOf(loaded);
+  inspect: (storage: SqliteStorage) => Promise<CommandResult>,
+): Promise<CommandResult> {
+  const folders = directoriesOf(loaded);
   const path = databaseFile(folders);
   const fileSystem = nodeFileSystem();
   if (!fileSystem.exists(path)) {
     const next = "pass the node's data directory with --data-dir";
     throw new Failure(EXIT.failed, "NO_DATA", `${path} does not exist`, next);
   }
-  const lock = await new RestorePlace(folders, fileSystem).lock();
+  const lock = await new RestoreTarget(folders, fileSystem).lock();
   try {
     const storage = await openStored(path, loaded.config.cluster.clusterId);
     try {
-      return await look(storage);
+      return await inspect(storage);
     } finally {
       await storage.close();
     }
   } catch (error) {
     if (!(error instanceof StateMachineError && error.code === "STORAGE_DAMAGED")) throw error;
-    const next = isInLog(folders) ? REPAIR : RESTORE;
+    const next = isLogComplete(folders) ? REPAIR : RESTORE;
     const text = `the data cannot be read: ${error.message}\n${next}\n`;
     return { exit: EXIT.problemFound, json: { sound: false, reason: error.message }, text };
   } finally {
@@ -129,10 +137,10 @@ async function withData(
   }
 }
 
-function answerOf(found: ContentCheck, lost: readonly string[], next: string): Answer {
+function toResult(found: ContentCheck, lost: readonly string[], next: string): CommandResult {
   const { position, things, damaged, damagedCount, shards, lookUps, other } = found;
   const sound = isValidContent(found);
-  const gone = lost.length === 0 ? "" : `dropped: ${lost.join(", ")}\n`;
+  const dropped = lost.length === 0 ? "" : `dropped: ${lost.join(", ")}\n`;
   const state = sound
     ? `no damage in ${things} nodes, edges and indexes\n`
     : `${damageText(found)}\n${next}\n`;
@@ -149,6 +157,6 @@ function answerOf(found: ContentCheck, lost: readonly string[], next: string): A
       other,
       lost,
     },
-    text: `${gone}${state}`,
+    text: `${dropped}${state}`,
   };
 }

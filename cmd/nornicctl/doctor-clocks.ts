@@ -5,7 +5,7 @@ import type { Finding } from "./finding.js";
 import { object, show } from "./shown.js";
 
 /** Tolerated clock skew. Synchronized clocks differ by far less. */
-const SLACK_MS = 1_000;
+const SKEW_TOLERANCE_MS = 1_000;
 
 /** The HTTP endpoint of the local node. */
 export function ownEndpoint({ http, clientTls }: Config): string {
@@ -16,31 +16,31 @@ export function ownEndpoint({ http, clientTls }: Config): string {
 
 /** NC-51: compares the clocks of the responding members with this machine's. */
 export async function checkClocks(client: Client): Promise<readonly Finding[]> {
-  const askedMs = systemClock.wallMs();
+  const sentMs = systemClock.wallMs();
   const members = await client.json("/admin/accounts");
-  return clockFindings(members, { askedMs, answeredMs: systemClock.wallMs() });
+  return clockFindings(members, { sentMs, receivedMs: systemClock.wallMs() });
 }
 
 /** Each member read its clock between the request and the response, which bounds its skew. */
 export function clockFindings(
   members: Json,
-  { askedMs, answeredMs }: { readonly askedMs: number; readonly answeredMs: number },
+  { sentMs, receivedMs }: { readonly sentMs: number; readonly receivedMs: number },
 ): readonly Finding[] {
   const name = "clocks";
-  const told = Object.entries(members).flatMap(([id, account]) => {
-    const { at } = object(account);
+  const times = Object.entries(members).flatMap(([id, diagnostics]) => {
+    const { at } = object(diagnostics);
     return typeof at === "number" ? [{ id, at }] : [];
   });
   const next = "synchronize the clock of every machine, for example with chrony";
-  const off = told.flatMap(({ id, at }): Finding[] => {
-    const aheadMs = Math.max(0, at - answeredMs) - Math.max(0, askedMs - at);
-    if (Math.abs(aheadMs) <= SLACK_MS) return [];
-    const way = aheadMs > 0 ? "ahead of" : "behind";
+  const skewed = times.flatMap(({ id, at }): Finding[] => {
+    const aheadMs = Math.max(0, at - receivedMs) - Math.max(0, sentMs - at);
+    if (Math.abs(aheadMs) <= SKEW_TOLERANCE_MS) return [];
+    const direction = aheadMs > 0 ? "ahead of" : "behind";
     const seconds = Math.round(Math.abs(aheadMs) / 1000);
-    const detail = `the clock of ${show(id)} is ${seconds} s ${way} this machine's`;
+    const detail = `the clock of ${show(id)} is ${seconds} s ${direction} this machine's`;
     return [{ name, status: "warn", detail, next }];
   });
-  if (off.length > 0) return off;
-  const ids = told.map(({ id }) => show(id)).join(", ");
+  if (skewed.length > 0) return skewed;
+  const ids = times.map(({ id }) => show(id)).join(", ");
   return ids === "" ? [] : [{ name, status: "ok", detail: `in sync on ${ids}` }];
 }

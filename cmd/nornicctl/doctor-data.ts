@@ -5,7 +5,7 @@ import { LogError } from "../../pkg/replication/ports/index.js";
 import type { FileSystem } from "../../pkg/runtime/index.js";
 import { nodeFileSystem, systemClock } from "../../pkg/runtime/node/index.js";
 import { verifyLog } from "../../pkg/wal/index.js";
-import { type DataFolders, logFolder } from "../../pkg/wiring/index.js";
+import { type DataDirectories, walDirectory } from "../../pkg/wiring/index.js";
 import { bytesText } from "./answer.js";
 import { causeText } from "./failure.js";
 import type { Finding } from "./finding.js";
@@ -41,29 +41,29 @@ export function checkConfiguration(load: () => LoadedConfig): {
 }
 
 /** The directory itself, or its nearest existing ancestor. */
-function existingFolder(folder: string): string {
-  let path = resolve(folder);
+function nearestExistingDirectory(directory: string): string {
+  let path = resolve(directory);
   while (!existsSync(path) && path !== dirname(path)) path = dirname(path);
   return path;
 }
 
 /** @param reserveBytes - free space below which the node refuses writes */
-export function checkFolders(folders: DataFolders, reserveBytes: number): Finding[] {
+export function checkDirectories(folders: DataDirectories, reserveBytes: number): Finding[] {
   const { dataDir, replicationDir } = folders;
-  const paths = new Set([dataDir, replicationDir].map(existingFolder));
-  return [...paths].map((folder) => checkFolder(folder, reserveBytes));
+  const paths = new Set([dataDir, replicationDir].map(nearestExistingDirectory));
+  return [...paths].map((directory) => checkDirectory(directory, reserveBytes));
 }
 
-function checkFolder(folder: string, reserveBytes: number): Finding {
+function checkDirectory(directory: string, reserveBytes: number): Finding {
   const name = "folder";
   try {
-    accessSync(folder, constants.R_OK | constants.W_OK | constants.X_OK);
+    accessSync(directory, constants.R_OK | constants.W_OK | constants.X_OK);
   } catch (error) {
     const next = "grant the node's user read and write permission on the directory";
     return { name, status: "fail", detail: causeText(error), next };
   }
-  const free = nodeFileSystem().freeBytes(folder);
-  const detail = `${folder} is writable, ${bytesText(free)} free`;
+  const free = nodeFileSystem().freeBytes(directory);
+  const detail = `${directory} is writable, ${bytesText(free)} free`;
   const next = "free disk space, or move the data directory";
   if (free <= reserveBytes) {
     return { name, status: "fail", detail: `${detail}: writes are refused`, next };
@@ -73,20 +73,20 @@ function checkFolder(folder: string, reserveBytes: number): Finding {
 }
 
 /** Measures the fsync latency of small writes on the WAL's file system. */
-export async function checkSync({ replicationDir }: DataFolders): Promise<Finding> {
-  const folder = existingFolder(replicationDir);
+export async function checkSync({ replicationDir }: DataDirectories): Promise<Finding> {
+  const directory = nearestExistingDirectory(replicationDir);
   const name = "sync";
   let times: number[];
   try {
-    times = await measureSyncs(nodeFileSystem(), folder);
+    times = await measureSyncs(nodeFileSystem(), directory);
   } catch (error) {
     const next = "grant the node's user write permission on the directory";
-    return { name, status: "fail", detail: `${folder}: ${causeText(error)}`, next };
+    return { name, status: "fail", detail: `${directory}: ${causeText(error)}`, next };
   }
   const at = (share: number) =>
     times[Math.min(times.length - 1, Math.floor(times.length * share))]!;
   const [p50, p99] = [at(0.5), at(0.99)];
-  const detail = `p50 ${p50.toFixed(2)} ms, p99 ${p99.toFixed(2)} ms over ${times.length} fsyncs in ${folder}`;
+  const detail = `p50 ${p50.toFixed(2)} ms, p99 ${p99.toFixed(2)} ms over ${times.length} fsyncs in ${directory}`;
   if (p50 < SYNC_SUSPECT_MS) {
     const next = "use durable storage; this file system appears to be in memory";
     return { name, status: "warn", detail, next };
@@ -99,8 +99,8 @@ export async function checkSync({ replicationDir }: DataFolders): Promise<Findin
 }
 
 /** @returns latencies in milliseconds, ascending */
-async function measureSyncs(fileSystem: FileSystem, folder: string): Promise<number[]> {
-  const path = join(folder, `.doctor-${process.pid}.tmp`);
+async function measureSyncs(fileSystem: FileSystem, directory: string): Promise<number[]> {
+  const path = join(directory, `.doctor-${process.pid}.tmp`);
   const file = fileSystem.open(path, "create");
   const bytes = Buffer.alloc(SYNC_BYTES, 1);
   const times: number[] = [];
@@ -118,9 +118,9 @@ async function measureSyncs(fileSystem: FileSystem, folder: string): Promise<num
   return times.sort((a, b) => a - b);
 }
 
-export function checkLog(folders: DataFolders): Finding {
+export function checkLog(folders: DataDirectories): Finding {
   const name = "log";
-  const directory = logFolder(folders);
+  const directory = walDirectory(folders);
   if (!existsSync(directory)) return { name, status: "ok", detail: "none yet" };
   try {
     const { state, last, sizeBytes, problems } = verifyLog({

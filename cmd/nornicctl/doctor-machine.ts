@@ -2,7 +2,7 @@ import { readFileSync, statSync } from "node:fs";
 import { totalmem } from "node:os";
 import { systemClock } from "../../pkg/runtime/node/index.js";
 import { sqliteVersion } from "../../pkg/storage/index.js";
-import { type DataFolders, databaseFile } from "../../pkg/wiring/index.js";
+import { type DataDirectories, databaseFile } from "../../pkg/wiring/index.js";
 import { bytesText, timeText } from "./answer.js";
 import { causeText } from "./failure.js";
 import type { Finding } from "./finding.js";
@@ -15,7 +15,7 @@ const OPEN_FILES_WARN = 4096;
 /** Predates every release, so an earlier wall clock is wrong. */
 const WALL_MS_MIN = Date.UTC(2026, 0, 1);
 /** Tolerated difference between the wall clock and file modification times. */
-const CLOCK_SLACK_MS = 2_000;
+const CLOCK_TOLERANCE_MS = 2_000;
 
 export function checkNodeVersion(version: string = process.versions.node): Finding {
   const [major = 0, minor = 0] = version.split(".").map(Number);
@@ -72,14 +72,17 @@ function processLimits(): string | undefined {
 }
 
 /** The wall clock must not be earlier than the node's last write. */
-export function checkClock(folders: DataFolders, nowMs: number = systemClock.wallMs()): Finding {
+export function checkClock(
+  folders: DataDirectories,
+  nowMs: number = systemClock.wallMs(),
+): Finding {
   const next = "set the machine's clock and keep it synchronized, for example with chrony";
   const detail = timeText(nowMs);
   if (nowMs < WALL_MS_MIN) {
     return { name: "clock", status: "fail", detail: `${detail} is in the past`, next };
   }
   const written = statSync(databaseFile(folders), { throwIfNoEntry: false })?.mtimeMs ?? 0;
-  if (written > nowMs + CLOCK_SLACK_MS) {
+  if (written > nowMs + CLOCK_TOLERANCE_MS) {
     const behind = `${detail} is before the last write at ${timeText(written)}`;
     return { name: "clock", status: "warn", detail: behind, next };
   }

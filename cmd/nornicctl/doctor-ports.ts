@@ -4,7 +4,7 @@ import { type Config, formatHostPort, type HostPort, isWildcard } from "../../pk
 import type { Finding } from "./finding.js";
 import { request } from "./request.js";
 
-const ANSWER_MS_MAX = 2_000;
+const PROBE_TIMEOUT_MS = 2_000;
 
 /** Checks that each configured port is free, or is held by a running node. */
 export async function checkPorts(config: Config): Promise<Finding[]> {
@@ -65,7 +65,7 @@ export async function nodeAt({ host, port }: HostPort, tls: boolean): Promise<st
   try {
     const at = formatHostPort({ host: reached, port });
     const url = new URL(`http${tls ? "s" : ""}://${at}/health`);
-    const signal = AbortSignal.timeout(ANSWER_MS_MAX);
+    const signal = AbortSignal.timeout(PROBE_TIMEOUT_MS);
     const response = await request(url, { signal, trust: "anyone" });
     const { replication } = Object(await response.json());
     const { node_id } = Object(replication);

@@ -1,10 +1,10 @@
 import type { LoadedConfig } from "../../pkg/config/index.js";
 import { withFilesChecked } from "../check-files.js";
 import { EXIT } from "../exit-codes.js";
-import { type Answer, table } from "./answer.js";
+import { type CommandResult, table } from "./answer.js";
 import { Client } from "./client.js";
 import { checkClocks, ownEndpoint } from "./doctor-clocks.js";
-import { checkConfiguration, checkFolders, checkLog, checkSync } from "./doctor-data.js";
+import { checkConfiguration, checkDirectories, checkLog, checkSync } from "./doctor-data.js";
 import {
   checkClock,
   checkMemory,
@@ -16,12 +16,12 @@ import { checkPorts, nodeAt } from "./doctor-ports.js";
 import { causeText } from "./failure.js";
 import type { Finding } from "./finding.js";
 import type { Io } from "./io.js";
-import { foldersOf, type SettingsOptions, settingsFrom } from "./settings.js";
+import { directoriesOf, type SettingsOptions, settingsFrom } from "./settings.js";
 
 type Check = () => Finding | readonly Finding[] | Promise<Finding | readonly Finding[]>;
 
 /** Checks that this machine can run a node with these settings; exit 2 if a check fails. */
-export async function doctor(options: SettingsOptions, io: Io): Promise<Answer> {
+export async function doctor(options: SettingsOptions, io: Io): Promise<CommandResult> {
   const { finding, loaded } = checkConfiguration(() => withFilesChecked(settingsFrom(options, io)));
   const findings: Finding[] = [finding];
   const checks: Readonly<Record<string, Check>> = {
@@ -48,10 +48,10 @@ export async function doctor(options: SettingsOptions, io: Io): Promise<Answer> 
 }
 
 function checksOf(loaded: LoadedConfig, io: Io): Readonly<Record<string, Check>> {
-  const folders = foldersOf(loaded);
+  const folders = directoriesOf(loaded);
   return {
     clock: () => checkClock(folders),
-    folders: () => checkFolders(folders, loaded.config.diskReserveBytes),
+    folders: () => checkDirectories(folders, loaded.config.diskReserveBytes),
     sync: () => checkSync(folders),
     log: () => checkLog(folders),
     ports: () => checkPorts(loaded.config),

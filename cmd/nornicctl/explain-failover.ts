@@ -1,46 +1,49 @@
 import { formatList } from "../../pkg/base/index.js";
-import { type Cluster, commandAt, type Kept, leaderOf } from "./accounts.js";
+import { type ClusterDiagnostics, commandAt, type HistoryEvent, leaderOf } from "./accounts.js";
 import { timeText } from "./answer.js";
-import { type Explanation, spanText } from "./explanation.js";
+import { durationText, type Explanation } from "./explanation.js";
 
-const BEGINS: readonly string[] = ["became_leader", "became_primary"];
-const SERVES: readonly string[] = ["leader_ready", "primary_ready"];
+const ELECTED_EVENTS: readonly string[] = ["became_leader", "became_primary"];
+const READY_EVENTS: readonly string[] = ["leader_ready", "primary_ready"];
 
 /** One node's tenure as leader, reconstructed from the members' histories. */
-interface Reign {
-  readonly began: Kept;
-  readonly before: Before | undefined;
+interface Tenure {
+  readonly began: HistoryEvent;
+  readonly before: PreviousLeader | undefined;
   readonly kind: "first" | "planned" | "restart" | "failover";
 }
 
 /** The previous leader and the start of its tenure. */
-type Before = Pick<Kept, "node" | "at" | "epoch">;
+type PreviousLeader = Pick<HistoryEvent, "node" | "at" | "epoch">;
 
-function reignsOf({ events }: Cluster): readonly Reign[] {
+function tenuresOf({ events }: ClusterDiagnostics): readonly Tenure[] {
   const leaders = events.flatMap(leaderIn);
   return events
-    .filter(({ event }) => BEGINS.includes(event))
+    .filter(({ event }) => ELECTED_EVENTS.includes(event))
     .map((began) => {
-      const before = leaders.findLast(({ epoch }) => epoch < began.epoch);
-      return { began, before, kind: kindOf(began, before) };
+      const previous = leaders.findLast(({ epoch }) => epoch < began.epoch);
+      return { began, before: previous, kind: kindOf(began, previous) };
     });
 }
 
 /** A dead leader reports nothing, but its followers recorded whom they followed. */
-function leaderIn(kept: Kept): readonly Before[] {
-  if (BEGINS.includes(kept.event)) return [kept];
-  const followed = /^following (.+)$/.exec(kept.cause)?.[1];
-  return followed === undefined ? [] : [{ node: followed, at: kept.at, epoch: kept.epoch }];
+function leaderIn(record: HistoryEvent): readonly PreviousLeader[] {
+  if (ELECTED_EVENTS.includes(record.event)) return [record];
+  const followed = /^following (.+)$/.exec(record.cause)?.[1];
+  return followed === undefined ? [] : [{ node: followed, at: record.at, epoch: record.epoch }];
 }
 
-function kindOf({ cause, node }: Kept, before: Before | undefined): Reign["kind"] {
+function kindOf(
+  { cause, node }: HistoryEvent,
+  previous: PreviousLeader | undefined,
+): Tenure["kind"] {
   if (cause.startsWith("first ")) return "first";
   if (/handed over$/.test(cause)) return "planned";
-  return before?.node === node ? "restart" : "failover";
+  return previous?.node === node ? "restart" : "failover";
 }
 
 /** Explains which node is the leader, and since when. */
-export function explainLeader(cluster: Cluster): Explanation {
+export function explainLeader(cluster: ClusterDiagnostics): Explanation {
   const question = "Which node is the leader, and since when?";
   if (cluster.mode === "standalone") {
     return {
@@ -50,17 +53,17 @@ export function explainLeader(cluster: Cluster): Explanation {
     };
   }
   const leader = leaderOf(cluster);
-  if (leader === undefined) return { topic: "leader", question, ...nobody(cluster) };
+  if (leader === undefined) return { topic: "leader", question, ...explainNoLeader(cluster) };
   if (leader.isOlder) {
     const line = `${leader.id} is the leader. Its version is too old to report since when.`;
     return { topic: "leader", question, lines: [line] };
   }
-  const reign = reignsOf(cluster).findLast(({ began }) => began.node === leader.id);
+  const tenure = tenuresOf(cluster).findLast(({ began }) => began.node === leader.id);
   const since =
-    reign === undefined
+    tenure === undefined
       ? "since before its history begins"
-      : `since ${timeText(reign.began.at)}, for ${spanText(cluster.nowMs - reign.began.at)}`;
-  const cause = reign === undefined ? "" : `: ${reign.began.cause}`;
+      : `since ${timeText(tenure.began.at)}, for ${durationText(cluster.nowMs - tenure.began.at)}`;
+  const cause = tenure === undefined ? "" : `: ${tenure.began.cause}`;
   return {
     topic: "leader",
     question,
@@ -69,7 +72,10 @@ export function explainLeader(cluster: Cluster): Explanation {
 }
 
 /** Explains a cluster without a leader: the unreachable members, and how to restore writes. */
-function nobody({ mode, members }: Cluster): Pick<Explanation, "lines" | "next"> {
+function explainNoLeader({
+  mode,
+  members,
+}: ClusterDiagnostics): Pick<Explanation, "lines" | "next"> {
   const silent = members.filter((member) => member.silent !== undefined);
   const names = formatList(silent.map(({ id }) => id));
   const disks = silent.length > 1 ? "their disks are" : "its disk is";
@@ -87,12 +93,12 @@ function nobody({ mode, members }: Cluster): Pick<Explanation, "lines" | "next">
 }
 
 /** Explains the last failover: new leader, cause, write pause and data loss. */
-export function explainFailover(cluster: Cluster): Explanation {
+export function explainFailover(cluster: ClusterDiagnostics): Explanation {
   const topic = "failover";
   const question = "Why did the last failover happen?";
-  const reigns = reignsOf(cluster);
-  const last = reigns.findLast(({ kind }) => kind === "failover" || kind === "restart");
-  const planned = reigns.findLast(({ kind }) => kind === "planned");
+  const tenures = tenuresOf(cluster);
+  const last = tenures.findLast(({ kind }) => kind === "failover" || kind === "restart");
+  const planned = tenures.findLast(({ kind }) => kind === "planned");
   if (last === undefined) {
     const lines = ["No member has recorded a failover."];
     if (planned !== undefined) lines.push(handover(planned));
@@ -110,24 +116,27 @@ export function explainFailover(cluster: Cluster): Explanation {
   return { topic, question, lines, ...(next === undefined ? {} : { next }) };
 }
 
-const roleOf = ({ event }: Kept) => (event === "became_primary" ? "primary" : "leader");
+const roleOf = ({ event }: HistoryEvent) => (event === "became_primary" ? "primary" : "leader");
 
-const handover = ({ began }: Reign) =>
+const handover = ({ began }: Tenure) =>
   `${timeText(began.at)}: ${began.cause} to ${began.node}; this was planned, and nothing was lost.`;
 
 /** The previous leader's own record: only it can tell a crash from a partition. */
-function oldLeader({ events, members }: Cluster, { began, before }: Reign): readonly string[] {
-  if (before === undefined) return [];
-  const { node } = before;
-  const own = events.filter((one) => one.node === node && one.at > before.at);
-  const ended = own.find(({ event }) => ENDS.includes(event));
+function oldLeader(
+  { events, members }: ClusterDiagnostics,
+  { began, before: previous }: Tenure,
+): readonly string[] {
+  if (previous === undefined) return [];
+  const { node } = previous;
+  const own = events.filter((one) => one.node === node && one.at > previous.at);
+  const ended = own.find(({ event }) => TENURE_END_EVENTS.includes(event));
   if (ended !== undefined) return [`${node} reports: ${ended.cause} (${timeText(ended.at)}).`];
-  const isAway = members.find(({ id }) => id === node)?.silent !== undefined;
-  if (isAway) return [`${node} does not answer; check its log.`];
+  const isUnreachable = members.find(({ id }) => id === node)?.silent !== undefined;
+  if (isUnreachable) return [`${node} does not answer; check its log.`];
   return node === began.node ? [] : [`${node} has no record of it.`];
 }
 
-const ENDS: readonly string[] = [
+const TENURE_END_EVENTS: readonly string[] = [
   "node_failed",
   "stopping",
   "started",
@@ -137,17 +146,17 @@ const ENDS: readonly string[] = [
   "fenced",
 ];
 
-function pause({ events }: Cluster, began: Kept): readonly string[] {
+function pause({ events }: ClusterDiagnostics, began: HistoryEvent): readonly string[] {
   const ready = events.find(
     ({ event, node, epoch }) =>
-      SERVES.includes(event) && node === began.node && epoch === began.epoch,
+      READY_EVENTS.includes(event) && node === began.node && epoch === began.epoch,
   );
   if (ready === undefined) return [`${began.node} accepted no writes in that role.`];
   const paused = /writes paused for [\d.]+ s/.exec(ready.cause)?.[0];
   return paused === undefined ? [] : [`${paused[0]?.toUpperCase()}${paused.slice(1)}.`];
 }
 
-function loss({ mode, events }: Cluster, began: Kept): readonly string[] {
+function loss({ mode, events }: ClusterDiagnostics, began: HistoryEvent): readonly string[] {
   if (mode !== "ha_standby") {
     return ["No acknowledged write was lost: a majority had each of them."];
   }
@@ -158,13 +167,16 @@ function loss({ mode, events }: Cluster, began: Kept): readonly string[] {
     );
 }
 
-function nextOf(cluster: Cluster, { began, before }: Reign): string | undefined {
+function nextOf(
+  cluster: ClusterDiagnostics,
+  { began, before: previous }: Tenure,
+): string | undefined {
   const { events, members } = cluster;
-  const aside = events.find(({ event, epoch }) => event === "salvaged" && epoch === began.epoch);
-  const holder = members.find(({ id }) => id === aside?.node);
-  if (aside !== undefined && holder !== undefined) {
-    return commandAt(holder, `salvage show ${aside.salvage}`);
+  const salvaged = events.find(({ event, epoch }) => event === "salvaged" && epoch === began.epoch);
+  const holder = members.find(({ id }) => id === salvaged?.node);
+  if (salvaged !== undefined && holder !== undefined) {
+    return commandAt(holder, `salvage show ${salvaged.salvage}`);
   }
-  const old = members.find(({ id }) => id === before?.node);
+  const old = members.find(({ id }) => id === previous?.node);
   return old?.silent === undefined ? undefined : `start ${old.id}`;
 }

@@ -1,13 +1,13 @@
 import {
-  type Cluster,
+  type ClusterDiagnostics,
   commandAt,
-  type Kept,
+  type HistoryEvent,
+  type LatencyMinute,
   leaderOf,
-  type Member,
-  type Minute,
+  type MemberDiagnostics,
 } from "./accounts.js";
 import { timeText } from "./answer.js";
-import { type Explanation, spanText } from "./explanation.js";
+import { durationText, type Explanation } from "./explanation.js";
 import { list, show } from "./shown.js";
 
 const RECENT_MS = 5 * 60_000;
@@ -17,9 +17,9 @@ const SLOW_SYNC_MS = 50;
 /** The cause of a slow write may lie in the preceding minute. */
 const MINUTE_MS = 60_000;
 
-const sum = (minutes: readonly Minute[], of: (minute: Minute) => number) =>
+const sum = (minutes: readonly LatencyMinute[], of: (minute: LatencyMinute) => number) =>
   minutes.reduce((all, minute) => all + of(minute), 0);
-const most = (minutes: readonly Minute[], of: (minute: Minute) => number) =>
+const max = (minutes: readonly LatencyMinute[], of: (minute: LatencyMinute) => number) =>
   minutes.reduce((all, minute) => Math.max(all, of(minute)), 0);
 
 function msText(ms: number): string {
@@ -27,7 +27,7 @@ function msText(ms: number): string {
 }
 
 /** Explains which members lag, and why. */
-export function explainLag(cluster: Cluster): Explanation {
+export function explainLag(cluster: ClusterDiagnostics): Explanation {
   const topic = "lag";
   const question = "Why is a node lagging?";
   const leader = leaderOf(cluster);
@@ -62,12 +62,12 @@ const REGION_STATES: Readonly<Record<string, string>> = {
   given_up: "it was given up",
 };
 
-function regionLags(leader: Member): readonly Lag[] {
+function regionLags(leader: MemberDiagnostics): readonly Lag[] {
   return list(leader.health.regions)
     .filter(({ lagEntries }) => Number(lagEntries) > 0)
     .map(({ region, state, lagEntries, lagMs, reason }) => {
       const why = REGION_STATES[String(state)] ?? show(state);
-      const since = `the oldest is ${spanText(Number(lagMs))} old`;
+      const since = `the oldest is ${durationText(Number(lagMs))} old`;
       const more = reason ? ` (${show(reason)})` : "";
       return {
         line: `region ${show(region)} is ${show(lagEntries)} changes behind, ${since}: ${why}${more}.`,
@@ -76,13 +76,17 @@ function regionLags(leader: Member): readonly Lag[] {
     });
 }
 
-function lagOf(cluster: Cluster, leader: Member, member: Member): Lag | undefined {
+function lagOf(
+  cluster: ClusterDiagnostics,
+  leader: MemberDiagnostics,
+  member: MemberDiagnostics,
+): Lag | undefined {
   const { id, silent, health } = member;
   const seen = list(leader.health.peers).find((peer) => peer.id === id);
   const entries = Math.max(Number(seen?.lag ?? 0), Number(health.lagEntries ?? 0));
   if (silent !== undefined) {
     const last = Number(seen?.lastContactMs);
-    const silence = last > 0 ? `has not answered for ${spanText(last)}` : "does not answer";
+    const silence = last > 0 ? `has not answered for ${durationText(last)}` : "does not answer";
     const line = `${id} ${silence}: it is stopped or unreachable.`;
     return { line, next: `start ${id}, or check its log` };
   }
@@ -90,13 +94,14 @@ function lagOf(cluster: Cluster, leader: Member, member: Member): Lag | undefine
   if (member.isOlder) {
     return { line: `${id} is ${entries} entries behind. Its version is too old to report why.` };
   }
-  const lacks = `${id} is ${entries} entries behind`;
+  const behind = `${id} is ${entries} entries behind`;
   if (health.state !== "ready") {
-    const line = `${lacks}: it is ${health.state}${health.reason ? `, ${health.reason}` : ""}.`;
+    const line = `${behind}: it is ${health.state}${health.reason ? `, ${health.reason}` : ""}.`;
     return { line, next: commandAt(member, "status") };
   }
-  const isCopying = seen?.state === "snapshot" || health.stage === "full_sync";
-  if (isCopying) return { line: `${lacks}: it is receiving a snapshot.`, next: "nornicctl lag" };
+  const isReceivingSnapshot = seen?.state === "snapshot" || health.stage === "full_sync";
+  if (isReceivingSnapshot)
+    return { line: `${behind}: it is receiving a snapshot.`, next: "nornicctl lag" };
   const recent = recentOf(cluster, id);
   const syncMs =
     sum(recent, (one) => one.syncMs) /
@@ -105,7 +110,7 @@ function lagOf(cluster: Cluster, leader: Member, member: Member): Lag | undefine
       sum(recent, (one) => one.syncs),
     );
   if (syncMs >= SLOW_SYNC_MS) {
-    const line = `${lacks}: its disk is slow, an fsync takes ${msText(syncMs)}.`;
+    const line = `${behind}: its disk is slow, an fsync takes ${msText(syncMs)}.`;
     return { line, next: "nornicctl doctor, on its machine" };
   }
   const unapplied = Number(health.lastIndex) - Number(health.appliedIndex);
@@ -113,14 +118,14 @@ function lagOf(cluster: Cluster, leader: Member, member: Member): Lag | undefine
     unapplied * 2 > entries
       ? "it has received them and is still applying them"
       : "they are in flight";
-  return { line: `${lacks}: ${where}.`, next: "nornicctl lag" };
+  return { line: `${behind}: ${where}.`, next: "nornicctl lag" };
 }
 
-const recentOf = ({ minutes, nowMs }: Cluster, node?: string) =>
+const recentOf = ({ minutes, nowMs }: ClusterDiagnostics, node?: string) =>
   minutes.filter((one) => one.at > nowMs - RECENT_MS && (node === undefined || one.node === node));
 
 /** Explains recent write latency, and the cause of the slowest write of the last hour. */
-export function explainWrites(cluster: Cluster): Explanation {
+export function explainWrites(cluster: ClusterDiagnostics): Explanation {
   const topic = "writes";
   const question = "Why are writes slow?";
   const leader = leaderOf(cluster);
@@ -142,7 +147,7 @@ export function explainWrites(cluster: Cluster): Explanation {
   const lines = [
     writes === 0
       ? "There were no writes in the last 5 min."
-      : `In the last 5 min ${writes} ${writes === 1 ? "write" : "writes"} took ${msText(sum(recent, (one) => one.writeMs) / writes)} on average, the slowest ${msText(most(recent, (one) => one.writeMsMax))}.`,
+      : `In the last 5 min ${writes} ${writes === 1 ? "write" : "writes"} took ${msText(sum(recent, (one) => one.writeMs) / writes)} on average, the slowest ${msText(max(recent, (one) => one.writeMsMax))}.`,
   ];
   const slowest = cluster.minutes.toSorted((a, b) => b.writeMsMax - a.writeMsMax)[0];
   if (slowest === undefined || slowest.writeMsMax < SLOW_WRITE_MS) {
@@ -157,8 +162,8 @@ export function explainWrites(cluster: Cluster): Explanation {
 }
 
 function causeOf(
-  cluster: Cluster,
-  slowest: Minute,
+  cluster: ClusterDiagnostics,
+  slowest: LatencyMinute,
 ): { readonly cause: string; readonly next: string } {
   const isNear = ({ at }: { readonly at: number }) =>
     at >= slowest.at - MINUTE_MS && at < slowest.at + MINUTE_MS;
@@ -180,4 +185,4 @@ function causeOf(
   return { cause, next: "compare nornicdb_event_loop_delay_seconds of the nodes in GET /metrics" };
 }
 
-const pauseOf = ({ cause }: Kept) => /writes paused for [\d.]+ s/.exec(cause)?.[0] ?? "";
+const pauseOf = ({ cause }: HistoryEvent) => /writes paused for [\d.]+ s/.exec(cause)?.[0] ?? "";

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { answeringNode } from "./testing.js";
+import { stubNode } from "./testing.js";
 
 const NOW = Date.now();
 const MINUTE = 60_000;
@@ -60,11 +60,11 @@ const ACCOUNTS = {
 };
 
 const explained = async (accounts: object, topic: string) =>
-  (await (await answeringNode(accounts)).ctl("explain", topic)).out;
+  (await (await stubNode(accounts)).ctl("explain", topic)).out;
 
 describe("nornicctl explain", () => {
   it("NC-50 reports the leader and reconstructs the last failover from all members' histories", async () => {
-    const { ctl, asked } = await answeringNode(ACCOUNTS);
+    const { ctl, asked } = await stubNode(ACCOUNTS);
     const { exit, out } = await ctl("explain");
     expect([exit, asked]).toEqual([0, [["GET", "/admin/accounts", ""]]]);
     expect(out).toMatch(/^ {2}n2 leads since \S+, for 10 min: n3 has been silent for 1\.2 s\.$/m);

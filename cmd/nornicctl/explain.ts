@@ -1,6 +1,6 @@
 import { EXIT } from "../exit-codes.js";
-import { askAccounts, type Cluster } from "./accounts.js";
-import type { Answer } from "./answer.js";
+import { type ClusterDiagnostics, fetchDiagnostics } from "./accounts.js";
+import type { CommandResult } from "./answer.js";
 import type { Client } from "./client.js";
 import { explainFailover, explainLeader } from "./explain-failover.js";
 import { explainLag, explainWrites } from "./explain-pace.js";
@@ -11,15 +11,15 @@ const EXPLAIN = {
   failover: explainFailover,
   lag: explainLag,
   writes: explainWrites,
-} satisfies Readonly<Record<Topic, (cluster: Cluster) => Explanation>>;
+} satisfies Readonly<Record<Topic, (cluster: ClusterDiagnostics) => Explanation>>;
 
 /** @param topic - undefined explains all topics */
 export async function explain(
   client: Client,
   topic: Topic | undefined,
   nowMs: number,
-): Promise<Answer> {
-  const cluster = await askAccounts(client, nowMs);
+): Promise<CommandResult> {
+  const cluster = await fetchDiagnostics(client, nowMs);
   const answers = (topic === undefined ? TOPICS : [topic]).map((one) => EXPLAIN[one](cluster));
   return {
     exit: EXIT.ok,

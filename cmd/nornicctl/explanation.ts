@@ -10,7 +10,7 @@ export interface Explanation {
 }
 
 /** Formats a duration in a suitable unit. */
-export function spanText(ms: number): string {
+export function durationText(ms: number): string {
   const seconds = Math.max(0, Math.round(ms / 1000));
   if (seconds < 120) return `${seconds} s`;
   if (seconds < 7_200) return `${Math.round(seconds / 60)} min`;

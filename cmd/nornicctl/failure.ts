@@ -24,11 +24,13 @@ export function causeText(error: unknown): string {
 /** Strips the error code and the system call name from a Node.js error message. */
 function systemText(error: unknown): string {
   const { path } = Object(error) as { readonly path?: unknown };
-  const said = /^E[A-Z]+: ([^,]+), \w+/.exec(causeText(error))?.[1];
-  return said === undefined || typeof path !== "string" ? causeText(error) : `${path}: ${said}`;
+  const description = /^E[A-Z]+: ([^,]+), \w+/.exec(causeText(error))?.[1];
+  return description === undefined || typeof path !== "string"
+    ? causeText(error)
+    : `${path}: ${description}`;
 }
 
-const LOG_NEXT: Readonly<Record<LogError["code"], string>> = {
+const LOG_HINTS: Readonly<Record<LogError["code"], string>> = {
   LOG_FULL: "free space on that disk and run the command again",
   LOG_DAMAGED: "nornicctl wal verify",
   LOG_LOCKED: "stop the node first, or query the running node: nornicctl status",
@@ -38,7 +40,7 @@ const LOG_NEXT: Readonly<Record<LogError["code"], string>> = {
   COMPACTED: "run the command again",
 };
 
-const STORAGE_NEXT: Readonly<Record<StateMachineError["code"], string>> = {
+const STORAGE_HINTS: Readonly<Record<StateMachineError["code"], string>> = {
   STORAGE_FULL: "free space on that disk and run the command again",
   STORAGE_FAILED: "nornicctl doctor",
   STORAGE_DAMAGED: "nornicctl damage list",
@@ -46,7 +48,7 @@ const STORAGE_NEXT: Readonly<Record<StateMachineError["code"], string>> = {
 };
 
 /** Hints for the system errors that an operator can fix. */
-const SYSTEM_NEXT: Readonly<Record<string, string>> = {
+const SYSTEM_HINTS: Readonly<Record<string, string>> = {
   ENOENT: "correct the path",
   EACCES: "run the command as the user that runs the node",
   EPERM: "run the command as the user that runs the node",
@@ -73,11 +75,11 @@ export function toFailure(error: unknown): Failure {
     return new Failure(EXIT.configuration, "BAD_CONFIGURATION", text, next, options);
   }
   if (error instanceof LogError) {
-    const next = error.details.hint ?? LOG_NEXT[error.code];
+    const next = error.details.hint ?? LOG_HINTS[error.code];
     return new Failure(EXIT.failed, error.code, error.message, next, options);
   }
   if (error instanceof StateMachineError) {
-    const next = STORAGE_NEXT[error.code];
+    const next = STORAGE_HINTS[error.code];
     return new Failure(EXIT.failed, error.code, error.message, next, options);
   }
   if (error instanceof ReplicationError) {
@@ -85,7 +87,7 @@ export function toFailure(error: unknown): Failure {
     return new Failure(EXIT.failed, error.code, error.message, next, options);
   }
   const code = (error as { readonly code?: unknown } | null)?.code;
-  const next = typeof code === "string" ? SYSTEM_NEXT[code] : undefined;
+  const next = typeof code === "string" ? SYSTEM_HINTS[code] : undefined;
   if (typeof code === "string" && next !== undefined) {
     return new Failure(EXIT.failed, code, systemText(error), next, options);
   }

@@ -5,7 +5,7 @@ export { doctor } from "./doctor.js";
 export { recover } from "./recover.js";
 export { regionRevert } from "./region-revert.js";
 export { report } from "./report.js";
-export { foldersOf, settingsFrom } from "./settings.js";
+export { directoriesOf, settingsFrom } from "./settings.js";
 export { snapshotInfo } from "./snapshot-file.js";
 export { snapshotRestore } from "./snapshot-restore.js";
 export { snapshotSave, snapshotSaveOffline } from "./snapshot-save.js";

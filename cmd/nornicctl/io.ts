@@ -23,7 +23,7 @@ export interface Io {
   readonly input?: NodeJS.ReadableStream | undefined;
   readonly terminal?: Terminal | undefined;
   /** Registers a callback for process exit, whatever the outcome. */
-  readonly atEnd?: ((work: () => void) => void) | undefined;
+  readonly onExit?: ((work: () => void) => void) | undefined;
   /** Terminal width; undefined if standard output is not a terminal. */
   columns?(): number | undefined;
 }
@@ -35,19 +35,19 @@ export function processIo(): Io {
     if (error.code === "EPIPE") process.exit();
     throw error;
   });
-  let shown = 0;
-  const wipe = () => {
-    if (shown > 0) stderr.write(`\r${" ".repeat(shown)}\r`);
-    shown = 0;
+  let progressChars = 0;
+  const clearProgress = () => {
+    if (progressChars > 0) stderr.write(`\r${" ".repeat(progressChars)}\r`);
+    progressChars = 0;
   };
   return {
     env: process.env,
-    atEnd: (work) => void process.once("exit", work),
+    onExit: (work) => void process.once("exit", work),
     input: stdin,
     columns: () => (stdout.isTTY ? stdout.columns : undefined),
     terminal: stdin.isTTY && stdout.isTTY ? { input: stdin, output: stdout } : undefined,
     out: (text) => {
-      wipe();
+      clearProgress();
       process.stdout.write(text);
     },
     outBytes: stdout.isTTY
@@ -59,15 +59,15 @@ export function processIo(): Io {
           if (!stdout.write(bytes)) await once(stdout, "drain");
         },
     err: (text) => {
-      wipe();
+      clearProgress();
       stderr.write(text);
     },
     progress: (text) => {
       if (!stderr.isTTY) return;
-      wipe();
+      clearProgress();
       const line = text.slice(0, (stderr.columns ?? 80) - 1);
       stderr.write(line);
-      shown = line.length;
+      progressChars = line.length;
     },
   };
 }

@@ -1,7 +1,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { EXIT } from "../exit-codes.js";
-import { type Answer, table } from "./answer.js";
-import { type Client, type Json, SLOW_ANSWER_MS_MAX } from "./client.js";
+import { type CommandResult, table } from "./answer.js";
+import { type Client, type Json, SLOW_REQUEST_TIMEOUT_MS } from "./client.js";
 import { Failure } from "./failure.js";
 import { list, object, show, unexpected } from "./shown.js";
 
@@ -17,7 +17,7 @@ export function membersText(members: readonly Json[], min = 1): string {
 }
 
 /** Lists the members as the leader sees them. */
-export async function memberList(client: Client): Promise<Answer> {
+export async function memberList(client: Client): Promise<CommandResult> {
   const cluster = await client.json("/cluster/status");
   if (!Array.isArray(cluster.members)) throw unexpected(client, "/cluster/status");
   const members = list(cluster.members);
@@ -35,26 +35,30 @@ export function memberAdd(
   id: string,
   address: string,
   learner: boolean,
-): Promise<Answer> {
+): Promise<CommandResult> {
   const body = { node_id: id, address, ...(learner ? { learner } : {}) };
   const then = learner ? "a learner" : "a learner until it has caught up, then a voter";
-  return order(client, "/admin/cluster/add", body, `${id} is a member: ${then}`);
+  return runAdminCommand(client, "/admin/cluster/add", body, `${id} is a member: ${then}`);
 }
 
-export function memberRemove(client: Client, id: string): Promise<Answer> {
+export function memberRemove(client: Client, id: string): Promise<CommandResult> {
   const text = `${id} is removed; its process can be stopped`;
-  return order(client, "/admin/cluster/remove", { node_id: id }, text);
+  return runAdminCommand(client, "/admin/cluster/remove", { node_id: id }, text);
 }
 
-export function memberPromote(client: Client, id: string): Promise<Answer> {
+export function memberPromote(client: Client, id: string): Promise<CommandResult> {
   const text = `${id} becomes a voter once it has caught up`;
-  return order(client, "/admin/cluster/promote", { node_id: id }, text);
+  return runAdminCommand(client, "/admin/cluster/promote", { node_id: id }, text);
 }
 
 /** Replaces a running node's data with another node's snapshot. Its log and vote are kept. */
-export async function reseed(client: Client, id: string): Promise<Answer> {
-  const ask = { method: "POST", body: { node_id: id }, answerMsMax: SLOW_ANSWER_MS_MAX } as const;
-  const result = await client.json("/admin/reseed", ask);
+export async function reseed(client: Client, id: string): Promise<CommandResult> {
+  const options = {
+    method: "POST",
+    body: { node_id: id },
+    answerMsMax: SLOW_REQUEST_TIMEOUT_MS,
+  } as const;
+  const result = await client.json("/admin/reseed", options);
   return {
     exit: EXIT.ok,
     json: { endpoint: client.endpoint, ...result },
@@ -63,10 +67,13 @@ export async function reseed(client: Client, id: string): Promise<Answer> {
 }
 
 /** @param target - defaults to the most up-to-date member */
-export async function transferLeader(client: Client, target: string | undefined): Promise<Answer> {
+export async function transferLeader(
+  client: Client,
+  target: string | undefined,
+): Promise<CommandResult> {
   const body = target === undefined ? {} : { target };
-  const ordered = post(client, "/admin/cluster/transfer-leadership", body);
-  const result = await ordered.catch(async (error: unknown) => {
+  const response = post(client, "/admin/cluster/transfer-leadership", body);
+  const result = await response.catch(async (error: unknown) => {
     if (!(error instanceof Failure) || error.code !== "CONFLICT") throw error;
     const { leader } = await client.json("/cluster/status");
     if (target === undefined || object(leader).id !== target) throw error;
@@ -75,11 +82,16 @@ export async function transferLeader(client: Client, target: string | undefined)
   return withLeader(client, result);
 }
 
-export async function stepDown(client: Client): Promise<Answer> {
+export async function stepDown(client: Client): Promise<CommandResult> {
   return withLeader(client, await post(client, "/admin/raft/step-down", {}));
 }
 
-async function order(client: Client, path: string, body: Json, done: string): Promise<Answer> {
+async function runAdminCommand(
+  client: Client,
+  path: string,
+  body: Json,
+  done: string,
+): Promise<CommandResult> {
   const result = await post(client, path, body);
   return {
     exit: EXIT.ok,
@@ -89,10 +101,10 @@ async function order(client: Client, path: string, body: Json, done: string): Pr
 }
 
 /** Polling for the new leader, which is normally elected within about 1 s. */
-const LOOKS_MAX = 25;
-const LOOK_MS = 200;
+const POLLS_MAX = 25;
+const POLL_INTERVAL_MS = 200;
 
-async function withLeader(client: Client, result: Json): Promise<Answer> {
+async function withLeader(client: Client, result: Json): Promise<CommandResult> {
   const leader = await leaderOf(client, result.successor);
   const text =
     leader === undefined
@@ -110,21 +122,21 @@ async function withLeader(client: Client, result: Json): Promise<Answer> {
  * @param successor - the intended leader; another member may win the election
  */
 export async function leaderOf(client: Client, successor: unknown): Promise<Json | undefined> {
-  for (let looks = 1; ; looks += 1) {
+  for (let polls = 1; ; polls += 1) {
     const { leader } = await client.json("/cluster/status");
     const { id } = object(leader);
     const isNew = id !== undefined && (successor === undefined || id === successor);
-    if (isNew || looks >= LOOKS_MAX) return id === undefined ? undefined : object(leader);
-    await pause(LOOK_MS);
+    if (isNew || polls >= POLLS_MAX) return id === undefined ? undefined : object(leader);
+    await pause(POLL_INTERVAL_MS);
   }
 }
 
 /** Longer than the node's own timeout for forwarding an admin command to the leader. */
-const ORDER_ANSWER_MS_MAX = 15_000;
+const ADMIN_TIMEOUT_MS = 15_000;
 
 async function post(client: Client, path: string, body: Json): Promise<Json> {
   try {
-    return await client.json(path, { method: "POST", body, answerMsMax: ORDER_ANSWER_MS_MAX });
+    return await client.json(path, { method: "POST", body, answerMsMax: ADMIN_TIMEOUT_MS });
   } catch (error) {
     if (!(error instanceof Failure) || error.code !== "COMMIT_UNKNOWN") throw error;
     const next = "check whether it took effect before you retry: nornicctl member list";

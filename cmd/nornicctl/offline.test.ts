@@ -19,10 +19,10 @@ import { noMetrics, silentLogger } from "../../pkg/runtime/index.js";
 import { nodeFileSystem, systemClock, systemRandom } from "../../pkg/runtime/node/index.js";
 import { type Operation, openSqliteStorage } from "../../pkg/storage/index.js";
 import { openSegmentedLog } from "../../pkg/wal/index.js";
-import { settleIdentity } from "../../pkg/wiring/index.js";
+import { loadOrCreateIdentity } from "../../pkg/wiring/index.js";
 import { Entries } from "../../test/contract/entries.js";
 import { checkClock, checkNodeVersion, checkOpenFiles } from "./doctor-machine.js";
-import { RestorePlace } from "./restore-place.js";
+import { RestoreTarget } from "./restore-place.js";
 import { run } from "./testing.js";
 
 const root = mkdtempSync(join(tmpdir(), "nornicctl-offline-"));
@@ -42,7 +42,7 @@ const CLUSTER = "nornicdb";
 async function makeNode(ids: readonly string[], clusterId = CLUSTER): Promise<string> {
   const dataDir = newFolder();
   const replicationDir = join(dataDir, "replication");
-  await settleIdentity({ nodeId: null, clusterId }, replicationDir, PORTS);
+  await loadOrCreateIdentity({ nodeId: null, clusterId }, replicationDir, PORTS);
   const entries = new Entries();
   const operations = ids.map((id): Operation => ({ op: "put_node", id }));
   const entry = entries.command(operations);
@@ -216,23 +216,25 @@ describe("snapshot restore", () => {
       const folders = { dataDir: target, replicationDir: join(target, "replication") };
       const before = contents(target);
       const { node_id } = identityOf(target);
-      const stage = new RestorePlace(folders, fileSystem).stage;
+      const stage = new RestoreTarget(folders, fileSystem).stage;
       for (const folder of [stage.dataDir, join(stage.replicationDir, "wal")]) {
         mkdirSync(folder, { recursive: true });
       }
       writeFileSync(join(stage.dataDir, "graph.db"), "new");
       writeFileSync(join(stage.replicationDir, "wal", "new.log"), "new");
       writeFileSync(join(stage.replicationDir, "node.json"), readIdentity(source));
-      const done = await new RestorePlace(folders, failingAfter(steps)).exchange(node_id, "s").then(
+      const done = await new RestoreTarget(folders, failingAfter(steps)).swap(node_id, "s").then(
         () => true,
         () => false,
       );
       const after = contents(target);
       const wanted = { nodeId: null, clusterId: CLUSTER };
-      const starts = await settleIdentity(wanted, folders.replicationDir, PORTS).catch(() => null);
+      const starts = await loadOrCreateIdentity(wanted, folders.replicationDir, PORTS).catch(
+        () => null,
+      );
       if (starts === null) {
         ends.add("closed");
-        expect(new RestorePlace(folders, fileSystem).nodeId()).toBe(node_id);
+        expect(new RestoreTarget(folders, fileSystem).nodeId()).toBe(node_id);
         const args = ["snapshot", "restore", await snapshotOf(source), "--data-dir", target];
         expect((await run([...args, "--force"])).exit).toBe(0);
         expect(await factsOf(target)).toEqual(await factsOf(source));

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it } from "vitest";
 import { requires } from "../../test/harness/prerequisites.js";
-import { giveToOwner } from "./owner.js";
+import { chownToDirectoryOwner } from "./owner.js";
 
 const NOBODY = 65_534;
 
@@ -17,7 +17,7 @@ it(
     const files = [join(dataDir, "graph.db"), join(replicationDir, "node.json")];
     for (const file of files) writeFileSync(file, "");
     chownSync(dataDir, NOBODY, NOBODY);
-    giveToOwner({ dataDir, replicationDir });
+    chownToDirectoryOwner({ dataDir, replicationDir });
     for (const path of [replicationDir, ...files]) {
       expect(lstatSync(path)).toMatchObject({ uid: NOBODY, gid: NOBODY });
     }

@@ -1,11 +1,11 @@
 import { EXIT } from "../exit-codes.js";
-import { type Answer, timeText } from "./answer.js";
+import { type CommandResult, timeText } from "./answer.js";
 import type { Client, Json } from "./client.js";
 import { leaderOf } from "./member-verbs.js";
 import { list, show } from "./shown.js";
 
 /** Longer than the node's own wait for lease expiry and in-flight writes. */
-const PAIR_ANSWER_MS_MAX = 15_000;
+const PAIR_TIMEOUT_MS = 15_000;
 
 export interface PromoteOptions {
   /** Promote even if acknowledged writes may be lost. */
@@ -15,7 +15,7 @@ export interface PromoteOptions {
 }
 
 /** Promotes the contacted node to primary. */
-export async function promote(client: Client, options: PromoteOptions): Promise<Answer> {
+export async function promote(client: Client, options: PromoteOptions): Promise<CommandResult> {
   const body = {
     ...(options.force === true ? { force: true } : {}),
     ...(options.othersStopped === true ? { others_stopped: true } : {}),
@@ -26,7 +26,10 @@ export async function promote(client: Client, options: PromoteOptions): Promise<
 }
 
 /** @param target - defaults to the most up-to-date standby */
-export async function switchOver(client: Client, target: string | undefined): Promise<Answer> {
+export async function switchOver(
+  client: Client,
+  target: string | undefined,
+): Promise<CommandResult> {
   const result = await post(client, "/admin/switchover", target === undefined ? {} : { target });
   const primary = await leaderOf(client, result.successor);
   const text =
@@ -37,30 +40,35 @@ export async function switchOver(client: Client, target: string | undefined): Pr
 }
 
 function post(client: Client, path: string, body: Json): Promise<Json> {
-  return client.json(path, { method: "POST", body, answerMsMax: PAIR_ANSWER_MS_MAX });
+  return client.json(path, { method: "POST", body, answerMsMax: PAIR_TIMEOUT_MS });
 }
 
-function done(client: Client, result: Json, text: string): Answer {
+function done(client: Client, result: Json, text: string): CommandResult {
   return { exit: EXIT.ok, json: { endpoint: client.endpoint, ...result }, text: `${text}\n` };
 }
 
 /** Pauses automatic failover for a duration; exit 2 unless every node acknowledged it. */
-export async function failoverPause(client: Client, forMs: number): Promise<Answer> {
+export async function failoverPause(client: Client, forMs: number): Promise<CommandResult> {
   const result = await post(client, "/admin/failover/pause", { for_ms: forMs });
   const until = typeof result.until === "number" ? timeText(result.until) : show(result.until);
-  return everywhere(client, result, `automatic failover is paused until ${until}`, "pause");
+  return broadcastResult(client, result, `automatic failover is paused until ${until}`, "pause");
 }
 
-export async function failoverResume(client: Client): Promise<Answer> {
+export async function failoverResume(client: Client): Promise<CommandResult> {
   const result = await post(client, "/admin/failover/resume", {});
-  return everywhere(client, result, "automatic failover is resumed", "resume");
+  return broadcastResult(client, result, "automatic failover is resumed", "resume");
 }
 
-function everywhere(client: Client, result: Json, text: string, verb: string): Answer {
+function broadcastResult(
+  client: Client,
+  result: Json,
+  text: string,
+  subcommand: string,
+): CommandResult {
   const failed = list(result.failed);
   const lines = failed.map(
     ({ node, reason }) =>
-      `failed on ${show(node)}: ${show(reason)}\nnext: nornicctl failover ${verb}, once it is reachable\n`,
+      `failed on ${show(node)}: ${show(reason)}\nnext: nornicctl failover ${subcommand}, once it is reachable\n`,
   );
   return {
     exit: failed.length === 0 ? EXIT.ok : EXIT.problemFound,

@@ -2,19 +2,22 @@
 const VALUE_CHARACTERS_MAX = 10_000;
 
 /** Control and format characters: terminal escapes, line breaks and bidirectional overrides. */
-const UNSEEN = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu;
+const CONTROL_CHARACTERS = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu;
 
 const escaped = (character: string) =>
   character === "\n" ? "\\n" : `\\u{${character.codePointAt(0)?.toString(16)}}`;
 
 /** Escapes untrusted text so that it is safe to print on one terminal line. */
 export function printable(text: string): string {
-  const cut = text.length > VALUE_CHARACTERS_MAX;
-  const shown = (cut ? text.slice(0, VALUE_CHARACTERS_MAX) : text).replace(UNSEEN, escaped);
-  return cut ? `${shown}… (${text.length} characters)` : shown;
+  const isTruncated = text.length > VALUE_CHARACTERS_MAX;
+  const shown = (isTruncated ? text.slice(0, VALUE_CHARACTERS_MAX) : text).replace(
+    CONTROL_CHARACTERS,
+    escaped,
+  );
+  return isTruncated ? `${shown}… (${text.length} characters)` : shown;
 }
 
 /** Like `printable`, but keeps newlines and does not truncate. */
 export function printableLines(text: string): string {
-  return text.replace(UNSEEN, (one) => (one === "\n" ? one : escaped(one)));
+  return text.replace(CONTROL_CHARACTERS, (one) => (one === "\n" ? one : escaped(one)));
 }

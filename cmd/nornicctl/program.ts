@@ -10,7 +10,7 @@ import { Argument, Command, CommanderError, InvalidArgumentError, Option } from 
 import { stringifyJson } from "../../pkg/base/index.js";
 import { VERSION } from "../../pkg/base/version.js";
 import { EXIT, type ExitCode } from "../exit-codes.js";
-import type { Answer } from "./answer.js";
+import type { CommandResult } from "./answer.js";
 import { Client, type ClientOptions } from "./client.js";
 import {
   conflictList,
@@ -55,7 +55,7 @@ import { upgradeFinish, upgradeStatus } from "./upgrade-verbs.js";
 import { history, lag, status, verify } from "./verbs.js";
 
 type Globals = ClientOptions & { readonly json?: boolean };
-type Say = (answer: Answer) => void;
+type Print = (result: CommandResult) => void;
 
 /**
  * Runs one command line.
@@ -65,12 +65,12 @@ type Say = (answer: Answer) => void;
 export async function runProgram(args: readonly string[], io: Io): Promise<ExitCode> {
   const json = args.includes("--json");
   let exit: ExitCode = EXIT.ok;
-  const say: Say = (answer) => {
-    const tell = answer.isAside ? io.err : io.out;
-    tell(json ? `${stringifyJson(answer.json)}\n` : printableLines(answer.text));
-    exit = answer.exit;
+  const print: Print = (result) => {
+    const write = result.toStderr ? io.err : io.out;
+    write(json ? `${stringifyJson(result.json)}\n` : printableLines(result.text));
+    exit = result.exit;
   };
-  const program = buildProgram(io, say);
+  const program = buildProgram(io, print);
   try {
     await program.parseAsync([...args], { from: "user" });
     return exit;
@@ -118,7 +118,7 @@ function subcommandsOf(program: Command, args: readonly string[]): string {
   return `${names.slice(0, -1).join(", ")} or ${names.at(-1)}`;
 }
 
-function buildProgram(io: Io, say: Say): Command {
+function buildProgram(io: Io, print: Print): Command {
   const program = new Command("nornicctl")
     .description("Queries, administers, backs up and restores nornicd nodes.")
     .version(VERSION)
@@ -132,23 +132,23 @@ function buildProgram(io: Io, say: Say): Command {
       outputError: () => {},
     })
     .exitOverride();
-  addNodeVerbs(program, io, say);
+  addNodeCommands(program, io, print);
   addCypher(program, io);
   addSql(program, io);
-  addMemberVerbs(program, io, say);
-  addPairVerbs(program, io, say);
-  addUpgradeVerbs(program, io, say);
-  addRegionVerbs(program, io, say);
-  addConflictVerbs(program, io, say);
-  addWalVerbs(program, io, say);
-  addDamageVerbs(program, io, say);
-  addSnapshotVerbs(program, io, say);
-  addConfigVerbs(program, io, say);
+  addMemberCommands(program, io, print);
+  addStandbyCommands(program, io, print);
+  addUpgradeCommands(program, io, print);
+  addRegionCommands(program, io, print);
+  addConflictCommands(program, io, print);
+  addWalCommands(program, io, print);
+  addDamageCommands(program, io, print);
+  addSnapshotCommands(program, io, print);
+  addConfigCommands(program, io, print);
   return program;
 }
 
 /** Loaded on demand: online subcommands should not pay for importing storage and configuration. */
-const fileVerbs = () => import("./file-verbs.js");
+const offlineCommands = () => import("./file-verbs.js");
 
 const clientOf = (command: Command, io: Io) =>
   new Client(command.optsWithGlobals<Globals>(), io.env);
@@ -158,33 +158,33 @@ function count(text: string): number {
   return Number(text);
 }
 
-const SPAN_UNITS_MS: Readonly<Record<string, number>> = { s: 1_000, m: 60_000, h: 3_600_000 };
+const DURATION_UNITS_MS: Readonly<Record<string, number>> = { s: 1_000, m: 60_000, h: 3_600_000 };
 
-function spanMs(text: string): number {
+function durationMs(text: string): number {
   const [, amount, unit] = /^(\d{1,6})([smh])$/.exec(text) ?? [];
-  const ms = Number(amount) * (SPAN_UNITS_MS[unit ?? ""] ?? Number.NaN);
+  const ms = Number(amount) * (DURATION_UNITS_MS[unit ?? ""] ?? Number.NaN);
   if (ms > 0) return ms;
   throw new InvalidArgumentError("Expected a duration like 30m or 2h.");
 }
 
-function addNodeVerbs(program: Command, io: Io, say: Say): void {
+function addNodeCommands(program: Command, io: Io, print: Print): void {
   program
     .command("status")
     .description("shows role, log and members of the node; exit 2 if it is unhealthy")
-    .action(async (_options, command: Command) => say(await status(clientOf(command, io))));
+    .action(async (_options, command: Command) => print(await status(clientOf(command, io))));
   program
     .command("lag")
     .description("shows the replication lag of the node and its peers")
     .option("--max <entries>", "exit 2 if any node lags by more entries", count)
     .action(async (options: { max?: number }, command: Command) =>
-      say(await lag(clientOf(command, io), options.max)),
+      print(await lag(clientOf(command, io), options.max)),
     );
   program
     .command("history")
     .description("lists past role changes, and all events since the node started")
     .option("--limit <events>", "show only the latest events", count)
     .action(async (options: { limit?: number }, command: Command) =>
-      say(await history(clientOf(command, io), options.limit)),
+      print(await history(clientOf(command, io), options.limit)),
     );
   program
     .command("explain")
@@ -192,12 +192,12 @@ function addNodeVerbs(program: Command, io: Io, say: Say): void {
     .addArgument(new Argument("[topic]", "explain only this topic").choices(TOPICS))
     .action(async (topic: Topic | undefined, _options, command: Command) => {
       const { explain } = await import("./explain.js");
-      say(await explain(clientOf(command, io), topic, Date.now()));
+      print(await explain(clientOf(command, io), topic, Date.now()));
     });
   program
     .command("verify")
     .description("verifies checksums and compares the replicas; exit 2 on a mismatch")
-    .action(async (_options, command: Command) => say(await verify(clientOf(command, io), io)));
+    .action(async (_options, command: Command) => print(await verify(clientOf(command, io), io)));
 }
 
 function addCypher(program: Command, io: Io): void {
@@ -236,14 +236,14 @@ function addSql(program: Command, io: Io): void {
     });
 }
 
-function addMemberVerbs(program: Command, io: Io, say: Say): void {
+function addMemberCommands(program: Command, io: Io, print: Print): void {
   const member = program
     .command("member")
     .description("lists and changes the members of the cluster");
   member
     .command("list")
     .description("lists the members as the leader sees them")
-    .action(async (_options, command: Command) => say(await memberList(clientOf(command, io))));
+    .action(async (_options, command: Command) => print(await memberList(clientOf(command, io))));
   member
     .command("add")
     .description("adds a node, which becomes a voter once it has caught up")
@@ -251,76 +251,80 @@ function addMemberVerbs(program: Command, io: Io, say: Say): void {
     .argument("<host:port>", "the node's advertised cluster address")
     .option("--learner", "add it as a non-voting member")
     .action(async (id: string, address: string, options: { learner?: boolean }, command: Command) =>
-      say(await memberAdd(clientOf(command, io), id, address, options.learner === true)),
+      print(await memberAdd(clientOf(command, io), id, address, options.learner === true)),
     );
   member
     .command("remove")
     .description("removes a node; refused if the remaining reachable voters are not a quorum")
     .argument("<id>")
     .action(async (id: string, _options, command: Command) =>
-      say(await memberRemove(clientOf(command, io), id)),
+      print(await memberRemove(clientOf(command, io), id)),
     );
   member
     .command("promote")
     .description("promotes a learner to voter once it has caught up")
     .argument("<id>")
     .action(async (id: string, _options, command: Command) =>
-      say(await memberPromote(clientOf(command, io), id)),
+      print(await memberPromote(clientOf(command, io), id)),
     );
   program
     .command("reseed")
     .description("replaces the data of a running node with a snapshot from another node")
     .argument("<id>")
     .action(async (id: string, _options, command: Command) =>
-      say(await reseed(clientOf(command, io), id)),
+      print(await reseed(clientOf(command, io), id)),
     );
   program
     .command("transfer-leader")
     .description("transfers leadership to the given node, or to the most up-to-date member")
     .argument("[id]")
     .action(async (id: string | undefined, _options, command: Command) =>
-      say(await transferLeader(clientOf(command, io), id)),
+      print(await transferLeader(clientOf(command, io), id)),
     );
   program
     .command("step-down")
     .description("transfers leadership to the most up-to-date member")
-    .action(async (_options, command: Command) => say(await stepDown(clientOf(command, io))));
+    .action(async (_options, command: Command) => print(await stepDown(clientOf(command, io))));
   withSettings(program.command("recover"))
     .description("after a permanent loss of quorum: makes this stopped node the only voter")
     .option("--yes", "apply the change; without it, this is a dry run")
     .action(async (options: SettingsOptions & { yes?: boolean }) => {
-      const { recover, settingsFrom } = await fileVerbs();
-      say(await recover(settingsFrom(options, io), options.yes === true));
+      const { recover, settingsFrom } = await offlineCommands();
+      print(await recover(settingsFrom(options, io), options.yes === true));
     });
 }
 
-function addUpgradeVerbs(program: Command, io: Io, say: Say): void {
+function addUpgradeCommands(program: Command, io: Io, print: Print): void {
   const upgrade = program.command("upgrade").description("shows and finishes a rolling upgrade");
   upgrade
     .command("status")
     .description("shows the format level and what each member supports; exit 2 if one is too old")
-    .action(async (_options, command: Command) => say(await upgradeStatus(clientOf(command, io))));
+    .action(async (_options, command: Command) =>
+      print(await upgradeStatus(clientOf(command, io))),
+    );
   upgrade
     .command("finish")
     .description("raises the format level; members cannot be downgraded afterwards")
-    .action(async (_options, command: Command) => say(await upgradeFinish(clientOf(command, io))));
+    .action(async (_options, command: Command) =>
+      print(await upgradeFinish(clientOf(command, io))),
+    );
 }
 
-function addPairVerbs(program: Command, io: Io, say: Say): void {
+function addStandbyCommands(program: Command, io: Io, print: Print): void {
   program
     .command("promote")
     .description("promotes this standby to primary; refused if writes would be lost")
     .option("--force", "promote even if acknowledged writes may be lost")
     .option("--others-stopped", "confirm that all other nodes of the pair are stopped")
     .action(async (options: { force?: boolean; othersStopped?: boolean }, command: Command) =>
-      say(await promote(clientOf(command, io), options)),
+      print(await promote(clientOf(command, io), options)),
     );
   program
     .command("switchover")
     .description("moves the primary role to a standby without losing a write")
     .argument("[id]", "default: the most up-to-date standby")
     .action(async (id: string | undefined, _options, command: Command) =>
-      say(await switchOver(clientOf(command, io), id)),
+      print(await switchOver(clientOf(command, io), id)),
     );
   const failover = program
     .command("failover")
@@ -328,28 +332,30 @@ function addPairVerbs(program: Command, io: Io, say: Say): void {
   failover
     .command("pause")
     .description("suspends automatic failover for a duration; the pause survives restarts")
-    .option("--for <duration>", "for example 30m or 2h; at most 168h", spanMs, 3_600_000)
+    .option("--for <duration>", "for example 30m or 2h; at most 168h", durationMs, 3_600_000)
     .action(async (options: { for: number }, command: Command) =>
-      say(await failoverPause(clientOf(command, io), options.for)),
+      print(await failoverPause(clientOf(command, io), options.for)),
     );
   failover
     .command("resume")
     .description("resumes automatic failover")
-    .action(async (_options, command: Command) => say(await failoverResume(clientOf(command, io))));
+    .action(async (_options, command: Command) =>
+      print(await failoverResume(clientOf(command, io))),
+    );
   const salvage = program
     .command("salvage")
     .description("recovers writes that a failed primary had not replicated");
   salvage
     .command("list")
     .description("lists the salvage files on the node")
-    .action(async (_options, command: Command) => say(await salvageList(clientOf(command, io))));
-  const one = (name: string, description: string, verb: typeof salvageReplay) =>
+    .action(async (_options, command: Command) => print(await salvageList(clientOf(command, io))));
+  const one = (name: string, description: string, handler: typeof salvageReplay) =>
     salvage
       .command(name)
       .description(description)
       .argument("<id>")
       .action(async (id: string, _options, command: Command) =>
-        say(await verb(clientOf(command, io), id)),
+        print(await handler(clientOf(command, io), id)),
       );
   salvage
     .command("show")
@@ -358,7 +364,7 @@ function addPairVerbs(program: Command, io: Io, say: Say): void {
     .option("--after <index>", "start after this log index", count)
     .option("--limit <writes>", "page size, up to 1000 (default 1000)", count)
     .action(async (id: string, page: PageOptions, command: Command) =>
-      say(await salvageShow(clientOf(command, io), id, page)),
+      print(await salvageShow(clientOf(command, io), id, page)),
     );
   one(
     "replay",
@@ -368,29 +374,29 @@ function addPairVerbs(program: Command, io: Io, say: Say): void {
   one("discard", "deletes a salvage file", salvageDiscard);
 }
 
-function addRegionVerbs(program: Command, io: Io, say: Say): void {
+function addRegionCommands(program: Command, io: Io, print: Print): void {
   const region = program.command("region").description("shows and manages the regions");
   const plain = (
     name: string,
     description: string,
-    run: (client: Client) => Promise<Answer>,
+    run: (client: Client) => Promise<CommandResult>,
   ): void => {
     region
       .command(name)
       .description(description)
-      .action(async (_options, command: Command) => say(await run(clientOf(command, io))));
+      .action(async (_options, command: Command) => print(await run(clientOf(command, io))));
   };
   const other = (
     name: string,
     description: string,
-    run: (client: Client, region: string) => Promise<Answer>,
+    run: (client: Client, region: string) => Promise<CommandResult>,
   ): void => {
     region
       .command(name)
       .description(description)
       .argument("<region>")
       .action(async (named: string, _options, command: Command) =>
-        say(await run(clientOf(command, io), named)),
+        print(await run(clientOf(command, io), named)),
       );
   };
   plain(
@@ -414,12 +420,12 @@ function addRegionVerbs(program: Command, io: Io, say: Say): void {
     .description("converts a stopped node's data from the region format back to a plain graph")
     .option("--force", "convert even if the node has run in mode multi_region, as the only region")
     .action(async (options: SettingsOptions & { force?: boolean }) => {
-      const { regionRevert, settingsFrom } = await fileVerbs();
-      say(await regionRevert(settingsFrom(options, io), options.force === true, io));
+      const { regionRevert, settingsFrom } = await offlineCommands();
+      print(await regionRevert(settingsFrom(options, io), options.force === true, io));
     });
 }
 
-function addConflictVerbs(program: Command, io: Io, say: Say): void {
+function addConflictCommands(program: Command, io: Io, print: Print): void {
   const conflicts = program
     .command("conflicts")
     .description("shows and resolves write conflicts between regions");
@@ -430,14 +436,14 @@ function addConflictVerbs(program: Command, io: Io, say: Say): void {
     .option("--limit <things>", "maximum number of entities to list", count)
     .option("--after <key>", "continue after this key, the last of the previous page")
     .action(async (options: ListOptions, command: Command) =>
-      say(await conflictList(clientOf(command, io), options)),
+      print(await conflictList(clientOf(command, io), options)),
     );
   conflicts
     .command("show")
     .description("shows every version of a conflict with its region and timestamp")
     .argument("<id>")
     .action(async (id: string, _options, command: Command) =>
-      say(await conflictShow(clientOf(command, io), id)),
+      print(await conflictShow(clientOf(command, io), id)),
     );
   conflicts
     .command("resolve")
@@ -447,7 +453,7 @@ function addConflictVerbs(program: Command, io: Io, say: Say): void {
     .option("--loser <region:number>", "choose this losing version instead")
     .option("--value <json>", "set this value instead; property conflicts only")
     .action(async (id: string, options: ResolveOptions, command: Command) =>
-      say(await conflictResolve(clientOf(command, io), id, options)),
+      print(await conflictResolve(clientOf(command, io), id, options)),
     );
 }
 
@@ -458,15 +464,15 @@ function withSettings(command: Command): Command {
     .option("--data-dir <folder>", "the node's data directory (NORNICDB_DATA_DIR)");
 }
 
-function addWalVerbs(program: Command, io: Io, say: Say): void {
+function addWalCommands(program: Command, io: Io, print: Print): void {
   const wal = program
     .command("wal")
     .description("inspects and verifies the write-ahead log of a stopped node");
   withSettings(wal.command("info"))
     .description("shows the entry range, hard state and segments")
     .action(async (options: SettingsOptions) => {
-      const { foldersOf, settingsFrom, walInfo } = await fileVerbs();
-      say(walInfo(foldersOf(settingsFrom(options, io)), io));
+      const { foldersOf, settingsFrom, walInfo } = await offlineCommands();
+      print(walInfo(foldersOf(settingsFrom(options, io)), io));
     });
   withSettings(wal.command("verify"))
     .description("verifies every record; exit 2 if the log is corrupt")
@@ -475,40 +481,44 @@ function addWalVerbs(program: Command, io: Io, say: Say): void {
       "first truncate the log at this offset; the removed part is kept beside it",
     )
     .action(async (options: SettingsOptions & { cut?: string }) => {
-      const { foldersOf, settingsFrom, walCut, walVerify } = await fileVerbs();
-      const place = foldersOf(settingsFrom(options, io));
-      say(options.cut === undefined ? walVerify(place, io) : await walCut(place, options.cut, io));
+      const { foldersOf, settingsFrom, walCut, walVerify } = await offlineCommands();
+      const directories = foldersOf(settingsFrom(options, io));
+      print(
+        options.cut === undefined
+          ? walVerify(directories, io)
+          : await walCut(directories, options.cut, io),
+      );
     });
 }
 
-function addDamageVerbs(program: Command, io: Io, say: Say): void {
+function addDamageCommands(program: Command, io: Io, print: Print): void {
   const damage = program
     .command("damage")
     .description("finds and repairs corrupt data on a stopped node");
   withSettings(damage.command("list"))
     .description("scans all stored data and lists corrupt records; exit 2 if there are any")
     .action(async (options: SettingsOptions) => {
-      const { damageList, settingsFrom } = await fileVerbs();
-      say(await damageList(settingsFrom(options, io)));
+      const { damageList, settingsFrom } = await offlineCommands();
+      print(await damageList(settingsFrom(options, io)));
     });
   withSettings(damage.command("repair"))
     .description("repairs the records that can be recovered exactly")
     .option("--accept-loss", "drop the records that cannot be repaired")
     .action(async (options: SettingsOptions & { acceptLoss?: boolean }) => {
-      const { damageRepair, settingsFrom } = await fileVerbs();
-      say(await damageRepair(settingsFrom(options, io), options.acceptLoss === true));
+      const { damageRepair, settingsFrom } = await offlineCommands();
+      print(await damageRepair(settingsFrom(options, io), options.acceptLoss === true));
     });
 }
 
-function addSnapshotVerbs(program: Command, io: Io, say: Say): void {
+function addSnapshotCommands(program: Command, io: Io, print: Print): void {
   const snapshot = program.command("snapshot").description("saves, verifies and restores backups");
   withSettings(snapshot.command("save"))
     .description("saves a snapshot of the running node")
     .argument("<file>", "output file, or - for standard output")
     .option("--offline", "read the local data directory of a stopped node instead")
     .action(async (file: string, options: SettingsOptions & { offline?: boolean }, command) => {
-      const { settingsFrom, snapshotSave, snapshotSaveOffline } = await fileVerbs();
-      say(
+      const { settingsFrom, snapshotSave, snapshotSaveOffline } = await offlineCommands();
+      print(
         options.offline
           ? await snapshotSaveOffline(settingsFrom(options, io), file, io)
           : await snapshotSave(clientOf(command, io), file, io),
@@ -518,7 +528,7 @@ function addSnapshotVerbs(program: Command, io: Io, say: Say): void {
     .command("info")
     .description("verifies a snapshot and shows its origin")
     .argument("<file>")
-    .action(async (file: string) => say(await (await fileVerbs()).snapshotInfo(file, io)));
+    .action(async (file: string) => print(await (await offlineCommands()).snapshotInfo(file, io)));
   withSettings(snapshot.command("restore"))
     .description("restores a snapshot into a stopped node")
     .argument("<file>")
@@ -529,9 +539,9 @@ function addSnapshotVerbs(program: Command, io: Io, say: Say): void {
     )
     .action(async (file: string, options: RestoreFlags) => {
       const { force = false, newCluster } = options;
-      const { settingsFrom, snapshotRestore } = await fileVerbs();
+      const { settingsFrom, snapshotRestore } = await offlineCommands();
       const loaded = settingsFrom(options, io);
-      say(await snapshotRestore({ file, loaded, force, newCluster }, io));
+      print(await snapshotRestore({ file, loaded, force, newCluster }, io));
     });
 }
 
@@ -540,7 +550,7 @@ interface RestoreFlags extends SettingsOptions {
   readonly newCluster?: string;
 }
 
-function addConfigVerbs(program: Command, io: Io, say: Say): void {
+function addConfigCommands(program: Command, io: Io, print: Print): void {
   const config = program
     .command("config")
     .description("shows and checks the settings that nornicd would use");
@@ -548,19 +558,23 @@ function addConfigVerbs(program: Command, io: Io, say: Say): void {
     .description("prints the effective settings as YAML")
     .option("--origin", "also show where each value comes from")
     .action(async (options: SettingsOptions & { origin?: boolean }) =>
-      say((await fileVerbs()).configShow(options, io)),
+      print((await offlineCommands()).configShow(options, io)),
     );
   withSettings(config.command("check"))
     .description("validates the settings and lists every problem")
-    .action(async (options: SettingsOptions) => say((await fileVerbs()).configCheck(options, io)));
+    .action(async (options: SettingsOptions) =>
+      print((await offlineCommands()).configCheck(options, io)),
+    );
   withSettings(program.command("report"))
     .description("writes a diagnostics file for bug reports, without secrets or user data")
     .argument("[file]", "must not exist; default: nornic-report-TIME.json")
     .action(async (file: string | undefined, options: SettingsOptions, command: Command) => {
-      const { report } = await fileVerbs();
-      say(await report(clientOf(command, io), { ...options, file }, io));
+      const { report } = await offlineCommands();
+      print(await report(clientOf(command, io), { ...options, file }, io));
     });
   withSettings(program.command("doctor"))
     .description("checks settings, machine, disk, log and ports; exit 2 if a check fails")
-    .action(async (options: SettingsOptions) => say(await (await fileVerbs()).doctor(options, io)));
+    .action(async (options: SettingsOptions) =>
+      print(await (await offlineCommands()).doctor(options, io)),
+    );
 }

@@ -9,12 +9,12 @@ import {
 import { noMetrics, silentLogger } from "../../pkg/runtime/index.js";
 import { nodeFileSystem, systemClock, systemRandom } from "../../pkg/runtime/node/index.js";
 import { openSegmentedLog } from "../../pkg/wal/index.js";
-import { logFolder, type StoredIdentity, settleIdentity } from "../../pkg/wiring/index.js";
+import { loadOrCreateIdentity, type StoredIdentity, walDirectory } from "../../pkg/wiring/index.js";
 import { EXIT } from "../exit-codes.js";
-import { type Answer, rangeText, table } from "./answer.js";
+import { type CommandResult, rangeText, table } from "./answer.js";
 import { Failure } from "./failure.js";
-import { RestorePlace } from "./restore-place.js";
-import { foldersOf } from "./settings.js";
+import { RestoreTarget } from "./restore-place.js";
+import { directoriesOf } from "./settings.js";
 import { requireLog } from "./wal-verbs.js";
 
 /**
@@ -23,20 +23,20 @@ import { requireLog } from "./wal-verbs.js";
  * @throws Failure, LogError `LOG_DAMAGED`, or an error with code `ELOCKED` while the node is
  * running
  */
-export async function recover(loaded: LoadedConfig, yes: boolean): Promise<Answer> {
+export async function recover(loaded: LoadedConfig, yes: boolean): Promise<CommandResult> {
   const { config } = loaded;
   if (config.mode !== "raft") throw notRaft(config.mode);
-  const folders = foldersOf(loaded);
-  requireLog(logFolder(folders));
+  const folders = directoriesOf(loaded);
+  requireLog(walDirectory(folders));
   if (!existsSync(join(folders.replicationDir, "node.json"))) throw noIdentity(folders);
   const fileSystem = nodeFileSystem();
-  const lock = await new RestorePlace(folders, fileSystem).lock();
+  const lock = await new RestoreTarget(folders, fileSystem).lock();
   try {
     const wanted = { nodeId: config.nodeId, clusterId: config.cluster.clusterId };
     const ports = { fileSystem, random: systemRandom };
-    const identity = await settleIdentity(wanted, folders.replicationDir, ports);
+    const identity = await loadOrCreateIdentity(wanted, folders.replicationDir, ports);
     const log = await openSegmentedLog({
-      directory: logFolder(folders),
+      directory: walDirectory(folders),
       fileSystem,
       clock: systemClock,
       logger: silentLogger,
@@ -48,7 +48,7 @@ export async function recover(loaded: LoadedConfig, yes: boolean): Promise<Answe
       const address = formatHostPort(config.cluster.advertise);
       const self = { id: identity.nodeId, address, disk: identity.diskId };
       const written = yes ? await forceSingleVoter(log, self, systemClock.wallMs()) : null;
-      return answer(identity, address, standing, written);
+      return toResult(identity, address, standing, written);
     } finally {
       await log.close();
     }
@@ -59,12 +59,12 @@ export async function recover(loaded: LoadedConfig, yes: boolean): Promise<Answe
 
 type Written = Awaited<ReturnType<typeof forceSingleVoter>> | null;
 
-function answer(
+function toResult(
   { nodeId, clusterId }: StoredIdentity,
   address: string,
   { last, term, commit, members }: RecoveryInfo,
   written: Written,
-): Answer {
+): CommandResult {
   const voters = members?.membership.voters.map(({ id }) => id) ?? [];
   const lost = voters.filter((id) => id !== nodeId);
   const undecided =
@@ -73,7 +73,7 @@ function answer(
     lost.length === 0
       ? "nothing known"
       : `writes after index ${last.index} that ${lost.join(", ")} acknowledged without this node`;
-  const facts = [
+  const rows = [
     ["node", `${nodeId} at ${address}`],
     ["cluster", clusterId],
     ["voters", voters.join(", ") || "none: it was not in a cluster"],
@@ -86,11 +86,11 @@ function answer(
   return {
     exit: EXIT.ok,
     json: { nodeId, clusterId, address, last, term, commit, members, lost, written },
-    text: table(facts) + (written === null ? wouldBe(nodeId) : done(nodeId, written, lost)),
+    text: table(rows) + (written === null ? dryRunText(nodeId) : done(nodeId, written, lost)),
   };
 }
 
-function wouldBe(nodeId: string): string {
+function dryRunText(nodeId: string): string {
   return `nothing was changed; ${nodeId} would become the only voter\nnext: run nornicctl wal info on every readable disk and compare "last term", then "entries";\non the most up-to-date one: nornicctl recover --yes\n`;
 }
 

@@ -11,23 +11,23 @@ import {
 } from "../../pkg/storage/index.js";
 import { type LogView, readLog } from "../../pkg/wal/index.js";
 import {
-  type DataFolders,
+  type DataDirectories,
   databaseFile,
   hasRegionHistory,
-  logFolder,
+  walDirectory,
 } from "../../pkg/wiring/index.js";
 import { EXIT } from "../exit-codes.js";
-import { type Answer, table } from "./answer.js";
+import { type CommandResult, table } from "./answer.js";
 import { Failure } from "./failure.js";
 import type { Io } from "./io.js";
-import { RestorePlace } from "./restore-place.js";
-import { foldersOf } from "./settings.js";
+import { RestoreTarget } from "./restore-place.js";
+import { directoriesOf } from "./settings.js";
 import { restoreLocked } from "./snapshot-restore.js";
 import { saveStorage } from "./snapshot-save.js";
 
 /** Holds the converted copy of a bootstrapped region until it has replaced the old data. */
-const workFolder = ({ dataDir }: DataFolders) => join(dataDir, "reverting.tmp");
-const snapshotFile = (folders: DataFolders) => join(workFolder(folders), "graph.snapshot");
+const workDirectory = ({ dataDir }: DataDirectories) => join(dataDir, "reverting.tmp");
+const snapshotFile = (folders: DataDirectories) => join(workDirectory(folders), "graph.snapshot");
 
 /**
  * Converts the directory of a stopped node from a region's format back to a graph's.
@@ -36,19 +36,23 @@ const snapshotFile = (folders: DataFolders) => join(workFolder(folders), "graph.
  * `force` is needed: a converted copy is saved as a snapshot and restored, which also leaves the
  * region's log and membership behind. After a kill the same command starts over, or resumes the restore.
  */
-export async function regionRevert(loaded: LoadedConfig, force: boolean, io: Io): Promise<Answer> {
-  const folders = foldersOf(loaded);
+export async function regionRevert(
+  loaded: LoadedConfig,
+  force: boolean,
+  io: Io,
+): Promise<CommandResult> {
+  const folders = directoriesOf(loaded);
   const path = databaseFile(folders);
   const fileSystem = nodeFileSystem();
-  const place = new RestorePlace(folders, fileSystem);
+  const target = new RestoreTarget(folders, fileSystem);
   if (!existsSync(path) && !existsSync(snapshotFile(folders))) {
     const next = "pass the node's data directory with --data-dir";
     throw new Failure(EXIT.failed, "NO_DATA", `${path} does not exist`, next);
   }
-  const lock = await place.lock();
+  const lock = await target.lock();
   try {
-    if (place.isInterrupted()) {
-      if (existsSync(snapshotFile(folders))) return await install(loaded, place, io);
+    if (target.isInterrupted()) {
+      if (existsSync(snapshotFile(folders))) return await install(loaded, target, io);
       const next = "run the same nornicctl snapshot restore again, with --force";
       throw new Failure(
         EXIT.failed,
@@ -57,19 +61,19 @@ export async function regionRevert(loaded: LoadedConfig, force: boolean, io: Io)
         next,
       );
     }
-    rmSync(workFolder(folders), { recursive: true, force: true });
+    rmSync(workDirectory(folders), { recursive: true, force: true });
     const store = inspectStore(path);
     if (store?.model !== "region") {
       const text = `${path} is not in the format of a region; nothing was changed\n`;
       return { exit: EXIT.ok, json: { ...folders, reverted: false, kept: [] }, text };
     }
-    const log = readLog({ directory: logFolder(folders), fileSystem });
+    const log = readLog({ directory: walDirectory(folders), fileSystem });
     if (!hasRegionHistory(store, log)) {
       await dropRegionTables(path);
       return reverted(folders, [], "start the node in its previous mode");
     }
-    await saveAsGraph({ loaded, place, store, log, force }, io);
-    return await install(loaded, place, io);
+    await saveAsGraph({ loaded, target, store, log, force }, io);
+    return await install(loaded, target, io);
   } finally {
     lock.release();
   }
@@ -77,7 +81,7 @@ export async function regionRevert(loaded: LoadedConfig, force: boolean, io: Io)
 
 interface Conversion {
   readonly loaded: LoadedConfig;
-  readonly place: RestorePlace;
+  readonly target: RestoreTarget;
   readonly store: StoreInfo;
   readonly log: LogView;
   readonly force: boolean;
@@ -88,22 +92,22 @@ interface Conversion {
  * help.
  */
 async function saveAsGraph(
-  { loaded, place, store, log, force }: Conversion,
+  { loaded, target, store, log, force }: Conversion,
   io: Io,
 ): Promise<void> {
-  const folders = foldersOf(loaded);
-  const work = workFolder(folders);
+  const folders = directoriesOf(loaded);
+  const work = workDirectory(folders);
   if (store.position.index < log.base.index) throw behindLog(store, log);
   mkdirSync(work, { mode: 0o700 });
   try {
     const unapplied = log.batchesAfter(store.position.index);
     const graph = await copyRegionAsGraph(databaseFile(folders), join(work, "graph.db"), unapplied);
     try {
-      assertOnlyMember(folders, log, place.nodeId());
+      assertOnlyMember(folders, log, target.nodeId());
       if (!force) throw needsForce(folders);
       const origin = {
         clusterId: store.clusterId ?? loaded.config.cluster.clusterId,
-        nodeId: place.nodeId() ?? "unknown",
+        nodeId: target.nodeId() ?? "unknown",
       };
       await saveStorage(graph, origin, snapshotFile(folders), io);
     } finally {
@@ -116,13 +120,17 @@ async function saveAsGraph(
   }
 }
 
-async function install(loaded: LoadedConfig, place: RestorePlace, io: Io): Promise<Answer> {
-  const folders = foldersOf(loaded);
+async function install(
+  loaded: LoadedConfig,
+  target: RestoreTarget,
+  io: Io,
+): Promise<CommandResult> {
+  const folders = directoriesOf(loaded);
   // In mode multi_region the restore would convert the snapshot again.
   const standalone = { ...loaded, config: { ...loaded.config, mode: "standalone" as const } };
   const options = { file: snapshotFile(folders), loaded: standalone, force: true };
-  const { kept } = await restoreLocked(options, place, io);
-  rmSync(workFolder(folders), { recursive: true });
+  const { kept } = await restoreLocked(options, target, io);
+  rmSync(workDirectory(folders), { recursive: true });
   return reverted(
     folders,
     kept,
@@ -131,7 +139,11 @@ async function install(loaded: LoadedConfig, place: RestorePlace, io: Io): Promi
 }
 
 /** With other members, this log may lack committed entries or hold uncommitted ones. */
-function assertOnlyMember(folders: DataFolders, log: LogView, nodeId: string | undefined): void {
+function assertOnlyMember(
+  folders: DataDirectories,
+  log: LogView,
+  nodeId: string | undefined,
+): void {
   const { members } = readRecoveryInfo({
     log,
     directory: folders.replicationDir,
@@ -150,7 +162,7 @@ function assertOnlyMember(folders: DataFolders, log: LogView, nodeId: string | u
   );
 }
 
-function needsForce({ dataDir }: DataFolders): Failure {
+function needsForce({ dataDir }: DataDirectories): Failure {
   return new Failure(
     EXIT.failed,
     "CONFLICT",
@@ -168,7 +180,7 @@ function behindLog({ position }: StoreInfo, { base }: LogView): Failure {
   );
 }
 
-function reverted(folders: DataFolders, kept: readonly string[], next: string): Answer {
+function reverted(folders: DataDirectories, kept: readonly string[], next: string): CommandResult {
   const rows = [["reverted", folders.dataDir], ...kept.map((path) => ["old data", path])];
   return {
     exit: EXIT.ok,

@@ -1,20 +1,20 @@
 import { EXIT } from "../exit-codes.js";
-import { type Answer, bytesText, table } from "./answer.js";
+import { bytesText, type CommandResult, table } from "./answer.js";
 import type { Client, Json } from "./client.js";
 import { list, show, unexpected } from "./shown.js";
 
 /** Allows for a round trip to another region. */
-const REGION_ANSWER_MS_MAX = 15_000;
+const REGION_TIMEOUT_MS = 15_000;
 
 /** States in which a region receives this region's writes, or was deliberately given up. */
-const WELL: ReadonlySet<unknown> = new Set(["streaming", "waiting", "given_up"]);
+const HEALTHY_STATES: ReadonlySet<unknown> = new Set(["streaming", "waiting", "given_up"]);
 
 /** Shows replication to each remote region; exit 2 if one does not receive this region's writes. */
-export async function regionStatus(client: Client): Promise<Answer> {
+export async function regionStatus(client: Client): Promise<CommandResult> {
   const body = await client.json("/admin/region");
   if (!Array.isArray(body.regions)) throw unexpected(client, "/admin/region");
   const regions = list(body.regions);
-  const facts = [
+  const summary = [
     ["region", show(body.region)],
     ["promoted", show(body.promoted)],
     ["strategy", show(body.strategy)],
@@ -37,16 +37,17 @@ export async function regionStatus(client: Client): Promise<Answer> {
   const reasons = regions
     .filter(({ reason }) => typeof reason === "string")
     .map(({ region, reason }) => `${show(region)}: ${show(reason)}\n`);
-  const well = body.obstacle === null && regions.every(({ state }) => WELL.has(state));
+  const isHealthy =
+    body.obstacle === null && regions.every(({ state }) => HEALTHY_STATES.has(state));
   return {
-    exit: well ? EXIT.ok : EXIT.problemFound,
+    exit: isHealthy ? EXIT.ok : EXIT.problemFound,
     json: { endpoint: client.endpoint, ...body },
-    text: `${table(facts)}\n${table(rows)}${reasons.join("")}`,
+    text: `${table(summary)}\n${table(rows)}${reasons.join("")}`,
   };
 }
 
 /** Promotes the region of the contacted node. */
-export async function regionPromote(client: Client): Promise<Answer> {
+export async function regionPromote(client: Client): Promise<CommandResult> {
   const result = await post(client, "promote", {});
   const missing = list(result.missing).map(
     ({ region, missing: count }) => `${show(region)}: ${show(count)} changes are missing here\n`,
@@ -56,13 +57,13 @@ export async function regionPromote(client: Client): Promise<Answer> {
 }
 
 /** Stops retaining changes for the region and rejects the changes that it sends. */
-export async function regionGiveUp(client: Client, region: string): Promise<Answer> {
+export async function regionGiveUp(client: Client, region: string): Promise<CommandResult> {
   const result = await post(client, "give-up", { region });
   return done(client, result, `region ${region} was given up\n`);
 }
 
 /** Resumes streaming to a given-up region, provided its missing changes are still retained. */
-export async function regionReadmit(client: Client, region: string): Promise<Answer> {
+export async function regionReadmit(client: Client, region: string): Promise<CommandResult> {
   const result = await post(client, "readmit", { region });
   return done(
     client,
@@ -72,17 +73,17 @@ export async function regionReadmit(client: Client, region: string): Promise<Ans
 }
 
 /** Turns the node's copy of another region into its own region. */
-export async function regionAdopt(client: Client): Promise<Answer> {
+export async function regionAdopt(client: Client): Promise<CommandResult> {
   const result = await post(client, "adopt", {});
   const text = `this copy of region ${show(result.was)} is region ${show(result.region)} now\n`;
   return done(client, result, text);
 }
 
 function post(client: Client, action: string, body: Json): Promise<Json> {
-  const answerMsMax = REGION_ANSWER_MS_MAX;
-  return client.json(`/admin/region/${action}`, { method: "POST", body, answerMsMax });
+  const timeoutMs = REGION_TIMEOUT_MS;
+  return client.json(`/admin/region/${action}`, { method: "POST", body, answerMsMax: timeoutMs });
 }
 
-function done(client: Client, result: Json, text: string): Answer {
+function done(client: Client, result: Json, text: string): CommandResult {
   return { exit: EXIT.ok, json: { endpoint: client.endpoint, ...result }, text };
 }

@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
-import { answeringNode, run } from "./testing.js";
+import { run, stubNode } from "./testing.js";
 
 const SETTINGS = {
   NORNICDB_HTTP_ADDR: "127.0.0.1:0",
@@ -15,7 +15,7 @@ const SETTINGS = {
 describe("nornicctl report", () => {
   it("NC-51 contains diagnostics and settings, but no secrets or user data", async () => {
     const reason = 'damaged: node "Ada \\"Lovelace\\"", edge "e\\\\"; 3 things are not found';
-    const { url } = await answeringNode({ status: "unhealthy", reason });
+    const { url } = await stubNode({ status: "unhealthy", reason });
     const file = join(mkdtempSync(join(tmpdir(), "report-")), "report.json");
     const data = ["--data-dir", mkdtempSync(join(tmpdir(), "report-data-"))];
     const { exit, out } = await run(["report", file, "--endpoint", url, ...data], SETTINGS);

@@ -2,7 +2,7 @@ import { writeFileSync } from "node:fs";
 import os from "node:os";
 import { VERSION } from "../../pkg/base/version.js";
 import { EXIT } from "../exit-codes.js";
-import { type Answer, bytesText } from "./answer.js";
+import { bytesText, type CommandResult } from "./answer.js";
 import type { Client, Json } from "./client.js";
 import { configShow } from "./config-verbs.js";
 import { doctor } from "./doctor.js";
@@ -32,24 +32,24 @@ export async function report(
   client: Client,
   options: SettingsOptions & { readonly file?: string | undefined },
   io: Io,
-): Promise<Answer> {
+): Promise<CommandResult> {
   const at = new Date().toISOString();
   const file = options.file ?? `nornic-report-${at.slice(0, 19).replaceAll(":", "-")}.json`;
   const pages: Record<string, unknown> = {};
   for (const page of PAGES) {
     io.progress(`fetching ${page}`);
-    pages[page] = await orReason(() => client.json(page, { alsoOk: [503] }));
+    pages[page] = await orUnavailable(() => client.json(page, { alsoOk: [503] }));
   }
-  const contents = withoutNames({
+  const contents = redactQuoted({
     at,
     version: VERSION,
     machine: machine(),
     endpoint: client.endpoint,
     pages,
-    settings: await orReason(() => configShow({ ...options, origin: true }, io).json),
-    doctor: await orReason(async () => (await doctor(options, io)).json),
+    settings: await orUnavailable(() => configShow({ ...options, origin: true }, io).json),
+    doctor: await orUnavailable(async () => (await doctor(options, io)).json),
   });
-  const metrics = await orReason(() => metricsOf(client));
+  const metrics = await orUnavailable(() => metricsOf(client));
   const text = `${JSON.stringify({ ...contents, metrics }, null, 2)}\n`;
   writeFileSync(file, text, { mode: 0o600, flag: "wx" });
   const missing = PAGES.filter((page) => "unavailable" in Object(pages[page]));
@@ -72,7 +72,7 @@ function machine(): Json {
   };
 }
 
-async function orReason<T>(get: () => T | Promise<T>): Promise<T | Json> {
+async function orUnavailable<T>(get: () => T | Promise<T>): Promise<T | Json> {
   try {
     return await get();
   } catch (error) {
@@ -89,7 +89,7 @@ async function metricsOf(client: Client): Promise<readonly string[]> {
 }
 
 /** Redacts quoted strings, because corruption messages quote the ids of user data. */
-function withoutNames(value: unknown): Json {
+function redactQuoted(value: unknown): Json {
   return JSON.parse(JSON.stringify(value), (_key, part: unknown) =>
     typeof part === "string" ? part.replace(/"(?:[^"\\]|\\.)*"?/g, '"…"') : part,
   ) as Json;

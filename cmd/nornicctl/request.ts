@@ -25,17 +25,17 @@ export function request(url: URL, options: RequestOptions): Promise<Response> {
   const send = url.protocol === "https:" ? https.request : http.request;
   const trusted = trust === "anyone" ? { rejectUnauthorized: false } : trust && { ca: trust };
   return new Promise((resolve, reject) => {
-    const sent = send(url, { method, headers, signal, agent: false, ...trusted }, (answer) => {
-      const { statusCode: status = 0 } = answer;
+    const sent = send(url, { method, headers, signal, agent: false, ...trusted }, (response) => {
+      const { statusCode: status = 0 } = response;
       if (REDIRECTS.includes(status)) {
-        answer.destroy();
+        response.destroy();
         reject(new Error("the server responded with a redirect, which is not followed"));
         return;
       }
       const isEmpty = WITHOUT_BODY.includes(status);
-      if (isEmpty) answer.resume();
+      if (isEmpty) response.resume();
       resolve(
-        new Response(isEmpty ? null : (Readable.toWeb(answer) as ReadableStream), { status }),
+        new Response(isEmpty ? null : (Readable.toWeb(response) as ReadableStream), { status }),
       );
     });
     sent.on("error", reject);

@@ -2,14 +2,14 @@ import { copyFileSync, mkdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { type NodeId, parseNodeId } from "../../pkg/base/index.js";
 import type { FileLock, FileSystem } from "../../pkg/runtime/index.js";
-import { type DataFolders, databaseFile, logFolder } from "../../pkg/wiring/index.js";
+import { type DataDirectories, databaseFile, walDirectory } from "../../pkg/wiring/index.js";
 
 const IDENTITY = "node.json";
-const GATE_FORMAT = "a restore is under way";
+const RESTORE_MARKER = "a restore is under way";
 const STAGE = "restoring.tmp";
 
 /** One directory of the node and the entries in it that a restore replaces. */
-interface Half {
+interface TargetDirectory {
   readonly folder: string;
   readonly names: readonly string[];
 }
@@ -21,26 +21,26 @@ interface Half {
  * the swap node.json holds a marker that prevents startup, so a crash cannot produce an empty or
  * mixed node. Running the same restore again completes it.
  */
-export class RestorePlace {
+export class RestoreTarget {
   readonly #fileSystem: FileSystem;
-  readonly #folders: DataFolders;
-  readonly #halves: readonly [Half, Half];
+  readonly #folders: DataDirectories;
+  readonly #directories: readonly [TargetDirectory, TargetDirectory];
   readonly #identity: string;
 
-  constructor(folders: DataFolders, fileSystem: FileSystem) {
+  constructor(folders: DataDirectories, fileSystem: FileSystem) {
     const { dataDir, replicationDir } = folders;
     this.#folders = folders;
     this.#fileSystem = fileSystem;
     this.#identity = join(replicationDir, IDENTITY);
-    this.#halves = [
+    this.#directories = [
       { folder: dataDir, names: ["graph.db", "graph.db-wal", "graph.db-shm"] },
       { folder: replicationDir, names: ["wal", "members.json"] },
     ];
   }
 
   /** The staging directories: same layout and same file systems, so that the swap is a rename. */
-  get stage(): DataFolders {
-    const [data, replication] = this.#halves;
+  get stage(): DataDirectories {
+    const [data, replication] = this.#directories;
     return {
       dataDir: join(data.folder, STAGE),
       replicationDir: join(replication.folder, STAGE),
@@ -49,7 +49,7 @@ export class RestorePlace {
 
   /** The existing files that a restore would replace. */
   contents(): string[] {
-    const all = this.#halves.flatMap(({ folder, names }) =>
+    const all = this.#directories.flatMap(({ folder, names }) =>
       names.map((name) => join(folder, name)),
     );
     return [...all, this.#identity].filter((path) => this.#fileSystem.exists(path));
@@ -63,7 +63,7 @@ export class RestorePlace {
 
   /** Whether a restore was killed during the swap. */
   isInterrupted(): boolean {
-    return this.#readIdentity().format === GATE_FORMAT;
+    return this.#readIdentity().format === RESTORE_MARKER;
   }
 
   #readIdentity(): Readonly<Record<string, unknown>> {
@@ -81,7 +81,7 @@ export class RestorePlace {
     await this.#fileSystem.makeDirectory(replicationDir);
     const lock = this.#fileSystem.lock(join(dataDir, "LOCK"));
     try {
-      const log = logFolder(this.#folders);
+      const log = walDirectory(this.#folders);
       if (this.#fileSystem.exists(log)) this.#fileSystem.lock(join(log, "LOCK")).release();
       return lock;
     } catch (error) {
@@ -99,52 +99,52 @@ export class RestorePlace {
 
   /**
    * Swaps in the staged contents. Durable on return.
-   * @param stamp - suffix of the directories that receive the old contents
+   * @param suffix - suffix of the directories that receive the old contents
    * @returns those directories; empty if there were no old contents
    */
-  async exchange(nodeId: NodeId, stamp: string): Promise<string[]> {
+  async swap(nodeId: NodeId, suffix: string): Promise<string[]> {
     const fileSystem = this.#fileSystem;
-    const aside = this.contents().length > 0 ? `before-restore-${stamp}` : undefined;
-    if (aside !== undefined) await this.#keepIdentity(aside);
-    await this.#closeGate(nodeId);
-    for (const { folder, names } of this.#halves) {
+    const backup = this.contents().length > 0 ? `before-restore-${suffix}` : undefined;
+    if (backup !== undefined) await this.#backUpIdentity(backup);
+    await this.#writeMarker(nodeId);
+    for (const { folder, names } of this.#directories) {
       for (const name of names) {
         const path = join(folder, name);
-        if (aside === undefined || !fileSystem.exists(path)) continue;
-        fileSystem.rename(path, join(folder, aside, name));
+        if (backup === undefined || !fileSystem.exists(path)) continue;
+        fileSystem.rename(path, join(folder, backup, name));
       }
-      if (aside !== undefined) await fileSystem.syncDirectory(join(folder, aside));
+      if (backup !== undefined) await fileSystem.syncDirectory(join(folder, backup));
       await fileSystem.syncDirectory(folder);
     }
     const { stage } = this;
     fileSystem.rename(databaseFile(stage), databaseFile(this.#folders));
-    fileSystem.rename(logFolder(stage), logFolder(this.#folders));
-    for (const { folder } of this.#halves) await fileSystem.syncDirectory(folder);
+    fileSystem.rename(walDirectory(stage), walDirectory(this.#folders));
+    for (const { folder } of this.#directories) await fileSystem.syncDirectory(folder);
     fileSystem.rename(join(stage.replicationDir, IDENTITY), this.#identity);
     await fileSystem.syncDirectory(this.#folders.replicationDir);
     await this.clearStage();
-    return aside === undefined ? [] : this.#halves.map(({ folder }) => join(folder, aside));
+    return backup === undefined ? [] : this.#directories.map(({ folder }) => join(folder, backup));
   }
 
-  async #keepIdentity(aside: string): Promise<void> {
-    for (const { folder } of this.#halves) {
-      mkdirSync(join(folder, aside), { mode: 0o700 });
+  async #backUpIdentity(backup: string): Promise<void> {
+    for (const { folder } of this.#directories) {
+      mkdirSync(join(folder, backup), { mode: 0o700 });
       await this.#fileSystem.syncDirectory(folder);
     }
     if (!this.#fileSystem.exists(this.#identity)) return;
-    copyFileSync(this.#identity, join(this.#folders.replicationDir, aside, IDENTITY));
+    copyFileSync(this.#identity, join(this.#folders.replicationDir, backup, IDENTITY));
   }
 
-  async #closeGate(nodeId: NodeId): Promise<void> {
+  async #writeMarker(nodeId: NodeId): Promise<void> {
     const fileSystem = this.#fileSystem;
-    const draft = `${this.#identity}.gate`;
-    if (fileSystem.exists(draft)) fileSystem.remove(draft);
-    const file = fileSystem.open(draft, "create");
-    const text = { format: GATE_FORMAT, node_id: nodeId };
+    const temporary = `${this.#identity}.gate`;
+    if (fileSystem.exists(temporary)) fileSystem.remove(temporary);
+    const file = fileSystem.open(temporary, "create");
+    const text = { format: RESTORE_MARKER, node_id: nodeId };
     file.write(Buffer.from(`${JSON.stringify(text)}\n`), 0);
     await file.sync();
     file.close();
-    fileSystem.rename(draft, this.#identity);
+    fileSystem.rename(temporary, this.#identity);
     await fileSystem.syncDirectory(this.#folders.replicationDir);
   }
 }

@@ -1,13 +1,13 @@
 import { stringifyJson } from "../../pkg/base/index.js";
 import { EXIT } from "../exit-codes.js";
-import { type Answer, bytesText, rangeText, table, timeText } from "./answer.js";
-import { type Client, type Json, SLOW_ANSWER_MS_MAX } from "./client.js";
+import { bytesText, type CommandResult, rangeText, table, timeText } from "./answer.js";
+import { type Client, type Json, SLOW_REQUEST_TIMEOUT_MS } from "./client.js";
 import { list, object, show, unexpected } from "./shown.js";
 
 const HEAD = ["id", "entries", "writes", "size", "set aside", "new primary", "replayed"];
 
 /** Lists the log tails truncated on the contacted node; exit 2 if one has not been replayed. */
-export async function salvageList(client: Client): Promise<Answer> {
+export async function salvageList(client: Client): Promise<CommandResult> {
   const body = await client.json("/admin/salvage");
   if (!Array.isArray(body.files)) throw unexpected(client, "/admin/salvage");
   const files = list(body.files);
@@ -48,11 +48,17 @@ export interface PageOptions {
   readonly limit?: number;
 }
 
-export async function salvageShow(client: Client, id: string, page: PageOptions): Promise<Answer> {
+export async function salvageShow(
+  client: Client,
+  id: string,
+  page: PageOptions,
+): Promise<CommandResult> {
   const query = new URLSearchParams();
   if (page.after !== undefined) query.set("after", String(page.after));
   if (page.limit !== undefined) query.set("limit", String(page.limit));
-  const body = await client.json(query.size === 0 ? place(id) : `${place(id)}?${query}`);
+  const body = await client.json(
+    query.size === 0 ? salvagePath(id) : `${salvagePath(id)}?${query}`,
+  );
   const rows = list(body.entries).map(({ index, term, request_id, at, operations }) => [
     show(index),
     show(term),
@@ -76,9 +82,9 @@ function moreText(id: string, { more, after }: Json): string {
 }
 
 /** Exit 2 if the state machine refused any of the writes. */
-export async function salvageReplay(client: Client, id: string): Promise<Answer> {
-  const ask = { method: "POST", body: {}, answerMsMax: SLOW_ANSWER_MS_MAX } as const;
-  const body = await client.json(`${place(id)}/replay`, ask);
+export async function salvageReplay(client: Client, id: string): Promise<CommandResult> {
+  const options = { method: "POST", body: {}, answerMsMax: SLOW_REQUEST_TIMEOUT_MS } as const;
+  const body = await client.json(`${salvagePath(id)}/replay`, options);
   const refused = list(body.refused);
   const counts = `${show(body.applied)} applied, ${show(body.known)} already there, ${refused.length} refused`;
   const rows = refused.map(({ index, code, message }) => [index, code, message].map(show));
@@ -89,8 +95,8 @@ export async function salvageReplay(client: Client, id: string): Promise<Answer>
   };
 }
 
-export async function salvageDiscard(client: Client, id: string): Promise<Answer> {
-  const body = await client.json(`${place(id)}/discard`, { method: "POST", body: {} });
+export async function salvageDiscard(client: Client, id: string): Promise<CommandResult> {
+  const body = await client.json(`${salvagePath(id)}/discard`, { method: "POST", body: {} });
   return {
     exit: EXIT.ok,
     json: { endpoint: client.endpoint, ...object(body) },
@@ -98,4 +104,4 @@ export async function salvageDiscard(client: Client, id: string): Promise<Answer
   };
 }
 
-const place = (id: string) => `/admin/salvage/${encodeURIComponent(id)}`;
+const salvagePath = (id: string) => `/admin/salvage/${encodeURIComponent(id)}`;

@@ -1,8 +1,8 @@
 import type { LoadedConfig } from "../../pkg/config/index.js";
-import type { DataFolders } from "../../pkg/wiring/index.js";
+import type { DataDirectories } from "../../pkg/wiring/index.js";
 import { loadSettings } from "../../pkg/wiring/index.js";
 import type { Io } from "./io.js";
-import { giveToOwner } from "./owner.js";
+import { chownToDirectoryOwner } from "./owner.js";
 
 export interface SettingsOptions {
   readonly config?: string | undefined;
@@ -12,10 +12,10 @@ export interface SettingsOptions {
 /** @throws ConfigError listing every problem */
 export function settingsFrom({ config, dataDir }: SettingsOptions, io: Io): LoadedConfig {
   const loaded = loadSettings({ env: io.env, flags: { "data-dir": dataDir }, file: config });
-  io.atEnd?.(() => giveToOwner(foldersOf(loaded)));
+  io.onExit?.(() => chownToDirectoryOwner(directoriesOf(loaded)));
   return loaded;
 }
 
-export function foldersOf({ config }: LoadedConfig): DataFolders {
+export function directoriesOf({ config }: LoadedConfig): DataDirectories {
   return { dataDir: config.dataDir, replicationDir: config.cluster.dataDir };
 }

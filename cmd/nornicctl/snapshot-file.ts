@@ -1,7 +1,7 @@
 import { createReadStream, statSync } from "node:fs";
 import { decodeSnapshot, type SnapshotManifest } from "../../pkg/replication/snapshot/index.js";
 import { EXIT } from "../exit-codes.js";
-import { type Answer, bytesText, table, timeText } from "./answer.js";
+import { bytesText, type CommandResult, table, timeText } from "./answer.js";
 import type { Io } from "./io.js";
 
 const READ_BYTES = 1024 * 1024;
@@ -10,7 +10,7 @@ export function readSnapshotFile(file: string): AsyncIterable<Uint8Array> {
   return createReadStream(file, { highWaterMark: READ_BYTES });
 }
 
-export interface SnapshotFacts {
+export interface SnapshotInfo {
   readonly manifest: SnapshotManifest;
   readonly fileBytes: number;
   readonly bodyBytes: number;
@@ -20,18 +20,18 @@ export interface SnapshotFacts {
  * Reads a snapshot file to its end and verifies its checksums.
  * @throws StateMachineError `SNAPSHOT_INVALID` if it is corrupt or truncated
  */
-export async function proveSnapshot(file: string, io: Io): Promise<SnapshotFacts> {
+export async function verifySnapshotFile(file: string, io: Io): Promise<SnapshotInfo> {
   const fileBytes = statSync(file).size;
-  const told = (bytes: number) =>
+  const onProgress = (bytes: number) =>
     io.progress(`verifying ${file}: ${bytesText(bytes)} of ${bytesText(fileBytes)}`);
-  return { fileBytes, ...(await proveBytes(readSnapshotFile(file), told)) };
+  return { fileBytes, ...(await verifySnapshotStream(readSnapshotFile(file), onProgress)) };
 }
 
-/** Like `proveSnapshot`, for a stream. */
-export async function proveBytes(
+/** Like `verifySnapshotFile`, for a stream. */
+export async function verifySnapshotStream(
   source: AsyncIterable<Uint8Array>,
   onBytes: (bytes: number) => void,
-): Promise<Omit<SnapshotFacts, "fileBytes">> {
+): Promise<Omit<SnapshotInfo, "fileBytes">> {
   const { manifest, chunks } = await decodeSnapshot(source);
   let bodyBytes = 0;
   for await (const chunk of chunks()) {
@@ -42,12 +42,12 @@ export async function proveBytes(
 }
 
 /** Verifies a snapshot and shows its origin. */
-export async function snapshotInfo(file: string, io: Io): Promise<Answer> {
-  return factsAnswer(file, await proveSnapshot(file, io));
+export async function snapshotInfo(file: string, io: Io): Promise<CommandResult> {
+  return snapshotResult(file, await verifySnapshotFile(file, io));
 }
 
-export function factsAnswer(file: string, facts: SnapshotFacts): Answer {
-  const { manifest, fileBytes } = facts;
+export function snapshotResult(file: string, info: SnapshotInfo): CommandResult {
+  const { manifest, fileBytes } = info;
   const text = table([
     ["file", file],
     ["cluster", manifest.clusterId],
@@ -59,5 +59,5 @@ export function factsAnswer(file: string, facts: SnapshotFacts): Answer {
     ["size", bytesText(fileBytes)],
     ["whole", "yes"],
   ]);
-  return { exit: EXIT.ok, json: { file, ...facts }, text };
+  return { exit: EXIT.ok, json: { file, ...info }, text };
 }

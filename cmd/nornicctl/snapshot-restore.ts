@@ -20,18 +20,18 @@ import {
 } from "../../pkg/storage/index.js";
 import { openSegmentedLog } from "../../pkg/wal/index.js";
 import {
-  type DataFolders,
+  type DataDirectories,
   databaseFile,
-  logFolder,
-  settleIdentity,
+  loadOrCreateIdentity,
+  walDirectory,
 } from "../../pkg/wiring/index.js";
 import { EXIT } from "../exit-codes.js";
-import { type Answer, table } from "./answer.js";
+import { type CommandResult, table } from "./answer.js";
 import { Failure } from "./failure.js";
 import type { Io } from "./io.js";
-import { RestorePlace } from "./restore-place.js";
-import { foldersOf } from "./settings.js";
-import { proveSnapshot, readSnapshotFile } from "./snapshot-file.js";
+import { RestoreTarget } from "./restore-place.js";
+import { directoriesOf } from "./settings.js";
+import { readSnapshotFile, verifySnapshotFile } from "./snapshot-file.js";
 
 export interface RestoreOptions {
   readonly file: string;
@@ -48,16 +48,16 @@ export interface RestoreOptions {
  * Restores a snapshot into the data directory of a stopped node. The existing contents stay
  * untouched until the new ones are durable and verified.
  */
-export async function snapshotRestore(options: RestoreOptions, io: Io): Promise<Answer> {
+export async function snapshotRestore(options: RestoreOptions, io: Io): Promise<CommandResult> {
   const { file, loaded, newCluster } = options;
   if (newCluster !== undefined) checkNewCluster(newCluster, loaded);
-  const folders = foldersOf(loaded);
-  const { manifest } = await proveSnapshot(file, io);
+  const folders = directoriesOf(loaded);
+  const { manifest } = await verifySnapshotFile(file, io);
   if (manifest.storage !== "sqlite") throw foreign(manifest);
-  const place = new RestorePlace(folders, nodeFileSystem());
-  const lock = await place.lock();
+  const target = new RestoreTarget(folders, nodeFileSystem());
+  const lock = await target.lock();
   try {
-    const { nodeId, kept } = await restoreLocked(options, place, io);
+    const { nodeId, kept } = await restoreLocked(options, target, io);
     return restored({ folders, manifest, nodeId, kept, loaded, newCluster });
   } finally {
     lock.release();
@@ -67,34 +67,34 @@ export async function snapshotRestore(options: RestoreOptions, io: Io): Promise<
 /** The restore itself, for a caller that holds the lock of `place`. */
 export async function restoreLocked(
   { file, loaded, force, newCluster }: RestoreOptions,
-  place: RestorePlace,
+  target: RestoreTarget,
   io: Io,
 ): Promise<Pick<Restored, "nodeId" | "kept">> {
   try {
-    const present = place.contents();
-    if (present.length > 0 && !force) throw notEmpty(foldersOf(loaded), present);
-    const wanted = loaded.config.nodeId ?? place.nodeId() ?? null;
-    await place.clearStage();
+    const present = target.contents();
+    if (present.length > 0 && !force) throw notEmpty(directoriesOf(loaded), present);
+    const wanted = loaded.config.nodeId ?? target.nodeId() ?? null;
+    await target.clearStage();
     io.progress(`restoring ${file}`);
     const joins = newCluster === undefined && joinsOthers(loaded);
-    const founds = newCluster === undefined ? undefined : foundingOf(newCluster, loaded);
-    const building = { file, stage: place.stage, wanted, joins, founds };
-    const nodeId = await buildEither(loaded, building, place, nodeFileSystem());
+    const bootstrap = newCluster === undefined ? undefined : newClusterOf(newCluster, loaded);
+    const stageOptions = { file, stage: target.stage, wanted, joins, founds: bootstrap };
+    const nodeId = await buildEither(loaded, stageOptions, target, nodeFileSystem());
     const stamp = new Date(systemClock.wallMs()).toISOString().replace(/[-:]/g, "");
-    return { nodeId, kept: await place.exchange(nodeId, stamp) };
+    return { nodeId, kept: await target.swap(nodeId, stamp) };
   } finally {
-    await place.clearStage();
+    await target.clearStage();
   }
 }
 
 /** The bootstrap parameters of `--new-cluster`. */
-interface Founding {
+interface NewCluster {
   readonly name: string;
   /** The advertised address of the only voter; null in modes without a membership. */
   readonly address: string | null;
 }
 
-function foundingOf(name: string, { config }: LoadedConfig): Founding {
+function newClusterOf(name: string, { config }: LoadedConfig): NewCluster {
   const address = config.mode === "raft" ? formatHostPort(config.cluster.advertise) : null;
   return { name, address };
 }
@@ -120,13 +120,13 @@ const openGraph: OpenStorage = (path, clusterId) =>
 const openRegion: OpenStorage = (path, clusterId) =>
   openRegionStorage({ path, threads: "single", clusterId });
 
-interface Building {
+interface StageOptions {
   readonly file: string;
-  readonly stage: DataFolders;
+  readonly stage: DataDirectories;
   readonly wanted: string | null;
   /** The node joins a running cluster, and the snapshot only shortens its catch-up. */
   readonly joins: boolean;
-  readonly founds: Founding | undefined;
+  readonly bootstrap: NewCluster | undefined;
 }
 
 function joinsOthers({ config }: LoadedConfig): boolean {
@@ -137,26 +137,26 @@ function joinsOthers({ config }: LoadedConfig): boolean {
 /** The manifest does not distinguish graph and region snapshots, so try the mode's format first. */
 async function buildEither(
   loaded: LoadedConfig,
-  building: Building,
-  place: RestorePlace,
+  stageOptions: StageOptions,
+  target: RestoreTarget,
   fileSystem: FileSystem,
 ): Promise<NodeId> {
   const isRegion = loaded.config.mode === "multi_region";
   const [likely, other] = isRegion ? [openRegion, openGraph] : [openGraph, openRegion];
   try {
-    return await build(building, likely, fileSystem);
+    return await build(stageOptions, likely, fileSystem);
   } catch (error) {
     // A retry as a region after any other failure would convert a graph's snapshot.
     const retries = isRegion ? error instanceof StateMachineError : isRegionFileError(error);
     if (!retries) throw error;
-    await place.clearStage();
-    return build(building, other, fileSystem).catch(() => Promise.reject(error));
+    await target.clearStage();
+    return build(stageOptions, other, fileSystem).catch(() => Promise.reject(error));
   }
 }
 
 /** @returns the node id of the restored node */
 async function build(
-  { file, stage, wanted, joins, founds }: Building,
+  { file, stage, wanted, joins, bootstrap }: StageOptions,
   open: OpenStorage,
   fileSystem: FileSystem,
 ): Promise<NodeId> {
@@ -164,7 +164,7 @@ async function build(
   await fileSystem.makeDirectory(stage.replicationDir);
   const { manifest, chunks } = await decodeSnapshot(readSnapshotFile(file));
   const { position } = manifest;
-  const clusterId = founds?.name ?? manifest.clusterId;
+  const clusterId = bootstrap?.name ?? manifest.clusterId;
   const storage = await open(databaseFile(stage), manifest.clusterId);
   try {
     const got = await storage.restore(chunks());
@@ -181,9 +181,13 @@ async function build(
   if (clusterId !== manifest.clusterId) await renameCluster(databaseFile(stage), clusterId);
   await fileSystem.syncDirectory(stage.dataDir);
   const ports = { fileSystem, random: systemRandom };
-  const identity = await settleIdentity({ nodeId: wanted, clusterId }, stage.replicationDir, ports);
+  const identity = await loadOrCreateIdentity(
+    { nodeId: wanted, clusterId },
+    stage.replicationDir,
+    ports,
+  );
   const log = await openSegmentedLog({
-    directory: logFolder(stage),
+    directory: walDirectory(stage),
     fileSystem,
     clock: systemClock,
     logger: silentLogger,
@@ -195,8 +199,8 @@ async function build(
     log.saveHardState({ term, votedFor: null, commit: toLogIndex(0), epoch: 0 });
     await log.sync();
     if (position.index > NO_POSITION.index) await log.reset(position);
-    if (founds?.address != null) {
-      const self = { id: identity.nodeId, address: founds.address, disk: identity.diskId };
+    if (bootstrap?.address != null) {
+      const self = { id: identity.nodeId, address: bootstrap.address, disk: identity.diskId };
       await forceSingleVoter(log, self, systemClock.wallMs());
     }
   } finally {
@@ -206,7 +210,7 @@ async function build(
 }
 
 interface Restored {
-  readonly folders: DataFolders;
+  readonly folders: DataDirectories;
   readonly manifest: SnapshotManifest;
   readonly nodeId: NodeId;
   readonly kept: readonly string[];
@@ -214,7 +218,7 @@ interface Restored {
   readonly newCluster: string | undefined;
 }
 
-function restored(done: Restored): Answer {
+function restored(done: Restored): CommandResult {
   const { folders, manifest, nodeId, kept, loaded, newCluster } = done;
   const { position } = manifest;
   const clusterId = newCluster ?? manifest.clusterId;
@@ -252,7 +256,7 @@ function foreign(manifest: SnapshotManifest): Failure {
   );
 }
 
-function notEmpty(folders: DataFolders, present: readonly string[]): Failure {
+function notEmpty(folders: DataDirectories, present: readonly string[]): Failure {
   return new Failure(
     EXIT.failed,
     "NOT_EMPTY",

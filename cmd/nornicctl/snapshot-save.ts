@@ -12,19 +12,19 @@ import {
 } from "../../pkg/storage/index.js";
 import { databaseFile } from "../../pkg/wiring/index.js";
 import { EXIT } from "../exit-codes.js";
-import { type Answer, bytesText } from "./answer.js";
+import { bytesText, type CommandResult } from "./answer.js";
 import type { Client } from "./client.js";
 import { Failure } from "./failure.js";
 import type { Io } from "./io.js";
-import { RestorePlace } from "./restore-place.js";
-import { foldersOf } from "./settings.js";
-import { factsAnswer, proveBytes, proveSnapshot } from "./snapshot-file.js";
+import { RestoreTarget } from "./restore-place.js";
+import { directoriesOf } from "./settings.js";
+import { snapshotResult, verifySnapshotFile, verifySnapshotStream } from "./snapshot-file.js";
 
 /**
  * Downloads a snapshot from the running node. `file` is created or replaced atomically, after the
  * download is durable and verified.
  */
-export function snapshotSave(client: Client, file: string, io: Io): Promise<Answer> {
+export function snapshotSave(client: Client, file: string, io: Io): Promise<CommandResult> {
   return save(() => client.bytes("/admin/snapshot"), file, io);
 }
 
@@ -33,21 +33,21 @@ export async function snapshotSaveOffline(
   loaded: LoadedConfig,
   file: string,
   io: Io,
-): Promise<Answer> {
-  const folders = foldersOf(loaded);
+): Promise<CommandResult> {
+  const folders = directoriesOf(loaded);
   const fileSystem = nodeFileSystem();
   const path = databaseFile(folders);
   if (!fileSystem.exists(path)) {
     const next = "pass the node's data directory with --data-dir";
     throw new Failure(EXIT.failed, "NO_DATA", `${path} does not exist`, next);
   }
-  const place = new RestorePlace(folders, fileSystem);
-  const lock = await place.lock();
+  const target = new RestoreTarget(folders, fileSystem);
+  const lock = await target.lock();
   try {
     const { clusterId } = loaded.config.cluster;
     const storage = await openStored(path, clusterId);
     try {
-      const nodeId = place.nodeId() ?? loaded.config.nodeId ?? "unknown";
+      const nodeId = target.nodeId() ?? loaded.config.nodeId ?? "unknown";
       return await saveStorage(storage, { clusterId, nodeId }, file, io);
     } finally {
       await storage.close();
@@ -63,7 +63,7 @@ export async function saveStorage(
   origin: { readonly clusterId: string; readonly nodeId: string },
   file: string,
   io: Io,
-): Promise<Answer> {
+): Promise<CommandResult> {
   const reader = await storage.snapshot();
   const manifest = {
     ...origin,
@@ -93,8 +93,8 @@ async function save(
   open: () => Promise<AsyncIterable<Uint8Array>>,
   file: string,
   io: Io,
-): Promise<Answer> {
-  if (file === "-") return sendOn(open, io);
+): Promise<CommandResult> {
+  if (file === "-") return writeToStdout(open, io);
   if (!existsSync(dirname(file))) {
     const message = `the directory ${dirname(file)} does not exist`;
     throw new Failure(
@@ -104,23 +104,26 @@ async function save(
       "create the directory, or choose another path",
     );
   }
-  const draft = `${file}.partial-${process.pid}`;
+  const partial = `${file}.partial-${process.pid}`;
   try {
     const source = await open();
-    await write(source, draft, (bytes) => io.progress(`received ${bytesText(bytes)}`));
-    const facts = await proveSnapshot(draft, io);
-    renameSync(draft, file);
+    await write(source, partial, (bytes) => io.progress(`received ${bytesText(bytes)}`));
+    const info = await verifySnapshotFile(partial, io);
+    renameSync(partial, file);
     await nodeFileSystem().syncDirectory(dirname(file));
-    return factsAnswer(file, facts);
+    return snapshotResult(file, info);
   } finally {
-    rmSync(draft, { force: true });
+    rmSync(partial, { force: true });
   }
 }
 
 /**
  * Streams to standard output. Verification finishes last, so only the exit code reports its result.
  */
-async function sendOn(open: () => Promise<AsyncIterable<Uint8Array>>, io: Io): Promise<Answer> {
+async function writeToStdout(
+  open: () => Promise<AsyncIterable<Uint8Array>>,
+  io: Io,
+): Promise<CommandResult> {
   const { outBytes } = io;
   if (outBytes === undefined) {
     const next = "specify a file, or pipe the output into a program";
@@ -135,9 +138,9 @@ async function sendOn(open: () => Promise<AsyncIterable<Uint8Array>>, io: Io): P
       yield part;
     }
   }
-  const told = (bytes: number) => io.progress(`sent ${bytesText(bytes)}`);
-  const facts = await proveBytes(passed(), told);
-  return { ...factsAnswer("-", { ...facts, fileBytes }), isAside: true };
+  const onProgress = (bytes: number) => io.progress(`sent ${bytesText(bytes)}`);
+  const info = await verifySnapshotStream(passed(), onProgress);
+  return { ...snapshotResult("-", { ...info, fileBytes }), toStderr: true };
 }
 
 async function write(

@@ -35,12 +35,12 @@ export async function run(
  * A stub node that returns `body` for every request and records the requests. Closed after the
  * test.
  */
-export async function answeringNode(body: unknown) {
-  const asked: (readonly [method: string, url: string, body: string])[] = [];
+export async function stubNode(body: unknown) {
+  const requests: (readonly [method: string, url: string, body: string])[] = [];
   const server = createServer(async (request, reply) => {
     let text = "";
     for await (const chunk of request) text += chunk;
-    asked.push([request.method ?? "", request.url ?? "", text]);
+    requests.push([request.method ?? "", request.url ?? "", text]);
     reply.end(JSON.stringify(body));
   });
   onTestFinished(async () => {
@@ -49,5 +49,9 @@ export async function answeringNode(body: unknown) {
   });
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-  return { asked, url, ctl: (...args: readonly string[]) => run([...args, "--endpoint", url]) };
+  return {
+    asked: requests,
+    url,
+    ctl: (...args: readonly string[]) => run([...args, "--endpoint", url]),
+  };
 }

@@ -1,27 +1,27 @@
 import { EXIT } from "../exit-codes.js";
-import { type Answer, table } from "./answer.js";
+import { type CommandResult, table } from "./answer.js";
 import type { Client, Json } from "./client.js";
 import { list, show, unexpected } from "./shown.js";
 
 /** Longer than the node's own timeout for polling every member. */
-const UPGRADE_ANSWER_MS_MAX = 15_000;
+const UPGRADE_TIMEOUT_MS = 15_000;
 
 /** Shows the format level and what each member supports; exit 2 if one is not ready. */
-export async function upgradeStatus(client: Client): Promise<Answer> {
-  const answerMsMax = UPGRADE_ANSWER_MS_MAX;
-  return toAnswer(client, await client.json("/admin/upgrade", { answerMsMax }));
+export async function upgradeStatus(client: Client): Promise<CommandResult> {
+  const timeoutMs = UPGRADE_TIMEOUT_MS;
+  return toResult(client, await client.json("/admin/upgrade", { answerMsMax: timeoutMs }));
 }
 
 /** Raises the format level to the newest that all members support. */
-export async function upgradeFinish(client: Client): Promise<Answer> {
-  const ask = { method: "POST", body: {}, answerMsMax: UPGRADE_ANSWER_MS_MAX } as const;
-  const result = await client.json("/admin/upgrade/finish", ask);
-  const answer = toAnswer(client, result);
+export async function upgradeFinish(client: Client): Promise<CommandResult> {
+  const options = { method: "POST", body: {}, answerMsMax: UPGRADE_TIMEOUT_MS } as const;
+  const result = await client.json("/admin/upgrade/finish", options);
+  const status = toResult(client, result);
   const did = result.raised === true ? "raised" : "unchanged: already raised";
-  return { ...answer, text: `${did}\n${answer.text}` };
+  return { ...status, text: `${did}\n${status.text}` };
 }
 
-function toAnswer(client: Client, result: Json): Answer {
+function toResult(client: Client, result: Json): CommandResult {
   const { level, newest } = result;
   if (typeof level !== "number" || typeof newest !== "number") {
     throw unexpected(client, "/admin/upgrade");

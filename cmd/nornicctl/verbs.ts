@@ -1,28 +1,28 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { EXIT } from "../exit-codes.js";
-import { type Answer, bytesText, rangeText, table, timeText } from "./answer.js";
-import { type Client, type Json, SLOW_ANSWER_MS_MAX } from "./client.js";
+import { bytesText, type CommandResult, rangeText, table, timeText } from "./answer.js";
+import { type Client, type Json, SLOW_REQUEST_TIMEOUT_MS } from "./client.js";
 import type { Io } from "./io.js";
 import { membersText } from "./member-verbs.js";
 import { list, object, show, unexpected } from "./shown.js";
 
 /** Shows the role, log and known members of the contacted node; exit 2 if it is unhealthy. */
-export async function status(client: Client): Promise<Answer> {
+export async function status(client: Client): Promise<CommandResult> {
   const health = await client.json("/health", { alsoOk: [503] });
   if (typeof health.status !== "string") throw unexpected(client, "/health");
   const cluster = await client.json("/cluster/status");
   const log = await client.json("/admin/raft/state");
   const storage = await client.json("/admin/wal/position");
-  const well = health.status === "ok";
+  const isHealthy = health.status === "ok";
   const own = object(health.replication);
-  const facts = [
+  const rows = [
     ["node", show(own.node_id)],
     ["cluster", show(cluster.cluster_id)],
     ["mode", show(own.mode)],
     ["role", show(own.role)],
     ...pauseRow(own.failover_paused_until),
     ["state", own.reason ? `${show(own.state)}: ${show(own.reason)}` : show(own.state)],
-    ["healthy", show(well)],
+    ["healthy", show(isHealthy)],
     ["leader", leaderText(object(cluster.leader))],
     ["term", show(own.term)],
     ["log", `${rangeText(log.first_index, log.last_index)}, ${sizeText(log.log_bytes)}`],
@@ -34,11 +34,11 @@ export async function status(client: Client): Promise<Answer> {
     ["lag", `${show(own.lag_entries)} entries, ${show(own.lag_ms)} ms`],
   ];
   const members = membersText(list(cluster.members), 2);
-  const next = well ? "" : "next: nornicctl explain\n";
+  const next = isHealthy ? "" : "next: nornicctl explain\n";
   return {
-    exit: well ? EXIT.ok : EXIT.problemFound,
-    json: { endpoint: client.endpoint, healthy: well, health: own, cluster, log, storage },
-    text: `${table(facts)}${members && `\n${members}`}${next}`,
+    exit: isHealthy ? EXIT.ok : EXIT.problemFound,
+    json: { endpoint: client.endpoint, healthy: isHealthy, health: own, cluster, log, storage },
+    text: `${table(rows)}${members && `\n${members}`}${next}`,
   };
 }
 
@@ -56,7 +56,7 @@ function sizeText(bytes: unknown): string {
 }
 
 /** Shows the replication lag of this node and its peers; exit 2 if one exceeds `max`. */
-export async function lag(client: Client, max: number | undefined): Promise<Answer> {
+export async function lag(client: Client, max: number | undefined): Promise<CommandResult> {
   const body = await client.json("/admin/replication/lag");
   if (typeof body.lag_entries !== "number") throw unexpected(client, "/admin/replication/lag");
   const peers = list(body.peers);
@@ -85,7 +85,7 @@ export async function lag(client: Client, max: number | undefined): Promise<Answ
 }
 
 /** Lists the persisted role changes and the events since startup, oldest first. */
-export async function history(client: Client, limit: number | undefined): Promise<Answer> {
+export async function history(client: Client, limit: number | undefined): Promise<CommandResult> {
   const body = await client.json("/admin/history");
   if (!Array.isArray(body.events)) throw unexpected(client, "/admin/history");
   const last = (all: readonly Json[]) =>
@@ -99,7 +99,7 @@ export async function history(client: Client, limit: number | undefined): Promis
     show(event.kind),
     eventText(event),
   ]);
-  const kept = failovers.map((event) => [at(event), wordsOf(event.event), causeText(event)]);
+  const kept = failovers.map((event) => [at(event), eventLabel(event.event), causeText(event)]);
   const since = rows.length === 0 ? "no events yet\n" : table(rows);
   return {
     exit: EXIT.ok,
@@ -127,7 +127,7 @@ const EVENTS: Readonly<Record<string, string>> = {
   fenced: "refuses writes",
 };
 
-function wordsOf(event: unknown): string {
+function eventLabel(event: unknown): string {
   return EVENTS[String(event)] ?? show(event).replaceAll("_", " ");
 }
 
@@ -152,7 +152,7 @@ function eventText(event: Json): string {
 }
 
 /** Verifies the stored data against its checksums and across replicas; exit 2 on a mismatch. */
-export async function verify(client: Client, io: Io): Promise<Answer> {
+export async function verify(client: Client, io: Io): Promise<CommandResult> {
   const body = await verified(client, io);
   if (typeof body.equal !== "boolean") throw unexpected(client, "/admin/verify");
   const at = `at index ${show(object(body.position).index)}`;
@@ -172,19 +172,19 @@ export async function verify(client: Client, io: Io): Promise<Answer> {
 }
 
 /** Interval between progress polls. */
-const LOOK_MS = 5_000;
+const POLL_INTERVAL_MS = 5_000;
 
 /** Waits beyond the request timeout for as long as the node reports progress. */
 async function verified(client: Client, io: Io): Promise<Json> {
-  const ask = { method: "POST", answerMsMax: SLOW_ANSWER_MS_MAX } as const;
+  const options = { method: "POST", answerMsMax: SLOW_REQUEST_TIMEOUT_MS } as const;
   let isOpen = true;
   let wasReading = false;
-  const asked = client.json("/admin/verify", ask).finally(() => {
+  const request = client.json("/admin/verify", options).finally(() => {
     isOpen = false;
   });
-  const answer = asked.catch((error: unknown) => error);
+  const settled = request.catch((error: unknown) => error);
   for (;;) {
-    const early = await Promise.race([answer, pause(LOOK_MS, undefined, { ref: false })]);
+    const early = await Promise.race([settled, pause(POLL_INTERVAL_MS, undefined, { ref: false })]);
     if (early !== undefined && !(early instanceof Error)) return early as Json;
     if (early !== undefined && !wasReading) throw early;
     // Older versions do not report progress.
@@ -193,9 +193,9 @@ async function verified(client: Client, io: Io): Promise<Json> {
       wasReading = true;
       const { read, of } = state;
       io.progress(`${show(read)} of ${show(of)} nodes and edges read`);
-      if (!isOpen) await pause(LOOK_MS);
+      if (!isOpen) await pause(POLL_INTERVAL_MS);
     } else if (!isOpen) {
-      return state?.report === undefined ? asked : object(state.report);
+      return state?.report === undefined ? request : object(state.report);
     }
   }
 }

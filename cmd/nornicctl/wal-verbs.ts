@@ -1,15 +1,15 @@
 import { nodeFileSystem } from "../../pkg/runtime/node/index.js";
 import { cutLog, type LogInfo, verifyLog } from "../../pkg/wal/index.js";
-import { type DataFolders, logFolder } from "../../pkg/wiring/index.js";
+import { type DataDirectories, walDirectory } from "../../pkg/wiring/index.js";
 import { EXIT } from "../exit-codes.js";
-import { type Answer, bytesText, rangeText, table } from "./answer.js";
+import { bytesText, type CommandResult, rangeText, table } from "./answer.js";
 import { Failure } from "./failure.js";
 import type { Io } from "./io.js";
 
 const AFTER_CUT = `next: start the node; if it reports that its storage is ahead of its log:\nnornicctl snapshot save --offline FILE && nornicctl snapshot restore --force FILE\n`;
 
 /** Shows the state and segments of a stopped node's WAL. Read-only. */
-export function walInfo(folders: DataFolders, io: Io): Answer {
+export function walInfo(folders: DataDirectories, io: Io): CommandResult {
   const info = read(folders, io);
   const segments = info.segments.map(({ segment, base, sizeBytes }) => [
     segment,
@@ -18,15 +18,15 @@ export function walInfo(folders: DataFolders, io: Io): Answer {
   ]);
   return {
     exit: EXIT.ok,
-    json: { directory: logFolder(folders), ...info },
-    text: `${table(facts(folders, info))}\n${table([["segment", "from", "size"], ...segments])}`,
+    json: { directory: walDirectory(folders), ...info },
+    text: `${table(summaryRows(folders, info))}\n${table([["segment", "from", "size"], ...segments])}`,
   };
 }
 
 /** Verifies every record in a stopped node's WAL; exit 2 if one is corrupt. */
-export function walVerify(folders: DataFolders, io: Io): Answer {
+export function walVerify(folders: DataDirectories, io: Io): CommandResult {
   const info = read(folders, io);
-  const directory = logFolder(folders);
+  const directory = walDirectory(folders);
   const found = info.problems.map(({ segment, offset, reason, kind }) => {
     const next =
       kind === "torn"
@@ -34,26 +34,30 @@ export function walVerify(folders: DataFolders, io: Io): Answer {
         : `restore this node from its peers or a snapshot; failing that, copy the directory and run: nornicctl wal verify --cut ${segment}:${offset}`;
     return `${kind}: ${segment} at byte ${offset}: ${reason}\nnext: ${next}\n`;
   });
-  const well = info.state !== "damaged";
+  const isValid = info.state !== "damaged";
   return {
-    exit: well ? EXIT.ok : EXIT.problemFound,
-    json: { directory, ok: well, ...info },
-    text: `${table(facts(folders, info))}${found.join("")}${well ? "the log is valid\n" : ""}`,
+    exit: isValid ? EXIT.ok : EXIT.problemFound,
+    json: { directory, ok: isValid, ...info },
+    text: `${table(summaryRows(folders, info))}${found.join("")}${isValid ? "the log is valid\n" : ""}`,
   };
 }
 
 /** Truncates the WAL at SEGMENT:BYTE, then verifies it. */
-export async function walCut(folders: DataFolders, place: string, io: Io): Promise<Answer> {
-  const [, segment, digits] = /^([^:/\\]+):(\d{1,15})$/.exec(place) ?? [];
+export async function walCut(
+  folders: DataDirectories,
+  location: string,
+  io: Io,
+): Promise<CommandResult> {
+  const [, segment, digits] = /^([^:/\\]+):(\d{1,15})$/.exec(location) ?? [];
   if (segment === undefined || digits === undefined) {
     throw new Failure(
       EXIT.usage,
       "USAGE",
-      `--cut ${JSON.stringify(place)}: expected SEGMENT:BYTE`,
+      `--cut ${JSON.stringify(location)}: expected SEGMENT:BYTE`,
       "nornicctl wal verify shows the segment and offset",
     );
   }
-  const directory = logFolder(folders);
+  const directory = walDirectory(folders);
   requireLog(directory);
   const log = { directory, fileSystem: nodeFileSystem() };
   const kept = await cutLog(log, { segment, offset: Number(digits) });
@@ -65,8 +69,8 @@ export async function walCut(folders: DataFolders, place: string, io: Io): Promi
   };
 }
 
-function read(folders: DataFolders, io: Io): LogInfo {
-  const directory = logFolder(folders);
+function read(folders: DataDirectories, io: Io): LogInfo {
+  const directory = walDirectory(folders);
   requireLog(directory);
   return verifyLog({ directory, fileSystem: nodeFileSystem() }, (segment, sizeBytes) =>
     io.progress(`reading ${segment} (${bytesText(sizeBytes)})`),
@@ -86,10 +90,10 @@ export function requireLog(directory: string): void {
   );
 }
 
-function facts(folders: DataFolders, info: LogInfo): string[][] {
+function summaryRows(folders: DataDirectories, info: LogInfo): string[][] {
   const { hardState, last } = info;
   return [
-    ["directory", logFolder(folders)],
+    ["directory", walDirectory(folders)],
     ["cluster", info.clusterId ?? "-"],
     ["state", info.state],
     ["entries", rangeText(info.firstIndex, last.index)],

@@ -12,41 +12,41 @@ import {
 import type { Logger } from "../../pkg/runtime/index.js";
 import { describeError } from "./describe-error.js";
 
-export interface ReloadingParts {
+export interface ConfigReloaderDeps {
   /** Loads the settings and validates the files they refer to. */
   readonly load: () => LoadedConfig;
   readonly started: LoadedConfig;
   readonly logger: Logger;
   /** Applies the settings atomically: on rejection nothing has changed. */
-  readonly use: (config: Config) => Promise<void>;
+  readonly apply: (config: Config) => Promise<void>;
 }
 
 /** Reloads the settings of a running server and logs what changed. */
-export class Reloading {
-  readonly #parts: ReloadingParts;
+export class ConfigReloader {
+  readonly #deps: ConfigReloaderDeps;
   #last: LoadedConfig;
   #files: ReadonlyMap<SettingName, string>;
   #running: Promise<void> = Promise.resolve();
 
-  constructor(parts: ReloadingParts) {
-    this.#parts = parts;
-    this.#last = parts.started;
-    this.#files = digests(parts.started);
+  constructor(deps: ConfigReloaderDeps) {
+    this.#deps = deps;
+    this.#last = deps.started;
+    this.#files = digests(deps.started);
   }
 
   /** Reloads are serialized. Never rejects. */
-  again(): Promise<void> {
-    this.#running = this.#running.then(() => this.#again());
+  reload(): Promise<void> {
+    this.#running = this.#running.then(() => this.#reload());
     return this.#running;
   }
 
-  async #again(): Promise<void> {
-    const { load, started, logger, use } = this.#parts;
+  async #reload(): Promise<void> {
+    const { load, started, logger, apply } = this.#deps;
     try {
       const now = load();
       const files = digests(now);
-      await use(now.config);
-      const { live, atStart } = changedSettings({ started, last: this.#last }, now);
+      await apply(now.config);
+      const { live, needsRestart: atStart } = changedSettings({ started, last: this.#last }, now);
       const renewed = LIVE_FILES.filter((name) => this.#files.get(name) !== files.get(name));
       this.#last = now;
       this.#files = files;

@@ -1,14 +1,14 @@
 import { type Config, type LoadedConfig, renderProblems } from "../../pkg/config/index.js";
 import { ReplicationError } from "../../pkg/replication/index.js";
 import type { Logger } from "../../pkg/runtime/index.js";
-import { limitGarbage, linesForPeople, pinoLogger } from "../../pkg/runtime/node/index.js";
+import { pinoLogger, prettyFormat, tuneGarbageCollector } from "../../pkg/runtime/node/index.js";
 import type { RunningServer } from "../../pkg/server/index.js";
 import { EXIT, type ExitCode } from "../exit-codes.js";
 import { describeError } from "./describe-error.js";
-import { Reloading } from "./reloading.js";
+import { ConfigReloader } from "./reloading.js";
 
 /** Timeout for a graceful shutdown. A supervisor would kill the process soon after. */
-const STOP_MS_MAX = 10_000;
+const SHUTDOWN_TIMEOUT_MS = 10_000;
 
 /**
  * Runs the server until a signal or a fatal error.
@@ -19,14 +19,13 @@ export async function serve(load: () => LoadedConfig): Promise<ExitCode> {
   const started = load();
   const { config, origins, warnings } = started;
   const { level } = config.log;
-  const isWatched = process.stderr.isTTY && origins.get("log.format")?.source === "default";
-  const format = isWatched ? "pretty" : config.log.format;
+  const isInteractive = process.stderr.isTTY && origins.get("log.format")?.source === "default";
+  const format = isInteractive ? "pretty" : config.log.format;
   const { logger, setLevel } = pinoLogger({
     level,
-    format:
-      format === "pretty" ? await linesForPeople({ colors: process.stderr.isTTY }) : undefined,
+    format: format === "pretty" ? await prettyFormat({ colors: process.stderr.isTTY }) : undefined,
   });
-  dieOnSurprise(logger);
+  exitOnUncaughtError(logger);
   // A closed stdout pipe must not kill the server.
   process.stdout.on("error", () => {});
   for (const warning of warnings)
@@ -40,33 +39,33 @@ export async function serve(load: () => LoadedConfig): Promise<ExitCode> {
       : EXIT.failed;
   });
   if (typeof server === "number") return exitWith(server);
-  limitGarbage();
-  const reloading = new Reloading({
+  tuneGarbageCollector();
+  const reloader = new ConfigReloader({
     load,
     started,
     logger,
-    use: async (next) => {
+    apply: async (next) => {
       await server.reload(next);
       setLevel(next.log.level);
     },
   });
-  process.on("SIGHUP", () => void reloading.again());
+  process.on("SIGHUP", () => void reloader.reload());
   const bolt = server.boltUrl === null ? "" : `, Bolt at ${server.boltUrl}`;
   const sql = server.sqlUrl === null ? "" : `, SQL at ${server.sqlUrl}`;
   logger.log("info", "serving", `HTTP at ${server.httpUrl ?? "(off)"}${bolt}${sql}; Ctrl-C stops`);
   // Written last, so a launcher that waits for this line finds the startup log complete.
   process.stdout.write(
-    process.stdout.isTTY ? greeting(server, config) : listeningLine(server, config),
+    process.stdout.isTTY ? banner(server, config) : listeningLine(server, config),
   );
   const failure = await Promise.race([signalled.then(() => undefined), server.failed]);
   const forced = setTimeout(() => {
     logger.log(
       "error",
       "stop_forced",
-      `Shutdown timed out after ${STOP_MS_MAX / 1_000} s: exiting now. No acknowledged write is lost`,
+      `Shutdown timed out after ${SHUTDOWN_TIMEOUT_MS / 1_000} s: exiting now. No acknowledged write is lost`,
     );
     process.exit(EXIT.internal);
-  }, STOP_MS_MAX);
+  }, SHUTDOWN_TIMEOUT_MS);
   try {
     await server.close();
   } catch (error) {
@@ -93,10 +92,7 @@ function listeningLine(server: RunningServer, config: Config): string {
 }
 
 /** The startup banner for a terminal. */
-function greeting(
-  { httpUrl, boltUrl, sqlUrl, nodeId }: RunningServer,
-  { dataDir }: Config,
-): string {
+function banner({ httpUrl, boltUrl, sqlUrl, nodeId }: RunningServer, { dataDir }: Config): string {
   const rows = [
     ["HTTP", httpUrl],
     ["Bolt", boltUrl],
@@ -122,7 +118,7 @@ function exitWith(code: ExitCode): never {
  * Signals within this window count as one: a launcher forwards the signal that the terminal already
  * sent to the whole process group.
  */
-const SAME_WISH_MS = 1_000;
+const DUPLICATE_SIGNAL_MS = 1_000;
 
 function onceSignalled(logger: Logger): Promise<void> {
   return new Promise((resolve) => {
@@ -134,7 +130,7 @@ function onceSignalled(logger: Logger): Promise<void> {
           firstMs = nowMs;
           logger.log("info", "stopping", `${signal}: finishing in-flight requests`);
           resolve();
-        } else if (nowMs - firstMs > SAME_WISH_MS) {
+        } else if (nowMs - firstMs > DUPLICATE_SIGNAL_MS) {
           logger.log("warn", "stop_forced", `${signal} again: stopping immediately`);
           process.exit(EXIT.failed);
         }
@@ -144,7 +140,7 @@ function onceSignalled(logger: Logger): Promise<void> {
 }
 
 /** FC-181: exit on an uncaught error instead of continuing in an inconsistent state. */
-function dieOnSurprise(logger: Logger): void {
+function exitOnUncaughtError(logger: Logger): void {
   const die = (error: unknown) => {
     const stack = error instanceof Error ? (error.stack ?? error.message) : String(error);
     logger.log("error", "internal_error", stack);

@@ -19,7 +19,7 @@ import {
   type RunningWitness,
 } from "../../pkg/wiring/index.js";
 
-const REQUEST_MS_MAX = 5_000;
+const REQUEST_TIMEOUT_MS = 5_000;
 const CONNECTIONS_MAX = 64;
 
 /** @throws if startup fails, after closing whatever had started */
@@ -103,13 +103,13 @@ async function listen(config: Config, { witness, metricsText, authenticator }: P
     ["/readyz", ["text/plain", () => "ok\n"]],
     ["/metrics", ["text/plain; version=0.0.4", metricsText]],
   ]);
-  const answer: RequestListener = async (request, response) => {
+  const handler: RequestListener = async (request, response) => {
     const refused = guard.check(request.headers) ?? refusal(request);
     if (refused !== undefined) {
       const { status } = PROBLEMS[refused.code];
-      const ask = status === 401 ? { "www-authenticate": 'Basic realm="nornic"' } : {};
+      const challenge = status === 401 ? { "www-authenticate": 'Basic realm="nornic"' } : {};
       const { hint } = refused.details;
-      response.writeHead(status, { "content-type": "text/plain", ...ask });
+      response.writeHead(status, { "content-type": "text/plain", ...challenge });
       response.end(`${refused.code}: ${refused.message}${hint ? `; ${hint}` : ""}\n`);
       return;
     }
@@ -125,9 +125,9 @@ async function listen(config: Config, { witness, metricsText, authenticator }: P
     response.end(request.method === "HEAD" ? undefined : body);
   };
   const tls = clientTlsOf(config);
-  const server = tls === undefined ? createServer(answer) : createTlsServer(tls, answer);
-  server.requestTimeout = REQUEST_MS_MAX;
-  server.headersTimeout = REQUEST_MS_MAX;
+  const server = tls === undefined ? createServer(handler) : createTlsServer(tls, handler);
+  server.requestTimeout = REQUEST_TIMEOUT_MS;
+  server.headersTimeout = REQUEST_TIMEOUT_MS;
   server.maxConnections = CONNECTIONS_MAX;
   const { host, port } = config.http.address;
   await new Promise<void>((resolve, reject) => {

@@ -7,7 +7,7 @@ export interface ChangedSettings {
   /** Applied to the running node. */
   readonly live: readonly SettingName[];
   /** Take effect only after a restart. */
-  readonly atStart: readonly SettingName[];
+  readonly needsRestart: readonly SettingName[];
 }
 
 /**
@@ -23,7 +23,7 @@ export function changedSettings(
   const isLive = (name: SettingName) => settingOf(name).live === true;
   return {
     live: SETTING_NAMES.filter(isLive).filter(differs(last)),
-    atStart: SETTING_NAMES.filter((name) => !isLive(name)).filter(differs(started)),
+    needsRestart: SETTING_NAMES.filter((name) => !isLive(name)).filter(differs(started)),
   };
 }
 

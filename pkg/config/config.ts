@@ -73,7 +73,7 @@ export interface RaftConfig {
 }
 
 /** Snapshot, log retention and commit settings that apply to every mode. */
-export interface LogKeepingConfig {
+export interface LogRetentionConfig {
   readonly snapshotIntervalMs: number;
   readonly snapshotThresholdEntries: number;
   readonly trailingEntries: number;
@@ -150,7 +150,7 @@ export interface Config {
     readonly format: "json" | "pretty";
   };
   readonly cluster: ClusterConfig;
-  readonly logKeeping: LogKeepingConfig;
+  readonly logKeeping: LogRetentionConfig;
   readonly raft: RaftConfig;
   readonly ha: HaConfig;
   readonly region: RegionConfig;

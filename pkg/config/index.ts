@@ -24,7 +24,7 @@ export type {
   Config,
   EndpointConfig,
   HaConfig,
-  LogKeepingConfig,
+  LogRetentionConfig,
   RaftConfig,
   RegionConfig,
   TlsConfig,

@@ -121,14 +121,14 @@ export const text: Kind<string> = {
  * Paths that rely on shell expansion. Env files and YAML do not expand them, so the data would land
  * in a directory named `~` or `"`, outside the intended volume.
  */
-const MEANT_FOR_A_SHELL = /^(["'~]|\$[A-Za-z_{(]|%[A-Za-z_]+%)/;
+const SHELL_SYNTAX = /^(["'~]|\$[A-Za-z_{(]|%[A-Za-z_]+%)/;
 
 export const path: Kind<string> = {
   name: "path",
   allowed:
     "a path that does not start with a quote, ~ or $NAME (use ./~ for a directory of that name)",
   schema: { type: "string", minLength: 1, maxLength: 4096 },
-  parse: (given) => (MEANT_FOR_A_SHELL.test(given) ? undefined : text.parse(given)),
+  parse: (given) => (SHELL_SYNTAX.test(given) ? undefined : text.parse(given)),
   format: String,
 };
 
@@ -182,8 +182,8 @@ export const network: Kind<string> = {
   parse(given) {
     const [address = "", bits = "0", ...rest] = given.split("/");
     const bitsMax = isIP(address) === 6 ? 128 : 32;
-    const isRight = isIP(address) !== 0 && /^\d{1,3}$/.test(bits) && Number(bits) <= bitsMax;
-    return isRight && rest.length === 0 ? given : undefined;
+    const isValid = isIP(address) !== 0 && /^\d{1,3}$/.test(bits) && Number(bits) <= bitsMax;
+    return isValid && rest.length === 0 ? given : undefined;
   },
   format: String,
 };

@@ -408,7 +408,7 @@ describe("loadConfig", () => {
       live: ["cluster.secret"],
       atStart: ["http.enabled"],
     });
-    expect(changedSettings({ started, last }, started).atStart).toEqual([]);
+    expect(changedSettings({ started, last }, started).needsRestart).toEqual([]);
   });
 
   it("CF-25 a previous secret requires the new one, the minimum length and a single source", () => {

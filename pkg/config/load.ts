@@ -3,7 +3,7 @@ import { buildConfig, type Config } from "./config.js";
 import { OTHER_VARIABLES, readEnvironment } from "./environment.js";
 import { isMisspelling, nearestName } from "./nearest.js";
 import { whyNoEffect } from "./no-effect.js";
-import { OTHER_NAMES, ownWord, takenAs } from "./other-names.js";
+import { aliasNotice, canonicalValue, VARIABLE_ALIASES } from "./other-names.js";
 import { ConfigError, type Problem } from "./problem.js";
 import { readYaml } from "./read-yaml.js";
 import { advertisedAddress, checkRules } from "./rules.js";
@@ -45,13 +45,13 @@ export interface LoadedConfig {
   readonly warnings: readonly Problem[];
 }
 
-interface GivenText {
+interface RawValue {
   readonly text: string;
   readonly origin: Origin;
 }
 
 interface Sources {
-  readonly given: Map<SettingName, GivenText>;
+  readonly given: Map<SettingName, RawValue>;
   readonly problems: Problem[];
   readonly warnings: Problem[];
 }
@@ -62,24 +62,24 @@ interface Sources {
  */
 export function loadConfig(options: LoadOptions = {}): LoadedConfig {
   const sources: Sources = { given: new Map(), problems: [], warnings: [] };
-  gatherFile(options, sources);
-  gatherEnvironment(options, sources);
-  gatherFlags(options, sources);
-  gatherOverrides(options, sources);
-  translateWords(sources);
-  const { values, origins, broken } = parseAll(sources);
+  collectFile(options, sources);
+  collectEnvironment(options, sources);
+  collectFlags(options, sources);
+  collectOverrides(options, sources);
+  resolveValueAliases(sources);
+  const { values, origins, invalid } = parseAll(sources);
   const spelling = (setting: SettingName) => environmentName(setting);
   const place = (setting: SettingName) => {
     const origin = origins.get(setting)!;
     return origin.source === "default" ? environmentName(setting) : origin.detail;
   };
-  for (const breach of checkRules(values, spelling)) {
-    if (broken.has(breach.setting)) continue;
-    const problem = about(breach.setting, place(breach.setting), sources, breach.sentence);
-    (breach.warning ? sources.warnings : sources.problems).push(problem);
+  for (const violation of checkRules(values, spelling)) {
+    if (invalid.has(violation.setting)) continue;
+    const problem = about(violation.setting, place(violation.setting), sources, violation.sentence);
+    (violation.warning ? sources.warnings : sources.problems).push(problem);
   }
   for (const setting of sources.given.keys()) {
-    const sentence = broken.has(setting) ? undefined : whyNoEffect(setting, values);
+    const sentence = invalid.has(setting) ? undefined : whyNoEffect(setting, values);
     if (sentence === undefined) continue;
     sources.warnings.push(about(setting, place(setting), sources, sentence));
   }
@@ -103,10 +103,15 @@ export function loadConfig(options: LoadOptions = {}): LoadedConfig {
   return { config, values, origins, warnings: sources.warnings };
 }
 
-function about(setting: SettingName, spelt: string, sources: Sources, sentence: string): Problem {
+function about(
+  setting: SettingName,
+  displayName: string,
+  sources: Sources,
+  sentence: string,
+): Problem {
   const given = sources.given.get(setting)?.text ?? null;
   const allowed = settingOf(setting).kind.allowed;
-  return { setting: spelt, given: redact(setting, given), allowed, nearest: null, sentence };
+  return { setting: displayName, given: redact(setting, given), allowed, nearest: null, sentence };
 }
 
 function redact(setting: SettingName, given: string | null): string | null {
@@ -127,7 +132,7 @@ function isSettingName(text: string): text is SettingName {
   return (SETTING_NAMES as readonly string[]).includes(text);
 }
 
-function gatherFile(options: LoadOptions, { given, problems, warnings }: Sources): void {
+function collectFile(options: LoadOptions, { given, problems, warnings }: Sources): void {
   if (!options.file) return;
   const { text, path: file } = options.file;
   if (text.trim() === "") {
@@ -156,7 +161,7 @@ function gatherFile(options: LoadOptions, { given, problems, warnings }: Sources
   }
 }
 
-function gatherEnvironment(options: LoadOptions, sources: Sources): void {
+function collectEnvironment(options: LoadOptions, sources: Sources): void {
   const { given, problems, warnings } = sources;
   const names = new Map(SETTING_NAMES.map((setting) => [environmentName(setting), setting]));
   const known = [...names.keys(), ...OTHER_VARIABLES];
@@ -167,7 +172,7 @@ function gatherEnvironment(options: LoadOptions, sources: Sources): void {
     const setting = names.get(variable);
     if (setting) {
       given.set(setting, { text, origin: { source: "environment", detail: variable } });
-    } else if (Object.hasOwn(OTHER_NAMES, variable)) {
+    } else if (Object.hasOwn(VARIABLE_ALIASES, variable)) {
       others.push(variable);
     } else if (!OTHER_VARIABLES.includes(variable)) {
       const problem = unknown(variable, known, "variable");
@@ -176,12 +181,12 @@ function gatherEnvironment(options: LoadOptions, sources: Sources): void {
       (refused ? problems : warnings).push(problem);
     }
   }
-  for (const variable of others) takeOther(variable, variables.get(variable) ?? "", sources);
+  for (const variable of others) collectAlias(variable, variables.get(variable) ?? "", sources);
 }
 
 /** Accepts a NornicDB alias. The canonical variable may also be set if both values are equal. */
-function takeOther(variable: string, text: string, sources: Sources): void {
-  const setting = OTHER_NAMES[variable]!;
+function collectAlias(variable: string, text: string, sources: Sources): void {
+  const setting = VARIABLE_ALIASES[variable]!;
   const own = sources.given.get(setting);
   const note = (sentence: string): Problem => {
     return { setting: variable, given: null, allowed: null, nearest: null, sentence };
@@ -191,12 +196,12 @@ function takeOther(variable: string, text: string, sources: Sources): void {
     return;
   }
   sources.given.set(setting, { text, origin: { source: "environment", detail: variable } });
-  sources.warnings.push(note(takenAs(setting)));
+  sources.warnings.push(note(aliasNotice(setting)));
 }
 
-function translateWords({ given, warnings }: Sources): void {
+function resolveValueAliases({ given, warnings }: Sources): void {
   for (const [setting, { text, origin }] of given) {
-    const own = ownWord(setting, text.trim());
+    const own = canonicalValue(setting, text.trim());
     if (own === undefined) continue;
     given.set(setting, { text: own, origin });
     const sentence = `${text.trim()} is an alias of ${own}`;
@@ -204,7 +209,7 @@ function translateWords({ given, warnings }: Sources): void {
   }
 }
 
-function gatherFlags(options: LoadOptions, { given, problems }: Sources): void {
+function collectFlags(options: LoadOptions, { given, problems }: Sources): void {
   const names = new Map<string, SettingName>();
   for (const setting of SETTING_NAMES) {
     const { flag } = settingOf(setting);
@@ -219,7 +224,7 @@ function gatherFlags(options: LoadOptions, { given, problems }: Sources): void {
   }
 }
 
-function gatherOverrides(options: LoadOptions, { given, problems }: Sources): void {
+function collectOverrides(options: LoadOptions, { given, problems }: Sources): void {
   for (const [key, value] of Object.entries(options.overrides ?? {})) {
     if (value === undefined) continue;
     const origin = { source: "option", detail: key } as const;
@@ -232,7 +237,7 @@ function gatherOverrides(options: LoadOptions, { given, problems }: Sources): vo
 interface Parsed {
   readonly values: Values;
   readonly origins: Map<SettingName, Origin>;
-  readonly broken: ReadonlySet<SettingName>;
+  readonly invalid: ReadonlySet<SettingName>;
 }
 
 /** An invalid value is replaced by its default, so that the constraints can still be checked. */
@@ -242,7 +247,7 @@ function parseAll({ given, problems }: Sources): Parsed {
   const reader = envVar.from(texts, { asSetting: parseText });
   const values: Record<string, unknown> = {};
   const origins = new Map<SettingName, Origin>();
-  const broken = new Set<SettingName>();
+  const invalid = new Set<SettingName>();
   for (const name of SETTING_NAMES) {
     const setting = settingOf(name);
     const source = given.get(name);
@@ -252,11 +257,11 @@ function parseAll({ given, problems }: Sources): Parsed {
     try {
       values[name] = reader.get(name).asSetting(name);
     } catch {
-      broken.add(name);
+      invalid.add(name);
       problems.push(badValue(name, source));
     }
   }
-  return { values: values as unknown as Values, origins, broken };
+  return { values: values as unknown as Values, origins, invalid };
 }
 
 function parseText(text: string, name: SettingName): unknown {
@@ -267,7 +272,7 @@ function parseText(text: string, name: SettingName): unknown {
   return value;
 }
 
-function badValue(name: SettingName, source: GivenText): Problem {
+function badValue(name: SettingName, source: RawValue): Problem {
   const { kind } = settingOf(name);
   const { allowed } = kind;
   const given = redact(name, source.text);

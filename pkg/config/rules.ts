@@ -2,7 +2,7 @@ import { formatHostPort, type HostPort, isLoopback, isWildcard } from "./address
 import type { SettingName, Values } from "./settings.js";
 
 /** A violated constraint between settings, attributed to the setting that is easiest to change. */
-export interface Breach {
+export interface Violation {
   readonly setting: SettingName;
   readonly sentence: string;
   readonly warning?: true;
@@ -18,23 +18,23 @@ const HA_NODES_MAX = 15;
 type Report = (setting: SettingName, sentence: string, warning?: true) => void;
 
 /** Checks the constraints between settings. `name` formats a setting's name for messages. */
-export function checkRules(v: Values, name: (setting: SettingName) => string): Breach[] {
-  const breaches: Breach[] = [];
+export function checkRules(v: Values, name: (setting: SettingName) => string): Violation[] {
+  const violations: Violation[] = [];
   const report: Report = (setting, sentence, warning) =>
-    breaches.push({ setting, sentence, ...(warning ? { warning } : {}) });
+    violations.push({ setting, sentence, ...(warning ? { warning } : {}) });
   const mode = v["cluster.mode"];
   checkFrontends(v, report, name);
   checkSecrets(v, report, name);
   if (v.witness) {
     checkWitness(v, report, name);
-    return breaches;
+    return violations;
   }
-  if (mode === "standalone") return breaches;
+  if (mode === "standalone") return violations;
   checkReachability(v, report, name);
   if (mode === "raft" || mode === "multi_region") checkRaft(v, report, name);
   if (mode === "ha_standby") checkHa(v, report, name);
   if (mode === "multi_region") checkRegions(v, report, name);
-  return breaches;
+  return violations;
 }
 
 function checkWitness(v: Values, report: Report, name: (s: SettingName) => string): void {
@@ -59,8 +59,8 @@ function checkFrontends(v: Values, report: Report, name: (s: SettingName) => str
     const address = v[setting];
     const isOpen = v.auth.kind === "none" && v.auth_tokens_file === null;
     if (isOpen && !isLoopback(address.host)) {
-      const cure = `set ${name("auth")} to user:password or listen on 127.0.0.1`;
-      report(setting, `accepts remote connections without authentication; ${cure}`, true);
+      const remedy = `set ${name("auth")} to user:password or listen on 127.0.0.1`;
+      report(setting, `accepts remote connections without authentication; ${remedy}`, true);
     }
     const advertise = v[`${program}.advertise_addr`];
     if (advertise && isWildcard(advertise.host)) {

@@ -53,12 +53,12 @@ export type Parameters = { readonly [name: string]: unknown };
 
 /** Properties as JavaScript values, including `Date`, `bigint`, arrays and objects. */
 export type PlainProperties = { readonly [name: string]: unknown };
-type Shown<T, P = { readonly [name: string]: Plain }> = Omit<T, "properties"> & {
+type WithPlainProperties<T, P = { readonly [name: string]: Plain }> = Omit<T, "properties"> & {
   readonly properties: P;
 };
 /** @typeParam P - the type of the properties; not checked at run time */
-export type PlainNode<P = { readonly [name: string]: Plain }> = Shown<GraphNode, P>;
-export type PlainEdge<P = { readonly [name: string]: Plain }> = Shown<GraphEdge, P>;
+export type PlainNode<P = { readonly [name: string]: Plain }> = WithPlainProperties<GraphNode, P>;
+export type PlainEdge<P = { readonly [name: string]: Plain }> = WithPlainProperties<GraphEdge, P>;
 type ToPlain<O> = O extends { readonly properties?: Properties }
   ? Omit<O, "properties"> & { readonly properties?: PlainProperties }
   : O;
@@ -96,7 +96,7 @@ export interface Transaction {
   query<R = PlainRecord>(text: string, parameters?: Parameters): Promise<R[]>;
 }
 
-export interface GraphParts {
+export interface GraphDeps {
   readonly service: Service;
   readonly queries: Queries;
   readonly replicator: Replicator;
@@ -110,7 +110,7 @@ const EXACT = { kind: "json", jsonFormat: "exact" } as const;
 /**
  * Maximum attempts of a transaction that fails with a transient error, such as a write conflict.
  */
-const TRANSACTION_RUNS_MAX = 10;
+const TRANSACTION_ATTEMPTS_MAX = 10;
 
 /**
  * A graph embedded in this process, standalone or as a member of a cluster. When a write resolves,
@@ -125,15 +125,15 @@ export class Graph implements AsyncDisposable {
   readonly httpUrl: string | null;
   /** The PostgreSQL URL; null unless `sql.enabled` is set. */
   readonly sqlUrl: string | null;
-  readonly #parts: GraphParts;
+  readonly #deps: GraphDeps;
   #closing: Promise<void> | undefined;
 
-  constructor(parts: GraphParts) {
-    this.#parts = parts;
-    this.replicator = parts.replicator;
-    this.boltUrl = parts.boltUrl;
-    this.httpUrl = parts.httpUrl ?? null;
-    this.sqlUrl = parts.sqlUrl ?? null;
+  constructor(deps: GraphDeps) {
+    this.#deps = deps;
+    this.replicator = deps.replicator;
+    this.boltUrl = deps.boltUrl;
+    this.httpUrl = deps.httpUrl ?? null;
+    this.sqlUrl = deps.sqlUrl ?? null;
   }
 
   /** Creates or replaces a node. */
@@ -191,23 +191,23 @@ export class Graph implements AsyncDisposable {
 
   /** Applies the operations atomically. */
   async write(operations: readonly PlainOperation[], options?: WriteOptions): Promise<WriteResult> {
-    return this.#parts.service.write(operations.map(toStoredOperation), options);
+    return this.#deps.service.write(operations.map(toStoredOperation), options);
   }
 
   async get<P = PlainNode["properties"]>(
     id: string,
     options?: ReadOptions,
   ): Promise<PlainNode<P> | undefined> {
-    const { value } = await this.#parts.service.getNode(id, options);
-    return value && shown<GraphNode, P>(value);
+    const { value } = await this.#deps.service.getNode(id, options);
+    return value && toPlainEntity<GraphNode, P>(value);
   }
 
   async getEdge<P = PlainEdge["properties"]>(
     id: string,
     options?: ReadOptions,
   ): Promise<PlainEdge<P> | undefined> {
-    const { value } = await this.#parts.service.getEdge(id, options);
-    return value && shown<GraphEdge, P>(value);
+    const { value } = await this.#deps.service.getEdge(id, options);
+    return value && toPlainEntity<GraphEdge, P>(value);
   }
 
   /** Finds nodes by id, label and properties. Pass the returned `cursor` to get the next page. */
@@ -215,8 +215,8 @@ export class Graph implements AsyncDisposable {
     query: FindQuery,
     options?: ReadOptions,
   ): Promise<Page<PlainNode<P>>> {
-    const { value } = await this.#parts.service.findNodes(toNodeQuery(query), options);
-    return { ...value, items: value.items.map((node) => shown<GraphNode, P>(node)) };
+    const { value } = await this.#deps.service.findNodes(toNodeQuery(query), options);
+    return { ...value, items: value.items.map((node) => toPlainEntity<GraphNode, P>(node)) };
   }
 
   /** Counts the nodes that `find` would return across all pages. */
@@ -224,8 +224,8 @@ export class Graph implements AsyncDisposable {
     query: Pick<FindQuery, "ids" | "label" | "where"> = {},
     options?: ReadOptions,
   ): Promise<number> {
-    const asked = toNodeQuery({ ...query, count: true, limit: 1 });
-    return (await this.#parts.service.findNodes(asked, options)).value.total ?? 0;
+    const request = toNodeQuery({ ...query, count: true, limit: 1 });
+    return (await this.#deps.service.findNodes(request, options)).value.total ?? 0;
   }
 
   async edges(
@@ -233,9 +233,9 @@ export class Graph implements AsyncDisposable {
     query: Partial<Omit<EdgeQuery, "nodeId">> = {},
     options?: ReadOptions,
   ): Promise<Page<PlainEdge>> {
-    const asked = { direction: "both", limit: 100, ...query, nodeId } as const;
-    const { value } = await this.#parts.service.findEdges(asked, options);
-    return { ...value, items: value.items.map((edge) => shown(edge)) };
+    const request = { direction: "both", limit: 100, ...query, nodeId } as const;
+    const { value } = await this.#deps.service.findEdges(request, options);
+    return { ...value, items: value.items.map((edge) => toPlainEntity(edge)) };
   }
 
   /**
@@ -254,7 +254,7 @@ export class Graph implements AsyncDisposable {
     const { after = 0, follow = false, signal = new AbortController().signal } = options;
     const position = typeof after === "string" ? parseBookmark(after) : after;
     const request = { after: position as LogIndex | Position, follow, signal };
-    for await (const batch of await this.#parts.service.changes(request)) yield* batch;
+    for await (const batch of await this.#deps.service.changes(request)) yield* batch;
   }
 
   /**
@@ -268,7 +268,7 @@ export class Graph implements AsyncDisposable {
     options: QueryOptions = {},
   ): Promise<QueryAnswer<R>> {
     const checked = toTransactionOptions(options);
-    const result = await this.#parts.queries.run(text, toStored(parameters), EXACT, checked);
+    const result = await this.#deps.queries.run(text, toStored(parameters), EXACT, checked);
     const { records, summary } = await allRecords(result).catch((error: unknown) => {
       throw result.withOutcome(error);
     });
@@ -283,7 +283,7 @@ export class Graph implements AsyncDisposable {
     options: QueryOptions = {},
   ): AsyncGenerator<R> {
     const checked = toTransactionOptions(options);
-    const result = await this.#parts.queries.run(text, toStored(parameters), EXACT, checked);
+    const result = await this.#deps.queries.run(text, toStored(parameters), EXACT, checked);
     let isDone = false;
     try {
       while (!isDone) {
@@ -308,16 +308,16 @@ export class Graph implements AsyncDisposable {
     options: QueryOptions = {},
   ): Promise<T> {
     const checked = toTransactionOptions(options);
-    for (let runs = 1; ; runs += 1) {
-      const open = await this.#parts.queries.begin(checked);
+    for (let attempts = 1; ; attempts += 1) {
+      const open = await this.#deps.queries.begin(checked);
       try {
-        const answer = await work({ query: (text, given) => recordsOf(open, text, given) });
+        const result = await work({ query: (text, given) => recordsOf(open, text, given) });
         await open.commit();
-        return answer;
+        return result;
       } catch (error) {
         open.rollback();
         const isTransient = error instanceof QueryError && error.isTransient;
-        if (!isTransient || runs === TRANSACTION_RUNS_MAX) throw error;
+        if (!isTransient || attempts === TRANSACTION_ATTEMPTS_MAX) throw error;
       }
     }
   }
@@ -328,7 +328,7 @@ export class Graph implements AsyncDisposable {
 
   /** Waits for in-flight requests, flushes, and closes the files. Idempotent. */
   close(): Promise<void> {
-    this.#closing ??= this.#parts.close();
+    this.#closing ??= this.#deps.close();
     return this.#closing;
   }
 
@@ -366,10 +366,10 @@ function toStoredOperation(given: PlainOperation): unknown {
   return { ...operation, properties: toStored(operation.properties as PlainProperties) };
 }
 
-function shown<T extends GraphNode | GraphEdge, P = PlainNode["properties"]>(
-  thing: T,
-): Shown<T, P> {
-  return { ...thing, properties: fieldsOf(thing.properties) as P };
+function toPlainEntity<T extends GraphNode | GraphEdge, P = PlainNode["properties"]>(
+  entity: T,
+): WithPlainProperties<T, P> {
+  return { ...entity, properties: fieldsOf(entity.properties) as P };
 }
 
 const PAGE_ITEMS = 100;

@@ -33,10 +33,10 @@ export interface OpenGraphOptions extends ConfigSources {
 export async function openGraph(options: OpenGraphOptions = {}): Promise<Graph> {
   const { dataDir, env, settings } = options;
   if ((dataDir ?? env ?? settings?.data_dir) !== undefined) return open(options, []);
-  const folder = mkdtempSync(join(tmpdir(), "nornic-"));
-  const remove = () => rmSync(folder, { recursive: true, force: true });
+  const directory = mkdtempSync(join(tmpdir(), "nornic-"));
+  const remove = () => rmSync(directory, { recursive: true, force: true });
   try {
-    return await open({ ...options, dataDir: folder }, [remove]);
+    return await open({ ...options, dataDir: directory }, [remove]);
   } catch (error) {
     remove();
     throw error;

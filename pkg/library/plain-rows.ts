@@ -21,18 +21,19 @@ function plainOf(value: JsonValue): Plain {
   if (Array.isArray(value)) return value.map(plainOf);
   const map = value as JsonObject;
   const [tag = ""] = Object.keys(map);
-  if (tag === "$node" || tag === "$edge" || tag === "$path") return thingOf(map[tag] as JsonObject);
+  if (tag === "$node" || tag === "$edge" || tag === "$path")
+    return entityOf(map[tag] as JsonObject);
   if (/^\$[^$]/.test(tag)) return toPlain(fromStored(value));
   return fieldsOf(map);
 }
 
 /** Converts a node, a relationship or a path. The elements of a path carry no type tag. */
-function thingOf(thing: JsonObject): Plain {
+function entityOf(entity: JsonObject): Plain {
   return Object.fromEntries(
-    Object.entries(thing).map(([name, item]) => {
+    Object.entries(entity).map(([name, item]) => {
       if (name === "properties") return [name, fieldsOf(item as JsonObject)];
       const isPart = name === "nodes" || name === "edges";
-      return [name, isPart ? (item as JsonObject[]).map(thingOf) : plainOf(item as JsonValue)];
+      return [name, isPart ? (item as JsonObject[]).map(entityOf) : plainOf(item as JsonValue)];
     }),
   );
 }

@@ -11,11 +11,11 @@ export interface HttpRequest {
   /** Timeout for the whole response, or with `follow` for its headers. */
   readonly timeoutMs: number;
   /** Maximum size of the response, or with `follow` of one line. */
-  readonly answerBytesMax: number;
+  readonly responseBytesMax: number;
   readonly signal?: AbortSignal | undefined;
 }
 
-export interface HttpAnswer {
+export interface HttpResponse {
   readonly status: number;
   readonly text: string;
 }
@@ -23,7 +23,7 @@ export interface HttpAnswer {
 /** An HTTP client with keep-alive connections. */
 export interface HttpClient {
   /** @throws Error if no complete response arrived; the request may still have been executed */
-  send(request: HttpRequest): Promise<HttpAnswer>;
+  send(request: HttpRequest): Promise<HttpResponse>;
   /**
    * Streams an unbounded response line by line.
    * @returns when the server ends the response

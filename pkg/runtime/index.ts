@@ -8,7 +8,7 @@
  */
 
 export type { File, FileLock, FileSystem } from "./file-system.js";
-export type { HttpAnswer, HttpClient, HttpRequest } from "./http-client.js";
+export type { HttpClient, HttpRequest, HttpResponse } from "./http-client.js";
 export { type LogFields, type Logger, type LogLevel, silentLogger } from "./logger.js";
 export {
   type Counter,

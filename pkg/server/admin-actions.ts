@@ -5,10 +5,10 @@ import type { AdminAction, AdminActions } from "../service/index.js";
  * Timeout of an admin command. A membership change takes two commits, a leadership transfer an
  * election.
  */
-const ORDER_MS_MAX = 8_000;
+const ADMIN_TIMEOUT_MS = 8_000;
 
 /** Maps the admin API's cluster actions to the replicator's command names. */
-const ORDERS: Readonly<Partial<Record<AdminAction, string>>> = {
+const CLUSTER_COMMANDS: Readonly<Partial<Record<AdminAction, string>>> = {
   "add member": "add member",
   "remove member": "remove member",
   "promote member": "promote",
@@ -17,7 +17,7 @@ const ORDERS: Readonly<Partial<Record<AdminAction, string>>> = {
 };
 
 /** Standby pair actions with the same name in the replicator. Each runs on the contacted node. */
-const PAIR_ORDERS: readonly AdminAction[] = [
+const PAIR_COMMANDS: readonly AdminAction[] = [
   "promote",
   "switch over",
   "pause failover",
@@ -31,37 +31,37 @@ const PAIR_ORDERS: readonly AdminAction[] = [
  * A promotion waits for the failed primary's lease to expire; a replay waits for each of its
  * writes.
  */
-const PAIR_ORDER_MS_MAX = 12_000;
-const REPLAY_MS_MAX = 120_000;
+const PAIR_TIMEOUT_MS = 12_000;
+const REPLAY_TIMEOUT_MS = 120_000;
 
 /** Includes the wait for unresponsive members. */
-const UPGRADE_MS_MAX = 12_000;
+const UPGRADE_TIMEOUT_MS = 12_000;
 
 /** Includes the wait for unresponsive members. */
-const ACCOUNTS_MS_MAX = 8_000;
+const DIAGNOSTICS_TIMEOUT_MS = 8_000;
 
 /** Flushing the store may take as long as a full snapshot. */
-const COMPACT_MS_MAX = 120_000;
+const COMPACT_TIMEOUT_MS = 120_000;
 
 /** The actions of every mode. */
 export function nodeActions(replicator: ReplicatorClient): AdminActions {
-  const order = (action: string, timeoutMs: number) => () =>
+  const command = (action: string, timeoutMs: number) => () =>
     replicator.order(action, {}, { timeoutMs });
   return {
-    compact: order("compact", COMPACT_MS_MAX),
-    "upgrade status": order("upgrade status", UPGRADE_MS_MAX),
-    accounts: order("accounts", ACCOUNTS_MS_MAX),
-    "finish upgrade": order("finish upgrade", UPGRADE_MS_MAX),
+    compact: command("compact", COMPACT_TIMEOUT_MS),
+    "upgrade status": command("upgrade status", UPGRADE_TIMEOUT_MS),
+    accounts: command("accounts", DIAGNOSTICS_TIMEOUT_MS),
+    "finish upgrade": command("finish upgrade", UPGRADE_TIMEOUT_MS),
   };
 }
 
 /** Covers a full snapshot transfer. The leader's own timeout is shorter. */
-const RESEED_MS_MAX = 240_000;
+const RESEED_TIMEOUT_MS = 240_000;
 
 /** The actions of every replicated mode, accepted on any node. */
 function replicaActions(replicator: ReplicatorClient): AdminActions {
   return {
-    reseed: (args) => replicator.order("reseed", args, { timeoutMs: RESEED_MS_MAX }),
+    reseed: (args) => replicator.order("reseed", args, { timeoutMs: RESEED_TIMEOUT_MS }),
   };
 }
 
@@ -80,10 +80,10 @@ export function clusterActions(replicator: ReplicatorClient): AdminActions {
     "pause failover": refusePause,
     "resume failover": refusePause,
     ...Object.fromEntries(
-      Object.entries(ORDERS).map(([action, order]) => [
+      Object.entries(CLUSTER_COMMANDS).map(([action, command]) => [
         action,
         (args: Parameters<ReplicatorClient["order"]>[1]) =>
-          replicator.order(order, args, { timeoutMs: ORDER_MS_MAX }),
+          replicator.order(command, args, { timeoutMs: ADMIN_TIMEOUT_MS }),
       ]),
     ),
   };
@@ -93,7 +93,7 @@ export function clusterActions(replicator: ReplicatorClient): AdminActions {
  * Region actions with the same name in the replicator. Any node forwards them to the region's
  * leader.
  */
-const REGION_ORDERS: readonly AdminAction[] = [
+const REGION_COMMANDS: readonly AdminAction[] = [
   "region status",
   "promote region",
   "give up region",
@@ -102,17 +102,17 @@ const REGION_ORDERS: readonly AdminAction[] = [
 ];
 
 /** Covers a round trip to another region and a commit. */
-const REGION_ORDER_MS_MAX = 12_000;
+const REGION_TIMEOUT_MS = 12_000;
 
 /** The Raft actions plus those that manage remote regions. */
 export function regionActions(replicator: ReplicatorClient): AdminActions {
   return {
     ...clusterActions(replicator),
     ...Object.fromEntries(
-      REGION_ORDERS.map((action) => [
+      REGION_COMMANDS.map((action) => [
         action,
         (args: Parameters<ReplicatorClient["order"]>[1]) =>
-          replicator.order(action, args, { timeoutMs: REGION_ORDER_MS_MAX }),
+          replicator.order(action, args, { timeoutMs: REGION_TIMEOUT_MS }),
       ]),
     ),
   };
@@ -120,14 +120,16 @@ export function regionActions(replicator: ReplicatorClient): AdminActions {
 
 /** Standby pair actions. Each runs on the contacted node. */
 export function pairActions(replicator: ReplicatorClient): AdminActions {
-  const order =
+  const command =
     (action: AdminAction, timeoutMs: number) => (args: Parameters<ReplicatorClient["order"]>[1]) =>
       replicator.order(action, args, { timeoutMs });
   return {
     ...replicaActions(replicator),
-    ...Object.fromEntries(PAIR_ORDERS.map((action) => [action, order(action, PAIR_ORDER_MS_MAX)])),
-    "transfer leadership": order("switch over", PAIR_ORDER_MS_MAX),
-    "step down": order("switch over", PAIR_ORDER_MS_MAX),
-    "replay salvage": order("replay salvage", REPLAY_MS_MAX),
+    ...Object.fromEntries(
+      PAIR_COMMANDS.map((action) => [action, command(action, PAIR_TIMEOUT_MS)]),
+    ),
+    "transfer leadership": command("switch over", PAIR_TIMEOUT_MS),
+    "step down": command("switch over", PAIR_TIMEOUT_MS),
+    "replay salvage": command("replay salvage", REPLAY_TIMEOUT_MS),
   };
 }

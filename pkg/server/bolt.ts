@@ -1,7 +1,7 @@
 import { type Config, formatHostPort } from "../config/index.js";
 import type { Logger } from "../runtime/index.js";
 import type { Service } from "../service/index.js";
-import { type BoltParts, type ListeningBolt, listenBolt } from "../wiring/index.js";
+import { type BoltDeps, type ListeningBolt, listenBolt } from "../wiring/index.js";
 import type { FrontEndAddresses } from "./front-end-addresses.js";
 
 const DEFAULT_PORT = 7687;
@@ -25,15 +25,15 @@ export function isBoltRequired({ bolt }: Config, { isEmbedded = false }: BoltOpt
  */
 export async function startBolt(
   config: Config,
-  parts: Omit<BoltParts, "routes"> & { readonly addresses: FrontEndAddresses },
+  deps: Omit<BoltDeps, "routes"> & { readonly addresses: FrontEndAddresses },
   logger: Logger,
   options: BoltOptions,
 ): Promise<ListeningBolt | null> {
   if (!config.bolt.enabled) return null;
   const routes =
-    options.routesDrivers === false ? undefined : () => routesOf(parts.service, parts.addresses);
+    options.routesDrivers === false ? undefined : () => routesOf(deps.service, deps.addresses);
   try {
-    return await listenBolt(config, { ...parts, routes }, logger);
+    return await listenBolt(config, { ...deps, routes }, logger);
   } catch (error) {
     const { code } = Object((error as Error).cause) as { readonly code?: unknown };
     if (code !== "EADDRINUSE" || isBoltRequired(config, options)) throw error;

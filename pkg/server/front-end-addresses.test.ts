@@ -7,9 +7,9 @@ import { FrontEndAddresses } from "./front-end-addresses.js";
 const REFRESH_MS = 5_000;
 
 /** Starts a cache on a stub replicator that responds with the argument's current `now`. */
-async function started(told: { now: Record<string, JsonValue> }) {
+async function started(response: { now: Record<string, JsonValue> }) {
   const time = new VirtualTime();
-  const replicator = { onEvent: () => () => {}, order: async () => told.now };
+  const replicator = { onEvent: () => () => {}, order: async () => response.now };
   const addresses = new FrontEndAddresses(replicator, time);
   addresses.start({ http: "http://n1:7474", bolt: null });
   await time.advance(0);
@@ -18,13 +18,13 @@ async function started(told: { now: Record<string, JsonValue> }) {
 
 describe("client addresses of members", () => {
   it("HT-8 refreshes an address, and drops it 30 s after its member last responded (FC-151)", async () => {
-    const told = { now: { n2: { http: "http://n2:1" } } as Record<string, JsonValue> };
-    const { time, addresses } = await started(told);
+    const response = { now: { n2: { http: "http://n2:1" } } as Record<string, JsonValue> };
+    const { time, addresses } = await started(response);
     expect(addresses.of("n2")).toBe("http://n2:1");
-    told.now = { n2: { http: "http://n2:2" } };
+    response.now = { n2: { http: "http://n2:2" } };
     await time.advance(REFRESH_MS);
     expect(addresses.of("n2")).toBe("http://n2:2");
-    told.now = {};
+    response.now = {};
     await time.advance(5 * REFRESH_MS);
     expect(addresses.of("n2")).toBe("http://n2:2");
     await time.advance(REFRESH_MS);
@@ -33,19 +33,19 @@ describe("client addresses of members", () => {
   });
 
   it("HT-8 does not redirect to a member that has disabled HTTP", async () => {
-    const told = { now: { n2: { http: "http://n2:1" } } as Record<string, JsonValue> };
-    const { time, addresses } = await started(told);
-    told.now = { n2: {} };
+    const response = { now: { n2: { http: "http://n2:1" } } as Record<string, JsonValue> };
+    const { time, addresses } = await started(response);
+    response.now = { n2: {} };
     await time.advance(REFRESH_MS);
     expect(addresses.of("n2")).toBeUndefined();
     addresses.close();
   });
 
   it("HT-8 refreshes on a lookup of an unknown member, but not of one without HTTP", async () => {
-    const told = { now: { n2: {}, n3: { http: null } } as Record<string, JsonValue> };
-    const { addresses } = await started(told);
+    const response = { now: { n2: {}, n3: { http: null } } as Record<string, JsonValue> };
+    const { addresses } = await started(response);
     expect(addresses.of("n2")).toBeUndefined();
-    told.now = { n2: { http: "http://n2:1" }, n3: { http: "http://n3:1" } };
+    response.now = { n2: { http: "http://n2:1" }, n3: { http: "http://n3:1" } };
     expect(await addresses.find("n3")).toBeUndefined();
     expect(await addresses.find("n2")).toBe("http://n2:1");
     addresses.close();
@@ -71,9 +71,9 @@ describe("client addresses of members", () => {
     const time = new VirtualTime();
     let tell: (event: ReplicatorEvent) => void = () => {};
     let now: JsonValue = {};
-    let asked = 0;
+    let requests = 0;
     const order = async () => {
-      asked += 1;
+      requests += 1;
       return now;
     };
     const onEvent = (listener: (event: ReplicatorEvent) => void) => {
@@ -90,9 +90,9 @@ describe("client addresses of members", () => {
     await time.advance(400);
     expect(addresses.of("n2")).toBe("http://n2:1");
     now = { n2: {} };
-    asked = 0;
+    requests = 0;
     await time.advance(20 * REFRESH_MS);
-    expect(asked).toBeLessThan(30);
+    expect(requests).toBeLessThan(30);
     addresses.close();
   });
 
@@ -108,7 +108,7 @@ describe("client addresses of members", () => {
   });
 
   it("HT-8 a lookup during a refresh triggers another refresh", async () => {
-    const answers: ((told: JsonValue) => void)[] = [];
+    const answers: ((response: JsonValue) => void)[] = [];
     const order = () => new Promise<JsonValue>((settle) => void answers.push(settle));
     const addresses = new FrontEndAddresses({ onEvent: () => () => {}, order }, new VirtualTime());
     addresses.start({ http: "http://n1:7474", bolt: null });

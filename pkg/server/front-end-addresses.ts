@@ -8,12 +8,12 @@ const REFRESH_MS = 5_000;
  * Initial retry delay, with exponential backoff: a starting member does not know its own addresses
  * yet.
  */
-const AGAIN_MS = 50;
-const ASK_MS_MAX = 2_000;
+const RETRY_MS = 50;
+const REQUEST_TIMEOUT_MS = 2_000;
 /**
  * A write waits this long for the leader's address before it is forwarded instead of redirected.
  */
-const FIND_MS_MAX = 500;
+const LOOKUP_TIMEOUT_MS = 500;
 /** A member is dropped after this many missed refreshes, or 30 s (FC-151). */
 const MISSED_MAX = 6;
 
@@ -25,7 +25,7 @@ export interface FrontEnds {
   readonly bolt: string | null;
 }
 
-interface Told extends FrontEnds {
+interface CachedAddresses extends FrontEnds {
   /** Consecutive refreshes that the member did not answer. */
   readonly missed: number;
 }
@@ -35,9 +35,9 @@ export class FrontEndAddresses {
   readonly #replicator: Pick<ReplicatorClient, "onEvent" | "order">;
   readonly #timers: Timers;
   #own: FrontEnds = { http: null, bolt: null };
-  #known: ReadonlyMap<string, Told> = new Map();
+  #known: ReadonlyMap<string, CachedAddresses> = new Map();
   /** The refresh in flight. */
-  #asked: Promise<void> | undefined;
+  #inFlight: Promise<void> | undefined;
   #closed = false;
   #leaderId: string | undefined;
   /** Consecutive refreshes that failed or were incomplete. */
@@ -68,7 +68,7 @@ export class FrontEndAddresses {
   async find(nodeId: string): Promise<string | undefined> {
     if (!this.#known.has(nodeId)) {
       const late = deferred();
-      const cancel = this.#timers.after(FIND_MS_MAX, () => late.resolve());
+      const cancel = this.#timers.after(LOOKUP_TIMEOUT_MS, () => late.resolve());
       await Promise.race([this.#renew(), late.promise]);
       cancel();
     }
@@ -95,32 +95,34 @@ export class FrontEndAddresses {
 
   /** Starts a new refresh after the one in flight, which may predate the change of interest. */
   async #renew(): Promise<void> {
-    await this.#asked;
+    await this.#inFlight;
     await this.#refresh();
   }
 
   #refresh(): Promise<void> {
-    this.#asked ??= this.#ask().finally(() => {
-      this.#asked = undefined;
+    this.#inFlight ??= this.#fetch().finally(() => {
+      this.#inFlight = undefined;
       if (this.#closed) return;
-      const soonMs = this.#tries === 0 ? REFRESH_MS : AGAIN_MS * 2 ** this.#tries;
+      const soonMs = this.#tries === 0 ? REFRESH_MS : RETRY_MS * 2 ** this.#tries;
       const pauseMs = Math.min(soonMs, REFRESH_MS);
       this.#cancel = this.#timers.after(pauseMs, () => void this.#refresh());
     });
-    return this.#asked;
+    return this.#inFlight;
   }
 
-  async #ask(): Promise<void> {
+  async #fetch(): Promise<void> {
     if (this.#closed) return;
     this.#cancel();
     try {
       const own = { ...this.#own };
-      const told = await this.#replicator.order("front ends", own, { timeoutMs: ASK_MS_MAX });
-      this.#known = toAddresses(told, this.#known);
-      const answered = Object.keys(Object(told));
+      const response = await this.#replicator.order("front ends", own, {
+        timeoutMs: REQUEST_TIMEOUT_MS,
+      });
+      this.#known = toAddresses(response, this.#known);
+      const answered = Object.keys(Object(response));
       const isLeaderThere = this.#leaderId === undefined || answered.includes(this.#leaderId);
-      const isWhole = isLeaderThere && answered.every((id) => this.#known.has(id));
-      this.#tries = isWhole ? 0 : this.#tries + 1;
+      const isComplete = isLeaderThere && answered.every((id) => this.#known.has(id));
+      this.#tries = isComplete ? 0 : this.#tries + 1;
     } catch {
       // The node is starting, stopping or has failed: keep the cached addresses.
       this.#tries += 1;
@@ -129,12 +131,15 @@ export class FrontEndAddresses {
 }
 
 /** A member that did not respond keeps its cached addresses for a few refreshes. */
-function toAddresses(told: JsonValue, before: ReadonlyMap<string, Told>): Map<string, Told> {
-  const answers = new Map(Object.entries(Object(told) as Record<string, unknown>));
-  const addresses = new Map<string, Told>();
-  for (const [id, { missed, ...places }] of before) {
+function toAddresses(
+  response: JsonValue,
+  before: ReadonlyMap<string, CachedAddresses>,
+): Map<string, CachedAddresses> {
+  const answers = new Map(Object.entries(Object(response) as Record<string, unknown>));
+  const addresses = new Map<string, CachedAddresses>();
+  for (const [id, { missed, ...cached }] of before) {
     if (!answers.has(id) && missed + 1 < MISSED_MAX)
-      addresses.set(id, { ...places, missed: missed + 1 });
+      addresses.set(id, { ...cached, missed: missed + 1 });
   }
   for (const [id, frontEnds] of answers) {
     const { http, bolt } = Object(frontEnds) as {
@@ -142,8 +147,8 @@ function toAddresses(told: JsonValue, before: ReadonlyMap<string, Told>): Map<st
       readonly bolt?: unknown;
     };
     const isKnown = http === null || (typeof http === "string" && URL.canParse(http));
-    const place = typeof bolt === "string" && URL.canParse(`bolt://${bolt}`) ? bolt : null;
-    if (isKnown) addresses.set(id, { http, bolt: place, missed: 0 });
+    const boltAddress = typeof bolt === "string" && URL.canParse(`bolt://${bolt}`) ? bolt : null;
+    if (isKnown) addresses.set(id, { http, bolt: boltAddress, missed: 0 });
   }
   return addresses;
 }

@@ -8,7 +8,7 @@ import {
 import { SERVICE_LIMITS } from "../service/index.js";
 import type { ProcessGauges } from "./process-gauges.js";
 
-export interface MetricsTextParts {
+export interface MetricsTextDeps {
   readonly metrics: PrometheusMetrics;
   readonly gauges: ProcessGauges;
   readonly loopDelay: EventLoopDelay;
@@ -25,26 +25,26 @@ interface ThreadMetrics {
  * Merges the metrics of this thread and the replication thread, and adds both event loop delays.
  */
 export class MetricsText {
-  readonly #parts: MetricsTextParts;
+  readonly #deps: MetricsTextDeps;
   /**
    * The last metrics received, served while the thread is unresponsive, for example on a hung disk.
    */
   #known: MetricsJson | undefined;
 
-  constructor(parts: MetricsTextParts) {
-    this.#parts = parts;
+  constructor(deps: MetricsTextDeps) {
+    this.#deps = deps;
   }
 
   async read(): Promise<string> {
-    const { metrics, gauges, replicator, loopDelay } = this.#parts;
+    const { metrics, gauges, replicator, loopDelay } = this.#deps;
     gauges.measure();
     const delay = metrics.gauge(
       "nornicdb_event_loop_delay_seconds",
       "Event loop delay of each thread since the last scrape.",
       ["thread", "quantile"],
     );
-    const asked = replicator.metrics({ timeoutMs: SERVICE_LIMITS.scrapeWaitMs });
-    const thread = (await asked.catch(() => undefined)) as ThreadMetrics | undefined;
+    const request = replicator.metrics({ timeoutMs: SERVICE_LIMITS.scrapeWaitMs });
+    const thread = (await request.catch(() => undefined)) as ThreadMetrics | undefined;
     this.#known = thread?.registry ?? this.#known;
     const main = loopDelay.read();
     // Without a replication thread, replication has the main thread's delay.

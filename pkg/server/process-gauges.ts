@@ -3,11 +3,11 @@ import { VERSION } from "../base/version.js";
 import type { Config } from "../config/index.js";
 import type { Gauge, Metrics } from "../runtime/index.js";
 import { freeBytes, volumeBytes } from "../runtime/node/index.js";
-import { endOf, toCertificates } from "../wiring/index.js";
+import { expiryOf, toCertificates } from "../wiring/index.js";
 
 /** Process-level gauges of nodes and witnesses: identity, disk space and certificate expiry. */
 export class ProcessGauges {
-  readonly #folders: Readonly<Record<string, string>>;
+  readonly #directories: Readonly<Record<string, string>>;
   readonly #free: Gauge;
   readonly #size: Gauge;
   readonly #expires: Gauge;
@@ -19,7 +19,7 @@ export class ProcessGauges {
   constructor(config: Config, nodeId: string, metrics: Metrics) {
     const { cluster, dataDir, region, mode, witness } = config;
     // A witness has no WAL directory.
-    this.#folders = witness ? { data: dataDir } : { data: dataDir, log: cluster.dataDir };
+    this.#directories = witness ? { data: dataDir } : { data: dataDir, log: cluster.dataDir };
     const labels = ["cluster_id", "node_id", "region", "version"];
     const info = metrics.gauge(
       "nornicdb_node_info",
@@ -50,13 +50,13 @@ export class ProcessGauges {
 
   /** Call after the listeners have reloaded their certificates. */
   readCertificates({ clientTls, tls, witness, mode }: Config): void {
-    if (clientTls.enabled) this.#tell("clients", clientTls.certFile);
-    if (tls.enabled && (witness || mode !== "standalone")) this.#tell("peers", tls.certFile);
+    if (clientTls.enabled) this.#setExpiry("clients", clientTls.certFile);
+    if (tls.enabled && (witness || mode !== "standalone")) this.#setExpiry("peers", tls.certFile);
   }
 
   /** Call before each scrape. */
   measure(): void {
-    for (const [folder, path] of Object.entries(this.#folders)) {
+    for (const [folder, path] of Object.entries(this.#directories)) {
       try {
         this.#free.set(freeBytes(path), { folder });
         this.#size.set(volumeBytes(path), { folder });
@@ -68,8 +68,8 @@ export class ProcessGauges {
     }
   }
 
-  #tell(shownTo: string, file: string | null): void {
+  #setExpiry(shownTo: string, file: string | null): void {
     const [own] = file === null ? [] : toCertificates(readFileSync(file, "utf8"));
-    if (own !== undefined) this.#expires.set(endOf(own) / 1000, { shown_to: shownTo });
+    if (own !== undefined) this.#expires.set(expiryOf(own) / 1000, { shown_to: shownTo });
   }
 }

@@ -15,7 +15,7 @@ import {
   originPolicyOf,
   type PreparedNode,
   prepareNode,
-  toPeerProof,
+  toPeerCredentials,
 } from "../wiring/index.js";
 import { clusterActions, nodeActions, pairActions, regionActions } from "./admin-actions.js";
 import { type BoltOptions, isBoltRequired, startBolt } from "./bolt.js";
@@ -52,7 +52,7 @@ export async function startServer(
   loaded: Config,
   parent: Logger,
   options: ServerOptions = {},
-): Promise<RunningServer & Pick<Parts, "replicator" | "service" | "queries">> {
+): Promise<RunningServer & Pick<Components, "replicator" | "service" | "queries">> {
   const monitoring = loaded.http.enabled
     ? new (await import("./monitoring.js")).Monitoring()
     : null;
@@ -73,26 +73,26 @@ export async function startServer(
     return closing;
   };
   try {
-    const parts = await openParts(node, monitoring, opened);
+    const components = await openComponents(node, monitoring, opened);
     const tls = servesClients(config) ? clientTlsOf(config) : undefined;
-    const bolt = await startBolt(config, { ...parts, tls }, logger, options);
+    const bolt = await startBolt(config, { ...components, tls }, logger, options);
     if (bolt !== null) opened.push(() => bolt.close());
-    const sql = await startSql(config, parts, logger, tls);
+    const sql = await startSql(config, components, logger, tls);
     if (sql !== null) opened.push(() => sql.close());
     const urls = { boltUrl: bolt?.url ?? null, sqlUrl: sql?.url ?? null };
-    const http = await listenHttp(config, { ...parts, ...urls }, logger, tls);
+    const http = await listenHttp(config, { ...components, ...urls }, logger, tls);
     if (http !== null) opened.push(() => http.close());
     const httpUrl = http?.url ?? null;
     await node.start();
     const isClustered = config.mode !== "standalone";
     const routed = options.routesDrivers === false ? null : bolt;
     if (isClustered)
-      parts.addresses.start({
+      components.addresses.start({
         http: advertisedUrl(config, httpUrl),
         bolt: routed && advertised(config, config.bolt, routed.port),
       });
     return {
-      ...parts,
+      ...components,
       ...urls,
       httpUrl,
       nodeId: replicator.nodeId(),
@@ -100,10 +100,10 @@ export async function startServer(
       reload: async (next) => {
         const renewed = tls && clientTlsOf(next);
         const policy = authenticationOf(next);
-        if (isClustered) await replicator.renew(toPeerProof(next));
-        parts.service.authenticator.reload(policy);
+        if (isClustered) await replicator.renew(toPeerCredentials(next));
+        components.service.authenticator.reload(policy);
         if (renewed !== undefined) for (const one of [http, bolt, sql]) one?.reloadTls(renewed);
-        parts.monitor?.gauges.readCertificates(next);
+        components.monitor?.gauges.readCertificates(next);
       },
       close,
     };
@@ -129,7 +129,7 @@ function requiredListeners(config: Config, options: ServerOptions) {
 
 type Closer = () => void | PromiseLike<void>;
 
-interface Parts extends Pick<PreparedNode, "replicator" | "storage"> {
+interface Components extends Pick<PreparedNode, "replicator" | "storage"> {
   readonly service: Service;
   readonly queries: Queries;
   readonly monitor: ReturnType<Monitoring["start"]> | undefined;
@@ -140,11 +140,11 @@ interface Parts extends Pick<PreparedNode, "replicator" | "storage"> {
 const loadHttp = () => import("../frontend/http/index.js");
 
 /** @param opened - receives a closer for each component; they run in reverse order */
-async function openParts(
+async function openComponents(
   { config, logger, replicator, storage }: PreparedNode,
   monitoring: Monitoring | null,
   opened: Closer[],
-): Promise<Parts> {
+): Promise<Components> {
   const failed = new Promise<string>((resolve) => {
     replicator.onEvent((event) => {
       if (event.kind === "state" && event.state === "failed") resolve(event.reason ?? "unknown");
@@ -165,7 +165,7 @@ async function openParts(
     freeBytes: () => fileSystem.freeBytes(config.dataDir),
     snapshot: () => containedSnapshot(config, storage),
     adminActions: nodeActions(replicator),
-    ...(config.mode === "standalone" ? {} : clusterParts(config, replicator)),
+    ...(config.mode === "standalone" ? {} : clusterDeps(config, replicator)),
   });
   const queries = await openQueries({
     replicator,
@@ -188,15 +188,20 @@ async function openParts(
   return { replicator, storage, service, queries, monitor, addresses, failed };
 }
 
-async function startSql(config: Config, parts: Parts, logger: Logger, tls: HttpTls | undefined) {
+async function startSql(
+  config: Config,
+  components: Components,
+  logger: Logger,
+  tls: HttpTls | undefined,
+) {
   if (!config.sql.enabled) return null;
-  const { replicator, storage, service } = parts;
-  const world = { clock: systemClock, timers: systemTimers, logger };
-  return listenSql(config, { replicator, storage, service, tls, ...world });
+  const { replicator, storage, service } = components;
+  const ports = { clock: systemClock, timers: systemTimers, logger };
+  return listenSql(config, { replicator, storage, service, tls, ...ports });
 }
 
 /** Short, so that a failing leader does not delay health requests. */
-const LEADER_ANSWER_MS_MAX = 1_000;
+const LEADER_TIMEOUT_MS = 1_000;
 
 /** Covers a full scan of every replica and the repair of differences. */
 const VERIFY_MS_MAX = 240_000;
@@ -208,15 +213,16 @@ const ACTIONS = {
   multi_region: regionActions,
 } as const;
 
-function clusterParts(config: Config, replicator: ReplicatorClient) {
+function clusterDeps(config: Config, replicator: ReplicatorClient) {
   const actions = ACTIONS[config.mode];
-  const ask = { timeoutMs: LEADER_ANSWER_MS_MAX };
+  const options = { timeoutMs: LEADER_TIMEOUT_MS };
   return {
     adminActions: { ...nodeActions(replicator), ...actions(replicator) },
     verifyReplicas: async () =>
       (await replicator.order("verify", {}, { timeoutMs: VERIFY_MS_MAX })) as ReplicasReport,
-    failovers: () => replicator.order("failovers", {}, ask),
-    leaderHealth: async () => (await replicator.order("describe", {}, ask)) as unknown as Health,
+    failovers: () => replicator.order("failovers", {}, options),
+    leaderHealth: async () =>
+      (await replicator.order("describe", {}, options)) as unknown as Health,
   };
 }
 
@@ -239,18 +245,18 @@ async function containedSnapshot(config: Config, storage: SqliteStorage) {
 
 async function listenHttp(
   config: Config,
-  parts: Parts & Pick<RunningServer, "boltUrl" | "sqlUrl">,
+  components: Components & Pick<RunningServer, "boltUrl" | "sqlUrl">,
   logger: Logger,
   tls: HttpTls | undefined,
 ): Promise<(Pick<HttpServer, "reloadTls" | "close"> & { readonly url: string }) | null> {
-  const { monitor } = parts;
+  const { monitor } = components;
   if (monitor === undefined) return null;
   const { createHttpServer } = await loadHttp();
   const server: HttpServer = await createHttpServer({
-    service: parts.service,
-    queries: parts.queries,
-    boltUrl: publicUrl(config, config.bolt, parts.boltUrl),
-    sqlUrl: publicUrl(config, config.sql, parts.sqlUrl),
+    service: components.service,
+    queries: components.queries,
+    boltUrl: publicUrl(config, config.bolt, components.boltUrl),
+    sqlUrl: publicUrl(config, config.sql, components.sqlUrl),
     address: config.http.address,
     ...originPolicyOf(config),
     trustedProxies: config.http.trustedProxies,
@@ -259,8 +265,8 @@ async function listenHttp(
     logger,
     tls,
     metricsText: monitor.readText,
-    httpOf: (nodeId) => parts.addresses.of(nodeId),
-    findHttp: (nodeId) => parts.addresses.find(nodeId),
+    httpOf: (nodeId) => components.addresses.of(nodeId),
+    findHttp: (nodeId) => components.addresses.find(nodeId),
   });
   const { host, port } = await server.listen().catch((cause: NodeJS.ErrnoException) => {
     if (cause.code !== "EADDRINUSE" && cause.code !== "EACCES" && cause.code !== "EADDRNOTAVAIL")

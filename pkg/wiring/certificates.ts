@@ -11,4 +11,4 @@ export function toCertificates(text: string): readonly X509Certificate[] {
 }
 
 /** Expiry as Unix time in milliseconds. */
-export const endOf = (certificate: X509Certificate): number => Date.parse(certificate.validTo);
+export const expiryOf = (certificate: X509Certificate): number => Date.parse(certificate.validTo);

@@ -9,7 +9,7 @@ import {
 /**
  * Tracks a node's transports, so that a reload gives all of them the same secrets and certificates.
  */
-export class ClusterLinks {
+export class ClusterTransports {
   readonly #opened: ClusterTransport[] = [];
   #tls: TlsOptions | undefined;
 
@@ -29,7 +29,7 @@ export class ClusterLinks {
    * changed then
    */
   async renew(proof: PeerCredentials): Promise<void> {
-    for (const transport of this.#opened) await transport.updateProof(proof);
+    for (const transport of this.#opened) await transport.updateCredentials(proof);
     this.#tls = proof.tls;
   }
 }

@@ -37,7 +37,7 @@ import {
 } from "../storage/index.js";
 import { OfflineWrites } from "../storage/offline-writes.js";
 import { toHaSetup } from "./ha-setup.js";
-import { type StoredIdentity, settleIdentity } from "./node-identity.js";
+import { loadOrCreateIdentity, type StoredIdentity } from "./node-identity.js";
 import { toNodeSetup } from "./node-setup.js";
 import { type NodeSystem, nodeSystem } from "./node-system.js";
 import { openWorkerChannel } from "./worker-channel.js";
@@ -178,7 +178,7 @@ function openAfterIdentity(
   return (deliver) => {
     let channel: NodeChannel | undefined;
     const wanted = { nodeId: config.nodeId, clusterId: config.cluster.clusterId };
-    void settleIdentity(wanted, config.cluster.dataDir, system)
+    void loadOrCreateIdentity(wanted, config.cluster.dataDir, system)
       .then(open)
       .then((openChannel) => {
         channel = openChannel(deliver);

@@ -4,17 +4,17 @@ import type { FileLock, FileSystem, Logger } from "../runtime/index.js";
 import { lockObstacle } from "../runtime/node/index.js";
 
 /** A node's two directories, which may be on different disks. */
-export interface DataFolders {
+export interface DataDirectories {
   /** `NORNICDB_DATA_DIR`. */
   readonly dataDir: string;
   /** `NORNICDB_CLUSTER_DATA_DIR`. */
   readonly replicationDir: string;
 }
 
-export const databaseFile = ({ dataDir }: Pick<DataFolders, "dataDir">): string =>
+export const databaseFile = ({ dataDir }: Pick<DataDirectories, "dataDir">): string =>
   path.join(dataDir, "graph.db");
 
-export const logFolder = ({ replicationDir }: Pick<DataFolders, "replicationDir">): string =>
+export const walDirectory = ({ replicationDir }: Pick<DataDirectories, "replicationDir">): string =>
   path.join(replicationDir, "wal");
 
 /** Hints for an unusable directory, by system error code. */
@@ -31,15 +31,17 @@ const REMEDIES: Readonly<Record<string, string>> = {
  * @throws ReplicationError `STORAGE_FAILED` naming the setting of an unusable directory
  * @throws Error with code `ELOCKED` if another process holds the lock
  */
-export async function openFolders(
-  { dataDir, replicationDir }: Pick<DataFolders, "dataDir"> & Partial<DataFolders>,
+export async function openDirectories(
+  { dataDir, replicationDir }: Pick<DataDirectories, "dataDir"> & Partial<DataDirectories>,
   fileSystem: FileSystem,
   logger: Logger,
 ): Promise<FileLock> {
   if (replicationDir !== undefined && !isInside(replicationDir, dataDir)) {
-    await naming("NORNICDB_CLUSTER_DATA_DIR", () => fileSystem.makeDirectory(replicationDir));
+    await withSettingHint("NORNICDB_CLUSTER_DATA_DIR", () =>
+      fileSystem.makeDirectory(replicationDir),
+    );
   }
-  const lock = await naming("NORNICDB_DATA_DIR", async () => {
+  const lock = await withSettingHint("NORNICDB_DATA_DIR", async () => {
     await fileSystem.makeDirectory(dataDir);
     return fileSystem.lock(path.join(dataDir, "LOCK"));
   });
@@ -54,11 +56,11 @@ export async function openFolders(
   return lock;
 }
 
-function isInside(folder: string, parent: string): boolean {
-  return !path.relative(path.resolve(parent), path.resolve(folder)).startsWith("..");
+function isInside(directory: string, parent: string): boolean {
+  return !path.relative(path.resolve(parent), path.resolve(directory)).startsWith("..");
 }
 
-async function naming<T>(setting: string, open: () => Promise<T>): Promise<T> {
+async function withSettingHint<T>(setting: string, open: () => Promise<T>): Promise<T> {
   try {
     return await open();
   } catch (error) {

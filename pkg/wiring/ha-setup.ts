@@ -3,7 +3,7 @@ import { type Config, formatHostPort } from "../config/index.js";
 import type { HaSettings, PeerAddress } from "../replication/ha-standby/index.js";
 import { ReplicationError } from "../replication/index.js";
 import { arbiterSettings } from "./arbiter-settings.js";
-import { logFolder } from "./data-layout.js";
+import { walDirectory } from "./data-layout.js";
 import type { StoredIdentity } from "./node-identity.js";
 import { type NodeSetup, toPort } from "./node-setup.js";
 
@@ -17,7 +17,7 @@ export function toHaSetup(config: Config, identity: StoredIdentity): NodeSetup {
   return {
     identity,
     directory,
-    logDirectory: logFolder({ replicationDir: directory }),
+    logDirectory: walDirectory({ replicationDir: directory }),
     dataDirectory: config.dataDir,
     ha: {
       settings: { ...haSettings(config, identity), open: isOpen && config.ha.peer !== null },
@@ -31,7 +31,7 @@ export function toHaSetup(config: Config, identity: StoredIdentity): NodeSetup {
 function haSettings(config: Config, identity: StoredIdentity): HaSettings {
   const { ha, cluster, logKeeping } = config;
   return {
-    ...whoIsWho(config, identity.nodeId),
+    ...pairMembers(config, identity.nodeId),
     startsAsPrimary: ha.role === "primary",
     arbiter: ha.arbiter,
     policy: ha.partitionPolicy,
@@ -50,7 +50,7 @@ function haSettings(config: Config, identity: StoredIdentity): HaSettings {
 }
 
 /** With `peer_addr` the peer's id is unknown, so both nodes are named after their addresses. */
-function whoIsWho({ ha, cluster }: Config, nodeId: NodeId) {
+function pairMembers({ ha, cluster }: Config, nodeId: NodeId) {
   const address = formatHostPort(cluster.advertise);
   if (ha.peer !== null) {
     const peer = formatHostPort(ha.peer);

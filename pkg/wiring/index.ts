@@ -11,17 +11,22 @@
 
 export { arbiterSettings } from "./arbiter-settings.js";
 export { authenticationOf } from "./authentication.js";
-export { endOf, toCertificates } from "./certificates.js";
+export { expiryOf, toCertificates } from "./certificates.js";
 export { hasRegionHistory } from "./check-store-mode.js";
 export { clientTlsOf } from "./client-tls.js";
 export { type ConfigSources, loadSources, warn } from "./config-sources.js";
 export { type CreateReplicatorOptions, createReplicator } from "./create-replicator.js";
-export { type DataFolders, databaseFile, logFolder, openFolders } from "./data-layout.js";
-export { type BoltParts, type ListeningBolt, listenBolt } from "./listen-bolt.js";
-export { type ListeningSql, listenSql, type SqlParts } from "./listen-sql.js";
+export {
+  type DataDirectories,
+  databaseFile,
+  openDirectories,
+  walDirectory,
+} from "./data-layout.js";
+export { type BoltDeps, type ListeningBolt, listenBolt } from "./listen-bolt.js";
+export { type ListeningSql, listenSql, type SqlListenerDeps } from "./listen-sql.js";
 export { loadSettings } from "./load-settings.js";
-export { type StoredIdentity, settleIdentity } from "./node-identity.js";
-export { toPeerProof } from "./node-setup.js";
+export { loadOrCreateIdentity, type StoredIdentity } from "./node-identity.js";
+export { toPeerCredentials } from "./node-setup.js";
 export {
   openReplicator,
   type PreparedNode,

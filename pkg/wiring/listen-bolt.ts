@@ -11,7 +11,7 @@ import { originPolicyOf } from "./origin-policy.js";
 /** Lifetime of a driver's routing table; short because leaders change. */
 const ROUTES_TTL_SECONDS = 10;
 
-export interface BoltParts {
+export interface BoltDeps {
   readonly service: Service;
   readonly queries: Queries;
   /** Without a routing table, drivers stay on this node, which forwards writes to the leader. */
@@ -33,7 +33,7 @@ const NO_ROUTES = { writer: null, readers: [] };
  */
 export async function listenBolt(
   config: Config,
-  { service, queries, routes = async () => NO_ROUTES, tls }: BoltParts,
+  { service, queries, routes = async () => NO_ROUTES, tls }: BoltDeps,
   logger: Logger,
 ): Promise<ListeningBolt> {
   // Loaded on demand: an embedded graph without Bolt does not need it.

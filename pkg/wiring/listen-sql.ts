@@ -6,7 +6,7 @@ import { systemRandom } from "../runtime/node/index.js";
 import type { Service } from "../service/index.js";
 import type { OpenSqlParts } from "../session/index.js";
 
-export interface SqlParts extends OpenSqlParts {
+export interface SqlListenerDeps extends OpenSqlParts {
   readonly service: Service;
   readonly tls: ServerTls | undefined;
 }
@@ -20,20 +20,20 @@ export interface ListeningSql extends Pick<PostgresServer, "reloadTls" | "close"
  * @throws ReplicationError `INVALID` if the address cannot be bound, with the system error as its
  * cause
  */
-export async function listenSql(config: Config, parts: SqlParts): Promise<ListeningSql> {
+export async function listenSql(config: Config, deps: SqlListenerDeps): Promise<ListeningSql> {
   // Loaded on demand: most nodes do not serve SQL.
   const [{ PostgresServer }, { openSql }, { POSTGRES_VERSION }] = await Promise.all([
     import("../frontend/postgres/index.js"),
     import("../session/index.js"),
     import("../sql/index.js"),
   ]);
-  const { service, tls, clock, timers, logger } = parts;
-  const sql = openSql(parts);
+  const { service, tls, clock, timers, logger } = deps;
+  const sql = openSql(deps);
   const server = new PostgresServer({
     sql,
     authenticator: service.authenticator,
     isReplica: async () => !(await service.health()).isLeader,
-    isLeader: () => parts.replicator.isLeader(),
+    isLeader: () => deps.replicator.isLeader(),
     version: POSTGRES_VERSION,
     address: config.sql.address,
     clock,

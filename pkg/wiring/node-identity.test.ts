@@ -1,12 +1,12 @@
 import { describe, expect, it } from "vitest";
 import { SimDisk, seededRandom, VirtualTime } from "../../test/support/index.js";
-import { settleIdentity } from "./node-identity.js";
+import { loadOrCreateIdentity } from "./node-identity.js";
 
 function open() {
   const random = seededRandom(7);
   const disk = new SimDisk({ time: new VirtualTime(), random });
   const settle = (nodeId: string | null, clusterId = "c1") =>
-    settleIdentity({ nodeId, clusterId }, "/data", { fileSystem: disk, random });
+    loadOrCreateIdentity({ nodeId, clusterId }, "/data", { fileSystem: disk, random });
   return { disk, settle };
 }
 

@@ -17,7 +17,7 @@ export interface StoredIdentity {
  * generated, and stored durably before the log is created; later it is only checked.
  * @throws ReplicationError `INVALID` if the directory belongs to another node or cluster (FC-050)
  */
-export async function settleIdentity(
+export async function loadOrCreateIdentity(
   wanted: { readonly nodeId: string | null; readonly clusterId: string },
   directory: string,
   { fileSystem, random }: { readonly fileSystem: FileSystem; readonly random: Random },
@@ -29,7 +29,7 @@ export async function settleIdentity(
   return identity;
 }
 
-/** The stored identity, or a new one that is not stored yet. Throws as `settleIdentity` does. */
+/** The stored identity, or a new one that is not stored yet. Throws as `loadOrCreateIdentity` does. */
 export function resolveIdentity(
   wanted: { readonly nodeId: string | null; readonly clusterId: string },
   directory: string,

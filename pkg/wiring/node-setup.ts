@@ -8,7 +8,7 @@ import { type PeerCredentials, ReplicationError } from "../replication/index.js"
 import type { MultiRegionSettings } from "../replication/multi-region/index.js";
 import type { RaftSettings } from "../replication/raft/index.js";
 import type { Address, TlsOptions } from "../runtime/index.js";
-import { logFolder } from "./data-layout.js";
+import { walDirectory } from "./data-layout.js";
 import type { StoredIdentity } from "./node-identity.js";
 
 /** The cluster listen address and the credentials that authenticate peers. */
@@ -57,7 +57,7 @@ export function toNodeSetup(config: Config, identity: StoredIdentity, resolves =
   const common = {
     identity,
     directory,
-    logDirectory: logFolder({ replicationDir: directory }),
+    logDirectory: walDirectory({ replicationDir: directory }),
     dataDirectory: config.dataDir,
   };
   if (config.mode === "standalone") return common;
@@ -91,7 +91,10 @@ function regionSettings({ region }: Config): MultiRegionSettings {
  * their connections must not displace each other.
  * @throws ReplicationError `INVALID` if the result is too long for a node id
  */
-export function nameAbroad({ self }: Pick<MultiRegionSettings, "self">, nodeId: NodeId): NodeId {
+export function crossRegionNodeId(
+  { self }: Pick<MultiRegionSettings, "self">,
+  nodeId: NodeId,
+): NodeId {
   const name = parseNodeId(`${self}.${nodeId}`);
   if (name !== undefined) return name;
   throw new ReplicationError("INVALID", `${self}.${nodeId} is too long for a node id`, {
@@ -138,17 +141,20 @@ function raftSettings({ raft, cluster, logKeeping }: Config, identity: StoredIde
 
 /** @throws ReplicationError `INVALID` if a configured file is unreadable */
 export function toPort({ cluster, tls }: Config): ClusterPort {
-  const proof = toPeerProof({ cluster, tls });
-  const proven = proof.secret !== undefined || tls.enabled;
+  const credentials = toPeerCredentials({ cluster, tls });
+  const isAuthenticated = credentials.secret !== undefined || tls.enabled;
   // Validation has already rejected an unauthenticated port on a non-loopback address.
-  return { ...proof, listen: cluster.bind, insecure: cluster.insecure || !proven };
+  return { ...credentials, listen: cluster.bind, insecure: cluster.insecure || !isAuthenticated };
 }
 
 /**
  * Reads the current cluster secrets and certificates.
  * @throws ReplicationError `INVALID` if a configured file is unreadable
  */
-export function toPeerProof({ cluster, tls }: Pick<Config, "cluster" | "tls">): PeerCredentials {
+export function toPeerCredentials({
+  cluster,
+  tls,
+}: Pick<Config, "cluster" | "tls">): PeerCredentials {
   const { secret, secretFile, previousSecret, previousSecretFile } = cluster;
   return {
     secret: toSecret(secret, secretFile, "NORNICDB_CLUSTER_SECRET_FILE"),

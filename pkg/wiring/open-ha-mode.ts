@@ -5,7 +5,7 @@ import type { FormatLevelCache } from "../replication/upgrade/index.js";
 import type { HttpClient, HttpRequest, Logger, Metrics } from "../runtime/index.js";
 import { nodeHttpClient } from "../runtime/node/index.js";
 import { VERSION_GUARDS } from "../storage/index.js";
-import type { ClusterLinks } from "./cluster-links.js";
+import type { ClusterTransports } from "./cluster-links.js";
 import type { HaSetup, NodeSetup } from "./node-setup.js";
 import type { NodeSystem } from "./node-system.js";
 
@@ -13,11 +13,11 @@ const HANDSHAKE_MS_MIN = 1_000;
 
 /** The mode takes ownership of the transport and the arbiter. */
 export function openHaMode(
-  parts: {
+  deps: {
     readonly setup: NodeSetup;
     readonly stateMachine: StateMachine;
     readonly level: FormatLevelCache;
-    readonly links: ClusterLinks;
+    readonly links: ClusterTransports;
     readonly logger: Logger;
     readonly metrics: Metrics;
     readonly system: NodeSystem;
@@ -25,10 +25,10 @@ export function openHaMode(
   { settings, port, arbiter, dial }: HaSetup,
   log: LogStore,
 ) {
-  const { setup, stateMachine, level, logger, metrics } = parts;
+  const { setup, stateMachine, level, logger, metrics } = deps;
   const { nodeId, clusterId, diskId } = setup.identity;
-  const ports = { ...parts.system, logger, metrics };
-  const transport = parts.links.open({
+  const ports = { ...deps.system, logger, metrics };
+  const transport = deps.links.open({
     nodeId,
     clusterId,
     ...port,
@@ -54,7 +54,7 @@ export function openHaMode(
     transport,
     arbiter: openArbiter(arbiter, {
       transport,
-      http: withNewestTls(nodeHttpClient(), parts.links),
+      http: withNewestTls(nodeHttpClient(), deps.links),
       timers: ports.timers,
     }),
     ...ports,
@@ -62,7 +62,7 @@ export function openHaMode(
 }
 
 /** Makes etcd requests use the certificates of the last reload. */
-function withNewestTls(http: HttpClient, links: ClusterLinks): HttpClient {
+function withNewestTls(http: HttpClient, links: ClusterTransports): HttpClient {
   const renewed = (request: HttpRequest) =>
     request.tls === undefined ? request : { ...request, tls: links.renewedTls ?? request.tls };
   return {

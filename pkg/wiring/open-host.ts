@@ -14,12 +14,12 @@ import { ReplaceableState } from "../replication/verification/index.js";
 import type { Logger, Metrics } from "../runtime/index.js";
 import { decodeCommand } from "../storage/index.js";
 import { openSegmentedLog } from "../wal/index.js";
-import { ClusterLinks } from "./cluster-links.js";
+import { ClusterTransports } from "./cluster-links.js";
 import { checkModeChange } from "./mode-change.js";
 import type { NodeSetup } from "./node-setup.js";
 import type { NodeSystem } from "./node-system.js";
 
-export interface OpenHostParts {
+export interface OpenHostDeps {
   readonly setup: NodeSetup;
   readonly stateMachine: StateMachine;
   readonly limits: ReplicationLimits;
@@ -49,25 +49,25 @@ export function onlyDeletes(payload: Uint8Array): boolean {
  * Opens the log and the configured mode, importing only that mode's code. Rejects if either fails
  * to open.
  */
-export async function openHost(parts: OpenHostParts): Promise<Host> {
-  const { setup, logger, metrics } = parts;
-  const { fileSystem, clock, timers } = parts.system;
+export async function openHost(deps: OpenHostDeps): Promise<Host> {
+  const { setup, logger, metrics } = deps;
+  const { fileSystem, clock, timers } = deps.system;
   const log = await openSegmentedLog({
     directory: setup.logDirectory,
     fileSystem,
     logger,
     metrics,
     clusterId: setup.identity.clusterId,
-    segmentEntriesMax: parts.limits.segmentEntries,
+    segmentEntriesMax: deps.limits.segmentEntries,
     clock,
   });
   try {
     checkModeChange(setup, log, fileSystem);
-    const watchdog = openWatchdog(parts);
-    const stateMachine = await withReplicas(parts, watchdog ?? parts.stateMachine, log);
+    const watchdog = openWatchdog(deps);
+    const stateMachine = await withReplicas(deps, watchdog ?? deps.stateMachine, log);
     const level = await FormatLevelCache.of(stateMachine);
-    const links = new ClusterLinks();
-    const levelled = { ...parts, stateMachine, level, links };
+    const links = new ClusterTransports();
+    const levelled = { ...deps, stateMachine, level, links };
     const common = {
       ...levelled,
       log,
@@ -109,7 +109,7 @@ export async function openHost(parts: OpenHostParts): Promise<Host> {
   }
 }
 
-function openWatchdog({ stateMachine, limits, system, logger }: OpenHostParts) {
+function openWatchdog({ stateMachine, limits, system, logger }: OpenHostDeps) {
   const timeoutMs = limits.applyTimeoutMs;
   if (timeoutMs === 0) return undefined;
   return new ApplyWatchdog(stateMachine, { ...system, logger, timeoutMs });
@@ -120,7 +120,7 @@ function openWatchdog({ stateMachine, limits, system, logger }: OpenHostParts) {
  * instead.
  */
 async function withReplicas(
-  { setup, logger }: OpenHostParts,
+  { setup, logger }: OpenHostDeps,
   stateMachine: StateMachine,
   log: LogStore,
 ): Promise<StateMachine> {

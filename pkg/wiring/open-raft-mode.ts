@@ -4,69 +4,69 @@ import { openRaft } from "../replication/raft/index.js";
 import type { FormatLevelCache } from "../replication/upgrade/index.js";
 import type { Logger, Metrics } from "../runtime/index.js";
 import { encodeRegionOperation, keysOfCommand } from "../storage/index.js";
-import type { ClusterLinks } from "./cluster-links.js";
-import { type NodeSetup, nameAbroad, type RaftSetup } from "./node-setup.js";
+import type { ClusterTransports } from "./cluster-links.js";
+import { crossRegionNodeId, type NodeSetup, type RaftSetup } from "./node-setup.js";
 import type { NodeSystem } from "./node-system.js";
 
-export interface OpenRaftModeParts {
+export interface OpenRaftModeDeps {
   readonly setup: NodeSetup;
   readonly stateMachine: StateMachine;
   readonly level: FormatLevelCache;
-  readonly links: ClusterLinks;
+  readonly links: ClusterTransports;
   readonly logger: Logger;
   readonly metrics: Metrics;
   readonly system: NodeSystem;
 }
 
 /** The mode takes ownership of the transport. */
-export function openRaftMode(parts: OpenRaftModeParts, setup: RaftSetup, log: LogStore) {
-  return openRaft(memberParts(parts, setup, log, {}));
+export function openRaftMode(deps: OpenRaftModeDeps, setup: RaftSetup, log: LogStore) {
+  return openRaft(memberDeps(deps, setup, log, {}));
 }
 
 /**
  * Opens a member of a region. The mode takes ownership of the local and the cross-region transport.
  */
 export function openRegionMode(
-  parts: OpenRaftModeParts,
+  deps: OpenRaftModeDeps,
   setup: RaftSetup,
   region: MultiRegionSettings,
   log: LogStore,
 ) {
-  const { nodeId, clusterId } = parts.setup.identity;
-  const links = parts.links.open({
-    ...portsOf(parts),
-    nodeId: nameAbroad(region, nodeId),
+  const { nodeId, clusterId } = deps.setup.identity;
+  const links = deps.links.open({
+    ...portsOf(deps),
+    nodeId: crossRegionNodeId(region, nodeId),
     clusterId,
     ...setup.port,
-    format: parts.level,
-    limits: FAR_DIAL_LIMITS,
+    format: deps.level,
+    limits: REGION_DIAL_LIMITS,
   });
   return openMultiRegion({
-    ...memberParts(parts, setup, log, FAR_ACCEPT_LIMITS),
+    ...memberDeps(deps, setup, log, REGION_ACCEPT_LIMITS),
     region,
     links,
     encode: encodeRegionOperation,
   });
 }
 
-function portsOf({ logger, metrics, system }: OpenRaftModeParts) {
+function portsOf({ logger, metrics, system }: OpenRaftModeDeps) {
   return { ...system, logger, metrics };
 }
 
-function memberParts(
-  parts: OpenRaftModeParts,
+function memberDeps(
+  deps: OpenRaftModeDeps,
   { settings, port }: RaftSetup,
   log: LogStore,
-  accept: Partial<typeof FAR_ACCEPT_LIMITS>,
+  accept: Partial<typeof REGION_ACCEPT_LIMITS>,
 ) {
-  const { nodeId, clusterId, diskId } = parts.setup.identity;
-  const ports = portsOf(parts);
-  const transport = parts.links.open({
+  const { nodeId, clusterId, diskId } = deps.setup.identity;
+  const ports = portsOf(deps);
+  const transport = deps.links.open({
     ...ports,
     nodeId,
     clusterId,
     ...port,
-    format: parts.level,
+    format: deps.level,
     limits: { ...dialLimits(settings.electionTimeoutMs), ...accept },
   });
   return {
@@ -74,10 +74,10 @@ function memberParts(
     nodeId,
     diskId,
     settings,
-    directory: parts.setup.directory,
+    directory: deps.setup.directory,
     log,
-    stateMachine: parts.stateMachine,
-    level: parts.level,
+    stateMachine: deps.stateMachine,
+    level: deps.level,
     transport,
     keysOf: keysOfCommand,
   };
@@ -99,24 +99,24 @@ function dialLimits(electionTimeoutMs: number) {
 }
 
 /** Cross-region latency may be 2.5 s each way. The handshake needs two round trips, a ping one. */
-const FAR_GREETING_MS = 15_000;
-const FAR_PING_MS = 5_000;
+const REGION_HANDSHAKE_MS = 15_000;
+const REGION_PING_MS = 5_000;
 /**
  * One round trip plus margin. TCP retransmits a lost SYN with growing delays, so a new attempt is
  * faster.
  */
-const FAR_CONNECT_MS = 6_000;
-const FAR_REDIAL_MS_MAX = 500;
+const REGION_CONNECT_MS = 6_000;
+const REGION_REDIAL_MS_MAX = 500;
 
-const FAR_DIAL_LIMITS = {
+const REGION_DIAL_LIMITS = {
   backoffMinMs: REDIAL_MS_MIN,
-  backoffMaxMs: FAR_REDIAL_MS_MAX,
-  connectTimeoutMs: FAR_CONNECT_MS,
-  handshakeTimeoutMs: FAR_GREETING_MS,
-  pingIntervalMs: FAR_PING_MS,
+  backoffMaxMs: REGION_REDIAL_MS_MAX,
+  connectTimeoutMs: REGION_CONNECT_MS,
+  handshakeTimeoutMs: REGION_HANDSHAKE_MS,
+  pingIntervalMs: REGION_PING_MS,
 };
 
-const FAR_ACCEPT_LIMITS = {
-  acceptTimeoutMs: FAR_GREETING_MS,
-  acceptPingIntervalMs: FAR_PING_MS,
+const REGION_ACCEPT_LIMITS = {
+  acceptTimeoutMs: REGION_HANDSHAKE_MS,
+  acceptPingIntervalMs: REGION_PING_MS,
 };

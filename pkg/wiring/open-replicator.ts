@@ -6,7 +6,7 @@ import { nodeFileSystem } from "../runtime/node/index.js";
 import type { SqliteStorage } from "../storage/index.js";
 import { type ConfigSources, toConfig } from "./config-sources.js";
 import { type CreateReplicatorOptions, createReplicator } from "./create-replicator.js";
-import { openFolders } from "./data-layout.js";
+import { openDirectories } from "./data-layout.js";
 import { openStorage } from "./open-storage.js";
 import { checkThreadPrograms, type PreflightOptions, preflight } from "./preflight.js";
 
@@ -71,7 +71,7 @@ export async function prepareNode(
 ): Promise<PreparedNode> {
   checkThreadPrograms(loaded);
   const folders = { dataDir: loaded.dataDir, replicationDir: loaded.cluster.dataDir };
-  const lock = await openFolders(folders, nodeFileSystem(), parent);
+  const lock = await openDirectories(folders, nodeFileSystem(), parent);
   let closeStorage = (): void | PromiseLike<void> => {};
   let closing: Promise<void> | undefined;
   const close = () => {

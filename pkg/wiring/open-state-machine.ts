@@ -12,7 +12,7 @@ import {
 } from "../state-machine/index.js";
 import { type ConfigSources, toConfig } from "./config-sources.js";
 import { type CreateReplicatorOptions, createReplicatorOn } from "./create-replicator.js";
-import { databaseFile, openFolders } from "./data-layout.js";
+import { databaseFile, openDirectories } from "./data-layout.js";
 import { type NodeSystem, nodeSystem } from "./node-system.js";
 
 /** An application without a logger must still learn that its replicas diverge. */
@@ -42,7 +42,7 @@ export async function openStateMachine<State extends object, Command, Result, Sn
   checkConfig(config, system);
   defineStateMachine(definition);
   const folders = { dataDir: config.dataDir, replicationDir: config.cluster.dataDir };
-  const lock = await openFolders(folders, system.fileSystem, logger);
+  const lock = await openDirectories(folders, system.fileSystem, logger);
   let isLocked = true;
   const onClosed = () => {
     if (isLocked) lock.release();

@@ -7,7 +7,7 @@ import type { Logger } from "../runtime/index.js";
 import { nodeFileSystem, systemClock, systemTimers, threadProgram } from "../runtime/node/index.js";
 import { openRegionStorage, openSqliteStorage, type SqliteStorage } from "../storage/index.js";
 import { firstIndexOf } from "../wal/index.js";
-import { databaseFile, logFolder } from "./data-layout.js";
+import { databaseFile, walDirectory } from "./data-layout.js";
 
 /**
  * Opens the storage of the configured mode. A corrupt store is moved aside if it can be rebuilt,
@@ -20,14 +20,14 @@ export async function openStorage(config: Config, logger: Logger): Promise<Sqlit
     return await open(config, logger);
   } catch (error) {
     if (!(error instanceof StateMachineError && error.code === "STORAGE_DAMAGED")) throw error;
-    const directory = logFolder({ replicationDir: config.cluster.dataDir });
-    const isInLog = firstIndexOf({ directory, fileSystem: nodeFileSystem() }) === 1;
-    if (config.mode === "standalone" && !isInLog) {
+    const directory = walDirectory({ replicationDir: config.cluster.dataDir });
+    const isLogComplete = firstIndexOf({ directory, fileSystem: nodeFileSystem() }) === 1;
+    if (config.mode === "standalone" && !isLogComplete) {
       const hint = "nornicctl damage list shows the corrupt data and the next step";
       throw new ReplicationError("STORAGE_FAILED", error.message, { hint }, { cause: error });
     }
     const kept = setAside(databaseFile(config), systemClock.wallMs());
-    const source = isInLog ? "the log" : "another node";
+    const source = isLogComplete ? "the log" : "another node";
     const text = `[storage] The store is corrupt and is rebuilt from ${source}`;
     logger.log("error", "storage_set_aside", text, { reason: error.message, kept });
     return open(config, logger);

@@ -11,8 +11,8 @@ import {
   systemTimers,
 } from "../runtime/node/index.js";
 import { createTransport } from "../transport/index.js";
-import { openFolders } from "./data-layout.js";
-import { toPeerProof, toPort } from "./node-setup.js";
+import { openDirectories } from "./data-layout.js";
+import { toPeerCredentials, toPort } from "./node-setup.js";
 
 export interface RunningWitness {
   readonly nodeId: NodeId;
@@ -40,7 +40,7 @@ export async function openWitness(
 ): Promise<RunningWitness> {
   const nodeId = parseNodeId(config.nodeId ?? DEFAULT_NAME) as NodeId;
   const fileSystem = nodeFileSystem();
-  const lock = await openFolders({ dataDir: config.dataDir }, fileSystem, logger);
+  const lock = await openDirectories({ dataDir: config.dataDir }, fileSystem, logger);
   const opened: (() => void | PromiseLike<void>)[] = [() => lock.release()];
   let fail: (reason: string) => void = () => {};
   const failed = new Promise<string>((resolve) => {
@@ -72,7 +72,7 @@ export async function openWitness(
     opened.push(() => transport.close());
     const address = await transport.listen(witnessHandler(register)).catch(explainListening);
     const close = onceOnly(() => closeAllInOrder([...opened].reverse()));
-    const renew = (next: Config) => transport.updateProof(toPeerProof(next));
+    const renew = (next: Config) => transport.updateCredentials(toPeerCredentials(next));
     return { nodeId, address, clusters: () => register.clusters, renew, failed, close };
   } catch (error) {
     await closeAllInOrder([...opened].reverse()).catch(() => {});

@@ -12,7 +12,7 @@ import { clientTlsOf } from "./client-tls.js";
 import { toHaSetup } from "./ha-setup.js";
 import { checkModeChange } from "./mode-change.js";
 import { resolveIdentity } from "./node-identity.js";
-import { type NodeSetup, nameAbroad, toNodeSetup } from "./node-setup.js";
+import { crossRegionNodeId, type NodeSetup, toNodeSetup } from "./node-setup.js";
 import { nodeSystem } from "./node-system.js";
 
 const PROTOCOLS = { bolt: "Bolt", sql: "SQL", http: "HTTP" } as const;
@@ -45,7 +45,7 @@ export async function preflight(config: Config, options: PreflightOptions): Prom
   const identity = resolveIdentity(wanted, config.cluster.dataDir, system);
   const setup =
     config.mode === "ha_standby" ? toHaSetup(config, identity) : toNodeSetup(config, identity);
-  if (setup.raft?.region !== undefined) nameAbroad(setup.raft.region, identity.nodeId);
+  if (setup.raft?.region !== undefined) crossRegionNodeId(setup.raft.region, identity.nodeId);
   if (options.listeners !== undefined) {
     authenticationOf(config);
     const tls = clientTlsOf(config);

@@ -23,7 +23,7 @@ import type { FromWorker, ReplicationWorkerData } from "./worker-messages.js";
  */
 const WORKER_START_MS_MAX = 600_000;
 
-export interface WorkerChannelParts {
+export interface WorkerChannelDeps {
   readonly setup: NodeSetup;
   readonly limits: ReplicationLimits;
   readonly stateMachine: StateMachine & Partial<WriterPortSource>;
@@ -32,7 +32,7 @@ export interface WorkerChannelParts {
 }
 
 /** The channel's handle on the thread that hosts the node. */
-interface Place {
+interface NodeThread {
   readonly port: Pick<MessagePort, "postMessage">;
   end(): Promise<unknown>;
 }
@@ -42,32 +42,32 @@ interface Place {
  * replication worker, which reaches the state machine through its writer port or through the
  * calling thread.
  */
-export function openWorkerChannel(parts: WorkerChannelParts): OpenChannel {
-  return (deliver) => new WorkerChannel(parts, deliver);
+export function openWorkerChannel(deps: WorkerChannelDeps): OpenChannel {
+  return (deliver) => new WorkerChannel(deps, deliver);
 }
 
 class WorkerChannel implements NodeChannel {
-  readonly #place: Place;
+  readonly #thread: NodeThread;
   readonly #deliver: (message: FromNode) => void;
   readonly #logger: Logger;
-  readonly #giveUp: Cancel;
+  readonly #cancelStartTimeout: Cancel;
   readonly #stateMachine: StateMachine;
-  #over = false;
-  #heard = false;
+  #closed = false;
+  #hasStarted = false;
 
-  constructor(parts: WorkerChannelParts, deliver: (message: FromNode) => void) {
+  constructor(deps: WorkerChannelDeps, deliver: (message: FromNode) => void) {
     this.#deliver = deliver;
-    this.#logger = parts.logger;
-    this.#stateMachine = parts.stateMachine;
-    const { setup, limits, stateMachine } = parts;
+    this.#logger = deps.logger;
+    this.#stateMachine = deps.stateMachine;
+    const { setup, limits, stateMachine } = deps;
     const port = stateMachine.lodge?.({ setup, limits });
-    this.#place = port === undefined ? this.#startThread(parts) : this.#join(port);
-    this.#giveUp = parts.timers.after(WORKER_START_MS_MAX, () =>
-      this.#onDeath(`it did not start within ${WORKER_START_MS_MAX / 1_000} s`),
+    this.#thread = port === undefined ? this.#startThread(deps) : this.#join(port);
+    this.#cancelStartTimeout = deps.timers.after(WORKER_START_MS_MAX, () =>
+      this.#onThreadExit(`it did not start within ${WORKER_START_MS_MAX / 1_000} s`),
     );
   }
 
-  #startThread({ setup, limits, stateMachine }: WorkerChannelParts): Place {
+  #startThread({ setup, limits, stateMachine }: WorkerChannelDeps): NodeThread {
     const port = stateMachine.writerPort?.() ?? serveHere(stateMachine);
     const applyAheadMax = stateMachine.applyAheadMax ?? 1;
     const workerData: ReplicationWorkerData = {
@@ -85,19 +85,19 @@ class WorkerChannel implements NodeChannel {
       resourceLimits: stateMachine.writerPort === undefined ? WIDE_THREAD_LIMITS : THREAD_LIMITS,
     });
     worker.on("message", (message: FromWorker) => this.#onMessage(message));
-    worker.on("error", (error) => this.#onDeath(error.message));
-    worker.on("exit", (code) => this.#onDeath(`it exited with code ${code}`));
+    worker.on("error", (error) => this.#onThreadExit(error.message));
+    worker.on("exit", (code) => this.#onThreadExit(`it exited with code ${code}`));
     return { port: worker, end: () => worker.terminate() };
   }
 
-  #join(port: MessagePort): Place {
+  #join(port: MessagePort): NodeThread {
     port.on("message", (message: FromWorker) => this.#onMessage(message));
-    port.on("close", () => this.#onDeath("the writer thread has exited"));
+    port.on("close", () => this.#onThreadExit("the writer thread has exited"));
     return { port, end: async () => port.close() };
   }
 
   send(message: Parameters<NodeChannel["send"]>[0]): void {
-    const { port } = this.#place;
+    const { port } = this.#thread;
     if (message.kind !== "propose") {
       port.postMessage(message);
       return;
@@ -107,35 +107,35 @@ class WorkerChannel implements NodeChannel {
   }
 
   async close(): Promise<void> {
-    this.#over = true;
-    this.#giveUp();
-    await this.#place.end();
+    this.#closed = true;
+    this.#cancelStartTimeout();
+    await this.#thread.end();
     await this.#stateMachine.close();
   }
 
   #onMessage(message: FromWorker): void {
-    this.#heard = true;
-    this.#giveUp();
+    this.#hasStarted = true;
+    this.#cancelStartTimeout();
     if (message.kind === "log") {
       this.#logger.log(message.level, message.event, message.message, message.fields);
       return;
     }
-    if (message.kind === "stopped") this.#over = true;
+    if (message.kind === "stopped") this.#closed = true;
     this.#deliver(message);
   }
 
   /** FC-191: the death of the thread is always reported as a node failure. */
-  #onDeath(reason: string): void {
-    if (this.#over) return;
-    this.#over = true;
+  #onThreadExit(reason: string): void {
+    if (this.#closed) return;
+    this.#closed = true;
     const error = {
       code: "STORAGE_FAILED",
-      message: `the replication thread ${this.#heard ? "is gone" : "did not start"}: ${reason}`,
+      message: `the replication thread ${this.#hasStarted ? "is gone" : "did not start"}: ${reason}`,
       details: { hint: "restart the process; the log holds every acknowledged write" },
     } as const;
     this.#logger.log("error", "replication_thread_lost", `[replication] ${error.message}`);
-    this.#giveUp();
-    this.#deliver(this.#heard ? { kind: "failed", error } : { kind: "start_failed", error });
+    this.#cancelStartTimeout();
+    this.#deliver(this.#hasStarted ? { kind: "failed", error } : { kind: "start_failed", error });
     this.#deliver({ kind: "stopped" });
   }
 }

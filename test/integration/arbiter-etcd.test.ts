@@ -247,7 +247,7 @@ async function post(
     body: JSON.stringify(body),
     tls,
     timeoutMs: 10_000,
-    answerBytesMax: 100_000,
+    responseBytesMax: 100_000,
   });
   http.close();
   expect(answer.status, `${path}: ${answer.text}`).toBe(200);

@@ -3,12 +3,12 @@ import { NO_POSITION, toTerm } from "../../pkg/base/index.js";
 import { HaPeers } from "../../pkg/replication/ha-standby/peers.js";
 import { helloMessage } from "../../pkg/replication/ha-standby/wire/index.js";
 import type { LogStore } from "../../pkg/replication/ports/index.js";
-import { id, World } from "./transport-world.js";
+import { id, TransportSimulation } from "./transport-world.js";
 
 const BACKOFF_MS = 4_000;
 
 it("HB-5 a refused connection counts only if the peer has sent no request since", async () => {
-  const world = new World();
+  const world = new TransportSimulation();
   const events: string[] = [];
   const primary = world.node("a");
   const standby = new HaPeers({

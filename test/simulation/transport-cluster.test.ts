@@ -6,12 +6,12 @@ import {
   type TransportOptions,
   writeFrameHeader,
 } from "../../pkg/transport/index.js";
-import { ask, codeOf, echo, frame, id, World } from "./transport-world.js";
+import { codeOf, echo, frame, id, request, TransportSimulation } from "./transport-world.js";
 
-let world = new World();
+let world = new TransportSimulation();
 afterEach(async () => {
   await world.end();
-  world = new World();
+  world = new TransportSimulation();
 });
 
 describe("calls", () => {
@@ -25,7 +25,9 @@ describe("calls", () => {
       }),
     );
     const peer = world.node("a").connect({ id: id("b"), address: "b:7688" });
-    const calls = Array.from({ length: 1000 }, (_, n) => peer.call(ask(n), { timeoutMs: 5000 }));
+    const calls = Array.from({ length: 1000 }, (_, n) =>
+      peer.call(request(n), { timeoutMs: 5000 }),
+    );
     const answers = await world.run(Promise.all(calls));
     expect(answers.map((a) => a.payload)).toEqual(calls.map((_, n) => n));
   });
@@ -38,7 +40,7 @@ describe("calls", () => {
       }),
     );
     const peer = world.node("a").connect({ address: "b:7688" });
-    const call = peer.call(ask(1), { timeoutMs: 5000 });
+    const call = peer.call(request(1), { timeoutMs: 5000 });
     await expect(world.run(call)).rejects.toMatchObject({
       code: "REMOTE",
       details: { remoteCode: "NO_LEADER" },
@@ -51,9 +53,9 @@ describe("calls", () => {
     const a = world.node("a");
     const peer = a.connect({ address: "b:7688" });
     const abort = new AbortController();
-    const late = codeOf(peer.call(ask(1), { timeoutMs: 300 }));
-    const given = codeOf(peer.call(ask(2), { timeoutMs: 9000, signal: abort.signal }));
-    const cut = codeOf(peer.call(ask(3), { timeoutMs: 9000 }));
+    const late = codeOf(peer.call(request(1), { timeoutMs: 300 }));
+    const given = codeOf(peer.call(request(2), { timeoutMs: 9000, signal: abort.signal }));
+    const cut = codeOf(peer.call(request(3), { timeoutMs: 9000 }));
     expect(await world.run(late)).toBe("TIMEOUT");
     abort.abort();
     expect(await world.run(given)).toBe("ABORTED");
@@ -65,8 +67,8 @@ describe("calls", () => {
   it("TR-23 beyond the limit of calls or bytes a call is refused, not queued", async () => {
     const limits = { callsMax: 2, queueBytesMax: 1000 };
     const peer = world.node("a", { limits }).connect({ address: "b:7688" });
-    const big = codeOf(peer.call(ask("x".repeat(1000)), { timeoutMs: 100 }));
-    const queued = [1, 2, 3].map((n) => codeOf(peer.call(ask(n), { timeoutMs: 100 })));
+    const big = codeOf(peer.call(request("x".repeat(1000)), { timeoutMs: 100 }));
+    const queued = [1, 2, 3].map((n) => codeOf(peer.call(request(n), { timeoutMs: 100 })));
     expect(await world.run(big)).toBe("BACKPRESSURE");
     expect(await world.run(queued[2] as Promise<string>)).toBe("BACKPRESSURE");
     await world.run(Promise.all(queued));
@@ -76,8 +78,8 @@ describe("calls", () => {
     const b = world.node("b", { limits: { inboundCallsMax: 1 } });
     await world.run(b.listen(() => new Promise(() => {})));
     const peer = world.node("a").connect({ address: "b:7688" });
-    const first = codeOf(peer.call(ask(1), { timeoutMs: 1000 }));
-    expect(await world.run(codeOf(peer.call(ask(2), { timeoutMs: 900 })))).toBe(
+    const first = codeOf(peer.call(request(1), { timeoutMs: 1000 }));
+    expect(await world.run(codeOf(peer.call(request(2), { timeoutMs: 900 })))).toBe(
       "BACKPRESSURE BACKPRESSURE",
     );
     expect(await world.run(first)).toBe("TIMEOUT");
@@ -90,13 +92,13 @@ describe("calls", () => {
     const peer = world.node("a").connect({ address: "b:7688" });
     const text = "x".repeat(40_000_000);
     let bulkDone = false;
-    const bulk = peer.call(ask(text), { timeoutMs: 60_000, priority: "bulk" }).then((a) => {
+    const bulk = peer.call(request(text), { timeoutMs: 60_000, priority: "bulk" }).then((a) => {
       bulkDone = true;
       return a.payload;
     });
     for (let n = 0; n < 20; n++) {
       const start = world.time.monotonicMs();
-      await world.run(peer.call(ask("beat"), { timeoutMs: 100, priority: "urgent" }));
+      await world.run(peer.call(request("beat"), { timeoutMs: 100, priority: "urgent" }));
       expect(world.time.monotonicMs() - start).toBeLessThan(20);
       await world.time.advance(50);
     }
@@ -120,7 +122,7 @@ describe("handshake", () => {
       const b = world.node("b", { mayConnect: (peer) => peer !== "stranger" });
       await world.run(b.listen(echo));
       const peer = world.node("a", more).connect({ id: id(expected ?? "b"), address: "b:7688" });
-      expect(await world.run(codeOf(peer.call(ask(1), { timeoutMs: 5000 })))).toBe(
+      expect(await world.run(codeOf(peer.call(request(1), { timeoutMs: 5000 })))).toBe(
         `REFUSED ${reason}`,
       );
       expect(world.rejected).toContain(`a ${reason}`);
@@ -141,7 +143,7 @@ describe("handshake", () => {
       await world.run(b.listen(echo));
       for (const [from, dialling] of stages.entries()) {
         const a = world.node(`a${at}${from}`, dialling);
-        const call = a.connect({ address: `${name}:7688` }).call(ask(1), { timeoutMs: 2000 });
+        const call = a.connect({ address: `${name}:7688` }).call(request(1), { timeoutMs: 2000 });
         const expected = Math.abs(at - from) > 1 ? "REFUSED wrong_secret" : "answered";
         expect(await world.run(codeOf(call)), `${from} dials ${at}`).toBe(expected);
       }
@@ -154,16 +156,20 @@ describe("handshake", () => {
     const [a, c] = [world.node("a", { secret: OLD }), world.node("c", { secret: OLD })];
     const links = [a, c].map((node) => node.connect({ address: "b:7688" }));
     const calls = () =>
-      world.run(Promise.all(links.map((link) => codeOf(link.call(ask(1), { timeoutMs: 900 })))));
+      world.run(
+        Promise.all(links.map((link) => codeOf(link.call(request(1), { timeoutMs: 900 })))),
+      );
     expect(await calls()).toEqual(["answered", "answered"]);
-    await world.run(Promise.all([a.updateProof(bothProofs), b.updateProof(bothProofs)]));
+    await world.run(
+      Promise.all([a.updateCredentials(bothProofs), b.updateCredentials(bothProofs)]),
+    );
     expect(await calls()).toEqual(["answered", "answered"]);
     expect(world.dials).toHaveLength(4);
-    await world.run(b.updateProof({ secret: NEW, tls: undefined }));
+    await world.run(b.updateCredentials({ secret: NEW, tls: undefined }));
     await world.time.advance(3000);
     expect(await calls()).toEqual(["answered", expect.not.stringMatching("answered")]);
     expect(world.rejected).toContain("c wrong_secret");
-    await world.run(a.updateProof({ secret: NEW, tls: undefined }));
+    await world.run(a.updateCredentials({ secret: NEW, tls: undefined }));
     await world.time.advance(3000);
     expect((await calls())[0]).toBe("answered");
     expect(world.rejected.filter((one) => one.startsWith("a "))).toEqual([]);
@@ -177,10 +183,10 @@ describe("handshake", () => {
       { secret: undefined, tls: undefined },
       { secret: undefined, previousSecret: OLD, tls: undefined },
     ]) {
-      await expect(b.updateProof(bad)).rejects.toMatchObject({ code: "INVALID" });
+      await expect(b.updateCredentials(bad)).rejects.toMatchObject({ code: "INVALID" });
     }
     const link = world.node("a", { secret: OLD }).connect({ address: "b:7688" });
-    expect((await world.run(link.call(ask(1), { timeoutMs: 900 }))).payload).toBe(1);
+    expect((await world.run(link.call(request(1), { timeoutMs: 900 }))).payload).toBe(1);
   });
 
   it("TR-47 a multi-cluster transport passes the cluster id to the handler, and rejects another cluster's certificate", async () => {
@@ -195,11 +201,11 @@ describe("handshake", () => {
     const nodes = ["c1", "c2"].map((clusterId) => world.node("a", { clusterId }));
     const links = nodes.map((node) => node.connect({ id: id("w"), address: "w:7688" }));
     for (const link of [...links, ...links]) {
-      expect((await world.run(link.call(ask(1), { timeoutMs: 5000 }))).payload).toBe(1);
+      expect((await world.run(link.call(request(1), { timeoutMs: 5000 }))).payload).toBe(1);
     }
     expect(heard).toEqual(["c1/a", "c2/a", "c1/a", "c2/a"]);
     const odd = world.node("a", { clusterId: "not a name" }).connect({ address: "w:7688" });
-    expect(await world.run(codeOf(odd.call(ask(1), { timeoutMs: 5000 })))).toBe(
+    expect(await world.run(codeOf(odd.call(request(1), { timeoutMs: 5000 })))).toBe(
       "REFUSED wrong_cluster",
     );
   });
@@ -317,14 +323,14 @@ describe("links", () => {
       );
     const a = world.node("a");
     const away = a.connect({ address: "b:7688" });
-    expect(await isUnsent(away.call(ask(1), { timeoutMs: 900 }))).toBe(true);
+    expect(await isUnsent(away.call(request(1), { timeoutMs: 900 }))).toBe(true);
     // Also during the reconnect backoff.
-    expect(await isUnsent(away.call(ask(2), { timeoutMs: 900 }))).toBe(true);
+    expect(await isUnsent(away.call(request(2), { timeoutMs: 900 }))).toBe(true);
     const c = world.node("c");
     await world.run(c.listen(() => new Promise(() => {})));
     const there = a.connect({ address: "c:7688" });
-    expect(await isUnsent(there.call(ask(3), { timeoutMs: 300 }))).toBe(false);
-    const cut = isUnsent(there.call(ask(4), { timeoutMs: 9000 }));
+    expect(await isUnsent(there.call(request(3), { timeoutMs: 300 }))).toBe(false);
+    const cut = isUnsent(there.call(request(4), { timeoutMs: 9000 }));
     await world.time.advance(100);
     world.network.reset("a", "c");
     expect(await cut).toBe(false);
@@ -336,7 +342,7 @@ describe("links", () => {
     const peer = world.node("a").connect({ address: "b:7688" });
     await world.time.advance(100);
     expect(peer.isConnected()).toBe(true);
-    const call = codeOf(peer.call(ask(1), { timeoutMs: 60_000 }));
+    const call = codeOf(peer.call(request(1), { timeoutMs: 60_000 }));
     await world.time.advance(10);
     world.network.vanishHost("b");
     const start = world.time.monotonicMs();
@@ -354,7 +360,7 @@ describe("links", () => {
     world.network.reset("a", "b");
     await world.time.advance(2000);
     expect(world.network.hits.reset).toBeGreaterThan(0);
-    expect((await world.run(peer.call(ask(5), { timeoutMs: 1000 }))).payload).toBe(5);
+    expect((await world.run(peer.call(request(5), { timeoutMs: 1000 }))).payload).toBe(5);
   });
 
   it("TR-43 keeps a peer's newest connection and closes the older (FC-134)", async () => {

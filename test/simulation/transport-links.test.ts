@@ -1,12 +1,20 @@
 import { afterEach, describe, expect, it } from "vitest";
 import type { PeerMessage } from "../../pkg/replication/ports/index.js";
 import { type Envelope, FRAME_BYTES_MAX, MessageType } from "../../pkg/transport/index.js";
-import { ask, codeOf, echo, frame, id, SECRET, World } from "./transport-world.js";
+import {
+  codeOf,
+  echo,
+  frame,
+  id,
+  request,
+  SECRET,
+  TransportSimulation,
+} from "./transport-world.js";
 
-let world = new World();
+let world = new TransportSimulation();
 afterEach(async () => {
   await world.end();
-  world = new World();
+  world = new TransportSimulation();
 });
 
 const unproven = { secret: undefined, insecure: true };
@@ -24,7 +32,7 @@ const hello = {
 type Write = (bytes: Uint8Array) => void;
 
 /** Performs the handshake as node `b`, then passes frames to `onFrame`. */
-function greeting(onFrame: (message: Envelope, write: Write) => void, version = 1) {
+function withHandshake(onFrame: (message: Envelope, write: Write) => void, version = 1) {
   return (message: Envelope, write: Write) => {
     if (message.type === MessageType.hello) {
       const reply = { version, cluster: "c1", node: "b", nonce: "", secret: false };
@@ -59,10 +67,10 @@ describe("mixed versions", () => {
     expect(raw.bodies[0]).toContain('"reason":"wrong_version"');
     await world.rawListener(
       "c",
-      greeting(() => {}, 2),
+      withHandshake(() => {}, 2),
     );
     const peer = world.node("a", unproven).connect({ address: "c:7688" });
-    expect(await world.run(codeOf(peer.call(ask(1), { timeoutMs: 900 })))).toBe(
+    expect(await world.run(codeOf(peer.call(request(1), { timeoutMs: 900 })))).toBe(
       "REFUSED wrong_version",
     );
     expect(world.rejected).toContain("b wrong_version");
@@ -79,18 +87,20 @@ describe("mixed versions", () => {
     expect(old.bodies[0]).toContain('the program of node \\"evil\\" applies up to level 1');
     await world.rawListener(
       "c",
-      greeting((message, write) => write(frame(MessageType.forwardResponse, "x", message.id ?? 0))),
+      withHandshake((message, write) =>
+        write(frame(MessageType.forwardResponse, "x", message.id ?? 0)),
+      ),
     );
     const d = world.node("d", { ...unproven, format: { facts } });
     const dial = (appliesNothing?: true) => d.connect({ address: "c:7688", appliesNothing });
     const refused = dial();
-    expect(await world.run(codeOf(refused.call(ask(1), { timeoutMs: 900 })))).toBe(
+    expect(await world.run(codeOf(refused.call(request(1), { timeoutMs: 900 })))).toBe(
       "REFUSED wrong_version",
     );
     await refused.close();
-    expect((await world.run(dial(true).call(ask(1), { timeoutMs: 900 }))).payload).toBe("x");
+    expect((await world.run(dial(true).call(request(1), { timeoutMs: 900 }))).payload).toBe("x");
     const equal = world.node("a", { ...unproven, format: { facts: { level: 1, newest: 2 } } });
-    const call = equal.connect({ address: "b:7688" }).call(ask(1), { timeoutMs: 900 });
+    const call = equal.connect({ address: "b:7688" }).call(request(1), { timeoutMs: 900 });
     expect((await world.run(call)).type).toBe(MessageType.forwardResponse);
   });
 
@@ -105,7 +115,7 @@ describe("mixed versions", () => {
     const peer = world.node("a").connect({ address: "b:7688" });
     const call = peer.call({ type: 200, payload: { new: true } }, { timeoutMs: 1000 });
     expect(await world.run(codeOf(call))).toBe("REMOTE UNKNOWN_TYPE");
-    expect((await world.run(peer.call(ask(2), { timeoutMs: 1000 }))).payload).toBe(2);
+    expect((await world.run(peer.call(request(2), { timeoutMs: 1000 }))).payload).toBe(2);
     expect(world.rejected).toEqual([]);
   });
 
@@ -135,7 +145,9 @@ describe("mixed versions", () => {
       const b = world.node("b");
       await world.run(b.listen(() => Promise.reject(reason)));
       const peer = world.node("a").connect({ address: "b:7688" });
-      expect(await world.run(codeOf(peer.call(ask(1), { timeoutMs: 900 })))).toBe("REMOTE FAILED");
+      expect(await world.run(codeOf(peer.call(request(1), { timeoutMs: 900 })))).toBe(
+        "REMOTE FAILED",
+      );
     },
   );
 });
@@ -146,17 +158,21 @@ describe("limits", () => {
     const huge = "x".repeat(FRAME_BYTES_MAX);
     await world.run(b.listen(async () => ({ type: 37, payload: huge })));
     const peer = world.node("a").connect({ address: "b:7688" });
-    await expect(peer.call(ask(huge), { timeoutMs: 900 })).rejects.toMatchObject({
+    await expect(peer.call(request(huge), { timeoutMs: 900 })).rejects.toMatchObject({
       code: "INVALID",
       message: "forward is larger than 64 MiB",
     });
-    expect(await world.run(codeOf(peer.call(ask(1), { timeoutMs: 900 })))).toBe("REMOTE INVALID");
+    expect(await world.run(codeOf(peer.call(request(1), { timeoutMs: 900 })))).toBe(
+      "REMOTE INVALID",
+    );
   });
 
   it("TR-10 rejects a non-JSON payload before sending", async () => {
     const peer = world.node("a").connect({ address: "b:7688" });
     const payload = (() => {}) as unknown as PeerMessage["payload"];
-    expect(await world.run(codeOf(peer.call(ask(payload), { timeoutMs: 900 })))).toBe("INVALID");
+    expect(await world.run(codeOf(peer.call(request(payload), { timeoutMs: 900 })))).toBe(
+      "INVALID",
+    );
   });
 
   it("TR-45 requests in the handler are limited by their bytes; a single one always fits", async () => {
@@ -168,7 +184,7 @@ describe("limits", () => {
       }),
     );
     const peer = world.node("a").connect({ address: "b:7688" });
-    const call = (text: string) => codeOf(peer.call(ask(text), { timeoutMs: 900 }));
+    const call = (text: string) => codeOf(peer.call(request(text), { timeoutMs: 900 }));
     expect(await world.run(call("x".repeat(5000)))).toBe("answered");
     const three = [call("x".repeat(600)), call("x".repeat(600)), call("y")];
     expect(await world.run(Promise.all(three))).toEqual([
@@ -195,15 +211,15 @@ describe("dialling", () => {
       await world.run(world.node(home, { nodeId: id("b"), listen }).listen(echo));
     }
     const peer = world.node("a", { network }).connect({ id: id("b"), address: "b.example:7688" });
-    expect((await world.run(peer.call(ask(1), { timeoutMs: 900 }))).payload).toBe(1);
+    expect((await world.run(peer.call(request(1), { timeoutMs: 900 }))).payload).toBe(1);
     world.network.vanishHost("b1");
     addressOf = "b2";
     await world.time.advance(6000);
-    expect((await world.run(peer.call(ask(2), { timeoutMs: 900 }))).payload).toBe(2);
+    expect((await world.run(peer.call(request(2), { timeoutMs: 900 }))).payload).toBe(2);
   });
 
   it("TR-40 backs off from a peer that accepts and immediately closes", async () => {
-    const greet = greeting(() => {});
+    const greet = withHandshake(() => {});
     await world.rawListener("c", (message, write) => {
       greet(message, write);
       if (message.type === MessageType.auth) write(Buffer.alloc(4));
@@ -218,17 +234,17 @@ describe("dialling", () => {
     const garbage = frame(MessageType.voteResponse, null).fill(0x7b, 4);
     await world.rawListener(
       "b",
-      greeting((_, write) => write(garbage)),
+      withHandshake((_, write) => write(garbage)),
     );
     const peer = world.node("a", unproven).connect({ address: "b:7688" });
-    expect(await world.run(codeOf(peer.call(ask(1), { timeoutMs: 900 })))).toBe("DISCONNECTED");
+    expect(await world.run(codeOf(peer.call(request(1), { timeoutMs: 900 })))).toBe("DISCONNECTED");
     expect(world.rejected).toContain("a bad_frame");
   });
 
   it("TR-33 reports a handshake timeout for a peer that never answers the hello (FC-139)", async () => {
     await world.rawListener("b", () => {});
     const peer = world.node("a").connect({ address: "b:7688" });
-    const call = codeOf(peer.call(ask(1), { timeoutMs: 60_000 }));
+    const call = codeOf(peer.call(request(1), { timeoutMs: 60_000 }));
     expect(await world.run(call)).toBe("REFUSED handshake_timeout");
     expect(world.rejected).toContain("a handshake_timeout");
   });
@@ -242,14 +258,16 @@ describe("dialling", () => {
       const b = world.node(`b${atMs}`);
       await world.run(b.listen(echo));
       const a = world.node(`a${atMs}`);
-      const call = codeOf(a.connect({ address: `b${atMs}:7688` }).call(ask(1), { timeoutMs: 900 }));
+      const call = codeOf(
+        a.connect({ address: `b${atMs}:7688` }).call(request(1), { timeoutMs: 900 }),
+      );
       await world.time.advance(atMs);
       await world.run(Promise.all([a.close(), b.close()]));
       expect(await world.run(call)).toMatch(/^(answered|DISCONNECTED)$/);
       await world.time.advance(3000);
       expect(b.inboundConnections()).toBe(0);
       expect(
-        await world.run(codeOf(a.connect({ address: "x:1" }).call(ask(1), { timeoutMs: 9 }))),
+        await world.run(codeOf(a.connect({ address: "x:1" }).call(request(1), { timeoutMs: 9 }))),
       ).toBe("DISCONNECTED");
     }
   });
@@ -260,11 +278,11 @@ describe("dialling", () => {
     const b = world.node("b", { tls: options });
     await world.run(b.listen(echo));
     const peer = world.node("a", { tls: options }).connect({ id: id("b"), address: "b:7688" });
-    expect((await world.run(peer.call(ask(1), { timeoutMs: 900 }))).payload).toBe(1);
+    expect((await world.run(peer.call(request(1), { timeoutMs: 900 }))).payload).toBe(1);
     await world.run(Promise.all([b.updateTls(options), b.updateTls(options)]));
     world.network.reset("a", "b");
     await world.time.advance(500);
-    expect((await world.run(peer.call(ask(2), { timeoutMs: 900 }))).payload).toBe(2);
+    expect((await world.run(peer.call(request(2), { timeoutMs: 900 }))).payload).toBe(2);
     const late = b.updateTls(options).catch((error: Error) => error);
     await world.run(Promise.all([b.close(), late]));
     await world.run(b.updateTls(options));
@@ -284,7 +302,7 @@ describe("dialling", () => {
     expect(second).not.toBe(first);
     await first.close();
     expect(a.connect({ address: "b:7688" })).toBe(second);
-    expect((await world.run(second.call(ask(1), { timeoutMs: 900 }))).payload).toBe(1);
+    expect((await world.run(second.call(request(1), { timeoutMs: 900 }))).payload).toBe(1);
     for (const address of ["b", "b:70000", ":1", "a b:1", "[::1:1"]) {
       expect(() => a.connect({ address })).toThrow(/write host:port/);
     }
@@ -299,7 +317,7 @@ describe("dialling", () => {
     const newer = a.connect({ id: id("b"), address: "b:7688" });
     await world.time.advance(30_000);
     expect([older.isConnected(), newer.isConnected()]).toEqual([false, true]);
-    expect((await world.run(newer.call(ask(1), { timeoutMs: 900 }))).payload).toBe(1);
+    expect((await world.run(newer.call(request(1), { timeoutMs: 900 }))).payload).toBe(1);
     expect(world.rejected).toContain("a duplicate_node");
     expect(world.rejected.filter((r) => r === "b duplicate_node").length).toBeLessThan(40);
     expect(new Set(world.rejected.map((r) => r.slice(2)))).toEqual(new Set(["duplicate_node"]));
@@ -314,7 +332,7 @@ describe("dialling", () => {
     const other = world.node("a", { secret: Buffer.from("a secret of another cluster") });
     const peer = other.connect({ address: "b:7688" });
     const error = await world.run(
-      peer.call(ask("a payload"), { timeoutMs: 900 }).catch((e: Error) => e),
+      peer.call(request("a payload"), { timeoutMs: 900 }).catch((e: Error) => e),
     );
     const text = `${world.logged.join("\n")} ${JSON.stringify(error)} ${(error as Error).message}`;
     expect(world.logged.length).toBeGreaterThan(1);

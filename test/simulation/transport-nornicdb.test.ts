@@ -9,13 +9,13 @@ import {
   sendRaftVote,
   sendWALBatch,
 } from "../../pkg/transport/index.js";
-import { codeOf, frame, World } from "./transport-world.js";
+import { codeOf, frame, TransportSimulation } from "./transport-world.js";
 
 const legacy = { secret: undefined, insecure: true, legacyPeers: true };
-let world = new World();
+let world = new TransportSimulation();
 afterEach(async () => {
   await world.end();
-  world = new World();
+  world = new TransportSimulation();
 });
 
 describe("outbound connections to NornicDB peers", () => {

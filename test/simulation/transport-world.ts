@@ -23,7 +23,7 @@ export const id = (name: string) => parseNodeId(name) as NodeId;
 const DIAL_MS_MAX = 6_000;
 
 /** A simulated network with transports and raw peers, which records rejections and log lines. */
-export class World {
+export class TransportSimulation {
   readonly time = new VirtualTime();
   readonly random = seededRandom(7);
   readonly network = new SimNetwork({ time: this.time, random: this.random });
@@ -124,7 +124,10 @@ export const echo = async (_: NodeId, message: PeerMessage) => ({
   type: MessageType.forwardResponse,
   payload: message.payload,
 });
-export const ask = (payload: PeerMessage["payload"]) => ({ type: MessageType.forward, payload });
+export const request = (payload: PeerMessage["payload"]) => ({
+  type: MessageType.forward,
+  payload,
+});
 
 export function codeOf(promise: Promise<unknown>): Promise<string> {
   return promise.then(

@@ -14,7 +14,7 @@ const KEYWORDS =
   "ASC DESC ON FOREACH LOAD CSV SHOW INDEXES CONSTRAINTS INDEX CONSTRAINT FOR REQUIRE UNIQUE DROP EXPLAIN PROFILE";
 
 /** String literals, whose contents must not be read as syntax. */
-const TEXTS = /'(?:\\.|[^'\\])*'|"(?:\\.|[^"\\])*"/g;
+const STRING_LITERALS = /'(?:\\.|[^'\\])*'|"(?:\\.|[^"\\])*"/g;
 
 /**
  * Computes the completions at the cursor.
@@ -22,20 +22,20 @@ const TEXTS = /'(?:\\.|[^'\\])*'|"(?:\\.|[^"\\])*"/g;
  * @returns the candidates, and the prefix that they replace
  */
 export function complete(text: string, names: Names): readonly [string[], string] {
-  const code = text.replace(TEXTS, "''");
-  const [begun = ""] = /`[^`]*$|[\p{L}\p{N}_]*$/u.exec(code) ?? [];
-  const before = code.slice(0, code.length - begun.length);
-  if (/['"]/.test(before.replaceAll("''", ""))) return [[], begun];
-  return [matching(candidates(before, names), begun), begun];
+  const code = text.replace(STRING_LITERALS, "''");
+  const [prefix = ""] = /`[^`]*$|[\p{L}\p{N}_]*$/u.exec(code) ?? [];
+  const before = code.slice(0, code.length - prefix.length);
+  if (/['"]/.test(before.replaceAll("''", ""))) return [[], prefix];
+  return [matching(candidates(before, names), prefix), prefix];
 }
 
 function candidates(before: string, names: Names): readonly string[] {
-  const place = innermost(before);
+  const bracket = innermost(before);
   if (/\$$/.test(before)) return names.parameters.map(nameText);
   if (/[\p{L}\p{N}_`)\]]\.$/u.test(before)) return names.properties.map(nameText);
-  if (place === "{" && /[{,]\s*$/.test(before)) return names.properties.map(nameText);
-  if (/[:|&!]\s*$/.test(before) && place !== "{") {
-    return (place === "[" ? names.types : names.labels).map(nameText);
+  if (bracket === "{" && /[{,]\s*$/.test(before)) return names.properties.map(nameText);
+  if (/[:|&!]\s*$/.test(before) && bracket !== "{") {
+    return (bracket === "[" ? names.types : names.labels).map(nameText);
   }
   return KEYWORDS.split(" ");
 }
@@ -51,7 +51,7 @@ function innermost(code: string): string {
 }
 
 /** Case-insensitive prefix match. */
-function matching(words: readonly string[], begun: string): string[] {
-  const start = begun.replace(/^`/, "").toLowerCase();
+function matching(words: readonly string[], prefix: string): string[] {
+  const start = prefix.replace(/^`/, "").toLowerCase();
   return words.filter((word) => word.replace(/^`/, "").toLowerCase().startsWith(start)).sort();
 }

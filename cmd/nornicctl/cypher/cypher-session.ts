@@ -3,18 +3,18 @@ import { EXIT } from "../../exit-codes.js";
 import { table } from "../answer.js";
 import { Failure } from "../failure.js";
 import type { Names } from "./completion.js";
-import type { Link } from "./link.js";
+import type { BoltConnection } from "./link.js";
 import { parseParameter } from "./parameters.js";
 import { FORMATS, type Format, printerOf } from "./printers.js";
-import type { Piece } from "./statement-reader.js";
-import { TableDrawer } from "./table.js";
+import type { ShellInput } from "./statement-reader.js";
+import { TableRenderer } from "./table.js";
 import { nameText, valueText } from "./values.js";
 
 /** Output is buffered up to this size. */
-const SHOWN_CHARS = 65_536;
+const OUTPUT_BUFFER_CHARS = 65_536;
 
-export interface CypherSessionParts {
-  readonly link: Link;
+export interface CypherSessionDeps {
+  readonly link: BoltConnection;
   readonly format: Format;
   readonly out: (text: string) => void;
   /** The terminal's current width; undefined if the output is not a terminal. */
@@ -30,33 +30,33 @@ interface ShellCommand {
 
 /** Executes statements and shell commands in order and prints their results. */
 export class CypherSession {
-  readonly #parts: CypherSessionParts;
+  readonly #deps: CypherSessionDeps;
   readonly #parameters = new Map<string, unknown>();
   #format: Format;
-  #isOver = false;
+  #hasExited = false;
 
-  constructor(parts: CypherSessionParts) {
-    this.#parts = parts;
-    this.#format = parts.format;
+  constructor(deps: CypherSessionDeps) {
+    this.#deps = deps;
+    this.#format = deps.format;
   }
 
   /** True after `:exit`. */
-  get isOver(): boolean {
-    return this.#isOver;
+  get hasExited(): boolean {
+    return this.#hasExited;
   }
 
   get isInTransaction(): boolean {
-    return this.#parts.link.isInTransaction;
+    return this.#deps.link.isInTransaction;
   }
 
   /** @throws Failure; a failed statement also rolls back the open transaction */
-  async run({ kind, text }: Piece): Promise<void> {
+  async run({ kind, text }: ShellInput): Promise<void> {
     const wasOpen = this.isInTransaction;
     try {
       if (kind === "statement") await this.#runStatement(text);
-      else this.#parts.out(await this.#runCommand(text));
+      else this.#deps.out(await this.#runCommand(text));
     } catch (error) {
-      const failure = this.#parts.link.toFailure(error);
+      const failure = this.#deps.link.toFailure(error);
       if (!wasOpen || this.isInTransaction) throw failure;
       const message = `${failure.message}\nthe transaction is rolled back`;
       throw new Failure(failure.exit, failure.code, message, failure.next, { cause: failure });
@@ -71,16 +71,16 @@ export class CypherSession {
       return;
     }
     const { name, expression } = parameter;
-    const { records } = await this.#parts.link.run(`RETURN ${expression} AS value`, this.#values());
+    const { records } = await this.#deps.link.run(`RETURN ${expression} AS value`, this.#values());
     this.#parameters.set(name, records[0]?.get("value"));
   }
 
   /** Fetches the names for tab completion. */
   async names(): Promise<Names> {
-    const { link } = this.#parts;
+    const { link: connection } = this.#deps;
     const [labels, types, properties] = await Promise.all(
       ["labels", "relationshipTypes", "propertyKeys"].map(
-        async (name) => (await link.look(`CALL db.${name}()`)) as readonly string[],
+        async (name) => (await connection.readColumn(`CALL db.${name}()`)) as readonly string[],
       ),
     );
     const parameters = [...this.#parameters.keys()];
@@ -96,17 +96,17 @@ export class CypherSession {
   }
 
   async #runStatement(text: string): Promise<void> {
-    const { link, width } = this.#parts;
-    const result = link.run(text, this.#values());
+    const { link: connection, width } = this.#deps;
+    const result = connection.run(text, this.#values());
     const columns = await result.keys();
-    let shown = "";
+    let buffered = "";
     const flush = () => {
-      this.#parts.out(shown);
-      shown = "";
+      this.#deps.out(buffered);
+      buffered = "";
     };
     const out = (more: string) => {
-      shown += more;
-      if (shown.length > SHOWN_CHARS) flush();
+      buffered += more;
+      if (buffered.length > OUTPUT_BUFFER_CHARS) flush();
     };
     const printer = printerOf(this.#format, { columns, out, width: width() });
     let rows = 0;
@@ -120,14 +120,14 @@ export class CypherSession {
       flush();
     }
     if (this.#format === "table")
-      this.#parts.out(notes(await result.summary(), columns, rows, width()));
+      this.#deps.out(footer(await result.summary(), columns, rows, width()));
   }
 
   async #runCommand(text: string): Promise<string> {
     const [name = "", ...rest] = text.replace(/;\s*$/, "").split(/(?<=^\S+)\s+/);
     const command = Object.hasOwn(this.#commands, name) ? this.#commands[name] : undefined;
     if (command !== undefined) return command.run(rest.join(""));
-    throw misused(`unknown command ${name}`, ":help lists the commands");
+    throw usageError(`unknown command ${name}`, ":help lists the commands");
   }
 
   readonly #commands: Readonly<Record<string, ShellCommand>> = {
@@ -136,8 +136,8 @@ export class CypherSession {
       help: "begins a transaction; its writes take effect at :commit",
       run: async () => {
         if (this.isInTransaction)
-          throw misused("a transaction is already open", ":commit or :rollback");
-        await this.#parts.link.begin();
+          throw usageError("a transaction is already open", ":commit or :rollback");
+        await this.#deps.link.begin();
         return "";
       },
     },
@@ -145,8 +145,8 @@ export class CypherSession {
       usage: "",
       help: "commits the open transaction",
       run: async () => {
-        this.#needTransaction();
-        await this.#parts.link.commit();
+        this.#requireTransaction();
+        await this.#deps.link.commit();
         return "";
       },
     },
@@ -154,8 +154,8 @@ export class CypherSession {
       usage: "",
       help: "rolls back the open transaction",
       run: async () => {
-        this.#needTransaction();
-        await this.#parts.link.rollback();
+        this.#requireTransaction();
+        await this.#deps.link.rollback();
         return "";
       },
     },
@@ -178,7 +178,7 @@ export class CypherSession {
       run: (argument) => {
         const format = FORMATS.find((one) => one === argument);
         if (format === undefined)
-          throw misused(`unknown format ${argument}`, `use one of ${FORMATS.join(", ")}`);
+          throw usageError(`unknown format ${argument}`, `use one of ${FORMATS.join(", ")}`);
         this.#format = format;
         return "";
       },
@@ -198,23 +198,23 @@ export class CypherSession {
       usage: "",
       help: "exits the shell, like Ctrl-D",
       run: () => {
-        this.#isOver = true;
+        this.#hasExited = true;
         return "";
       },
     },
   };
 
-  #needTransaction(): void {
-    if (!this.isInTransaction) throw misused("no transaction is open", "start one with :begin");
+  #requireTransaction(): void {
+    if (!this.isInTransaction) throw usageError("no transaction is open", "start one with :begin");
   }
 }
 
-function misused(message: string, next: string): Failure {
+function usageError(message: string, next: string): Failure {
   return new Failure(EXIT.usage, "USAGE", message, next);
 }
 
 /** The footer of a result table: query plan, row count and update counters. */
-function notes(
+function footer(
   summary: ResultSummary,
   columns: readonly string[],
   rows: number,
@@ -223,9 +223,9 @@ function notes(
   const plan = summary.profile || summary.plan;
   const shownPlan = plan ? planText(plan, width) : "";
   const count = columns.length === 0 ? [] : [`${rows} ${rows === 1 ? "row" : "rows"}`];
-  const facts = [...count, ...changes(summary)];
+  const items = [...count, ...changes(summary)];
   const nothing = plan ? "" : "no changes\n";
-  return shownPlan + (facts.length === 0 ? nothing : `${facts.join(", ")}\n`);
+  return shownPlan + (items.length === 0 ? nothing : `${items.join(", ")}\n`);
 }
 
 const CHANGES: Readonly<Record<string, readonly [done: string, one: string, many: string]>> = {
@@ -260,6 +260,6 @@ function planText(plan: Plan | ProfiledPlan, width: number | undefined): string 
   };
   visit(plan);
   const columns = ["Operator", "Details", "Rows"].slice(0, steps[0]?.length);
-  const drawer = new TableDrawer(columns, steps, width);
-  return drawer.head() + steps.map((step) => drawer.row(step)).join("") + drawer.line();
+  const renderer = new TableRenderer(columns, steps, width);
+  return renderer.head() + steps.map((step) => renderer.row(step)).join("") + renderer.line();
 }

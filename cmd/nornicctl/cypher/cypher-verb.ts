@@ -7,10 +7,10 @@ import { checkArguments, scriptLines } from "../input-text.js";
 import type { Io } from "../io.js";
 import { CypherSession } from "./cypher-session.js";
 import { History } from "./history.js";
-import { Link } from "./link.js";
+import { BoltConnection } from "./link.js";
 import type { Format } from "./printers.js";
 import { runShell } from "./shell.js";
-import { type Piece, StatementReader } from "./statement-reader.js";
+import { CypherStatementSplitter, type ShellInput } from "./statement-reader.js";
 
 export interface CypherOptions extends ClientOptions {
   readonly format: Format;
@@ -19,24 +19,24 @@ export interface CypherOptions extends ClientOptions {
 
 /**
  * Runs the given statements, or those on standard input, or an interactive shell on a terminal.
- * @param say - reports an error after which the shell continues
+ * @param onError - reports an error after which the shell continues
  * @throws Failure of the first failing statement; later statements are not run
  */
 export async function cypher(
   text: string | undefined,
   options: CypherOptions,
   io: Io,
-  say: (failure: Failure) => void,
+  onError: (failure: Failure) => void,
 ): Promise<void> {
   checkArguments([text, ...options.param]);
-  const link = await Link.open(await boltAddress(options, io), {
+  const connection = await BoltConnection.open(await boltAddress(options, io), {
     token: options.token ?? io.env.NORNICDB_TOKEN,
     caFile: options.caFile ?? io.env.NORNICDB_CA_FILE,
   });
   const session = new CypherSession({
-    link,
+    link: connection,
     format: options.format,
-    out: (shown) => io.out(shown),
+    out: (output) => io.out(output),
     width: () => io.columns?.(),
   });
   try {
@@ -44,15 +44,15 @@ export async function cypher(
     if (text === undefined && io.terminal !== undefined) {
       const { terminal, env } = io;
       const history = new History(path.join(env.HOME ?? homedir(), ".nornicctl_history"));
-      await runShell({ session, link, terminal, history, say });
+      await runShell({ session, link: connection, terminal, history, onError });
     } else {
       await runAll(text === undefined ? inputLines(io) : text.split("\n"), session);
     }
-    if (session.isInTransaction) throw unfinished();
+    if (session.isInTransaction) throw openTransactionError();
   } catch (error) {
-    throw link.toFailure(error);
+    throw connection.toFailure(error);
   } finally {
-    await link.close();
+    await connection.close();
   }
 }
 
@@ -86,25 +86,25 @@ async function runAll(
   lines: Iterable<string> | AsyncIterable<string>,
   session: CypherSession,
 ): Promise<void> {
-  const reader = new StatementReader();
+  const splitter = new CypherStatementSplitter();
   for await (const line of lines) {
-    for (const piece of reader.push(line)) await runOne(piece, session);
-    if (session.isOver) return;
+    for (const statement of splitter.push(line)) await runOne(statement, session);
+    if (session.hasExited) return;
   }
-  for (const piece of reader.end()) await runOne(piece, session);
+  for (const statement of splitter.end()) await runOne(statement, session);
 }
 
-async function runOne(piece: Piece, session: CypherSession): Promise<void> {
+async function runOne(statement: ShellInput, session: CypherSession): Promise<void> {
   try {
-    await session.run(piece);
+    await session.run(statement);
   } catch (error) {
-    if (!(error instanceof Failure) || piece.line === 1) throw error;
-    const message = `${error.message}\nin the statement that begins on line ${piece.line}`;
+    if (!(error instanceof Failure) || statement.line === 1) throw error;
+    const message = `${error.message}\nin the statement that begins on line ${statement.line}`;
     throw new Failure(error.exit, error.code, message, error.next, { cause: error });
   }
 }
 
-function unfinished(): Failure {
+function openTransactionError(): Failure {
   const message = "the input ended in an open transaction: it is rolled back";
   return new Failure(EXIT.failed, "ROLLED_BACK", message, "end the input with :commit");
 }

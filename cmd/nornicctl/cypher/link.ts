@@ -11,11 +11,11 @@ import { EXIT } from "../../exit-codes.js";
 import { Failure } from "../failure.js";
 import { printable, printableLines } from "../printable.js";
 
-const CONNECT_MS_MAX = 10_000;
+const CONNECT_TIMEOUT_MS = 10_000;
 
 export type Parameters = Readonly<Record<string, unknown>>;
 
-export interface LinkOptions {
+export interface BoltConnectionOptions {
   /** A bearer token, or `user:password`. */
   readonly token: string | undefined;
   /** CA certificates that replace the system trust store. */
@@ -23,7 +23,7 @@ export interface LinkOptions {
 }
 
 /** A Bolt connection to one node. Statements autocommit unless a transaction is open. */
-export class Link {
+export class BoltConnection {
   readonly #driver: Driver;
   readonly #address: string;
   #session: Session | undefined;
@@ -36,23 +36,26 @@ export class Link {
   }
 
   /** @throws Failure if the node is unreachable or authentication fails */
-  static async open(address: string, { token, caFile }: LinkOptions): Promise<Link> {
-    const isTrustGiven = caFile !== undefined && address.includes("+s://");
-    const driver = neo4j.driver(address.replace(isTrustGiven ? "+s" : "", ""), credentials(token), {
-      ...(isTrustGiven ? trusting(caFile) : {}),
+  static async open(
+    address: string,
+    { token, caFile }: BoltConnectionOptions,
+  ): Promise<BoltConnection> {
+    const hasCustomCa = caFile !== undefined && address.includes("+s://");
+    const driver = neo4j.driver(address.replace(hasCustomCa ? "+s" : "", ""), credentials(token), {
+      ...(hasCustomCa ? customCaConfig(caFile) : {}),
       useBigInt: true,
-      connectionTimeout: CONNECT_MS_MAX,
-      connectionAcquisitionTimeout: 2 * CONNECT_MS_MAX,
+      connectionTimeout: CONNECT_TIMEOUT_MS,
+      connectionAcquisitionTimeout: 2 * CONNECT_TIMEOUT_MS,
       userAgent: `nornicctl/${VERSION}`,
       telemetryDisabled: true,
     });
-    const link = new Link(driver, address);
+    const connection = new BoltConnection(driver, address);
     try {
       await driver.getServerInfo();
-      return link;
+      return connection;
     } catch (error) {
       await driver.close();
-      throw link.#isLost(error) ? unreachable(address, error) : link.toFailure(error);
+      throw connection.#isLost(error) ? unreachable(address, error) : connection.toFailure(error);
     }
   }
 
@@ -67,7 +70,7 @@ export class Link {
   }
 
   /** Runs a read query in a separate session, outside any open transaction. */
-  async look(statement: string): Promise<readonly unknown[]> {
+  async readColumn(statement: string): Promise<readonly unknown[]> {
     const session = this.#driver.session({ defaultAccessMode: neo4j.session.READ });
     try {
       return (await session.run(statement)).records.map((record) => record.get(0) as unknown);
@@ -123,7 +126,7 @@ export class Link {
     const isTransient = error.code.startsWith("Neo.TransientError.");
     const exit = isTransient ? EXIT.tryAgain : EXIT.failed;
     const message = printableLines(error.message);
-    return new Failure(exit, printable(error.code), message, nextOf(error.code), options);
+    return new Failure(exit, printable(error.code), message, hintFor(error.code), options);
   }
 
   #isLost(error: unknown): boolean {
@@ -137,7 +140,7 @@ export class Link {
 }
 
 /** The driver accepts a custom CA only with a URL scheme that does not imply TLS. */
-const trusting = (caFile: string): Config => ({
+const customCaConfig = (caFile: string): Config => ({
   encrypted: "ENCRYPTION_ON",
   trust: "TRUST_CUSTOM_CA_SIGNED_CERTIFICATES",
   trustedCertificates: [caFile],
@@ -159,7 +162,7 @@ function unreachable(address: string, cause: unknown): Failure {
 }
 
 /** Hints by prefix of the Neo4j status code, most specific first. */
-const NEXT: readonly (readonly [code: string, next: string])[] = [
+const HINTS: readonly (readonly [code: string, next: string])[] = [
   [
     "Neo.ClientError.Security",
     "pass credentials with --token or NORNICDB_TOKEN: a token, or user:password",
@@ -178,5 +181,5 @@ const NEXT: readonly (readonly [code: string, next: string])[] = [
   ["Neo.ClientError", "correct the statement, then run it again"],
 ];
 
-const nextOf = (code: string) =>
-  NEXT.find(([start]) => code.startsWith(start))?.[1] ?? "on the node's machine: nornicctl doctor";
+const hintFor = (code: string) =>
+  HINTS.find(([start]) => code.startsWith(start))?.[1] ?? "on the node's machine: nornicctl doctor";

@@ -1,6 +1,6 @@
 import { numberLiteral, stringifyJson } from "../../../pkg/base/index.js";
 import { printableLines } from "../printable.js";
-import { TableDrawer } from "./table.js";
+import { TableRenderer } from "./table.js";
 import { valueJson, valueText } from "./values.js";
 
 export const FORMATS = ["table", "json", "csv", "plain"] as const;
@@ -37,20 +37,20 @@ export function printerOf(format: Format, options: PrinterOptions): Printer {
 
 function tablePrinter({ columns, out, width, cell = valueText }: PrinterOptions): Printer {
   const sample: (readonly string[])[] = [];
-  let drawer: TableDrawer | undefined;
+  let renderer: TableRenderer | undefined;
   const begin = () => {
-    drawer = new TableDrawer(columns, sample, width);
-    out(drawer.head() + sample.map((row) => drawer?.row(row)).join(""));
-    return drawer;
+    renderer = new TableRenderer(columns, sample, width);
+    out(renderer.head() + sample.map((row) => renderer?.row(row)).join(""));
+    return renderer;
   };
   return {
     row: (values) => {
       const cells = values.map(cell);
-      if (drawer !== undefined) out(drawer.row(cells));
+      if (renderer !== undefined) out(renderer.row(cells));
       else if (sample.push(cells) === SAMPLE_ROWS) begin();
     },
     end: () => {
-      if (columns.length > 0) out((drawer ?? begin()).line());
+      if (columns.length > 0) out((renderer ?? begin()).line());
     },
   };
 }

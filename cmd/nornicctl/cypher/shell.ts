@@ -5,22 +5,22 @@ import type { Terminal } from "../io.js";
 import { complete } from "./completion.js";
 import type { CypherSession } from "./cypher-session.js";
 import { HISTORY_LINES_MAX, type History } from "./history.js";
-import type { Link } from "./link.js";
-import { type Piece, StatementReader } from "./statement-reader.js";
+import type { BoltConnection } from "./link.js";
+import { CypherStatementSplitter, type ShellInput } from "./statement-reader.js";
 
-export interface ShellParts {
+export interface ShellDeps {
   readonly session: CypherSession;
-  readonly link: Link;
+  readonly link: BoltConnection;
   readonly terminal: Terminal;
   readonly history: History;
-  readonly say: (failure: Failure) => void;
+  readonly onError: (failure: Failure) => void;
 }
 
 /** The read-eval-print loop. Errors are printed and do not end it. */
-export async function runShell(parts: ShellParts): Promise<void> {
-  const { session, terminal, history } = parts;
-  const reader = new StatementReader();
-  const shell = new Shell(parts, reader);
+export async function runShell(deps: ShellDeps): Promise<void> {
+  const { session, terminal, history } = deps;
+  const splitter = new CypherStatementSplitter();
+  const shell = new Shell(deps, splitter);
   const lines = createInterface({
     ...terminal,
     terminal: true,
@@ -29,11 +29,11 @@ export async function runShell(parts: ShellParts): Promise<void> {
     completer: (line: string, done: Completed) =>
       void shell.complete(line).then((found) => done(null, found)),
   });
-  shell.attend(lines);
+  shell.attach(lines);
   shell.prompt(lines);
   for await (const line of lines) {
-    for (const piece of reader.push(line)) await shell.run(piece);
-    if (session.isOver) break;
+    for (const statement of splitter.push(line)) await shell.run(statement);
+    if (session.hasExited) break;
     shell.prompt(lines);
   }
   lines.close();
@@ -44,40 +44,42 @@ type Completion = [string[], string];
 type Completed = (error: null, found: Completion) => void;
 
 class Shell {
-  readonly #parts: ShellParts;
-  readonly #reader: StatementReader;
+  readonly #deps: ShellDeps;
+  readonly #splitter: CypherStatementSplitter;
   readonly #checkEncoding: (statement: string) => void;
   #isRunning = false;
   /** Readline's history array, which the arrow keys navigate. */
-  #recalled: string[] = [];
+  #readlineHistory: string[] = [];
 
-  constructor(parts: ShellParts, reader: StatementReader) {
-    this.#parts = parts;
-    this.#reader = reader;
-    this.#checkEncoding = watchEncoding(parts.terminal.input);
+  constructor(deps: ShellDeps, splitter: CypherStatementSplitter) {
+    this.#deps = deps;
+    this.#splitter = splitter;
+    this.#checkEncoding = watchEncoding(deps.terminal.input);
   }
 
   prompt(lines: Interface): void {
-    const { isInTransaction } = this.#parts.session;
-    lines.setPrompt(this.#reader.isOpen ? "      > " : isInTransaction ? "nornic*> " : "nornic> ");
+    const { isInTransaction } = this.#deps.session;
+    lines.setPrompt(
+      this.#splitter.isOpen ? "      > " : isInTransaction ? "nornic*> " : "nornic> ",
+    );
     lines.prompt();
   }
 
   /**
    * Installs the history and Ctrl-C handlers. Ctrl-C cancels the running query or clears the input.
    */
-  attend(lines: Interface): void {
-    const { link } = this.#parts;
-    lines.on("history", (recalled) => {
-      this.#recalled = recalled;
-      this.#recall();
+  attach(lines: Interface): void {
+    const { link: connection } = this.#deps;
+    lines.on("history", (entries) => {
+      this.#readlineHistory = entries;
+      this.#syncHistory();
     });
     lines.on("SIGINT", () => {
       if (this.#isRunning) {
-        void link.cancel();
+        void connection.cancel();
         return;
       }
-      this.#reader.clear();
+      this.#splitter.clear();
       lines.write(null, { ctrl: true, name: "e" });
       lines.write(null, { ctrl: true, name: "u" });
       this.prompt(lines);
@@ -85,33 +87,33 @@ class Shell {
   }
 
   /** Replaces readline's per-line history with whole statements. */
-  #recall(): void {
-    this.#recalled.splice(0, this.#recalled.length, ...this.#parts.history.entries);
+  #syncHistory(): void {
+    this.#readlineHistory.splice(0, this.#readlineHistory.length, ...this.#deps.history.entries);
   }
 
-  async run(piece: Piece): Promise<void> {
-    const { session, history, link, say } = this.#parts;
-    history.add(piece.kind === "statement" ? `${piece.short};` : piece.short);
-    this.#recall();
+  async run(statement: ShellInput): Promise<void> {
+    const { session, history, link: connection, onError } = this.#deps;
+    history.add(statement.kind === "statement" ? `${statement.oneLine};` : statement.oneLine);
+    this.#syncHistory();
     this.#isRunning = true;
     try {
-      this.#checkEncoding(piece.short);
-      await session.run(piece);
+      this.#checkEncoding(statement.oneLine);
+      await session.run(statement);
     } catch (error) {
-      say(link.toFailure(error));
+      onError(connection.toFailure(error));
     } finally {
       this.#isRunning = false;
     }
   }
 
   async complete(line: string): Promise<Completion> {
-    const { session } = this.#parts;
-    if (!this.#reader.isOpen && line.startsWith(":") && !line.includes(" ")) {
+    const { session } = this.#deps;
+    if (!this.#splitter.isOpen && line.startsWith(":") && !line.includes(" ")) {
       return [session.commands.filter((name) => name.startsWith(line)), line];
     }
     try {
-      const [found, begun] = complete(this.#reader.open + line, await session.names());
-      return [found, begun];
+      const [found, prefix] = complete(this.#splitter.open + line, await session.names());
+      return [found, prefix];
     } catch {
       return [[], line]; // The next statement reports the connection error.
     }

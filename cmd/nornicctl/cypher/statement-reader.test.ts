@@ -1,8 +1,8 @@
 import { expect, it } from "vitest";
-import { StatementReader } from "./statement-reader.js";
+import { CypherStatementSplitter } from "./statement-reader.js";
 
 function read(text: string) {
-  const reader = new StatementReader();
+  const reader = new CypherStatementSplitter();
   const pieces = text.split("\n").flatMap((line) => reader.push(line));
   return [...pieces, ...reader.end()].map(({ text, line }) => [line, text]);
 }
@@ -24,10 +24,10 @@ RETURN 1
 });
 
 it("NC-44 recalls a multi-line statement as one equivalent line", () => {
-  const reader = new StatementReader();
+  const reader = new CypherStatementSplitter();
   const lines = ["RETURN 'a", "b' // note", "  AS text; "];
   const [piece] = lines.flatMap((line) => reader.push(line));
-  expect(piece?.short).toBe("RETURN 'a\\nb'    AS text");
+  expect(piece?.oneLine).toBe("RETURN 'a\\nb'    AS text");
   expect(reader.isOpen).toBe(false);
   reader.push("RETURN '");
   expect(reader.isOpen).toBe(true);

@@ -1,17 +1,17 @@
 /** One unit of input: a statement without its semicolon, or a command such as `:begin`. */
-export interface Piece {
+export interface ShellInput {
   readonly kind: "statement" | "command";
   readonly text: string;
   /** The statement on one line, without comments. */
-  readonly short: string;
+  readonly oneLine: string;
   /** The 1-based input line on which `text` begins. */
   readonly line: number;
 }
 
-type Inside = "code" | "'" | '"' | "`" | "comment";
+type LexerState = "code" | "'" | '"' | "`" | "comment";
 
 /** The tokens that can change each lexer state. A line comment is one token. */
-const TOKENS: Readonly<Record<Inside, RegExp>> = {
+const TOKENS: Readonly<Record<LexerState, RegExp>> = {
   code: /['"`;]|\/\*|\/\/.*/g,
   "'": /\\.|'/g,
   '"': /\\.|"/g,
@@ -20,56 +20,56 @@ const TOKENS: Readonly<Record<Inside, RegExp>> = {
 };
 
 /** Splits lines into statements at semicolons outside strings, quoted identifiers and comments. */
-export class StatementReader {
-  #inside: Inside = "code";
+export class CypherStatementSplitter {
+  #state: LexerState = "code";
   #text = "";
-  #short = "";
+  #oneLine = "";
   #begin = 1;
   #line = 0;
 
   /** True while a statement is incomplete. */
   get isOpen(): boolean {
-    return this.#short.trim() !== "" || this.#inside !== "code";
+    return this.#oneLine.trim() !== "" || this.#state !== "code";
   }
 
   /** The incomplete statement, for tab completion. */
   get open(): string {
-    return this.#short;
+    return this.#oneLine;
   }
 
   /** @returns the statements and commands that this line completes */
-  push(line: string): readonly Piece[] {
+  push(line: string): readonly ShellInput[] {
     this.#line += 1;
     if (!this.isOpen) {
       this.#restart();
       const text = line.trim();
-      if (text.startsWith(":")) return [{ kind: "command", text, short: text, line: this.#line }];
+      if (text.startsWith(":")) return [{ kind: "command", text, oneLine: text, line: this.#line }];
     }
-    const pieces: Piece[] = [];
+    const inputs: ShellInput[] = [];
     let at = 0;
     while (at < line.length) {
       const token = this.#nextToken(line, at);
       const end = token === undefined ? line.length : token.end;
       this.#take(line.slice(at, end), token?.text ?? "");
       at = end;
-      if (token?.text === ";" && this.#inside === "code") pieces.push(...this.end());
+      if (token?.text === ";" && this.#state === "code") inputs.push(...this.end());
     }
     this.#text += "\n";
-    this.#short += this.#inside === "code" || this.#inside === "comment" ? " " : "\\n";
-    return pieces;
+    this.#oneLine += this.#state === "code" || this.#state === "comment" ? " " : "\\n";
+    return inputs;
   }
 
   /** Flushes the pending statement, which needs no semicolon at the end of the input. */
-  end(): readonly Piece[] {
-    const short = this.#short.trim();
-    const piece = {
+  end(): readonly ShellInput[] {
+    const oneLine = this.#oneLine.trim();
+    const input = {
       kind: "statement",
       text: this.#text.trimEnd(),
-      short,
+      short: oneLine,
       line: this.#begin,
     } as const;
     this.#restart();
-    return short === "" ? [] : [piece];
+    return oneLine === "" ? [] : [input];
   }
 
   /** Discards the incomplete statement. */
@@ -78,14 +78,14 @@ export class StatementReader {
   }
 
   #restart(): void {
-    this.#inside = "code";
+    this.#state = "code";
     this.#text = "";
-    this.#short = "";
+    this.#oneLine = "";
     this.#begin = Math.max(1, this.#line);
   }
 
   #nextToken(line: string, at: number) {
-    const tokens = TOKENS[this.#inside];
+    const tokens = TOKENS[this.#state];
     tokens.lastIndex = at;
     const found = tokens.exec(line);
     return found === null ? undefined : { text: found[0], end: tokens.lastIndex };
@@ -93,20 +93,20 @@ export class StatementReader {
 
   /** @param token - the token that ends `part` */
   #take(part: string, token: string): void {
-    const before = this.#inside;
+    const before = this.#state;
     const isComment = token.startsWith("/*") || token.startsWith("//");
     const isEnd = token === ";" && before === "code";
     this.#text += isEnd ? part.slice(0, -1) : part;
     if (before === "code") {
       const isDropped = isComment || isEnd;
-      this.#short += isDropped ? part.slice(0, part.length - token.length) : part;
-      if (token === "/*") this.#inside = "comment";
-      else if (token === "'" || token === '"' || token === "`") this.#inside = token;
+      this.#oneLine += isDropped ? part.slice(0, part.length - token.length) : part;
+      if (token === "/*") this.#state = "comment";
+      else if (token === "'" || token === '"' || token === "`") this.#state = token;
     } else if (before === "comment") {
-      if (token === "*/") this.#inside = "code";
+      if (token === "*/") this.#state = "code";
     } else {
-      this.#short += part;
-      if (token === before) this.#inside = "code";
+      this.#oneLine += part;
+      if (token === before) this.#state = "code";
     }
   }
 }

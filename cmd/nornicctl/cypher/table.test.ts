@@ -1,8 +1,8 @@
 import { expect, it } from "vitest";
-import { TableDrawer, textWidth } from "./table.js";
+import { TableRenderer, textWidth } from "./table.js";
 
 const draw = (columns: string[], rows: string[][], width?: number) => {
-  const drawer = new TableDrawer(columns, rows, width);
+  const drawer = new TableRenderer(columns, rows, width);
   return drawer.head() + rows.map((row) => drawer.row(row)).join("") + drawer.line();
 };
 

@@ -54,7 +54,7 @@ function fitted(wanted: readonly number[], width: number): readonly number[] | u
 }
 
 /** Renders a table incrementally, with column widths fixed by the sample rows. */
-export class TableDrawer {
+export class TableRenderer {
   readonly #columns: readonly string[];
   /** Undefined if the columns do not fit the terminal; each row is then printed as a list. */
   readonly #widths: readonly number[] | undefined;

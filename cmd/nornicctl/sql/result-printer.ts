@@ -1,6 +1,6 @@
 import { findRoundedInteger } from "../../../pkg/base/index.js";
 import { type Format, type Printer, printerOf } from "../cypher/printers.js";
-import type { Column, Shown } from "./sql-link.js";
+import type { Column, ResultSink } from "./sql-link.js";
 
 export interface ResultOptions {
   readonly format: Format;
@@ -9,15 +9,15 @@ export interface ResultOptions {
 }
 
 /** Output is buffered up to this size. */
-const SHOWN_CHARS = 65_536;
+const OUTPUT_BUFFER_CHARS = 65_536;
 
 /** Prints the result of one statement. */
-export class ResultPrinter implements Shown {
+export class ResultPrinter implements ResultSink {
   readonly #options: ResultOptions;
   #printer: Printer | undefined;
   #types: readonly number[] = [];
   #rows = 0;
-  #shown = "";
+  #buffered = "";
 
   constructor(options: ResultOptions) {
     this.#options = options;
@@ -54,13 +54,13 @@ export class ResultPrinter implements Shown {
   }
 
   flush(): void {
-    this.#options.out(this.#shown);
-    this.#shown = "";
+    this.#options.out(this.#buffered);
+    this.#buffered = "";
   }
 
   #out(text: string): void {
-    this.#shown += text;
-    if (this.#shown.length > SHOWN_CHARS) this.flush();
+    this.#buffered += text;
+    if (this.#buffered.length > OUTPUT_BUFFER_CHARS) this.flush();
   }
 }
 

@@ -6,22 +6,22 @@ import { EXIT, type ExitCode } from "../../exit-codes.js";
 import { Failure } from "../failure.js";
 import { printable, printableLines } from "../printable.js";
 
-const CONNECT_MS_MAX = 10_000;
+const CONNECT_TIMEOUT_MS = 10_000;
 
-export interface Place {
+export interface SqlAddress {
   readonly host: string;
   readonly port: number;
 }
 
-export interface SqlLinkOptions {
+export interface SqlConnectionOptions {
   /** Tried in this order. */
-  readonly places: readonly Place[];
+  readonly addresses: readonly SqlAddress[];
   /** `user:password` */
   readonly token: string | undefined;
   /** CA certificates that verify the server; true: the system trust store; undefined: no TLS. */
   readonly trust: string | true | undefined;
   /** Receives notices and notifications. */
-  readonly aside: (text: string) => void;
+  readonly onNotice: (text: string) => void;
 }
 
 export interface Column {
@@ -30,7 +30,7 @@ export interface Column {
 }
 
 /** Receives the result of a statement as it arrives. */
-export interface Shown {
+export interface ResultSink {
   /** Called before the first row. */
   columns(columns: readonly Column[]): void;
   /** Values in PostgreSQL text format. */
@@ -41,25 +41,25 @@ export interface Shown {
 
 /** Connection events that `pg` emits but does not declare in its types. */
 interface Messages {
-  on(event: "commandComplete", hear: (message: { readonly text: string }) => void): void;
+  on(event: "commandComplete", listener: (message: { readonly text: string }) => void): void;
   on(
     event: "rowDescription",
-    hear: (message: { readonly fields: readonly Column[] }) => void,
+    listener: (message: { readonly fields: readonly Column[] }) => void,
   ): void;
-  on(event: "copyData", hear: (message: { readonly chunk: Uint8Array }) => void): void;
+  on(event: "copyData", listener: (message: { readonly chunk: Uint8Array }) => void): void;
 }
 
 /** BackendKeyData, needed for a CancelRequest. */
-interface Key {
+interface BackendKeyData {
   readonly processID: number;
   readonly secretKey: number;
 }
 
 /** A PostgreSQL protocol connection to one node. */
-export class SqlLink {
+export class SqlConnection {
   readonly #client: pg.Client;
   readonly #address: string;
-  #shown: Shown | undefined;
+  #sink: ResultSink | undefined;
   #tag = "";
 
   private constructor(client: pg.Client) {
@@ -69,24 +69,26 @@ export class SqlLink {
     messages.on("commandComplete", ({ text }) => {
       this.#tag = text;
     });
-    messages.on("rowDescription", ({ fields }) => this.#shown?.columns(fields));
-    messages.on("copyData", ({ chunk }) => this.#shown?.bytes(chunk));
+    messages.on("rowDescription", ({ fields }) => this.#sink?.columns(fields));
+    messages.on("copyData", ({ chunk }) => this.#sink?.bytes(chunk));
   }
 
   /** @throws Failure if no node is reachable or authentication fails */
-  static async open(options: SqlLinkOptions): Promise<SqlLink> {
+  static async open(options: SqlConnectionOptions): Promise<SqlConnection> {
     const failures: Failure[] = [];
-    for (const place of options.places) {
+    for (const place of options.addresses) {
       const client = new pg.Client(configOf(place, options));
-      client.on("notice", ({ message }) => options.aside(`${printableLines(`${message}`)}\n`));
+      client.on("notice", ({ message }) => options.onNotice(`${printableLines(`${message}`)}\n`));
       client.on("notification", ({ channel, payload = "", processId }) =>
-        options.aside(`${printable(channel)}: ${printable(payload)} (from process ${processId})\n`),
+        options.onNotice(
+          `${printable(channel)}: ${printable(payload)} (from process ${processId})\n`,
+        ),
       );
       // The running or the next statement reports connection errors.
       client.on("error", () => {});
       try {
         await client.connect();
-        return new SqlLink(client);
+        return new SqlConnection(client);
       } catch (error) {
         const failure = refused(`${place.host}:${place.port}`, error);
         if (failure.exit === EXIT.failed) throw failure;
@@ -106,14 +108,14 @@ export class SqlLink {
    * @returns the command tag, such as `INSERT 0 2`
    * @throws Failure
    */
-  async run(text: string, shown: Shown): Promise<string> {
-    const asked = { text, rowMode: "array", types: TEXTS };
-    const query = new pg.Query(asked);
-    this.#shown = shown;
+  async run(text: string, sink: ResultSink): Promise<string> {
+    const config = { text, rowMode: "array", types: TEXT_TYPES };
+    const query = new pg.Query(config);
+    this.#sink = sink;
     this.#tag = "";
     try {
       await new Promise<void>((resolve, reject) => {
-        query.on("row", (row: unknown) => shown.row(row as readonly (string | null)[]));
+        query.on("row", (row: unknown) => sink.row(row as readonly (string | null)[]));
         query.on("end", () => resolve());
         query.on("error", reject);
         this.#client.query(query);
@@ -122,13 +124,13 @@ export class SqlLink {
     } catch (error) {
       throw this.#failed(error, text);
     } finally {
-      this.#shown = undefined;
+      this.#sink = undefined;
     }
   }
 
   /** Cancels the running statement. */
   cancel(): void {
-    const { processID, secretKey } = this.#client as unknown as Key;
+    const { processID, secretKey } = this.#client as unknown as BackendKeyData;
     const { host, port } = this.#client;
     // Best effort: if the cancel request fails, the user sees the statement continue.
     connect({ host, port })
@@ -141,7 +143,8 @@ export class SqlLink {
   }
 
   #failed(error: unknown, text: string): Failure {
-    if (error instanceof DatabaseError && error.severity !== "FATAL") return ofState(error, text);
+    if (error instanceof DatabaseError && error.severity !== "FATAL")
+      return fromSqlState(error, text);
     const message = `${this.#address}: the connection was lost; the last write may have taken effect`;
     const next = "check whether it took effect before you retry";
     return new Failure(EXIT.failed, "COMMIT_UNKNOWN", message, next, { cause: error });
@@ -149,9 +152,14 @@ export class SqlLink {
 }
 
 /** Disables type parsing, so that values are printed in the server's text format. */
-const TEXTS = { getTypeParser: () => (text: string) => text } as unknown as pg.CustomTypesConfig;
+const TEXT_TYPES = {
+  getTypeParser: () => (text: string) => text,
+} as unknown as pg.CustomTypesConfig;
 
-function configOf({ host, port }: Place, { token, trust }: SqlLinkOptions): pg.ClientConfig {
+function configOf(
+  { host, port }: SqlAddress,
+  { token, trust }: SqlConnectionOptions,
+): pg.ClientConfig {
   const colon = token?.indexOf(":") ?? -1;
   const [user, password] =
     colon < 0 ? ["nornicctl", token] : [token?.slice(0, colon), token?.slice(colon + 1)];
@@ -164,14 +172,14 @@ function configOf({ host, port }: Place, { token, trust }: SqlLinkOptions): pg.C
     application_name: "nornicctl",
     // Any node forwards writes to the leader.
     options: "-c default_transaction_read_only=off",
-    connectionTimeoutMillis: CONNECT_MS_MAX,
+    connectionTimeoutMillis: CONNECT_TIMEOUT_MS,
     ssl: trust === undefined ? false : trust === true ? true : { ca: trust },
   };
 }
 
 function refused(address: string, error: unknown): Failure {
   if (error instanceof DatabaseError) {
-    const { exit, code, message, next } = ofState(error, "");
+    const { exit, code, message, next } = fromSqlState(error, "");
     return new Failure(exit, code, `${address}: ${message}`, next, { cause: error });
   }
   const reason = error instanceof Error ? connectionReason(error) || error.message : String(error);
@@ -182,7 +190,7 @@ function refused(address: string, error: unknown): Failure {
 }
 
 /** @param text - the statement, used to convert the error position to a line and column */
-function ofState(error: DatabaseError, text: string): Failure {
+function fromSqlState(error: DatabaseError, text: string): Failure {
   const { code = "XX000", detail, hint, position } = error;
   const before = text.slice(0, Number(position ?? 0) - 1).split("\n");
   const place =
@@ -190,15 +198,15 @@ function ofState(error: DatabaseError, text: string): Failure {
       ? []
       : [`at line ${before.length}, column ${[...(before.at(-1) ?? "")].length + 1}`];
   const message = [error.message, ...(detail === undefined ? [] : [detail]), ...place].join("\n");
-  const [, exit, next] = NEXT.find(([start]) => code.startsWith(start)) ?? OTHERWISE;
+  const [, exit, next] = HINTS.find(([start]) => code.startsWith(start)) ?? DEFAULT_HINT;
   const shownNext = hint === undefined ? next : printable(hint);
   return new Failure(exit, code, printableLines(message), shownNext, { cause: error });
 }
 
-const OTHERWISE = ["", EXIT.failed, "correct the statement, then run it again"] as const;
+const DEFAULT_HINT = ["", EXIT.failed, "correct the statement, then run it again"] as const;
 
 /** Exit codes and hints by SQLSTATE prefix. */
-const NEXT: readonly (readonly [start: string, exit: ExitCode, next: string])[] = [
+const HINTS: readonly (readonly [start: string, exit: ExitCode, next: string])[] = [
   ["28", EXIT.failed, "set --token or NORNICDB_TOKEN to user:password, or to NAME:TOKEN"],
   ["42501", EXIT.failed, "pass the --token of a user with the required role"],
   ["40", EXIT.tryAgain, "run the transaction again"],

@@ -10,8 +10,8 @@ import { Failure } from "../failure.js";
 import { checkArguments, scriptLines, watchEncoding } from "../input-text.js";
 import type { Io, Terminal } from "../io.js";
 import { ResultPrinter } from "./result-printer.js";
-import { type Place, SqlLink } from "./sql-link.js";
-import { type SqlPiece, StatementCutter } from "./statement-cutter.js";
+import { type SqlAddress, SqlConnection } from "./sql-link.js";
+import { type SqlStatement, SqlStatementSplitter } from "./statement-cutter.js";
 
 export interface SqlOptions extends ClientOptions {
   readonly format: Format;
@@ -19,32 +19,32 @@ export interface SqlOptions extends ClientOptions {
 
 /**
  * Runs the given statements, or those on standard input, or an interactive shell on a terminal.
- * @param say - reports an error after which the shell continues
+ * @param onError - reports an error after which the shell continues
  * @throws Failure of the first failing statement; later statements are not run
  */
 export async function sql(
   text: string | undefined,
   options: SqlOptions,
   io: Io,
-  say: (failure: Failure) => void,
+  onError: (failure: Failure) => void,
 ): Promise<void> {
   checkArguments([text]);
-  const { places, isSecure } = await addressOf(options, io);
+  const { addresses, isSecure } = await addressOf(options, io);
   const caFile = options.caFile ?? io.env.NORNICDB_CA_FILE;
-  const link = await SqlLink.open({
-    places,
+  const connection = await SqlConnection.open({
+    addresses,
     token: options.token ?? io.env.NORNICDB_TOKEN,
     trust: caFile ? readText(caFile, "--ca-file") : isSecure || undefined,
-    aside: (told) => io.err(told),
+    onNotice: (notice) => io.err(notice),
   });
-  const run: Run = async (piece) => {
+  const run: Run = async (statement) => {
     const printer = new ResultPrinter({
       format: options.format,
-      out: (shown) => io.out(shown),
+      out: (output) => io.out(output),
       width: io.columns?.(),
     });
     try {
-      printer.end(await link.run(piece.text, printer));
+      printer.end(await connection.run(statement.text, printer));
     } catch (error) {
       printer.flush();
       throw error;
@@ -53,17 +53,17 @@ export async function sql(
   try {
     if (text === undefined && io.terminal !== undefined) {
       const history = new History(path.join(io.env.HOME ?? homedir(), ".nornicctl_sql_history"));
-      await runShell({ link, run, history, say, terminal: io.terminal });
+      await runShell({ link: connection, run, history, onError, terminal: io.terminal });
     } else {
       await runAll(text === undefined ? inputLines(io) : text.split("\n"), run);
     }
-    if (link.isInTransaction) throw unfinished();
+    if (connection.isInTransaction) throw openTransactionError();
   } finally {
-    await link.close();
+    await connection.close();
   }
 }
 
-type Run = (piece: SqlPiece) => Promise<void>;
+type Run = (statement: SqlStatement) => Promise<void>;
 
 const POSTGRES = /^postgres(ql)?:\/\//;
 
@@ -71,16 +71,16 @@ const POSTGRES = /^postgres(ql)?:\/\//;
 async function addressOf(
   options: ClientOptions,
   io: Io,
-): Promise<{ readonly places: readonly Place[]; readonly isSecure: boolean }> {
+): Promise<{ readonly addresses: readonly SqlAddress[]; readonly isSecure: boolean }> {
   const given = options.endpoint ?? io.env.NORNICDB_ENDPOINT;
-  if (given !== undefined && POSTGRES.test(given)) return placesOf(given);
+  if (given !== undefined && POSTGRES.test(given)) return parsePostgresUrl(given);
   const client = new Client(options, io.env);
   const { sql: url } = await client.json("/");
   if (typeof url === "string" && URL.canParse(url)) {
     // Keep the caller's host name: the advertised one may not be reachable from here.
     const { hostname, protocol } = new URL(client.endpoint);
     const port = Number(new URL(url).port);
-    return { places: [{ host: bare(hostname), port }], isSecure: protocol === "https:" };
+    return { addresses: [{ host: bare(hostname), port }], isSecure: protocol === "https:" };
   }
   throw new Failure(
     EXIT.failed,
@@ -93,9 +93,9 @@ async function addressOf(
 const bare = (hostname: string) => hostname.replace(/^\[|\]$/g, "");
 
 /** Parses a libpq-style URL such as `postgresql://a:5432,b:5432?sslmode=require`. */
-function placesOf(given: string) {
+function parsePostgresUrl(given: string) {
   const [, list = "", rest = ""] = /^\w+:\/\/([^/?]*)(.*)$/.exec(given) ?? [];
-  const places = list.split(",").map((text) => {
+  const addresses = list.split(",").map((text) => {
     const url = `http://${text}`;
     if (text === "" || text.includes("@") || !URL.canParse(url))
       throw new Failure(
@@ -107,7 +107,10 @@ function placesOf(given: string) {
     const { hostname, port } = new URL(url);
     return { host: bare(hostname), port: Number(port || DEFAULT_PORT) };
   });
-  return { places, isSecure: /[?&]sslmode=(require|verify-ca|verify-full)\b/.test(rest) };
+  return {
+    places: addresses,
+    isSecure: /[?&]sslmode=(require|verify-ca|verify-full)\b/.test(rest),
+  };
 }
 
 const DEFAULT_PORT = 5432;
@@ -118,58 +121,65 @@ function inputLines({ input }: Io): AsyncIterable<string> {
 }
 
 async function runAll(lines: Iterable<string> | AsyncIterable<string>, run: Run): Promise<void> {
-  const cutter = new StatementCutter();
-  for await (const line of lines) for (const piece of cutter.push(line)) await runOne(piece, run);
-  for (const piece of cutter.end()) await runOne(piece, run);
+  const splitter = new SqlStatementSplitter();
+  for await (const line of lines)
+    for (const statement of splitter.push(line)) await runOne(statement, run);
+  for (const statement of splitter.end()) await runOne(statement, run);
 }
 
-async function runOne(piece: SqlPiece, run: Run): Promise<void> {
+async function runOne(statement: SqlStatement, run: Run): Promise<void> {
   try {
-    await run(piece);
+    await run(statement);
   } catch (error) {
-    if (!(error instanceof Failure) || piece.line === 1) throw error;
-    const message = `${error.message}\nin the statement that begins on line ${piece.line}`;
+    if (!(error instanceof Failure) || statement.line === 1) throw error;
+    const message = `${error.message}\nin the statement that begins on line ${statement.line}`;
     throw new Failure(error.exit, error.code, message, error.next, { cause: error });
   }
 }
 
-interface ShellParts {
-  readonly link: SqlLink;
+interface ShellDeps {
+  readonly link: SqlConnection;
   readonly run: Run;
   readonly history: History;
-  readonly say: (failure: Failure) => void;
+  readonly onError: (failure: Failure) => void;
   readonly terminal: Terminal;
 }
 
 /** The read-eval-print loop. Errors are printed and do not end it. */
-async function runShell({ link, run, history, say, terminal }: ShellParts): Promise<void> {
-  const cutter = new StatementCutter();
+async function runShell({
+  link: connection,
+  run,
+  history,
+  onError,
+  terminal,
+}: ShellDeps): Promise<void> {
+  const splitter = new SqlStatementSplitter();
   const checkEncoding = watchEncoding(terminal.input);
   const lines = createInterface({ ...terminal, terminal: true, history: [...history.entries] });
   let isRunning = false;
   const prompt = () => {
-    lines.setPrompt(cutter.isOpen ? "   -> " : link.isInTransaction ? "sql*> " : "sql> ");
+    lines.setPrompt(splitter.isOpen ? "   -> " : connection.isInTransaction ? "sql*> " : "sql> ");
     lines.prompt();
   };
   lines.on("SIGINT", () => {
-    if (isRunning) return link.cancel();
-    cutter.clear();
+    if (isRunning) return connection.cancel();
+    splitter.clear();
     lines.write(null, { ctrl: true, name: "e" });
     lines.write(null, { ctrl: true, name: "u" });
     prompt();
   });
   prompt();
   for await (const line of lines) {
-    if (!cutter.isOpen && /^\s*(exit|quit|\\q)\s*;?\s*$/i.test(line)) break;
-    for (const piece of cutter.push(line)) {
-      history.add(`${piece.text.trim().replaceAll("\n", " ")};`);
+    if (!splitter.isOpen && /^\s*(exit|quit|\\q)\s*;?\s*$/i.test(line)) break;
+    for (const statement of splitter.push(line)) {
+      history.add(`${statement.text.trim().replaceAll("\n", " ")};`);
       isRunning = true;
       try {
-        checkEncoding(piece.text);
-        await run(piece);
+        checkEncoding(statement.text);
+        await run(statement);
       } catch (error) {
         if (!(error instanceof Failure)) throw error;
-        say(error);
+        onError(error);
       }
       isRunning = false;
     }
@@ -179,7 +189,7 @@ async function runShell({ link, run, history, say, terminal }: ShellParts): Prom
   terminal.output.write("\n");
 }
 
-function unfinished(): Failure {
+function openTransactionError(): Failure {
   const message = "the input ended in an open transaction: it is rolled back";
   return new Failure(EXIT.failed, "ROLLED_BACK", message, "end the input with COMMIT");
 }

@@ -1,8 +1,8 @@
 import { expect, it } from "vitest";
-import { StatementCutter } from "./statement-cutter.js";
+import { SqlStatementSplitter } from "./statement-cutter.js";
 
 function cut(input: string): readonly string[] {
-  const cutter = new StatementCutter();
+  const cutter = new SqlStatementSplitter();
   const pieces = input.split("\n").flatMap((line) => cutter.push(line));
   return [...pieces, ...cutter.end()].map(({ text, line }) => `${line}: ${text}`);
 }

@@ -12,7 +12,7 @@ const BEGINS = /(?<![\w$])[eE]'|['"`;]|\/\*|--.*|(?<![\w$])\$(?:[\p{L}_][\p{L}\p
 /**
  * Splits lines into SQL statements at semicolons outside strings, quoted identifiers and comments.
  */
-export class StatementCutter {
+export class SqlStatementSplitter {
   #text = "";
   #begin = 1;
   #line = 0;
@@ -25,10 +25,10 @@ export class StatementCutter {
   }
 
   /** @returns the statements that this line completes, without semicolons */
-  push(line: string): readonly SqlPiece[] {
+  push(line: string): readonly SqlStatement[] {
     this.#line += 1;
     if (!this.isOpen) this.clear();
-    const pieces: SqlPiece[] = [];
+    const statements: SqlStatement[] = [];
     let from = 0;
     for (let at = 0; at < line.length; ) {
       const tokens = this.#end ?? BEGINS;
@@ -42,18 +42,18 @@ export class StatementCutter {
       } else if (token === ";") {
         this.#text += line.slice(from, at - 1);
         from = at;
-        pieces.push(...this.end());
+        statements.push(...this.end());
       } else this.#end = endOf(token);
     }
     this.#text += `${line.slice(from)}\n`;
-    return pieces;
+    return statements;
   }
 
   /** Flushes the pending statement, which needs no semicolon at the end of the input. */
-  end(): readonly SqlPiece[] {
-    const piece = { text: this.#text.trimEnd(), line: this.#begin };
+  end(): readonly SqlStatement[] {
+    const statement = { text: this.#text.trimEnd(), line: this.#begin };
     this.clear();
-    return piece.text.trim() === "" ? [] : [piece];
+    return statement.text.trim() === "" ? [] : [statement];
   }
 
   /** Discards the incomplete statement. */
@@ -64,7 +64,7 @@ export class StatementCutter {
   }
 }
 
-export interface SqlPiece {
+export interface SqlStatement {
   readonly text: string;
   /** The 1-based input line on which the statement begins. */
   readonly line: number;

@@ -9,12 +9,12 @@ import { credentials } from "./tls-credentials.js";
  * TCP retransmits a lost SYN after 1 s and then backs off, which would delay recovery from a
  * partition. So parallel attempts start at this interval, and the first to connect wins.
  */
-const DIAL_AGAIN_MS = 250;
+const REDIAL_INTERVAL_MS = 250;
 const DIALS_MAX = 24;
 
 /** See `Network.connect`. */
 export function dial(address: Address, options: ConnectOptions): Promise<Stream> {
-  return new Promise((resolve, reject) => new Dialling(address, options, { resolve, reject }));
+  return new Promise((resolve, reject) => new Dialer(address, options, { resolve, reject }));
 }
 
 interface Outcome {
@@ -22,17 +22,17 @@ interface Outcome {
   reject(error: Error): void;
 }
 
-class Dialling {
+class Dialer {
   readonly #address: Address;
   readonly #options: ConnectOptions;
   readonly #outcome: Outcome;
   /** The attempts in progress, each with a function that detaches its listeners. */
   readonly #open = new Map<Socket, () => void>();
-  readonly #again: NodeJS.Timeout;
-  #limit: NodeJS.Timeout;
+  readonly #redialTimer: NodeJS.Timeout;
+  #timeout: NodeJS.Timeout;
   /** A DNS lookup is pending. */
-  #isLooking = false;
-  #isOver = false;
+  #isResolving = false;
+  #isDone = false;
 
   constructor(address: Address, options: ConnectOptions, outcome: Outcome) {
     this.#address = address;
@@ -41,13 +41,13 @@ class Dialling {
     this.#begin();
     // Defer until after I/O callbacks: after an event loop stall the connection may already be
     // established.
-    this.#again = setInterval(() => setImmediate(() => this.#repeat()), DIAL_AGAIN_MS);
-    this.#limit = this.#startLimit();
+    this.#redialTimer = setInterval(() => setImmediate(() => this.#repeat()), REDIAL_INTERVAL_MS);
+    this.#timeout = this.#startTimeout();
   }
 
   #begin(): void {
     const { tls: secured } = this.#options;
-    this.#isLooking = isIP(this.#address.host) === 0;
+    this.#isResolving = isIP(this.#address.host) === 0;
     const socket = openSocket(this.#address, secured);
     /**
      * One failed attempt does not end the others, except that a refused connection applies to all.
@@ -64,14 +64,14 @@ class Dialling {
     socket.on("error", onError);
     socket.on("close", onClose);
     socket.once("lookup", () => {
-      this.#isLooking = false;
+      this.#isResolving = false;
     });
     socket.once("connect", () => {
       this.#keepOnly(socket);
-      this.#limit = this.#startLimit();
+      this.#timeout = this.#startTimeout();
     });
     socket.once(secured ? "secureConnect" : "connect", () => {
-      clearTimeout(this.#limit);
+      clearTimeout(this.#timeout);
       const stream = new SocketStream(socket);
       this.#open.get(socket)?.();
       this.#outcome.resolve(stream);
@@ -80,10 +80,10 @@ class Dialling {
 
   /** Not during a DNS lookup: lookups cannot be cancelled and would pile up. */
   #repeat(): void {
-    if (!this.#isOver && !this.#isLooking && this.#open.size < DIALS_MAX) this.#begin();
+    if (!this.#isDone && !this.#isResolving && this.#open.size < DIALS_MAX) this.#begin();
   }
 
-  #startLimit(): NodeJS.Timeout {
+  #startTimeout(): NodeJS.Timeout {
     const { timeoutMs } = this.#options;
     return setTimeout(() => {
       this.#fail(systemError("ETIMEDOUT", `timed out after ${timeoutMs / 1_000} s`));
@@ -98,13 +98,13 @@ class Dialling {
   }
 
   #keepOnly(kept: Socket | undefined): void {
-    this.#isOver = true;
-    clearInterval(this.#again);
-    clearTimeout(this.#limit);
-    for (const [socket, letGo] of this.#open) {
+    this.#isDone = true;
+    clearInterval(this.#redialTimer);
+    clearTimeout(this.#timeout);
+    for (const [socket, detach] of this.#open) {
       if (socket === kept) continue;
       this.#open.delete(socket);
-      letGo();
+      detach();
       socket.on("error", () => {}).destroy();
     }
   }

@@ -22,7 +22,7 @@ const ATTEMPTS_MAX = 16;
 const CLAIM_DEPTH_MAX = 8;
 const MISSING = "missing";
 /** A pid that exists in every container and on every machine. */
-const ALWAYS_THERE = process.platform === "win32" ? process.pid : 1;
+const ALWAYS_LIVE_PID = process.platform === "win32" ? process.pid : 1;
 const NO_LINKS: readonly (string | undefined)[] = ["EPERM", "ENOTSUP", "EOPNOTSUPP", "ENOSYS"];
 
 /** `start` and `boot` detect pid reuse. */
@@ -51,7 +51,7 @@ interface Owner extends Process {
 /**
  * The owner of an unreadable lock file, such as one left empty by a power loss. It counts as dead.
  */
-const NOBODY: Owner = { pid: 0, start: "", boot: "", token: "unreadable" };
+const NO_OWNER: Owner = { pid: 0, start: "", boot: "", token: "unreadable" };
 
 /**
  * Acquires the lock at `path`, or throws `ELOCKED`. The kernel lock on `<path>.kernel` is
@@ -60,7 +60,7 @@ const NOBODY: Owner = { pid: 0, start: "", boot: "", token: "unreadable" };
 export function takeFileLock(path: string): FileLock {
   const full = resolve(path);
   const token = randomBytes(8).toString("hex");
-  const owner: Owner = { pid: ALWAYS_THERE, start: "", boot: "", token, holder: thisProcess() };
+  const owner: Owner = { pid: ALWAYS_LIVE_PID, start: "", boot: "", token, holder: thisProcess() };
   // Check before taking the kernel lock: a second copy of this module would release the first
   // copy's lock.
   const before = readOwner(full);
@@ -97,38 +97,44 @@ export function takeFileLock(path: string): FileLock {
  * owner.
  */
 function take(path: string, owner: Owner, depth: number): void {
-  const draft = `${path}.${owner.token}.new`;
+  const temporary = `${path}.${owner.token}.new`;
   try {
-    writeFileSync(draft, JSON.stringify(owner), { mode: 0o600, flag: "w" });
+    writeFileSync(temporary, JSON.stringify(owner), { mode: 0o600, flag: "w" });
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt += 1) {
-      if (linkNew(draft, path, owner)) return;
+      if (linkNew(temporary, path, owner)) return;
       const holder = readOwner(path);
       if (holder === MISSING) continue;
       if (isAlive(holder) || depth === CLAIM_DEPTH_MAX) throw locked(path, holder);
-      if (takeOver(path, draft, holder, owner, depth)) return;
+      if (takeOver(path, temporary, holder, owner, depth)) return;
     }
     throw locked(path, MISSING);
   } finally {
-    unlinkIfThere(draft);
+    unlinkIfExists(temporary);
   }
 }
 
-function takeOver(path: string, draft: string, dead: Owner, owner: Owner, depth: number): boolean {
+function takeOver(
+  path: string,
+  temporary: string,
+  dead: Owner,
+  owner: Owner,
+  depth: number,
+): boolean {
   const claim = `${path}.${dead.token}`;
   take(claim, owner, depth + 1);
   try {
     const now = readOwner(path);
     if (now === MISSING || now.token !== dead.token) return false;
-    renameSync(draft, path);
+    renameSync(temporary, path);
     return true;
   } finally {
     remove(claim, owner.token);
   }
 }
 
-function linkNew(draft: string, path: string, owner: Owner): boolean {
+function linkNew(temporary: string, path: string, owner: Owner): boolean {
   try {
-    linkSync(draft, path);
+    linkSync(temporary, path);
     return true;
   } catch (error) {
     if (hasCode(error, "EEXIST")) return false;
@@ -155,10 +161,10 @@ function writeNew(path: string, owner: Owner): boolean {
 
 function remove(path: string, token: string): void {
   const holder = readOwner(path);
-  if (holder !== MISSING && holder.token === token) unlinkIfThere(path);
+  if (holder !== MISSING && holder.token === token) unlinkIfExists(path);
 }
 
-function unlinkIfThere(path: string): void {
+function unlinkIfExists(path: string): void {
   try {
     unlinkSync(path);
   } catch (error) {
@@ -176,7 +182,7 @@ function readOwner(path: string): Owner | typeof MISSING {
   }
   try {
     const { token, holder, ...rest } = JSON.parse(text) as Partial<Owner>;
-    if (!/^[0-9a-f]{16}$/.test(token ?? "") || !Number.isSafeInteger(rest.pid)) return NOBODY;
+    if (!/^[0-9a-f]{16}$/.test(token ?? "") || !Number.isSafeInteger(rest.pid)) return NO_OWNER;
     const owner = { ...toProcess(rest), token: token as string };
     if (holder === undefined) return owner;
     const { namespace, host } = holder;
@@ -185,7 +191,7 @@ function readOwner(path: string): Owner | typeof MISSING {
       holder: { ...toProcess(holder), namespace: `${namespace}`, host: `${host}` },
     };
   } catch {
-    return NOBODY;
+    return NO_OWNER;
   }
 }
 

@@ -47,7 +47,7 @@ export function nodeFileSystem(): FileSystem {
  * have left its entry only in the page cache. Parents without access permission are skipped.
  */
 async function makeDirectory(path: string): Promise<void> {
-  makeFolder(resolve(path));
+  makeDirectoryTree(resolve(path));
   for (let child = resolve(path); child !== dirname(child); child = dirname(child)) {
     await syncDirectory(dirname(child)).catch((error: unknown) => {
       if (!hasCode(error, "EACCES") && !hasCode(error, "EPERM")) throw error;
@@ -56,8 +56,8 @@ async function makeDirectory(path: string): Promise<void> {
 }
 
 /** Creates one level at a time, because recursive `mkdir` reports `ENOENT` for every cause. */
-function makeFolder(path: string): void {
-  if (dirname(path) !== path) makeFolder(dirname(path));
+function makeDirectoryTree(path: string): void {
+  if (dirname(path) !== path) makeDirectoryTree(dirname(path));
   const found = statSync(path, { throwIfNoEntry: false });
   if (found?.isDirectory()) return;
   if (found !== undefined) throw systemError("ENOTDIR", `${path} is a file, not a directory`);

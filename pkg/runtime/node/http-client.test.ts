@@ -20,7 +20,7 @@ async function serve(answer: RequestListener): Promise<HttpRequest> {
   await once(server, "listening");
   const { port } = server.address() as AddressInfo;
   const url = `http://127.0.0.1:${port}/`;
-  return { method: "POST", url, body: "{}", timeoutMs: 20_000, answerBytesMax: 1_000 };
+  return { method: "POST", url, body: "{}", timeoutMs: 20_000, responseBytesMax: 1_000 };
 }
 
 describe("send", () => {
@@ -58,7 +58,7 @@ describe("send", () => {
   it("RT-40 fails on a response over the size limit", async () => {
     const request = await serve((_incoming, response) => response.end("x".repeat(1_001)));
     await expect(client.send(request)).rejects.toThrow(/longer than 1000 bytes/);
-    expect((await client.send({ ...request, answerBytesMax: 1_001 })).text).toHaveLength(1_001);
+    expect((await client.send({ ...request, responseBytesMax: 1_001 })).text).toHaveLength(1_001);
   });
 });
 

@@ -1,6 +1,6 @@
 import * as http from "node:http";
 import * as https from "node:https";
-import type { HttpAnswer, HttpClient, HttpRequest } from "../http-client.js";
+import type { HttpClient, HttpRequest, HttpResponse } from "../http-client.js";
 import { credentials } from "./tls-credentials.js";
 
 const IDLE_SOCKETS_MAX = 8;
@@ -13,14 +13,14 @@ class NodeHttpClient implements HttpClient {
   readonly #plain = new http.Agent({ keepAlive: true, maxFreeSockets: IDLE_SOCKETS_MAX });
   readonly #secure = new https.Agent({ keepAlive: true, maxFreeSockets: IDLE_SOCKETS_MAX });
 
-  async send(request: HttpRequest): Promise<HttpAnswer> {
+  async send(request: HttpRequest): Promise<HttpResponse> {
     const deadline = AbortSignal.timeout(request.timeoutMs);
     const response = await this.#begin(request, deadline);
     const chunks: Buffer[] = [];
     let bytes = 0;
     for await (const chunk of response) {
       bytes += (chunk as Buffer).length;
-      if (bytes > request.answerBytesMax) throw tooLong(response, request);
+      if (bytes > request.responseBytesMax) throw tooLong(response, request);
       chunks.push(chunk as Buffer);
     }
     return { status: response.statusCode ?? 0, text: Buffer.concat(chunks).toString("utf8") };
@@ -28,8 +28,8 @@ class NodeHttpClient implements HttpClient {
 
   async follow(request: HttpRequest, onLine: (line: string) => void): Promise<void> {
     const head = new AbortController();
-    const giveUp = setTimeout(() => head.abort(timedOut(request)), request.timeoutMs);
-    const response = await this.#begin(request, head.signal).finally(() => clearTimeout(giveUp));
+    const timer = setTimeout(() => head.abort(timedOut(request)), request.timeoutMs);
+    const response = await this.#begin(request, head.signal).finally(() => clearTimeout(timer));
     const status = response.statusCode ?? 0;
     if (status < 200 || status > 299) {
       response.destroy();
@@ -40,7 +40,7 @@ class NodeHttpClient implements HttpClient {
     for await (const chunk of response) {
       const lines = (rest + decoder.decode(chunk as Buffer, { stream: true })).split("\n");
       rest = lines.pop() as string;
-      if (rest.length > request.answerBytesMax) throw tooLong(response, request);
+      if (rest.length > request.responseBytesMax) throw tooLong(response, request);
       for (const line of lines) onLine(line);
     }
     if (rest !== "") onLine(rest);
@@ -75,7 +75,7 @@ class NodeHttpClient implements HttpClient {
 
 function tooLong(response: http.IncomingMessage, request: HttpRequest): Error {
   response.destroy();
-  return new Error(`the response is longer than ${request.answerBytesMax} bytes: ${request.url}`);
+  return new Error(`the response is longer than ${request.responseBytesMax} bytes: ${request.url}`);
 }
 
 function timedOut(request: HttpRequest): Error {

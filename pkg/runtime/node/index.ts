@@ -3,9 +3,9 @@ export { nodeFileSystem } from "./file-system.js";
 export { nodeHttpClient } from "./http-client.js";
 export {
   type LogDestination,
-  linesForPeople,
   type PinoLoggerOptions,
   pinoLogger,
+  prettyFormat,
 } from "./logger.js";
 export {
   type MetricsJson,
@@ -18,11 +18,11 @@ export { systemRandom } from "./random.js";
 export { syncDirectoryNow, syncFileNow } from "./sync-path.js";
 export { connectionReason } from "./system-error.js";
 export {
-  limitGarbage,
   NODE_THREAD_LIMITS,
   THREAD_LIMITS,
+  tuneGarbageCollector,
   WIDE_THREAD_LIMITS,
 } from "./thread-limits.js";
 export { startThread, threadProgram } from "./threads.js";
-export { systemClock, systemTimers, whenDone } from "./time.js";
+export { nextTick, systemClock, systemTimers } from "./time.js";
 export { freeBytes, lockObstacle, volumeBytes } from "./volume.js";

@@ -8,7 +8,7 @@ export interface LogDestination {
 
 export interface PinoLoggerOptions {
   readonly level: LogLevel;
-  /** Reformats each JSON line, for example with `linesForPeople`. */
+  /** Reformats each JSON line, for example with `prettyFormat`. */
   readonly format?: ((line: string) => string) | undefined;
   /** Added to every line, such as `node` and `mode`. */
   readonly fields?: LogFields | undefined;
@@ -81,7 +81,7 @@ function destinationOf({ destination, format }: PinoLoggerOptions): LogDestinati
 }
 
 /** The human-readable log format. Imported on demand, because most servers log JSON. */
-export async function linesForPeople(options: {
+export async function prettyFormat(options: {
   readonly colors: boolean;
 }): Promise<(line: string) => string> {
   const { default: pretty } = await import("pino-pretty");

@@ -61,22 +61,22 @@ export function prometheusMetrics(): PrometheusMetrics {
 }
 
 /** Maximum buffered observations. */
-const UNCOUNTED_MAX = 256;
+const BUFFERED_MAX = 256;
 
 /**
  * Buffers observations and records them in batches and before each scrape; recording each one slows
  * writes.
  */
 function histogram(options: prom.HistogramConfiguration<string>): Histogram {
-  const uncounted: number[] = [];
+  const buffered: number[] = [];
   const collect = () => {
-    for (const value of uncounted.splice(0)) metric.observe(value);
+    for (const value of buffered.splice(0)) metric.observe(value);
   };
   const metric = new prom.Histogram({ ...options, collect });
   return {
     observe: (value, labels) => {
       if (labels) metric.observe(labels, value);
-      else if (uncounted.push(value) >= UNCOUNTED_MAX) collect();
+      else if (buffered.push(value) >= BUFFERED_MAX) collect();
     },
   };
 }

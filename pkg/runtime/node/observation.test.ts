@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { eventLoopDelay } from "./event-loop-delay.js";
-import { linesForPeople, pinoLogger } from "./logger.js";
+import { pinoLogger, prettyFormat } from "./logger.js";
 import { mergeMetrics, prometheusMetrics } from "./metrics.js";
 
 function capture(format?: (line: string) => string) {
@@ -38,7 +38,7 @@ describe("pinoLogger", () => {
   });
 
   test("RT-15 the pretty format includes the message and the fields", async () => {
-    const { lines, logger } = capture(await linesForPeople({ colors: false }));
+    const { lines, logger } = capture(await prettyFormat({ colors: false }));
     logger.log("error", "e", "Disk is full", { index: 7 });
     expect(lines.join("")).toMatch(/ERROR.*Disk is full[\s\S]*index: 7/);
   });

@@ -29,7 +29,7 @@ const SEMI_SPACE_BYTES_MAX = 8 * 1024 * 1024;
  * Call it after the workers have started: changing V8 flags invalidates the code cache of Node's
  * built-in modules.
  */
-export function limitGarbage(): void {
+export function tuneGarbageCollector(): void {
   setFlagsFromString(`--heap-growing-percent=${GARBAGE_PERCENT}`);
   // After one large command, pretenuring would allocate the objects of all small ones in the old
   // generation.

@@ -33,6 +33,6 @@ export const systemTimers: Timers = {
 };
 
 /** Runs `run` on the next tick, before the event loop handles new I/O. */
-export function whenDone(run: () => void): void {
+export function nextTick(run: () => void): void {
   process.nextTick(run);
 }

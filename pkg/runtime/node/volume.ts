@@ -34,13 +34,13 @@ function unitOf(path: string, stats: StatsFs & { readonly frsize?: number }): nu
   if (process.platform !== "linux" || COUNT_IN_BSIZE.has(stats.type)) return stats.bsize;
   let unit = units.get(path);
   if (unit === undefined) {
-    unit = askStat(path) ?? stats.bsize;
+    unit = blockSizeFromStat(path) ?? stats.bsize;
     units.set(path, unit);
   }
   return unit;
 }
 
-function askStat(path: string): number | undefined {
+function blockSizeFromStat(path: string): number | undefined {
   try {
     const text = execFileSync("stat", ["-f", "-c", "%S", path], {
       encoding: "utf8",
@@ -65,14 +65,14 @@ const LOCKS_OFF = /(^|,)(nolock|nobrl|localflock|local_lock=(all|posix))(,|$)/;
  * @returns undefined if they are or the volume is local; otherwise the file system type or mount
  * option that prevents it
  */
-export function lockObstacle(folder: string): string | undefined {
-  return obstacleAmong(readMounts(), realpathSync(folder));
+export function lockObstacle(directory: string): string | undefined {
+  return obstacleAmong(readMounts(), realpathSync(directory));
 }
 
 /** @param mounts - as in `/proc/self/mountinfo`, which only Linux has */
 export function obstacleAmong(mounts: string, path: string): string | undefined {
   let [longest, obstacle]: [number, string | undefined] = [0, undefined];
-  const folder = `${path}/`;
+  const directory = `${path}/`;
   for (const line of mounts.split("\n")) {
     const [left, right] = line.split(" - ");
     const point = left
@@ -80,7 +80,7 @@ export function obstacleAmong(mounts: string, path: string): string | undefined 
       ?.replace(/\\(\d{3})/g, (_, code) => String.fromCharCode(Number.parseInt(code, 8)));
     const [type, , options] = right?.split(" ") ?? [];
     if (point === undefined || type === undefined || point.length < longest) continue;
-    if (!folder.startsWith(point === "/" ? point : `${point}/`)) continue;
+    if (!directory.startsWith(point === "/" ? point : `${point}/`)) continue;
     longest = point.length;
     const off = LOCKS_OFF.exec(options ?? "")?.[2];
     const isLocal = LOCKS_STAY_LOCAL.test(type) && !LOCKS_ARE_SHARED.test(type);

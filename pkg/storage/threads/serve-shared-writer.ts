@@ -1,6 +1,6 @@
 import type { MessagePort } from "node:worker_threads";
 import type { StateMachine } from "../../replication/ports/index.js";
-import { systemTimers, whenDone } from "../../runtime/node/index.js";
+import { nextTick, systemTimers } from "../../runtime/node/index.js";
 import { MigratingWriter } from "./movable-writing.js";
 import { serveWriter, toWriterDeps } from "./serve-writing.js";
 import type { WriterWorkerData } from "./worker-messages.js";
@@ -21,7 +21,7 @@ export function serveSharedWriter<Setup>(
     worker: () => new WorkerWriter(deps),
     reader: (commit) => new BackgroundReader(deps, commit),
     timers: systemTimers,
-    later: whenDone,
+    later: nextTick,
   });
   serveWriter(data.control, writer, {
     lodge: (setup: Setup, port: MessagePort) => {

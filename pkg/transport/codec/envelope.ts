@@ -127,13 +127,13 @@ function toOpen(type: number, value: JsonValue): PeerPayload {
  * without a copy.
  * @throws CodecError `UNENCODABLE` naming the field
  */
-export function encodeFrame(message: Envelope, room = { before: 0, after: 0 }): Buffer {
+export function encodeFrame(message: Envelope, padding = { before: 0, after: 0 }): Buffer {
   const { type, payload } = message;
   if (!Number.isInteger(type) || type < 0 || type > TYPE_MAX) {
     throw new CodecError("UNENCODABLE", `the message type must be 0 to ${TYPE_MAX}`, "t");
   }
   const writer = new ByteWriter(WRITER_BYTES + contentBytes(type, payload));
-  writer.skip(room.before + FRAME_HEADER_BYTES);
+  writer.skip(padding.before + FRAME_HEADER_BYTES);
   writeCount(writer, TYPE, type, "t");
   if (message.nodeId !== undefined) writer.text(`,"n":${quote(message.nodeId)}`);
   if (message.id !== undefined) writeCount(writer, ID, message.id, "i");
@@ -142,10 +142,10 @@ export function encodeFrame(message: Envelope, room = { before: 0, after: 0 }): 
     writePayload(writer, type, payload);
   }
   writer.text("}");
-  const bodyBytes = writer.length - room.before - FRAME_HEADER_BYTES;
-  writer.skip(room.after);
+  const bodyBytes = writer.length - padding.before - FRAME_HEADER_BYTES;
+  writer.skip(padding.after);
   const frame = writer.done();
-  writeFrameHeader(frame, bodyBytes, room.before);
+  writeFrameHeader(frame, bodyBytes, padding.before);
   return frame;
 }
 

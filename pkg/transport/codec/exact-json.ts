@@ -23,7 +23,7 @@ const ESCAPED: Readonly<Record<string, string>> = {
   t: "\t",
 };
 const NUMBER = /^-?(0|[1-9][0-9]*)(\.[0-9]+)?([eE][+-]?[0-9]+)?$/;
-const WHOLE = /^-?[0-9]+$/;
+const INTEGER = /^-?[0-9]+$/;
 
 /**
  * Parses one JSON value without rounding integers. A duplicate key replaces the earlier one and
@@ -46,7 +46,7 @@ class ExactReader {
   }
 
   end(): void {
-    this.#space();
+    this.#skipWhitespace();
     if (this.#at < this.#bytes.length) this.#fail("more than one value");
   }
 
@@ -54,7 +54,7 @@ class ExactReader {
     throw new CodecError("MALFORMED", `not JSON: ${what} at byte ${this.#at}`);
   }
 
-  #space(): number {
+  #skipWhitespace(): number {
     for (;;) {
       const byte = this.#bytes[this.#at];
       if (byte !== 0x20 && byte !== 0x0a && byte !== 0x0d && byte !== 0x09) return byte ?? -1;
@@ -63,19 +63,19 @@ class ExactReader {
   }
 
   #take(byte: number): boolean {
-    if (this.#space() !== byte) return false;
+    if (this.#skipWhitespace() !== byte) return false;
     this.#at += 1;
     return true;
   }
 
   value(depth: number): ExactValue {
-    const byte = this.#space();
+    const byte = this.#skipWhitespace();
     if (byte === 0x22) return this.#string();
     if (byte === 0x7b) return this.#object(this.#deeper(depth));
     if (byte === 0x5b) return this.#array(this.#deeper(depth));
-    if (byte === 0x74) return this.#word("true", true);
-    if (byte === 0x66) return this.#word("false", false);
-    if (byte === 0x6e) return this.#word("null", null);
+    if (byte === 0x74) return this.#literal("true", true);
+    if (byte === 0x66) return this.#literal("false", false);
+    if (byte === 0x6e) return this.#literal("null", null);
     return this.#number();
   }
 
@@ -84,7 +84,7 @@ class ExactReader {
     throw new CodecError("TOO_DEEP", `nested deeper than ${DEPTH_MAX} levels`);
   }
 
-  #word<T extends boolean | null>(text: string, value: T): T {
+  #literal<T extends boolean | null>(text: string, value: T): T {
     const end = this.#at + text.length;
     if (this.#bytes.toString("latin1", this.#at, end) !== text) this.#fail("an unknown literal");
     this.#at = end;
@@ -97,7 +97,7 @@ class ExactReader {
     const text = this.#bytes.toString("latin1", start, this.#at);
     if (!NUMBER.test(text)) this.#fail("an unexpected character");
     const value = Number(text);
-    if (!WHOLE.test(text) || Number.isSafeInteger(value)) return value === 0 ? 0 : value;
+    if (!INTEGER.test(text) || Number.isSafeInteger(value)) return value === 0 ? 0 : value;
     if (text.length > 20) this.#fail("a number of more than 64 bits");
     return BigInt(text);
   }
@@ -117,7 +117,7 @@ class ExactReader {
     const fields: { [key: string]: ExactValue } = {};
     if (this.#take(0x7d)) return fields;
     do {
-      if (this.#space() !== 0x22) this.#fail("a key without quotes");
+      if (this.#skipWhitespace() !== 0x22) this.#fail("a key without quotes");
       const key = this.#string();
       if (key === "__proto__")
         throw new CodecError("FORBIDDEN_KEY", 'the key "__proto__" is refused');

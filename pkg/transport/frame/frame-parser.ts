@@ -3,7 +3,7 @@ export const FRAME_BYTES_MAX = 64 * 1024 * 1024;
 export const FRAME_HEADER_BYTES = 4;
 const FIRST_ALLOCATION_BYTES = 64 * 1024;
 /** The full body is allocated once this fraction (1/n) of it has arrived. */
-const BELIEVED_SHARE = 8;
+const FULL_ALLOCATION_SHARE = 8;
 
 export class FrameError extends Error {
   override readonly name = "FrameError";
@@ -98,9 +98,9 @@ export class FrameParser {
     const needed = this.#bodyFill + part.length;
     let body = this.#body as Uint8Array;
     if (needed > body.length) {
-      const isBelieved = needed * BELIEVED_SHARE >= this.#bodyBytes;
+      const allocatesAll = needed * FULL_ALLOCATION_SHARE >= this.#bodyBytes;
       const grown = new Uint8Array(
-        isBelieved ? this.#bodyBytes : Math.max(needed, body.length * 2),
+        allocatesAll ? this.#bodyBytes : Math.max(needed, body.length * 2),
       );
       grown.set(body.subarray(0, this.#bodyFill));
       body = grown;

@@ -5,7 +5,7 @@ import type { RejectReason, TransportContext } from "./context.js";
 import { acceptHandshake } from "./handshake.js";
 import { Inbound } from "./inbound.js";
 import { Link } from "./link.js";
-import { Places } from "./places.js";
+import { ConnectionSlots } from "./places.js";
 
 /** Accepts and authenticates inbound connections, and keeps the newest one per peer and lane. */
 export class Acceptor {
@@ -14,9 +14,9 @@ export class Acceptor {
   #listener: Listener | undefined;
   readonly #links = new Set<Link>();
   readonly #linksOf = new Map<string, number>();
-  readonly #places = new Places();
+  readonly #slots = new ConnectionSlots();
   readonly #failures = new Map<string, number>();
-  #forgetFailures: Cancel | undefined;
+  #cancelFailureReset: Cancel | undefined;
   #closed = false;
 
   constructor(context: TransportContext, handler: RequestHandler) {
@@ -60,9 +60,9 @@ export class Acceptor {
     const { acceptPingIntervalMs } = this.#context.limits;
     const link = new Link(this.#context, stream, acceptPingIntervalMs);
     this.#links.add(link);
-    link.whenClosed(() => this.#forget(link, host));
+    link.whenClosed(() => this.#remove(link, host));
     this.#linksOf.set(host, (this.#linksOf.get(host) ?? 0) + 1);
-    void this.#greet(link, host);
+    void this.#handshake(link, host);
   }
 
   #refusalOf(host: string): RejectReason | undefined {
@@ -73,14 +73,14 @@ export class Acceptor {
     return undefined;
   }
 
-  async #greet(link: Link, host: string): Promise<void> {
+  async #handshake(link: Link, host: string): Promise<void> {
     const { acceptTimeoutMs, handshakeTimeoutMs } = this.#context.limits;
     const cancel = this.#context.options.timers.after(acceptTimeoutMs ?? handshakeTimeoutMs, () =>
       link.reject("handshake_timeout", "the peer did not finish the handshake"),
     );
     try {
       const session = await acceptHandshake(this.#context, link, (claim) =>
-        this.#places.claim(claim, link),
+        this.#slots.claim(claim, link),
       );
       if (link.closed) return;
       if ("legacy" in session) {
@@ -99,13 +99,13 @@ export class Acceptor {
   #failed(host: string): void {
     this.#failures.set(host, (this.#failures.get(host) ?? 0) + 1);
     const { authFailureWindowMs } = this.#context.limits;
-    this.#forgetFailures ??= this.#context.options.timers.after(authFailureWindowMs, () => {
-      this.#forgetFailures = undefined;
+    this.#cancelFailureReset ??= this.#context.options.timers.after(authFailureWindowMs, () => {
+      this.#cancelFailureReset = undefined;
       this.#failures.clear();
     });
   }
 
-  #forget(link: Link, host: string): void {
+  #remove(link: Link, host: string): void {
     this.#links.delete(link);
     const left = (this.#linksOf.get(host) ?? 1) - 1;
     if (left > 0) this.#linksOf.set(host, left);
@@ -118,7 +118,7 @@ export class Acceptor {
 
   async close(): Promise<void> {
     this.#closed = true;
-    this.#forgetFailures?.();
+    this.#cancelFailureReset?.();
     for (const link of [...this.#links]) link.close("closed by the peer's shutdown");
     await this.#listener?.close();
   }

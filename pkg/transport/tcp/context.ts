@@ -66,16 +66,16 @@ export class TransportContext {
   }
 
   /** Whether this secret is still accepted, so that links authenticated with it may stay open. */
-  counts(secret: Uint8Array): boolean {
+  acceptsSecret(secret: Uint8Array): boolean {
     return this.secrets.some((one) => sameBytes(one, secret));
   }
 
   /** Counts a rejection and logs it, subject to rate limiting. */
   rejected(reason: RejectReason, remote: string, message: string): void {
     this.#rejected.add(1, { reason });
-    const silenced = this.#log.next(reason, remote, this.options.clock.monotonicMs());
-    if (silenced === undefined) return;
-    const end = silenced === 0 ? "" : `; ${silenced} similar messages suppressed`;
+    const suppressed = this.#log.next(reason, remote, this.options.clock.monotonicMs());
+    if (suppressed === undefined) return;
+    const end = suppressed === 0 ? "" : `; ${suppressed} similar messages suppressed`;
     this.options.logger.log("warn", "transport_rejected", message + end, { reason, remote });
   }
 }

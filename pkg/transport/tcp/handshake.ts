@@ -3,8 +3,8 @@ import { TransportError } from "../../replication/ports/index.js";
 import { MessageType, NORNICDB_TYPE_MAX } from "../codec/codes.js";
 import { decodeEnvelope, type Envelope } from "../codec/envelope.js";
 import { type RejectReason, type TransportContext, toRejectReason } from "./context.js";
-import { bodyOf, encodeForLink, type Link, type Seals } from "./link.js";
-import { derive, Seal, sameBytes, transcriptOf } from "./seal.js";
+import { bodyOf, encodeForLink, type Link, type RecordMacs } from "./link.js";
+import { derive, RecordMac, sameBytes, transcriptOf } from "./seal.js";
 
 export const PROTOCOL_VERSION_MIN = 1;
 export const PROTOCOL_VERSION_MAX = 1;
@@ -27,7 +27,7 @@ export interface Session {
   readonly lane: LaneName;
   /** Distinguishes processes with the same node id, and their separate connections to one node. */
   readonly instance: string;
-  readonly seals: Seals | undefined;
+  readonly seals: RecordMacs | undefined;
 }
 
 class Refusal extends Error {
@@ -84,7 +84,7 @@ function readFields(envelope: Envelope, type: number): Fields {
   throw new Refusal("protocol", `handshake: expected message ${type}, got ${envelope.type}`);
 }
 
-function tell(
+function send(
   link: Link,
   type: number,
   payload: Record<string, string | number | boolean>,
@@ -112,7 +112,7 @@ async function guarded<T>(
     }
     context.rejected(error.reason, link.remote, error.message);
     const { reason, message } = error;
-    if (!error.told) tell(link, MessageType.error, { code: "REFUSED", reason, message });
+    if (!error.told) send(link, MessageType.error, { code: "REFUSED", reason, message });
     if (error.told) link.close(message);
     else link.closeAfter(LINGER_MS, message);
     throw new TransportError("REFUSED", message, { reason });
@@ -221,10 +221,10 @@ function agreed(
   { proof, also }: Fields,
 ): Keys | undefined {
   if (ours.length === 0) return undefined;
-  const shown = [proof, also].flatMap((one) =>
+  const proofs = [proof, also].flatMap((one) =>
     typeof one === "string" ? [Buffer.from(one, "hex")] : [],
   );
-  const found = ours.find((keys) => shown.some((one) => sameBytes(one, keys[kind])));
+  const found = ours.find((keys) => proofs.some((one) => sameBytes(one, keys[kind])));
   if (found !== undefined) return found;
   throw new Refusal("wrong_secret", "the cluster secrets differ");
 }
@@ -251,7 +251,7 @@ export function dialHandshake(
 ): Promise<Session> {
   return guarded(context, link, async () => {
     const { options } = context;
-    const hello = tell(link, MessageType.hello, {
+    const hello = send(link, MessageType.hello, {
       min: PROTOCOL_VERSION_MIN,
       max: PROTOCOL_VERSION_MAX,
       cluster: options.clusterId,
@@ -275,15 +275,15 @@ export function dialHandshake(
     if (wanted.appliesNothing !== true) checkLevel(context, reply.fields, peer);
     checkSecretUse(context, reply.fields);
     const ours = keysOf(context, transcriptOf(hello, reply.body));
-    tell(link, MessageType.auth, proofsToDial(ours));
+    send(link, MessageType.auth, proofsToDial(ours));
     const { fields } = await expectFrame(link, MessageType.authReply);
     const keys = agreed(ours, "acceptProof", fields);
-    const seals = keys && {
+    const macs = keys && {
       secret: keys.secret,
-      sealing: new Seal(keys.dialKey),
-      opening: new Seal(keys.acceptKey),
+      sealing: new RecordMac(keys.dialKey),
+      opening: new RecordMac(keys.acceptKey),
     };
-    return { peer, cluster, lane: wanted.lane, instance: wanted.instance, seals };
+    return { peer, cluster, lane: wanted.lane, instance: wanted.instance, seals: macs };
   });
 }
 
@@ -319,7 +319,7 @@ export function acceptHandshake(
     if (lane === undefined) throw new Refusal("protocol", "handshake: an unknown lane");
     checkLevel(context, fields, peer);
     checkSecretUse(context, fields);
-    const reply = tell(link, MessageType.helloReply, {
+    const reply = send(link, MessageType.helloReply, {
       version: PROTOCOL_VERSION_MAX,
       cluster,
       node: options.nodeId,
@@ -334,12 +334,12 @@ export function acceptHandshake(
     if (!claim({ peer, cluster, lane, instance })) {
       throw new Refusal("duplicate_node", `another process runs as node "${peer}"`);
     }
-    tell(link, MessageType.authReply, { proof: hex(keys?.acceptProof) });
-    const seals = keys && {
+    send(link, MessageType.authReply, { proof: hex(keys?.acceptProof) });
+    const macs = keys && {
       secret: keys.secret,
-      sealing: new Seal(keys.acceptKey),
-      opening: new Seal(keys.dialKey),
+      sealing: new RecordMac(keys.acceptKey),
+      opening: new RecordMac(keys.dialKey),
     };
-    return { peer, cluster, lane, instance, seals };
+    return { peer, cluster, lane, instance, seals: macs };
   });
 }

@@ -3,7 +3,7 @@ import type { PeerMessage, RequestHandler } from "../../replication/ports/index.
 import { isTransportType, MessageType, messageName } from "../codec/codes.js";
 import { decodeEnvelope, type Envelope } from "../codec/envelope.js";
 import type { TransportContext } from "./context.js";
-import { encodeForLink, isSmallEnough, type Link, type Seals } from "./link.js";
+import { encodeForLink, isSmallEnough, type Link, type RecordMacs } from "./link.js";
 
 const LEGACY_PEER = parseNodeId("legacy-peer") as NodeId;
 
@@ -39,9 +39,9 @@ export class Inbound {
     this.#cluster = session?.cluster ?? context.options.clusterId;
   }
 
-  serve(seals: Seals | undefined, first?: Uint8Array): void {
+  serve(macs: RecordMacs | undefined, first?: Uint8Array): void {
     if (first !== undefined) this.#onBody(first);
-    this.#link.open({ onBody: (json) => this.#onBody(json) }, seals);
+    this.#link.open({ onBody: (json) => this.#onBody(json) }, macs);
   }
 
   #onBody(json: Uint8Array): void {
@@ -59,20 +59,20 @@ export class Inbound {
       this.#link.send(encodeForLink({ type: MessageType.pong, payload: null }));
     } else if (request.id === undefined || isTransportType(request.type)) {
       this.#link.reject("protocol", `not a request: ${messageName(request.type)}`);
-    } else void this.#serveAtOnce(call);
+    } else void this.#serveConcurrently(call);
   }
 
-  async #serveAtOnce(call: Call): Promise<void> {
+  async #serveConcurrently(call: Call): Promise<void> {
     this.#reply(call, await this.#handle(call));
   }
 
   #serveInOrder(call: Call): void {
     const before = this.#previous;
     const from = parseNodeId(call.request.nodeId ?? "") ?? call.from;
-    const answer = this.#handle({ ...call, from }, before);
+    const response = this.#handle({ ...call, from }, before);
     this.#previous = (async () => {
       await before;
-      this.#reply(call, await answer);
+      this.#reply(call, await response);
     })();
   }
 
@@ -98,9 +98,9 @@ export class Inbound {
     }
   }
 
-  #reply({ request }: Call, answer: PeerMessage): void {
+  #reply({ request }: Call, response: PeerMessage): void {
     if (this.#link.closed) return;
-    const frame = encodeAnswer(answer, request.id);
+    const frame = encodeResponse(response, request.id);
     if (this.#link.unsentBytes + frame.length > this.#context.limits.queueBytesMax) {
       this.#link.reject("send_queue_full", "the peer is not reading its responses");
       return;
@@ -112,10 +112,10 @@ export class Inbound {
 /**
  * A response that cannot be encoded becomes an error response, so the caller is never left waiting.
  */
-function encodeAnswer(answer: PeerMessage, id: number | undefined): Buffer {
+function encodeResponse(response: PeerMessage, id: number | undefined): Buffer {
   const envelope = ({ type, payload }: PeerMessage): Envelope => ({ type, id, payload });
   try {
-    const frame = encodeForLink(envelope(answer));
+    const frame = encodeForLink(envelope(response));
     if (isSmallEnough(frame)) return frame;
     return encodeForLink(envelope(failure("INVALID", "the response is larger than 64 MiB")));
   } catch (error) {

@@ -47,7 +47,7 @@ export class Lane {
   #link: Link | undefined;
   #legacy = false;
   /** The peer once completed a handshake, so later silence means a hang and not a NornicDB node. */
-  #greeted = false;
+  #hasHandshaken = false;
   /** Connection attempts since a link last stayed up for a ping interval. */
   #failures = 0;
   #lastError = new TransportError("DISCONNECTED", "not connected yet");
@@ -82,7 +82,7 @@ export class Lane {
   async #dial(): Promise<void> {
     try {
       const link = await this.#connect();
-      this.#ready(link, await this.#greet(link));
+      this.#ready(link, await this.#handshake(link));
     } catch (error) {
       this.#lost(error instanceof TransportError ? error : this.#unreachable(error as Error));
     }
@@ -111,10 +111,10 @@ export class Lane {
   }
 
   /** With `legacyPeers`, a peer that ignores the hello is treated as a NornicDB node. */
-  async #greet(link: Link): Promise<Session | undefined> {
+  async #handshake(link: Link): Promise<Session | undefined> {
     let silent = false;
     const { timers, legacyPeers } = this.#context.options;
-    const mayBeLegacy = legacyPeers === true && !this.#greeted;
+    const mayBeLegacy = legacyPeers === true && !this.#hasHandshaken;
     const cancel = timers.after(this.#context.limits.handshakeTimeoutMs, () => {
       silent = true;
       if (!mayBeLegacy) {
@@ -128,7 +128,7 @@ export class Lane {
     });
     try {
       const session = await dialHandshake(this.#context, link, this.#target);
-      this.#greeted = true;
+      this.#hasHandshaken = true;
       return session;
     } catch (error) {
       if (silent && mayBeLegacy) return undefined;
@@ -269,19 +269,19 @@ export class Lane {
   }
 
   #onBody(link: Link, json: Uint8Array): void {
-    let answer: Envelope;
+    let response: Envelope;
     try {
-      answer = decodeEnvelope(json);
+      response = decodeEnvelope(json);
     } catch (error) {
       link.reject("bad_frame", (error as Error).message);
       return;
     }
-    if (answer.type === MessageType.pong) return;
-    const id = answer.id ?? (this.#legacy ? this.#oldestInFlight() : undefined);
+    if (response.type === MessageType.pong) return;
+    const id = response.id ?? (this.#legacy ? this.#oldestInFlight() : undefined);
     const call = id === undefined ? undefined : this.#calls.get(id);
     if (call === undefined) return;
-    if (answer.type === MessageType.error) this.#settle(call, remoteError(call, answer));
-    else this.#settle(call, { type: answer.type, payload: answer.payload ?? null });
+    if (response.type === MessageType.error) this.#settle(call, remoteError(call, response));
+    else this.#settle(call, { type: response.type, payload: response.payload ?? null });
     if (this.#legacy) this.#pump();
   }
 
@@ -359,8 +359,8 @@ function aborted(signal: AbortSignal | undefined): TransportError {
   return new TransportError("ABORTED", "the call was aborted", {}, { cause: signal?.reason });
 }
 
-function remoteError(call: PendingCall, answer: Envelope): TransportError {
-  const fields = (answer.payload ?? {}) as { code?: unknown; message?: unknown };
+function remoteError(call: PendingCall, response: Envelope): TransportError {
+  const fields = (response.payload ?? {}) as { code?: unknown; message?: unknown };
   const remoteCode = String(fields.code ?? "FAILED");
   if (remoteCode === "BACKPRESSURE") {
     return new TransportError("BACKPRESSURE", "the peer is busy", { remoteCode });

@@ -10,8 +10,8 @@ import {
 import { decodeEnvelope } from "../codec/envelope.js";
 import { FrameParser, writeFrameHeader } from "../frame/frame-parser.js";
 import { TransportContext } from "./context.js";
-import { bodyOf, encodeForLink, Link, type Seals } from "./link.js";
-import { Seal, TAG_BYTES } from "./seal.js";
+import { bodyOf, encodeForLink, Link, type RecordMacs } from "./link.js";
+import { RecordMac, TAG_BYTES } from "./seal.js";
 
 /**
  * A fake stream that records writes, can signal backpressure, and delivers what the test pushes.
@@ -45,10 +45,10 @@ class Pipe implements Stream {
 }
 
 const SECRET = new Uint8Array(16);
-const seals = (): Seals => ({
+const seals = (): RecordMacs => ({
   secret: SECRET,
-  sealing: new Seal(Buffer.alloc(32, 1)),
-  opening: new Seal(Buffer.alloc(32, 2)),
+  outbound: new RecordMac(Buffer.alloc(32, 1)),
+  inbound: new RecordMac(Buffer.alloc(32, 2)),
 });
 
 function make(): { link: Link; pipe: Pipe; rejected: string[]; timers: (() => void)[] } {
@@ -83,7 +83,7 @@ const idOf = (json: Uint8Array) => decodeEnvelope(json).id;
 const turn = () => new Promise<void>((resolve) => queueMicrotask(resolve));
 
 /** Builds an authenticated record as the peer would. */
-function record(peer: Seal, content: Uint8Array): Buffer {
+function record(peer: RecordMac, content: Uint8Array): Buffer {
   const bytes = Buffer.alloc(4 + content.length + TAG_BYTES);
   writeFrameHeader(bytes, bytes.length - 4);
   bytes.set(content, 4);
@@ -101,7 +101,7 @@ describe("link", () => {
     expect(pipe.written).toHaveLength(1);
     const [only] = pipe.frames();
     const ids: unknown[] = [];
-    const text = new Seal(Buffer.alloc(32, 1)).open(only as Buffer) as Uint8Array;
+    const text = new RecordMac(Buffer.alloc(32, 1)).open(only as Buffer) as Uint8Array;
     new FrameParser().push(text, (json) => ids.push(idOf(json)));
     expect(ids).toEqual(Array.from({ length: 100 }, (_, i) => i + 1));
   });
@@ -128,7 +128,7 @@ describe("link", () => {
       pipe.takes = true;
       pipe.handlers?.onDrain();
       expect(link.unsentBytes).toBe(0);
-      const opening = keys() && new Seal(Buffer.alloc(32, 1));
+      const opening = keys() && new RecordMac(Buffer.alloc(32, 1));
       const ids: unknown[] = [];
       for (const body of pipe.frames()) {
         if (opening === undefined) ids.push(idOf(body));
@@ -153,7 +153,7 @@ describe("link", () => {
     pipe.handlers?.onDrain();
     const [first, second, third] = pipe.frames() as [Buffer, Buffer, Buffer];
     expect([idOf(first), idOf(second)]).toEqual([1, 2]);
-    const text = new Seal(Buffer.alloc(32, 1)).open(third) as Uint8Array;
+    const text = new RecordMac(Buffer.alloc(32, 1)).open(third) as Uint8Array;
     expect(idOf(text.subarray(4))).toBe(3);
   });
 
@@ -167,7 +167,7 @@ describe("link", () => {
     link.open({ onBody: () => delivered++ }, seals());
     const whole = message(1, "x");
     const frame = whole.subarray(4, whole.length - TAG_BYTES);
-    const peer = new Seal(Buffer.alloc(32, 2));
+    const peer = new RecordMac(Buffer.alloc(32, 2));
     pipe.handlers?.onData(record(peer, frame));
     expect(delivered).toBe(1);
     pipe.handlers?.onData(record(peer, spoil(frame)));
@@ -190,7 +190,7 @@ describe("link", () => {
           return whole.subarray(4, whole.length - TAG_BYTES);
         }),
       );
-      pipe.handlers?.onData(keys ? record(new Seal(Buffer.alloc(32, 2)), frames) : frames);
+      pipe.handlers?.onData(keys ? record(new RecordMac(Buffer.alloc(32, 2)), frames) : frames);
       expect(ids).toEqual([1]);
     }
   });

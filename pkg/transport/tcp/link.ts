@@ -8,11 +8,11 @@ import {
   writeFrameHeader,
 } from "../frame/frame-parser.js";
 import type { RejectReason, TransportContext } from "./context.js";
-import { type Seal, TAG_BYTES } from "./seal.js";
+import { type RecordMac, TAG_BYTES } from "./seal.js";
 import { isTlsFailure } from "./tls-failure.js";
 
 /** Small frames are coalesced up to this size, and larger ones are written in chunks of it. */
-const PIECE_BYTES_MAX = 128 * 1024;
+const CHUNK_BYTES_MAX = 128 * 1024;
 /** Flush immediately at this size: batching more would only leave the peer idle. */
 const WRITE_NOW_BYTES = 16 * 1024;
 const HANDSHAKE_FRAME_BYTES_MAX = 16 * 1024;
@@ -53,11 +53,11 @@ export interface LinkHandlers {
   onInterval?(quiet: boolean): void;
 }
 
-export interface Seals {
+export interface RecordMacs {
   /** The secret that authenticated the peer, from which both keys are derived. */
   readonly secret: Uint8Array;
-  readonly sealing: Seal;
-  readonly opening: Seal;
+  readonly outbound: RecordMac;
+  readonly inbound: RecordMac;
 }
 
 /** Sends and receives frames on one stream, with write coalescing, MACs and a liveness check. */
@@ -72,7 +72,7 @@ export class Link {
   readonly #recordParser = new FrameParser();
   #inbox: Uint8Array[] = [];
   #handlers: LinkHandlers | undefined;
-  #seals: Seals | undefined;
+  #macs: RecordMacs | undefined;
   /** Frames not yet started. `#rest` is the unwritten remainder of the record before them. */
   #queue: Buffer[] = [];
   #queuedBytes = 0;
@@ -82,8 +82,8 @@ export class Link {
   #flushing = false;
   #timer: Cancel | undefined;
   #silentIntervals = 0;
-  #heard = false;
-  #takenBytes = 0;
+  #hasReceived = false;
+  #flushedBytes = 0;
   /** `#writtenBytes` at the start of the current ping interval. */
   #sentBytes = 0;
   #wasFull = false;
@@ -111,7 +111,7 @@ export class Link {
       },
       onClose: (error) => {
         this.#endedByTls = isTlsFailure(error);
-        this.#gone(error === undefined ? "the peer closed the connection" : error.message);
+        this.#onClosed(error === undefined ? "the peer closed the connection" : error.message);
       },
     });
   }
@@ -152,12 +152,12 @@ export class Link {
   /**
    * Ends the handshake phase: frames now go to `handlers`, and are authenticated if keys are given.
    */
-  open(handlers: LinkHandlers, seals: Seals | undefined): void {
+  open(handlers: LinkHandlers, macs: RecordMacs | undefined): void {
     if (this.closed) return;
     this.#rest = Buffer.concat([this.#rest, ...this.#queue.splice(0).map(plain)]);
     this.#queuedBytes = 0;
-    this.#seals = seals;
-    this.#parser.bytesMax = seals === undefined ? FRAME_BYTES_MAX : RECORD_BYTES_MAX;
+    this.#macs = macs;
+    this.#parser.bytesMax = macs === undefined ? FRAME_BYTES_MAX : RECORD_BYTES_MAX;
     this.#handlers = handlers;
     this.#startInterval();
     for (const body of this.#inbox.splice(0)) this.#checked(() => this.#deliver(body));
@@ -166,7 +166,7 @@ export class Link {
   #startInterval(): void {
     const { timers } = this.#context.options;
     this.#timer = timers.after(this.#pingIntervalMs, () => {
-      const quiet = !this.#heard || this.#sentBytes === this.#writtenBytes;
+      const quiet = !this.#hasReceived || this.#sentBytes === this.#writtenBytes;
       this.#sentBytes = this.#writtenBytes;
       this.#checkAlive();
       this.#checkSecret();
@@ -182,23 +182,23 @@ export class Link {
    */
   #checkAlive(): void {
     const { pendingBytes } = this.#stream;
-    const taken = this.#writtenBytes - pendingBytes;
-    const alive = this.#heard || (this.#wasFull && taken > this.#takenBytes);
+    const flushed = this.#writtenBytes - pendingBytes;
+    const alive = this.#hasReceived || (this.#wasFull && flushed > this.#flushedBytes);
     this.#silentIntervals = alive ? 0 : this.#silentIntervals + 1;
-    this.#heard = false;
-    this.#takenBytes = taken;
+    this.#hasReceived = false;
+    this.#flushedBytes = flushed;
     this.#wasFull = pendingBytes > 0;
     if (this.#silentIntervals >= SILENT_INTERVALS_MAX) this.close("the peer stopped responding");
   }
 
   /** TR-49: revoking a secret also closes the links that it authenticated. */
   #checkSecret(): void {
-    if (this.#seals === undefined || this.#context.counts(this.#seals.secret)) return;
+    if (this.#macs === undefined || this.#context.acceptsSecret(this.#macs.secret)) return;
     this.close("the connection used a cluster secret that is no longer accepted");
   }
 
   #onData(bytes: Uint8Array): void {
-    this.#heard = true;
+    this.#hasReceived = true;
     this.#checked(() => this.#parser.push(bytes, (body) => this.#deliver(body)));
   }
 
@@ -219,8 +219,8 @@ export class Link {
       if (this.#inbox.length > (legacy ? LEGACY_FRAMES_MAX : HANDSHAKE_FRAMES_MAX))
         this.reject("protocol", "too many frames before the handshake");
       this.#wake?.();
-    } else if (this.#seals === undefined) this.#handlers.onBody(body);
-    else this.#deliverRecord(this.#seals.opening.open(body), this.#handlers);
+    } else if (this.#macs === undefined) this.#handlers.onBody(body);
+    else this.#deliverRecord(this.#macs.inbound.open(body), this.#handlers);
   }
 
   #deliverRecord(frames: Uint8Array | undefined, handlers: LinkHandlers): void {
@@ -258,11 +258,11 @@ export class Link {
         if (this.#queue.length === 0) return;
         this.#rest = this.#nextRecord();
       }
-      const isLast = this.#rest.length <= PIECE_BYTES_MAX;
-      const piece = isLast ? this.#rest : this.#rest.subarray(0, PIECE_BYTES_MAX);
-      this.#rest = isLast ? NOTHING : this.#rest.subarray(PIECE_BYTES_MAX);
-      this.#writtenBytes += piece.length;
-      this.#writable = this.#stream.write(piece);
+      const isLast = this.#rest.length <= CHUNK_BYTES_MAX;
+      const chunk = isLast ? this.#rest : this.#rest.subarray(0, CHUNK_BYTES_MAX);
+      this.#rest = isLast ? NOTHING : this.#rest.subarray(CHUNK_BYTES_MAX);
+      this.#writtenBytes += chunk.length;
+      this.#writable = this.#stream.write(chunk);
     }
   }
 
@@ -274,16 +274,16 @@ export class Link {
     let count = 0;
     let bytes = 0;
     for (const frame of this.#queue) {
-      if (count > 0 && bytes + wireBytes(frame) > PIECE_BYTES_MAX) break;
+      if (count > 0 && bytes + wireBytes(frame) > CHUNK_BYTES_MAX) break;
       bytes += wireBytes(frame);
       this.#queuedBytes -= frame.length;
       count += 1;
     }
     const frames = this.#queue.splice(0, count);
     const record = count === 1 ? (frames[0] as Buffer) : joined(frames, bytes);
-    if (this.#seals === undefined) return plain(record);
+    if (this.#macs === undefined) return plain(record);
     writeFrameHeader(record, bytes + TAG_BYTES);
-    this.#seals.sealing.close(record.subarray(FRAME_HEADER_BYTES));
+    this.#macs.outbound.close(record.subarray(FRAME_HEADER_BYTES));
     return record;
   }
 
@@ -303,11 +303,11 @@ export class Link {
 
   close(reason: string): void {
     if (this.closed) return;
-    this.#gone(reason);
+    this.#onClosed(reason);
     this.#stream.destroy();
   }
 
-  #gone(reason: string): void {
+  #onClosed(reason: string): void {
     if (this.closed) return;
     this.#closedBy = reason;
     this.#parser.stop();

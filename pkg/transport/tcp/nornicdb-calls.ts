@@ -19,7 +19,7 @@ import type {
 /** Builds a typed call that checks the message type of the response. */
 function caller<Request extends PeerPayload, Response>(
   type: number,
-  answerType: number,
+  responseType: number,
   priority: CallOptions["priority"],
 ) {
   return async (
@@ -27,9 +27,10 @@ function caller<Request extends PeerPayload, Response>(
     payload: Request,
     options: CallOptions,
   ): Promise<Response> => {
-    const answer = await peer.call({ type, payload }, { priority, ...options });
-    if (answer.type === answerType && answer.payload !== null) return answer.payload as Response;
-    const text = `${messageName(type)} was answered by ${messageName(answer.type)}`;
+    const response = await peer.call({ type, payload }, { priority, ...options });
+    if (response.type === responseType && response.payload !== null)
+      return response.payload as Response;
+    const text = `${messageName(type)} was answered by ${messageName(response.type)}`;
     throw new TransportError("REMOTE", text, { reason: "protocol" });
   };
 }

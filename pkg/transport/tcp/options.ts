@@ -59,7 +59,7 @@ export const DEFAULT_LIMITS: TransportLimits = {
 /**
  * The credentials that authenticate a node to its peers. They can be replaced while links are open.
  */
-export type PeerProof = Pick<TransportOptions, "secret" | "previousSecret" | "tls">;
+export type PeerCredentials = Pick<TransportOptions, "secret" | "previousSecret" | "tls">;
 
 export interface TransportOptions {
   readonly nodeId: NodeId;

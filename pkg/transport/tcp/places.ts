@@ -3,13 +3,13 @@ import type { Session } from "./handshake.js";
 const DISPLACED_MAX = 16;
 
 /** The part of a link that the registry needs. */
-export interface Occupant {
+export interface SlotLink {
   whenClosed(run: () => void): void;
   close(reason: string): void;
 }
 
-interface Place {
-  readonly link: Occupant;
+interface Slot {
+  readonly link: SlotLink;
   readonly instance: string;
   /** Earlier processes with this node id, which may not reclaim the slot. */
   readonly displaced: readonly string[];
@@ -21,22 +21,22 @@ type Claim = Omit<Session, "seals">;
  * Tracks the newest connection per peer and lane. A process displaced by another with the same node
  * id is rejected while that one is connected, so that the two do not keep evicting each other.
  */
-export class Places {
-  readonly #places = new Map<string, Place>();
+export class ConnectionSlots {
+  readonly #slots = new Map<string, Slot>();
 
   /**
    * Registers the link and closes its predecessor.
    * @returns false for a displaced process
    */
-  claim({ peer, cluster, lane, instance }: Claim, link: Occupant): boolean {
+  claim({ peer, cluster, lane, instance }: Claim, link: SlotLink): boolean {
     const key = `${cluster}/${peer}/${lane}`;
-    const before = this.#places.get(key);
+    const before = this.#slots.get(key);
     const displaced = before === undefined ? [] : [...before.displaced];
     if (displaced.includes(instance)) return false;
     if (before !== undefined && before.instance !== instance) displaced.push(before.instance);
-    this.#places.set(key, { link, instance, displaced: displaced.slice(-DISPLACED_MAX) });
+    this.#slots.set(key, { link, instance, displaced: displaced.slice(-DISPLACED_MAX) });
     link.whenClosed(() => {
-      if (this.#places.get(key)?.link === link) this.#places.delete(key);
+      if (this.#slots.get(key)?.link === link) this.#slots.delete(key);
     });
     before?.link.close("replaced by a newer connection");
     return true;

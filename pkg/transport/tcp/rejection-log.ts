@@ -10,7 +10,7 @@ const HOSTS_MAX = 1_000;
 interface Host {
   untilMs: number;
   pauseMs: number;
-  silenced: number;
+  suppressed: number;
 }
 
 /**
@@ -26,20 +26,20 @@ export class RejectionLog {
     const key = `${reason} ${remote.replace(/:\d+$/, "")}`;
     const host = this.#hosts.get(key);
     if (host !== undefined && nowMs < host.untilMs) {
-      host.silenced += 1;
+      host.suppressed += 1;
       return undefined;
     }
-    if (!this.#hasRoom(reason, nowMs)) return undefined;
-    const goesOn = host !== undefined && nowMs < host.untilMs + host.pauseMs;
-    const pauseMs = goesOn ? Math.min(2 * host.pauseMs, PAUSE_MS_MAX) : PAUSE_MS_MIN;
+    if (!this.#isUnderLimit(reason, nowMs)) return undefined;
+    const continues = host !== undefined && nowMs < host.untilMs + host.pauseMs;
+    const pauseMs = continues ? Math.min(2 * host.pauseMs, PAUSE_MS_MAX) : PAUSE_MS_MIN;
     this.#hosts.delete(key);
-    this.#hosts.set(key, { untilMs: nowMs + pauseMs, pauseMs, silenced: 0 });
+    this.#hosts.set(key, { untilMs: nowMs + pauseMs, pauseMs, suppressed: 0 });
     const [oldest] = this.#hosts.keys();
     if (this.#hosts.size > HOSTS_MAX && oldest !== undefined) this.#hosts.delete(oldest);
-    return host?.silenced ?? 0;
+    return host?.suppressed ?? 0;
   }
 
-  #hasRoom(reason: string, nowMs: number): boolean {
+  #isUnderLimit(reason: string, nowMs: number): boolean {
     const before = this.#windows.get(reason);
     const window =
       before !== undefined && nowMs < before.untilMs

@@ -33,7 +33,7 @@ export function sameBytes(a: Uint8Array, b: Uint8Array): boolean {
  * Authenticates one direction of one connection with AES-256-GMAC, using the record number as the
  * nonce. Each direction has its own key, so a nonce is never reused.
  */
-export class Seal {
+export class RecordMac {
   readonly #key: KeyObject;
   readonly #nonce = Buffer.alloc(NONCE_BYTES);
   #records = 0;

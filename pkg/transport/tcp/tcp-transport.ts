@@ -15,7 +15,7 @@ import { parseAddress } from "./address.js";
 import { secretsOf, TransportContext } from "./context.js";
 import { LANES, type LaneName } from "./handshake.js";
 import { Lane } from "./lane.js";
-import type { PeerProof, TransportOptions } from "./options.js";
+import type { PeerCredentials, TransportOptions } from "./options.js";
 
 const SECRET_BYTES_MIN = 16;
 
@@ -27,7 +27,7 @@ export interface ClusterTransport extends Transport, AsyncDisposable {
    * those authenticated with a revoked secret close within a ping interval.
    * @throws TransportError `INVALID` for unusable credentials; nothing has changed then
    */
-  updateProof(proof: PeerProof): Promise<void>;
+  updateCredentials(credentials: PeerCredentials): Promise<void>;
   /** Calls awaiting a response, across all peers. */
   pendingCalls(): number;
   /** Open inbound connections, including those still in the handshake. */
@@ -50,12 +50,12 @@ function checkOptions(options: TransportOptions): void {
   if (options.previousSecret !== undefined && secret === undefined) {
     throw new TransportError("INVALID", "previousSecret: requires secret; set that too");
   }
-  const proven = secret !== undefined || tls?.verifyPeer === true;
-  if (!proven && insecure !== true) {
+  const isAuthenticated = secret !== undefined || tls?.verifyPeer === true;
+  if (!isAuthenticated && insecure !== true) {
     const text = "set a cluster secret, or TLS that verifies the peer, or insecure: true";
     throw new TransportError("INVALID", text);
   }
-  if (legacyPeers === true && proven) {
+  if (legacyPeers === true && isAuthenticated) {
     throw new TransportError(
       "INVALID",
       "legacyPeers: NornicDB nodes cannot authenticate; remove the option",
@@ -107,18 +107,18 @@ class TcpTransport implements ClusterTransport {
     return renewed;
   }
 
-  async updateProof(proof: PeerProof): Promise<void> {
-    checkOptions({ ...this.#context.options, ...proof });
+  async updateCredentials(credentials: PeerCredentials): Promise<void> {
+    checkOptions({ ...this.#context.options, ...credentials });
     const { secrets, tls } = this.#context;
-    const isOther = secrets.length > 0 !== (proof.secret !== undefined);
-    if (isOther || (tls === undefined) !== (proof.tls === undefined)) {
+    const isOther = secrets.length > 0 !== (credentials.secret !== undefined);
+    if (isOther || (tls === undefined) !== (credentials.tls === undefined)) {
       const text = "enabling or disabling the cluster secret or TLS requires a restart";
       throw new TransportError("INVALID", text);
     }
-    if (proof.tls !== undefined && !isDeepStrictEqual(tls, proof.tls)) {
-      await this.updateTls(proof.tls);
+    if (credentials.tls !== undefined && !isDeepStrictEqual(tls, credentials.tls)) {
+      await this.updateTls(credentials.tls);
     }
-    this.#context.secrets = secretsOf(proof);
+    this.#context.secrets = secretsOf(credentials);
   }
 
   async #renewTls(tls: TlsOptions): Promise<void> {

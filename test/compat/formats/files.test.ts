@@ -17,7 +17,7 @@ import type { Marker } from "../../../pkg/replication/verification/core/messages
 import { decodeMarker, encodeMarker } from "../../../pkg/replication/verification/wire.js";
 import { type FileSystem, noMetrics, silentLogger } from "../../../pkg/runtime/index.js";
 import { encodeCommand } from "../../../pkg/transport/codec/command.js";
-import { settleIdentity } from "../../../pkg/wiring/node-identity.js";
+import { loadOrCreateIdentity } from "../../../pkg/wiring/node-identity.js";
 import { SimDisk, seededRandom, VirtualTime } from "../../support/index.js";
 import { type Cases, expectFixture, readFixture } from "./fixture.js";
 
@@ -57,7 +57,7 @@ it("the small files of a data directory keep their names and bytes", async () =>
     const random = Object.create(seededRandom(1), {
       bytes: { value: (count: number) => new Uint8Array(count).fill(7) },
     });
-    await settleIdentity({ nodeId: N1, clusterId: "c1" }, directory, { fileSystem, random });
+    await loadOrCreateIdentity({ nodeId: N1, clusterId: "c1" }, directory, { fileSystem, random });
     await new MembersFile(fileSystem, directory).write({
       configs: [{ index: toLogIndex(2), membership: MEMBERSHIP }],
       installing: position,

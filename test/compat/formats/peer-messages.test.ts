@@ -64,7 +64,7 @@ import {
 import type { Network, Stream } from "../../../pkg/runtime/index.js";
 import { FRAME_HEADER_BYTES } from "../../../pkg/transport/frame/frame-parser.js";
 import { decodeEnvelope, encodeFrame } from "../../../pkg/transport/index.js";
-import { SECRET, World } from "../../simulation/transport-world.js";
+import { SECRET, TransportSimulation } from "../../simulation/transport-world.js";
 import { type Cases, expectFixture, readFixture } from "./fixture.js";
 
 const [N1, N2] = ["n1", "n2"] as [NodeId, NodeId];
@@ -452,7 +452,7 @@ it.each([
   ["with a secret", SECRET],
   ["without a secret", undefined],
 ])("the handshake, errors and pings keep their bytes %s", async (title, secret) => {
-  const world = new World();
+  const world = new TransportSimulation();
   const frames: Cases = {};
   const recorded = (name: string, stream: Stream): Stream => {
     const write = stream.write.bind(stream);
