@@ -12,7 +12,7 @@ import type { Batch, RowFormat, StatementType, Summary } from "./protocol.js";
 /** The result of one statement, as the client received it. */
 export interface CachedResult {
   /** CRC32 of this statement and the preceding ones, with their parameters. */
-  readonly asked: number;
+  readonly fingerprint: number;
   readonly columns: readonly string[];
   readonly type: StatementType;
   readonly format: RowFormat;
@@ -45,7 +45,7 @@ interface StoredResult {
 /** A committed transaction whose request is being retried. */
 export interface CachedTransaction {
   readonly position: Position;
-  readonly told: readonly CachedResult[];
+  readonly results: readonly CachedResult[];
 }
 
 /** Longer results are not cached. */
@@ -72,7 +72,7 @@ function encodeResult(result: CachedResult): StoredResult {
     result.format.kind === "json"
       ? { kind: "json", face: result.format.jsonFormat }
       : result.format;
-  return { asked: result.asked, columns, type, format, rows, ends, summary };
+  return { asked: result.fingerprint, columns, type, format, rows, ends, summary };
 }
 
 function decodeResult(stored: StoredResult): CachedResult {
@@ -81,7 +81,7 @@ function decodeResult(stored: StoredResult): CachedResult {
     stored.format.kind === "json"
       ? { kind: "json", jsonFormat: stored.format.face }
       : stored.format;
-  return { asked: stored.asked, columns, type, format, rows, ends, summary };
+  return { fingerprint: stored.asked, columns, type, format, rows, ends, summary };
 }
 
 /** @param result - the outcome of a command, from the idempotency cache */

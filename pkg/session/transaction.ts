@@ -136,7 +136,7 @@ interface OpenParts extends QueriesParts {
   readonly retold: Map<string, CachedTransaction>;
 }
 
-interface Statement extends Pick<CachedResult, "asked" | "columns" | "type" | "format"> {
+interface Statement extends Pick<CachedResult, "fingerprint" | "columns" | "type" | "format"> {
   readonly rows: ClientRows;
 }
 
@@ -236,10 +236,10 @@ export class OpenTransaction implements QueryTransaction {
   async #run(text: string, parameters: JsonObject, format: RowFormat): Promise<QueryResult> {
     const { host, clock, random, id, options } = this.#parts;
     const isNamed = options.requestId !== undefined;
-    const asked = isNamed
-      ? statementFingerprint(text, parameters, this.#statements.at(-1)?.asked ?? 0)
+    const fingerprint = isNamed
+      ? statementFingerprint(text, parameters, this.#statements.at(-1)?.fingerprint ?? 0)
       : 0;
-    if (this.#retold !== undefined) return this.#runAgain(this.#retold, asked, format);
+    if (this.#retold !== undefined) return this.#runAgain(this.#retold, fingerprint, format);
     // An autocommit statement follows the barrier of its BEGIN directly.
     if (options.isStatement) await this.#parts.committed(this.#position);
     else await this.#catchUp(options.level);
@@ -252,7 +252,7 @@ export class OpenTransaction implements QueryTransaction {
     const next = async () => settled(await host.fetch(id, statement));
     const { columns, type } = begun;
     const rows = new ClientRows(begun.first, next, isNamed ? KEPT_MAX : 0);
-    this.#statements.push({ asked, columns, type, format, rows });
+    this.#statements.push({ fingerprint, columns, type, format, rows });
     this.#hasWrites ||= begun.type !== "r";
     this.#changes = begun.changes;
     if (begun.part !== undefined) await this.#writeParts(begun.part);
@@ -267,15 +267,15 @@ export class OpenTransaction implements QueryTransaction {
   }
 
   /** @throws ReplicationError `KEY_REUSED` for another statement than it was then */
-  #runAgain({ told }: CachedTransaction, asked: number, format: RowFormat): QueryResult {
-    const before = told[this.#statements.length];
-    checkFingerprint(before?.asked, asked);
+  #runAgain({ results }: CachedTransaction, fingerprint: number, format: RowFormat): QueryResult {
+    const before = results[this.#statements.length];
+    checkFingerprint(before?.fingerprint, fingerprint);
     if (before === undefined || JSON.stringify(before.format) !== JSON.stringify(format))
       throw isUntold();
     const { columns, type, summary } = before;
     const end: Batch = { rows: "", ends: [], summary: summary ?? NO_SUMMARY };
     const rows = new ClientRows(toBatch(before), async () => end, 0);
-    this.#statements.push({ asked, columns, type, format, rows });
+    this.#statements.push({ fingerprint, columns, type, format, rows });
     return {
       columns,
       type,
@@ -386,14 +386,14 @@ export class OpenTransaction implements QueryTransaction {
   /** Of a transaction with a request id: what its client was, or is about to be, told. */
   async #note(isAlone: boolean): Promise<string | undefined> {
     if (this.#parts.options.requestId === undefined) return undefined;
-    const told: CachedResult[] = [];
+    const results: CachedResult[] = [];
     for (const { rows, ...statement } of this.#statements) {
       const batch = isAlone ? await rows.ready() : rows.kept;
       const isKnown = batch !== undefined && (!isAlone || batch.summary !== undefined);
-      if (isKnown) told.push(toCachedResult(statement, batch));
+      if (isKnown) results.push(toCachedResult(statement, batch));
     }
-    const isWhole = told.length === this.#statements.length;
-    return encodeNote(this.#statements[0]?.asked ?? 0, isWhole ? told : undefined);
+    const isWhole = results.length === this.#statements.length;
+    return encodeNote(this.#statements[0]?.fingerprint ?? 0, isWhole ? results : undefined);
   }
 
   /**
@@ -404,17 +404,17 @@ export class OpenTransaction implements QueryTransaction {
     const before = findNote(result);
     const [first] = this.#statements;
     if (before === note || first === undefined) return;
-    const told = before && decodeNote(before, first.asked);
+    const results = before && decodeNote(before, first.fingerprint);
     if (this.#statements.every(({ columns }) => columns.length === 0)) return;
-    if (!told) throw isUntold();
-    if (isAlone && told[0] !== undefined) {
-      first.rows.replaceBy(toBatch(told[0]));
+    if (!results) throw isUntold();
+    if (isAlone && results[0] !== undefined) {
+      first.rows.replaceBy(toBatch(results[0]));
       return;
     }
     const { retold, options } = this.#parts;
     const [oldest] = retold.keys();
     if (retold.size >= QUERY_LIMITS.retoldMax && oldest !== undefined) retold.delete(oldest);
-    retold.set(options.requestId ?? "", { position: { index, term }, told });
+    retold.set(options.requestId ?? "", { position: { index, term }, results });
     throw tookEffect();
   }
 
