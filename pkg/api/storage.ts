@@ -1,5 +1,18 @@
 /** The entry point `nornic-replication/storage`. Every released name stays exported. */
 
+export {
+  FEATURE_LEVELS,
+  /** @deprecated Use `FEATURE_LEVELS`. */
+  FEATURE_LEVELS as APPLIES_FROM,
+  isFeatureEnabled,
+  /** @deprecated Use `isFeatureEnabled`. */
+  isFeatureEnabled as isInForce,
+  LEVEL_FIRST,
+  LEVEL_NEWEST,
+  type LevelFeature,
+} from "../storage/apply/format-level.js";
+export { KEY_REUSED } from "../storage/apply/idempotency-cache.js";
+export { VERSION_GUARDS } from "../storage/apply/version-guards.js";
 export type { ClosedConflict, Conflict, ConflictVersion } from "../storage/crdt/conflict.js";
 export type { ConflictNews, ConflictNotice } from "../storage/crdt/conflict-news.js";
 export type { Image, Resolver } from "../storage/crdt/conflict-resolver.js";
@@ -17,16 +30,11 @@ export {
 } from "../storage/crdt/region-settings.js";
 export type { Choice } from "../storage/crdt/resolve-conflict.js";
 export {
-  FEATURE_LEVELS,
-  /** @deprecated Use `FEATURE_LEVELS`. */
-  FEATURE_LEVELS as APPLIES_FROM,
-  isFeatureEnabled,
-  /** @deprecated Use `isFeatureEnabled`. */
-  isFeatureEnabled as isInForce,
-  LEVEL_FIRST,
-  LEVEL_NEWEST,
-  type LevelFeature,
-} from "../storage/format-level.js";
+  type CommandKeys,
+  edgeKey,
+  keysOfCommand,
+  nodeKey,
+} from "../storage/graph/command-keys.js";
 export {
   type DecodedCommand,
   decodeCommand,
@@ -57,17 +65,11 @@ export type {
   PutEdge,
   PutNode,
 } from "../storage/graph/graph.js";
-export {
-  type CommandKeys,
-  edgeKey,
-  keysOfCommand,
-  nodeKey,
-} from "../storage/graph/keys-of-command.js";
 export { OPERATION_FIELDS } from "../storage/graph/operation-fields.js";
 export { checkBookmark, checkNotLost } from "../storage/graph/queries.js";
-export { DEFINITION_TYPES, type SchemaDefinition } from "../storage/graph/schema-definition.js";
 export { inspectOperations, validateOperations } from "../storage/graph/validate.js";
 export type { GraphSource, SourceEdge, SourceNode } from "../storage/graph-source.js";
+export { DEFINITION_TYPES, type SchemaDefinition } from "../storage/index/schema-definition.js";
 export {
   containsCommand,
   inspectStore,
@@ -114,11 +116,12 @@ export {
   type RegionStorageOptions,
 } from "../storage/open-region-storage.js";
 export { openSqliteStorage } from "../storage/open-sqlite-storage.js";
-export { KEY_REUSED } from "../storage/request-memory.js";
 export { copyRegionAsGraph, dropRegionTables } from "../storage/revert-region.js";
 export { sqliteVersion } from "../storage/sqlite/connection.js";
-export { type GraphSnapshot, GraphSnapshots } from "../storage/sqlite/graph-snapshots.js";
+export { type GraphSnapshot, GraphSnapshots } from "../storage/sqlite/graph/graph-snapshots.js";
 export { renameCluster } from "../storage/sqlite/rename-cluster.js";
+export { isRegionFileError } from "../storage/sqlite/schema.js";
+export type { SqliteStorage, SqliteStorageOptions } from "../storage/sqlite/sqlite-storage.js";
 export type {
   RowOverlay,
   UncommittedRow,
@@ -127,10 +130,12 @@ export type {
   UncommittedSteps,
   /** @deprecated Use `UncommittedSteps`. */
   UncommittedSteps as OwnSteps,
-} from "../storage/sqlite/row-overlay.js";
-export { isRegionFileError } from "../storage/sqlite/schema.js";
-export { type SqlExtensions, SqlReader, type SqlRows } from "../storage/sqlite/sql-reader.js";
-export type { SqliteStorage, SqliteStorageOptions } from "../storage/sqlite/sqlite-storage.js";
+} from "../storage/sqlite/tables/row-overlay.js";
+export {
+  type SqlExtensions,
+  SqlReader,
+  type SqlRows,
+} from "../storage/sqlite/tables/sql-reader.js";
 export type { Storage } from "../storage/storage.js";
 export { encodeRows, type RowCommand, type RowStep } from "../storage/tables/row-command.js";
 export {
@@ -148,4 +153,3 @@ export {
 } from "../storage/threads/state-machine-port.js";
 export { CallClient, serveCalls } from "../storage/threads/thread-calls.js";
 export type { WriterWorkerData } from "../storage/threads/worker-messages.js";
-export { VERSION_GUARDS } from "../storage/version-guards.js";

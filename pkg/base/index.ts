@@ -9,6 +9,7 @@ export { BoundedQueue } from "./bounded-queue.js";
 export { type Deferred, deferred } from "./deferred.js";
 export { closeAllInOrder } from "./disposal.js";
 export { DURATION_PATTERN, parseDurationMs } from "./duration.js";
+export { formatList } from "./format-list.js";
 export { type ForkedTerm, isLost, recordedTermAt, recordTerm } from "./history-fork.js";
 export {
   isSafeCount,
@@ -26,7 +27,6 @@ export {
   toTerm,
 } from "./ids.js";
 export { InFlightMap } from "./in-flight-map.js";
-export { formatList } from "./in-words.js";
 export { InvariantViolation, invariant, unreachable } from "./invariant.js";
 export type { Awaitable, JsonObject, JsonValue } from "./json.js";
 export {
@@ -46,4 +46,4 @@ export {
 export { isNoSpace } from "./no-space.js";
 export { once } from "./once.js";
 export { invertNames, renameKeys } from "./rename-keys.js";
-export { compareUtf8 } from "./text-order.js";
+export { compareUtf8 } from "./utf8-order.js";

@@ -1,4 +1,4 @@
-import type { SchemaDefinition } from "./graph/schema-definition.js";
+import type { SchemaDefinition } from "./index/schema-definition.js";
 
 /**
  * A read snapshot of the graph, for the query executor. All methods are synchronous and leave no

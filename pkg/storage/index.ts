@@ -13,6 +13,15 @@
  * - Every record has a hash. Reads verify it, and replicas compare the sums (integrity/).
  */
 
+export {
+  FEATURE_LEVELS,
+  isFeatureEnabled,
+  LEVEL_FIRST,
+  LEVEL_NEWEST,
+  type LevelFeature,
+} from "./apply/format-level.js";
+export { KEY_REUSED } from "./apply/idempotency-cache.js";
+export { VERSION_GUARDS } from "./apply/version-guards.js";
 export type { ClosedConflict, Conflict, ConflictVersion } from "./crdt/conflict.js";
 export type { ConflictNews, ConflictNotice } from "./crdt/conflict-news.js";
 export type { Image, Resolver } from "./crdt/conflict-resolver.js";
@@ -25,13 +34,7 @@ export {
 export type { ConflictPage, EndedConflict } from "./crdt/region-reader.js";
 export { type RegionSettings, STRATEGIES, type StrategyName } from "./crdt/region-settings.js";
 export type { Choice } from "./crdt/resolve-conflict.js";
-export {
-  FEATURE_LEVELS,
-  isFeatureEnabled,
-  LEVEL_FIRST,
-  LEVEL_NEWEST,
-  type LevelFeature,
-} from "./format-level.js";
+export { type CommandKeys, edgeKey, keysOfCommand, nodeKey } from "./graph/command-keys.js";
 export {
   type DecodedCommand,
   decodeCommand,
@@ -58,12 +61,11 @@ export type {
   PutEdge,
   PutNode,
 } from "./graph/graph.js";
-export { type CommandKeys, edgeKey, keysOfCommand, nodeKey } from "./graph/keys-of-command.js";
 export { OPERATION_FIELDS } from "./graph/operation-fields.js";
 export { checkBookmark, checkNotLost } from "./graph/queries.js";
-export { DEFINITION_TYPES, type SchemaDefinition } from "./graph/schema-definition.js";
 export { inspectOperations, validateOperations } from "./graph/validate.js";
 export type { GraphSource, SourceEdge, SourceNode } from "./graph-source.js";
+export { DEFINITION_TYPES, type SchemaDefinition } from "./index/schema-definition.js";
 export { containsCommand, inspectStore, type StoreInfo, storeProblem } from "./inspect-store.js";
 export { STORAGE_LIMITS } from "./limits.js";
 export {
@@ -103,15 +105,14 @@ export {
   type RegionStorageOptions,
 } from "./open-region-storage.js";
 export { openSqliteStorage } from "./open-sqlite-storage.js";
-export { KEY_REUSED } from "./request-memory.js";
 export { copyRegionAsGraph, dropRegionTables } from "./revert-region.js";
 export { sqliteVersion } from "./sqlite/connection.js";
-export { type GraphSnapshot, GraphSnapshots } from "./sqlite/graph-snapshots.js";
+export { type GraphSnapshot, GraphSnapshots } from "./sqlite/graph/graph-snapshots.js";
 export { renameCluster } from "./sqlite/rename-cluster.js";
-export type { RowOverlay, UncommittedRow, UncommittedSteps } from "./sqlite/row-overlay.js";
 export { isRegionFileError } from "./sqlite/schema.js";
-export { type SqlExtensions, SqlReader, type SqlRows } from "./sqlite/sql-reader.js";
 export type { SqliteStorage, SqliteStorageOptions } from "./sqlite/sqlite-storage.js";
+export type { RowOverlay, UncommittedRow, UncommittedSteps } from "./sqlite/tables/row-overlay.js";
+export { type SqlExtensions, SqlReader, type SqlRows } from "./sqlite/tables/sql-reader.js";
 export type { Storage } from "./storage.js";
 export { encodeRows, type RowCommand, type RowStep } from "./tables/row-command.js";
 export { NOTIFICATION_KEYSPACE } from "./tables/row-store.js";
@@ -125,4 +126,3 @@ export {
 } from "./threads/state-machine-port.js";
 export { CallClient, serveCalls } from "./threads/thread-calls.js";
 export type { WriterWorkerData } from "./threads/worker-messages.js";
-export { VERSION_GUARDS } from "./version-guards.js";

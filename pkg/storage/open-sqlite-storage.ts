@@ -1,9 +1,9 @@
 import { type FileLock, silentLogger } from "../runtime/index.js";
 import { STORAGE_LIMITS } from "./limits.js";
-import { graphModel } from "./sqlite/graph-model.js";
+import { graphModel } from "./sqlite/graph/graph-model.js";
+import { SqliteReader } from "./sqlite/graph/sqlite-reader.js";
 import { openFile } from "./sqlite/open-file.js";
 import { SingleThreadStorage } from "./sqlite/single-storage.js";
-import { SqliteReader } from "./sqlite/sqlite-reader.js";
 import type { SqliteStorage, SqliteStorageOptions } from "./sqlite/sqlite-storage.js";
 import type { WriterPortSource } from "./threads/state-machine-port.js";
 import { checkStorageThreads, WorkerStorage } from "./threads/worker-storage.js";

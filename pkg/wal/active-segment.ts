@@ -2,7 +2,7 @@ import { join } from "node:path";
 import { isNoSpace, type Position } from "../base/index.js";
 import type { HardState } from "../replication/ports/index.js";
 import type { File, FileSystem } from "../runtime/index.js";
-import { toLogError } from "./failures.js";
+import { toLogError } from "./errors.js";
 import {
   encodeHardState,
   encodeHeader,
@@ -12,8 +12,8 @@ import {
   segmentName,
 } from "./format.js";
 import type { LogMap } from "./log-map.js";
+import type { Identity, Segment } from "./log-scan.js";
 import { RecordBatch } from "./record-batch.js";
-import type { Identity, Segment } from "./walk-log.js";
 
 /** The segment that receives appends. */
 export interface ActiveSegment {

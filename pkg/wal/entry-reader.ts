@@ -5,8 +5,8 @@ import type { File, FileSystem } from "../runtime/index.js";
 import { entryKind, RECORD_BYTES } from "./format.js";
 import { LOG_LIMITS } from "./limits.js";
 import type { LogMap } from "./log-map.js";
+import { corruptLogError } from "./log-scan.js";
 import { ScanBuffer, scanRecords } from "./segment-scan.js";
-import { corruptLogError } from "./walk-log.js";
 
 /** The entries collected by a read. The first entry may take `bytesLeft` below zero. */
 export interface ReadBatch {

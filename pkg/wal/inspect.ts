@@ -4,7 +4,7 @@ import { type HardState, LogError } from "../replication/ports/index.js";
 import type { FileSystem } from "../runtime/index.js";
 import { parseSegmentName, type SegmentHeader } from "./format.js";
 import { LOG_LIMITS } from "./limits.js";
-import { type LogScan, listSegments, type Segment, scanLog } from "./walk-log.js";
+import { type LogScan, listSegments, type Segment, scanLog } from "./log-scan.js";
 
 export interface LogLocation {
   readonly directory: string;

@@ -3,10 +3,10 @@ import { NO_POSITION } from "../base/index.js";
 import { LogError } from "../replication/ports/index.js";
 import type { FileLock, FileSystem } from "../runtime/index.js";
 import { type ActiveSegment, createInitialSegment } from "./active-segment.js";
-import { toLogError } from "./failures.js";
+import { toLogError } from "./errors.js";
+import { type Identity, NO_HARD_STATE } from "./log-scan.js";
 import { recoverLog } from "./recover.js";
 import { SegmentedLog, type SegmentedLogOptions } from "./segmented-log.js";
-import { type Identity, NO_HARD_STATE } from "./walk-log.js";
 
 /**
  * Opens or creates the log in `directory`, runs crash recovery, and makes the result durable.

@@ -2,7 +2,7 @@ import type { Entry, LogStore } from "../replication/ports/index.js";
 import { EntryReader, type ReadBatch } from "./entry-reader.js";
 import type { LogLocation } from "./inspect.js";
 import { LOG_LIMITS } from "./limits.js";
-import { assertNotCorrupt, listSegments, type Segment, scanLog } from "./walk-log.js";
+import { assertNotCorrupt, listSegments, type Segment, scanLog } from "./log-scan.js";
 
 /** A read-only view of a log, in the state that recovery would produce. */
 export interface LogView

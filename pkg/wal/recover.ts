@@ -9,7 +9,7 @@ import {
   type Problem,
   type Segment,
   scanLog,
-} from "./walk-log.js";
+} from "./log-scan.js";
 
 /**
  * Crash recovery: removes superseded segments, truncates a torn tail, and syncs the rest. It is

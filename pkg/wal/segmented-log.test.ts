@@ -9,7 +9,7 @@ import {
   sameHardState,
   text,
   withFiles,
-} from "../../test/simulation/log-world.js";
+} from "../../test/simulation/log-fixture.js";
 import { InvariantViolation, toLogIndex, toTerm } from "../base/index.js";
 import type { Entry, HardState } from "../replication/ports/index.js";
 import { decodeHeader, encodeHeader, type SegmentHeader } from "./format.js";

@@ -23,16 +23,16 @@ import {
 } from "./active-segment.js";
 import { EntryReader } from "./entry-reader.js";
 import { EntryTail } from "./entry-tail.js";
-import { closedError, fatalError, toLogError } from "./failures.js";
+import { closedError, fatalError, toLogError } from "./errors.js";
 import { RECORD_TYPES } from "./format.js";
 import { LOG_LIMITS } from "./limits.js";
 import type { LogMap } from "./log-map.js";
-import { createLogMetrics, type LogMetrics } from "./log-meters.js";
+import type { Identity, Segment } from "./log-scan.js";
+import { createLogMetrics, type LogMetrics } from "./metrics.js";
 import { assertEntries, assertHardState, differsOnlyInCommit } from "./preconditions.js";
 import { RecordBatch } from "./record-batch.js";
 import { addEntries, addHardState, carryCommit, SegmentAppend } from "./segment-append.js";
 import { SyncQueue } from "./sync-queue.js";
-import type { Identity, Segment } from "./walk-log.js";
 
 export interface SegmentedLogOptions {
   /** Created if missing. */

@@ -29,13 +29,13 @@ import {
   silentLogger,
 } from "../runtime/index.js";
 import { CheckedStateMachine, DefinedStateMachine } from "../state-machine/index.js";
+import { OfflineWrites } from "../storage/apply/offline-writes.js";
 import {
   type ConflictReads,
   connectStateMachine,
   encodeRegionOperation,
   type WriterPortSource,
 } from "../storage/index.js";
-import { OfflineWrites } from "../storage/offline-writes.js";
 import { toHaSetup } from "./ha-setup.js";
 import { loadOrCreateIdentity, type StoredIdentity } from "./node-identity.js";
 import { toNodeSetup } from "./node-setup.js";

@@ -14,7 +14,7 @@ import {
   newLogFixture,
   openLog,
   sameHardState,
-} from "./log-world.js";
+} from "./log-fixture.js";
 
 const SEEDS = runsOf(500);
 

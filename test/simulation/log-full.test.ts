@@ -14,7 +14,7 @@ import {
   sameHardState,
   text,
   withFiles,
-} from "./log-world.js";
+} from "./log-fixture.js";
 
 const SEEDS = runsOf(300);
 

@@ -7,7 +7,7 @@ import type { Timers } from "../../pkg/runtime/index.js";
 import { systemClock, systemRandom, systemTimers } from "../../pkg/runtime/node/index.js";
 import { Queries, type RowFormat, type TransactionOptions } from "../../pkg/session/index.js";
 import { LocalHost } from "../../pkg/session/local-host.js";
-import { isFeatureEnabled, LEVEL_NEWEST } from "../../pkg/storage/format-level.js";
+import { isFeatureEnabled, LEVEL_NEWEST } from "../../pkg/storage/apply/format-level.js";
 import {
   encodeQueryWrites,
   GraphSnapshots,

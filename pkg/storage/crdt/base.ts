@@ -1,6 +1,6 @@
 import type { JsonValue } from "../../base/index.js";
-import type { GraphView } from "../graph/draft.js";
 import type { EdgeRecord, NodeRecord } from "../graph/records.js";
+import type { GraphView } from "../graph/write-set.js";
 import type { Register, Version } from "./register.js";
 import type { Stamp } from "./stamp.js";
 import { emptyThing, isEdgeKey, isNodeKey, type Thing } from "./thing.js";

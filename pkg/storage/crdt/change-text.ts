@@ -1,6 +1,6 @@
 import { isSafeCount, type JsonValue, parseRegionId, type RegionId } from "../../base/index.js";
-import { invalid } from "../envelope.js";
-import { isFeatureEnabled, LEVEL_NEWEST } from "../format-level.js";
+import { invalid } from "../apply/envelope.js";
+import { isFeatureEnabled, LEVEL_NEWEST } from "../apply/format-level.js";
 import type { Change, PropertyWrite, ThingChange } from "./change.js";
 import type { ClosedConflict, ConflictVersion } from "./conflict.js";
 import type { Run } from "./register.js";

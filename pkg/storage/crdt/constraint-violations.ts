@@ -1,6 +1,6 @@
 import type { JsonObject, JsonValue } from "../../base/index.js";
-import { definitionOf, isConstraint, type Membership, membershipOf } from "../graph/definitions.js";
 import type { IndexRecord, NodeRecord } from "../graph/records.js";
+import { definitionOf, isConstraint, type Membership, membershipOf } from "../index/definitions.js";
 import { type Conflict, type ConflictVersion, side } from "./conflict.js";
 import type { Session } from "./materialize.js";
 import type { Version } from "./register.js";

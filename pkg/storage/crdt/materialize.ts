@@ -1,6 +1,6 @@
 import { canonicalText, labelsText } from "../canonical.js";
-import { WriteSet } from "../graph/draft.js";
 import { type EdgeRecord, edgeRecord, type NodeRecord, nodeRecord } from "../graph/records.js";
+import { WriteSet } from "../graph/write-set.js";
 import { hasConflicts } from "./conflict.js";
 import type { ConflictResolver, Image } from "./conflict-resolver.js";
 import type { RegionState } from "./region-state.js";

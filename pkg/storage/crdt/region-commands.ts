@@ -1,7 +1,7 @@
 import { isSafeCount, type JsonValue, type RegionId } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
-import { asText, type Envelope, type Fields, invalid, toObject } from "../envelope.js";
-import { isFeatureEnabled } from "../format-level.js";
+import { asText, type Envelope, type Fields, invalid, toObject } from "../apply/envelope.js";
+import { isFeatureEnabled } from "../apply/format-level.js";
 import { validateOperations } from "../graph/validate.js";
 import { STORAGE_LIMITS } from "../limits.js";
 import type { Change } from "./change.js";

@@ -1,6 +1,7 @@
 import type { JsonValue } from "../../base/index.js";
 import type { ContentRecord } from "../../replication/ports/index.js";
-import { corruptionError } from "../damage.js";
+import type { AppliedRow } from "../apply/state-engine.js";
+import { corruptionError } from "../integrity/corruption.js";
 import {
   type ContentShape,
   type ContentSource,
@@ -10,12 +11,11 @@ import {
   type StoredRecord as GraphThing,
   keyOf as graphKeyOf,
   graphShape,
-} from "../integrity/thing.js";
+} from "../integrity/stored-record.js";
 import type { Connection, Statement } from "../sqlite/connection.js";
+import { repairStore } from "../sqlite/integrity/repair.js";
+import { SqliteContent } from "../sqlite/integrity/sqlite-content.js";
 import type { Repaired } from "../sqlite/model.js";
-import { repairStore } from "../sqlite/repair.js";
-import { SqliteContent } from "../sqlite/sqlite-content.js";
-import type { AppliedRow } from "../state-engine.js";
 import {
   noteDigestKey,
   noteRecord,

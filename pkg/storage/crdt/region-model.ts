@@ -1,7 +1,7 @@
-import { checkRecords } from "../integrity/check-things.js";
+import { checkRecords } from "../integrity/check-records.js";
 import { inspectContent } from "../integrity/inspect-content.js";
-import { graphModel } from "../sqlite/graph-model.js";
-import { indexMaintenance } from "../sqlite/index-entries.js";
+import { graphModel } from "../sqlite/graph/graph-model.js";
+import { indexMaintenance } from "../sqlite/graph/index-entries.js";
 import type { SqliteModel } from "../sqlite/model.js";
 import { type RegionalOptions, strategyOf } from "./open-session.js";
 import { RegionContent, repairRegion } from "./region-content.js";

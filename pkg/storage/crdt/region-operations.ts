@@ -1,6 +1,6 @@
 import { type JsonValue, type RegionId, unreachable } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
-import type { Counts } from "../state-engine.js";
+import type { Counts } from "../apply/state-engine.js";
 import type { Base } from "./base.js";
 import type { Change } from "./change.js";
 import { isViolation } from "./constraint-violations.js";

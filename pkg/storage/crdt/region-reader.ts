@@ -1,7 +1,7 @@
 import { checkLimit } from "../graph/queries.js";
 import { ContentTotals } from "../integrity/inspect-content.js";
 import type { Connection } from "../sqlite/connection.js";
-import { SqliteReader } from "../sqlite/sqlite-reader.js";
+import { SqliteReader } from "../sqlite/graph/sqlite-reader.js";
 import { type ClosedEntry, closedName } from "./closed-conflicts.js";
 import type { ClosedConflict, Conflict } from "./conflict.js";
 import { REGION_LIMITS } from "./limits.js";

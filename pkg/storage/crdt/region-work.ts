@@ -1,6 +1,6 @@
 import type { JsonValue } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
-import type { WriteSet } from "../graph/draft.js";
+import type { WriteSet } from "../graph/write-set.js";
 import { STORAGE_LIMITS } from "../limits.js";
 import type { Change } from "./change.js";
 import { changeText } from "./change-text.js";

@@ -1,16 +1,21 @@
 import type { JsonValue, RegionId } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
-import type { DigestSums } from "../digest-sums.js";
-import type { Envelope } from "../envelope.js";
-import { isFeatureEnabled } from "../format-level.js";
+import type { Envelope } from "../apply/envelope.js";
+import { isFeatureEnabled } from "../apply/format-level.js";
+import { runToCompletion } from "../apply/slices.js";
+import {
+  type Counts,
+  type Prepared,
+  refusedCommand,
+  type StateRules,
+} from "../apply/state-engine.js";
 import { applyOperations } from "../graph/apply-operations.js";
 import { type DecodedCommand, readCommand } from "../graph/commands.js";
-import { WriteSet } from "../graph/draft.js";
 import { effectsText } from "../graph/effects.js";
 import { GraphRules } from "../graph/graph-rules.js";
 import { type IndexRecord, indexId } from "../graph/records.js";
-import { runToCompletion } from "../slices.js";
-import { type Counts, type Prepared, refusedCommand, type StateRules } from "../state-engine.js";
+import { WriteSet } from "../graph/write-set.js";
+import type { DigestSums } from "../integrity/digest-sums.js";
 import { type ClosedEntry, closedBetween, closedName } from "./closed-conflicts.js";
 import { type ConflictNews, ConflictNewsKeeper } from "./conflict-news.js";
 import { REGION_LIMITS } from "./limits.js";

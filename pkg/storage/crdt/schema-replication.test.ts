@@ -1,7 +1,7 @@
 import { afterEach, expect, test } from "vitest";
 import { NO_POSITION } from "../../base/index.js";
 import type { Operation } from "../graph/graph.js";
-import type { SchemaDefinition } from "../graph/schema-definition.js";
+import type { SchemaDefinition } from "../index/schema-definition.js";
 import { encodeRegionOperation } from "./region-commands.js";
 import { closeAll, EU, exchange, MANY, Node, pair, put, settingsOf, US } from "./testing.js";
 

@@ -1,8 +1,8 @@
 import type { JsonValue } from "../../base/index.js";
-import { definitionOf, definitionText, isDefinition } from "../graph/definitions.js";
-import type { WriteSet } from "../graph/draft.js";
 import { type IndexRecord, indexId, indexRecord } from "../graph/records.js";
-import { DEFINITION_TYPES, type SchemaDefinition } from "../graph/schema-definition.js";
+import type { WriteSet } from "../graph/write-set.js";
+import { definitionOf, definitionText, isDefinition } from "../index/definitions.js";
+import { DEFINITION_TYPES, type SchemaDefinition } from "../index/schema-definition.js";
 import type { RegionStore } from "./region-store.js";
 import type { ThingWrite } from "./write-change.js";
 

@@ -1,6 +1,6 @@
 import { BatchedInsert } from "../sqlite/batched-insert.js";
 import { type Connection, limitedBy, type Statement } from "../sqlite/connection.js";
-import { SqliteStore } from "../sqlite/sqlite-store.js";
+import { SqliteStore } from "../sqlite/graph/sqlite-store.js";
 import {
   type ChangeRun,
   Mark,

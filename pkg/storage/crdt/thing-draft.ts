@@ -1,4 +1,4 @@
-import type { DigestSums } from "../digest-sums.js";
+import type { DigestSums } from "../integrity/digest-sums.js";
 import { type Base, baseThing } from "./base.js";
 import type { ThingStore } from "./region-state.js";
 import {

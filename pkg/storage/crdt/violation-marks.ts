@@ -1,6 +1,6 @@
-import { definitionOf, isConstraint, membershipOf } from "../graph/definitions.js";
-import type { WriteSet } from "../graph/draft.js";
 import type { IndexRecord, NodeRecord } from "../graph/records.js";
+import type { WriteSet } from "../graph/write-set.js";
+import { definitionOf, isConstraint, membershipOf } from "../index/definitions.js";
 import type { ConflictNotice } from "./conflict-news.js";
 import { violationName, violationsOf } from "./constraint-violations.js";
 import { marksOf, type Session } from "./materialize.js";

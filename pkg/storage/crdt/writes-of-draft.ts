@@ -1,6 +1,6 @@
 import type { JsonObject } from "../../base/index.js";
-import type { WriteSet } from "../graph/draft.js";
 import type { EdgeRecord, NodeRecord } from "../graph/records.js";
+import type { WriteSet } from "../graph/write-set.js";
 import type { Image } from "./conflict-resolver.js";
 import type { Session } from "./materialize.js";
 import { type ThingWrite, writeBetween } from "./write-change.js";

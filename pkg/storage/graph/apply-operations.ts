@@ -1,20 +1,20 @@
 import { type JsonValue, unreachable } from "../../base/index.js";
+import type { Refusal } from "../apply/envelope.js";
+import { isFeatureEnabled } from "../apply/format-level.js";
+import { SLICE_STEPS, type Slices } from "../apply/slices.js";
 import { canonicalText, labelsText } from "../canonical.js";
-import type { Refusal } from "../envelope.js";
-import { isFeatureEnabled } from "../format-level.js";
-import { STORAGE_LIMITS } from "../limits.js";
-import { SLICE_STEPS, type Slices } from "../slices.js";
-import type { DecodedCommand } from "./commands.js";
 import {
   definitionOf,
   definitionText,
   findConstraintViolation,
   isDefinition,
-} from "./definitions.js";
-import type { WriteSet } from "./draft.js";
+} from "../index/definitions.js";
+import { STORAGE_LIMITS } from "../limits.js";
+import { edgeKey, nodeKey } from "./command-keys.js";
+import type { DecodedCommand } from "./commands.js";
 import type { Operation, OperationResult, Precondition, Properties } from "./graph.js";
-import { edgeKey, nodeKey } from "./keys-of-command.js";
 import { edgeRecord, type IndexRecord, indexRecord, nodeRecord } from "./records.js";
+import type { WriteSet } from "./write-set.js";
 
 type Step<Op extends Operation["op"]> = Extract<Operation, { readonly op: Op }>;
 type Outcome = OperationResult["outcome"];

@@ -1,7 +1,6 @@
 import type { JsonValue } from "../../base/index.js";
 import { CommandType } from "../../replication/command.js";
 import { ReplicationError } from "../../replication/errors.js";
-import { canonicalText } from "../canonical.js";
 import {
   asText,
   decodeEnvelope,
@@ -10,10 +9,11 @@ import {
   invalid,
   type Refusal,
   toObject,
-} from "../envelope.js";
-import { LEVEL_FIRST } from "../format-level.js";
+} from "../apply/envelope.js";
+import { LEVEL_FIRST } from "../apply/format-level.js";
+import { NON_REPEATABLE_SUFFIX } from "../apply/idempotency-cache.js";
+import { canonicalText } from "../canonical.js";
 import { STORAGE_LIMITS } from "../limits.js";
-import { NON_REPEATABLE_SUFFIX } from "../request-memory.js";
 import type { Operation } from "./graph.js";
 import { validateOperations } from "./validate.js";
 

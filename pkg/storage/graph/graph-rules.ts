@@ -1,10 +1,9 @@
 import type { JsonValue } from "../../base/index.js";
 import { CommandType } from "../../replication/command.js";
-import type { DigestSums } from "../digest-sums.js";
-import type { Envelope, Refusal } from "../envelope.js";
-import { isFeatureEnabled, LEVEL_FIRST } from "../format-level.js";
-import { estimateCost, isSliceable } from "../short-commands.js";
-import { inSlices, runToCompletion, type Slices } from "../slices.js";
+import { estimateCost, isSliceable } from "../apply/command-cost.js";
+import type { Envelope, Refusal } from "../apply/envelope.js";
+import { isFeatureEnabled, LEVEL_FIRST } from "../apply/format-level.js";
+import { inSlices, runToCompletion, type Slices } from "../apply/slices.js";
 import {
   type Counts,
   type ParsedCommand,
@@ -12,16 +11,17 @@ import {
   type PreparedSlices,
   refusedCommand,
   type StateRules,
-} from "../state-engine.js";
+} from "../apply/state-engine.js";
+import { hasSameEntries } from "../index/definitions.js";
+import type { DigestSums } from "../integrity/digest-sums.js";
 import { readRows } from "../tables/row-rules.js";
 import type { RowStore } from "../tables/row-store.js";
 import { applyOperations, writeSetTooLarge } from "./apply-operations.js";
 import { type DecodedCommand, readCommand } from "./commands.js";
-import { hasSameEntries } from "./definitions.js";
-import { type Change, type GraphView, WriteSet } from "./draft.js";
 import { effectsText, resultsText } from "./effects.js";
 import type { OperationResult } from "./graph.js";
 import type { EdgeRecord, IndexRecord, NodeRecord } from "./records.js";
+import { type Change, type GraphView, WriteSet } from "./write-set.js";
 
 /**
  * Storage of the graph. A `change…` method is called once for each record that a command changed.

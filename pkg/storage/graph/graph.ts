@@ -7,7 +7,7 @@ import type {
   Position,
   Term,
 } from "../../base/index.js";
-import type { SchemaDefinition } from "./schema-definition.js";
+import type { SchemaDefinition } from "../index/schema-definition.js";
 
 /** A scalar, list or map. Map keys that begin with `$` require format level 2. */
 export type PropertyValue = JsonValue;

@@ -10,9 +10,9 @@ import {
 } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
 import { StateMachineError } from "../../replication/ports/index.js";
+import type { AppliedRow, EngineState } from "../apply/state-engine.js";
 import { canonicalText } from "../canonical.js";
 import { STORAGE_LIMITS } from "../limits.js";
-import type { AppliedRow, EngineState } from "../state-engine.js";
 import type { Change, EdgeQuery, Effect, GraphReader, NodeQuery, Page } from "./graph.js";
 import type { EdgeRecord, NodeRecord } from "./records.js";
 

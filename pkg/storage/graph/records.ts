@@ -1,7 +1,7 @@
 import type { LogIndex } from "../../base/index.js";
 import { nameOfKey } from "../../replication/ports/index.js";
 import { contentHash } from "../canonical.js";
-import { corruptionError } from "../damage.js";
+import { corruptionError } from "../integrity/corruption.js";
 import type { GraphEdge, GraphNode } from "./graph.js";
 
 /**

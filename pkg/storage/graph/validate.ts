@@ -6,11 +6,11 @@ import {
   LEVEL_FIRST,
   LEVEL_NEWEST,
   type LevelFeature,
-} from "../format-level.js";
+} from "../apply/format-level.js";
+import { DEFINITION_TYPES } from "../index/schema-definition.js";
 import { STORAGE_LIMITS } from "../limits.js";
 import type { Operation, Precondition, Properties } from "./graph.js";
 import { OPERATION_FIELDS } from "./operation-fields.js";
-import { DEFINITION_TYPES } from "./schema-definition.js";
 
 const UNPRINTABLE = /[\p{Cc}\p{Cs}]/u;
 const FORBIDDEN_KEYS = new Set(["__proto__", "constructor", "prototype"]);

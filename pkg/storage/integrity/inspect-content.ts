@@ -7,10 +7,10 @@ import type {
   ContentSums,
   ShardSample,
 } from "../../replication/ports/index.js";
+import type { AppliedRow } from "../apply/state-engine.js";
 import { contentHash } from "../canonical.js";
 import { STORAGE_LIMITS } from "../limits.js";
-import type { AppliedRow } from "../state-engine.js";
-import { bucketOfSlot, shardOfSlot, slotOf } from "./place.js";
+import { bucketOfSlot, shardOfSlot, slotOf } from "./digest-slot.js";
 
 /** Accessors for the records of one model. */
 export interface ContentShape<R> {

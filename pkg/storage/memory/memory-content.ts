@@ -3,6 +3,7 @@ import {
   type ContentSums,
   StateMachineError,
 } from "../../replication/ports/index.js";
+import type { AppliedRow } from "../apply/state-engine.js";
 import type { GraphCounts } from "../graph/graph.js";
 import { type ContentSource, ContentTotals } from "../integrity/inspect-content.js";
 import {
@@ -12,8 +13,7 @@ import {
   keyOf,
   parseKey,
   type StoredRecord,
-} from "../integrity/thing.js";
-import type { AppliedRow } from "../state-engine.js";
+} from "../integrity/stored-record.js";
 import { replaceRow } from "../tables/replace-row.js";
 import type { MemoryStore } from "./memory-store.js";
 

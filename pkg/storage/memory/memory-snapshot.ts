@@ -1,6 +1,7 @@
 import { hash } from "node:crypto";
 import { StateMachineError } from "../../replication/ports/index.js";
-import { LEVEL_FIRST } from "../format-level.js";
+import { LEVEL_FIRST } from "../apply/format-level.js";
+import { type AppliedRow, type EngineState, toPosition } from "../apply/state-engine.js";
 import {
   type EdgeRecord,
   edgeRecord,
@@ -9,7 +10,6 @@ import {
   type NodeRecord,
   nodeRecord,
 } from "../graph/records.js";
-import { type AppliedRow, type EngineState, toPosition } from "../state-engine.js";
 import { type RowRecord, rowRecord } from "../tables/row.js";
 import { MemoryStore } from "./memory-store.js";
 

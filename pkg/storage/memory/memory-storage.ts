@@ -8,9 +8,9 @@ import {
   type SnapshotReader,
   StateMachineError,
 } from "../../replication/ports/index.js";
-import { sumContent } from "../digest-sums.js";
+import { drivenByLogError, OfflineWrites, toOperationResult } from "../apply/offline-writes.js";
+import { StateEngine } from "../apply/state-engine.js";
 import type { DecodedCommand } from "../graph/commands.js";
-import { isDefinition } from "../graph/definitions.js";
 import type { EdgeQuery, NodeQuery } from "../graph/graph.js";
 import { GraphRules } from "../graph/graph-rules.js";
 import {
@@ -24,10 +24,10 @@ import {
 } from "../graph/queries.js";
 import { toGraphEdge, toGraphNode } from "../graph/records.js";
 import { needsFullScan, remainingIds, selectNodes } from "../graph/select-nodes.js";
+import { isDefinition } from "../index/definitions.js";
+import { sumContent } from "../integrity/digest-sums.js";
 import { inspectContent } from "../integrity/inspect-content.js";
 import { STORAGE_LIMITS } from "../limits.js";
-import { drivenByLogError, OfflineWrites, toOperationResult } from "../offline-writes.js";
-import { StateEngine } from "../state-engine.js";
 import type { Storage } from "../storage.js";
 import { MemoryContent, repairMemory } from "./memory-content.js";
 import { decodeSnapshot, encodeSnapshot } from "./memory-snapshot.js";

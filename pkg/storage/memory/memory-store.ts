@@ -1,12 +1,12 @@
 import { compareUtf8 } from "../../base/index.js";
+import type { AppliedRow, AppliedRows } from "../apply/state-engine.js";
 import { valueKey } from "../canonical.js";
-import { entryKey, isDefinition } from "../graph/definitions.js";
-import { upToChars } from "../graph/draft.js";
 import type { CheckEdges, CheckNodes } from "../graph/graph.js";
 import type { GraphStore } from "../graph/graph-rules.js";
 import { matchesEdge } from "../graph/queries.js";
 import { type EdgeRecord, type IndexRecord, indexId, type NodeRecord } from "../graph/records.js";
-import type { AppliedRow, AppliedRows } from "../state-engine.js";
+import { upToChars } from "../graph/write-set.js";
+import { entryKey, isDefinition } from "../index/definitions.js";
 import { MemoryTableRows } from "./memory-table-rows.js";
 
 /**

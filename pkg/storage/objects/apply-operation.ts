@@ -1,7 +1,6 @@
 import { unreachable } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
 import type { ObjectEffect, ObjectOperation, ObjectResult, Replica } from "./catalogue.js";
-import type { CatalogueWriteSet } from "./draft.js";
 import {
   liveReplicas,
   type MountedReplica,
@@ -10,6 +9,7 @@ import {
   replicasText,
   segmentRecord,
 } from "./records.js";
+import type { CatalogueWriteSet } from "./write-set.js";
 
 type Step<Op extends ObjectOperation["op"]> = Extract<ObjectOperation, { readonly op: Op }>;
 

@@ -13,9 +13,9 @@ import type {
   Segment,
   StoredObject,
 } from "./catalogue.js";
+import { hashOf, keyOf } from "./catalogue-record.js";
 import { liveReplicas, type MountOf, type ObjectRecord, type SegmentRecord } from "./records.js";
 import { CatalogueContent, OBJECT_COLUMNS, SEGMENT_COLUMNS } from "./sqlite-catalogue.js";
-import { hashOf, keyOf } from "./thing.js";
 
 /** Reads committed data. Each call sees one consistent state. */
 export class CatalogueReader {

@@ -1,13 +1,18 @@
 import type { JsonValue } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
-import type { DigestSums } from "../digest-sums.js";
-import type { Envelope } from "../envelope.js";
-import { type Counts, type Prepared, refusedCommand, type StateRules } from "../state-engine.js";
+import type { Envelope } from "../apply/envelope.js";
+import {
+  type Counts,
+  type Prepared,
+  refusedCommand,
+  type StateRules,
+} from "../apply/state-engine.js";
+import type { DigestSums } from "../integrity/digest-sums.js";
 import { applyObjectOperation } from "./apply-operation.js";
 import type { CatalogueCounts } from "./catalogue.js";
 import { readOperation } from "./commands.js";
-import { type CatalogueView, CatalogueWriteSet } from "./draft.js";
 import type { ObjectRecord, SegmentRecord } from "./records.js";
+import { type CatalogueView, CatalogueWriteSet } from "./write-set.js";
 
 /** Storage of the catalogue. A `change…` method is called once for each record that was changed. */
 export interface CatalogueStore extends CatalogueView {

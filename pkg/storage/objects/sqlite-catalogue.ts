@@ -1,18 +1,24 @@
 import type { ContentRecord } from "../../replication/ports/index.js";
-import { checkRecords } from "../integrity/check-things.js";
+import type { AppliedRow } from "../apply/state-engine.js";
+import { checkRecords } from "../integrity/check-records.js";
 import {
   type ContentShape,
   type ContentSource,
   ContentTotals,
   inspectContent,
 } from "../integrity/inspect-content.js";
+import { SqliteRows } from "../sqlite/applied-rows.js";
 import type { Connection, Statement } from "../sqlite/connection.js";
 import type { Repaired, SqliteModel } from "../sqlite/model.js";
-import { SqliteRows } from "../sqlite/sqlite-rows.js";
-import type { AppliedRow } from "../state-engine.js";
+import {
+  type CatalogueRecord,
+  catalogueShape,
+  fromValue,
+  hashOf,
+  keyOf,
+} from "./catalogue-record.js";
 import type { ObjectRecord, SegmentRecord } from "./records.js";
 import { CatalogueRules, type CatalogueStore } from "./rules.js";
-import { type CatalogueRecord, catalogueShape, fromValue, hashOf, keyOf } from "./thing.js";
 
 const TABLES = `
 CREATE TABLE objects (

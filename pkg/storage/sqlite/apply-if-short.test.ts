@@ -6,10 +6,10 @@ import { Entries } from "../../../test/contract/entries.js";
 import { VirtualTime } from "../../../test/support/index.js";
 import { type Entry, encodeLevel } from "../../replication/ports/index.js";
 import { silentLogger } from "../../runtime/index.js";
+import { runToCompletion, SLICE_STEPS } from "../apply/slices.js";
 import type { Operation } from "../graph/graph.js";
 import type { GraphRules } from "../graph/graph-rules.js";
-import { runToCompletion, SLICE_STEPS } from "../slices.js";
-import { graphModel } from "./graph-model.js";
+import { graphModel } from "./graph/graph-model.js";
 import { openWriter, type SqliteWriter, type WriterOptions } from "./sqlite-writer.js";
 
 let folder: string;

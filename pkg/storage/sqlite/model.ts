@@ -5,9 +5,9 @@ import type {
   ContentSums,
   RegionLog,
 } from "../../replication/ports/index.js";
-import type { Findings } from "../integrity/check-things.js";
+import type { Counts, StateRules } from "../apply/state-engine.js";
+import type { Findings } from "../integrity/check-records.js";
 import type { Pause } from "../integrity/inspect-content.js";
-import type { Counts, StateRules } from "../state-engine.js";
 import type { Connection } from "./connection.js";
 
 /** A kind of state machine that a SQLite file can hold: its schema, rules and integrity checks. */

@@ -1,12 +1,12 @@
 import { crc32 } from "node:zlib";
 import { StateMachineError } from "../../replication/ports/index.js";
-import { corruptionError } from "../damage.js";
-import { LEVEL_FIRST, LEVEL_NEWEST } from "../format-level.js";
-import { correctBitFlip } from "../integrity/one-bit.js";
-import { type EngineState, type StateRules, toPosition } from "../state-engine.js";
+import { LEVEL_FIRST, LEVEL_NEWEST } from "../apply/format-level.js";
+import { type EngineState, type StateRules, toPosition } from "../apply/state-engine.js";
+import { correctBitFlip } from "../integrity/bit-flip.js";
+import { corruptionError } from "../integrity/corruption.js";
 import type { Connection, Statement } from "./connection.js";
 import type { SqliteModel } from "./model.js";
-import { keyspaceTable, listKeyspaces } from "./table-rows.js";
+import { keyspaceTable, listKeyspaces } from "./tables/table-rows.js";
 
 /** `meta` key of the format level. A version that cannot apply that level refuses the file. */
 const FORMAT_KEY = "format";

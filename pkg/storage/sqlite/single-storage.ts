@@ -1,12 +1,12 @@
 import type { Awaitable, LogIndex, Position } from "../../base/index.js";
 import type { ComparableContent, Digest, Entry, RegionLog } from "../../replication/ports/index.js";
 import type { FileLock } from "../../runtime/index.js";
+import { OfflineWrites, toOperationResult } from "../apply/offline-writes.js";
+import type { Counts, Prepared, StateRules } from "../apply/state-engine.js";
 import type { DecodedCommand } from "../graph/commands.js";
 import type { Change, EdgeQuery, GraphCounts, NodeQuery } from "../graph/graph.js";
-import { OfflineWrites, toOperationResult } from "../offline-writes.js";
-import type { Counts, Prepared, StateRules } from "../state-engine.js";
+import type { SqliteReader } from "./graph/sqlite-reader.js";
 import { type MachineOptions, SqliteMachine } from "./sqlite-machine.js";
-import type { SqliteReader } from "./sqlite-reader.js";
 import type { SqliteStorage } from "./sqlite-storage.js";
 
 /** Rules that accept graph commands: those of a plain graph or of a region. */

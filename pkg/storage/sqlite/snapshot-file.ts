@@ -9,11 +9,11 @@ import {
   StateMachineError,
 } from "../../replication/ports/index.js";
 import { syncDirectoryNow, syncFileNow } from "../../runtime/node/index.js";
-import { assertNoCorruption } from "../damage.js";
+import type { StateRules } from "../apply/state-engine.js";
+import { assertNoCorruption } from "../integrity/corruption.js";
 import type { Pause } from "../integrity/inspect-content.js";
-import type { StateRules } from "../state-engine.js";
-import { checkStore } from "./check-store.js";
 import { type Connection, openConnection } from "./connection.js";
+import { checkStore } from "./integrity/check-store.js";
 import type { SqliteModel } from "./model.js";
 import { openProblem, readState, type StoreIdentity, storedModel } from "./schema.js";
 

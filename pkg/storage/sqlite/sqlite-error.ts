@@ -1,7 +1,7 @@
 import { closeSync, openSync, unlinkSync, writeFileSync } from "node:fs";
 import { isNoSpace } from "../../base/index.js";
 import { StateMachineError } from "../../replication/ports/index.js";
-import { isSqliteCorruption } from "../damage.js";
+import { isSqliteCorruption } from "../integrity/corruption.js";
 
 /** Large enough that no file system stores it inline in its metadata. */
 const PROBE_BYTES = 64 * 1024;

@@ -13,12 +13,13 @@ import type {
   StateMachine,
 } from "../../replication/ports/index.js";
 import type { FileLock } from "../../runtime/index.js";
-import { ignoreCorruption } from "../damage.js";
+import type { Outcome, Prepared, StateRules } from "../apply/state-engine.js";
 import type { Change } from "../graph/graph.js";
 import { checkApplied, toLaggingError } from "../graph/queries.js";
-import type { Outcome, Prepared, StateRules } from "../state-engine.js";
+import { ignoreCorruption } from "../integrity/corruption.js";
+import { readChanges } from "./applied-rows.js";
 import { type Connection, openConnection } from "./connection.js";
-import { ContentView, SCRUB_PAUSE_MS } from "./content-view.js";
+import { ContentView, SCRUB_PAUSE_MS } from "./integrity/content-view.js";
 import { latestRegionLog } from "./region-log.js";
 import {
   checkSnapshot,
@@ -30,7 +31,6 @@ import {
   snapshotPath,
 } from "./snapshot-file.js";
 import { toStateMachineError } from "./sqlite-error.js";
-import { readChanges } from "./sqlite-rows.js";
 import { openWriter, type SqliteWriter, type WriterOptions } from "./sqlite-writer.js";
 
 export interface MachineOptions<Rules extends StateRules, Reader> extends WriterOptions<Rules> {

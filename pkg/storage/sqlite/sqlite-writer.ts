@@ -14,21 +14,22 @@ import {
 } from "../../replication/ports/index.js";
 import type { Cancel, Logger, Timers } from "../../runtime/index.js";
 import { freeBytes, syncDirectoryNow, syncFileNow } from "../../runtime/node/index.js";
-import { isSqliteCorruption } from "../damage.js";
-import { changesFloor } from "../graph/queries.js";
-import { drivenByLogError } from "../offline-writes.js";
-import type { Slices } from "../slices.js";
+import { drivenByLogError } from "../apply/offline-writes.js";
+import type { Slices } from "../apply/slices.js";
 import {
   type EngineState,
   type Outcome,
   type Prepared,
   StateEngine,
   type StateRules,
-} from "../state-engine.js";
+} from "../apply/state-engine.js";
+import { changesFloor } from "../graph/queries.js";
+import { isSqliteCorruption } from "../integrity/corruption.js";
+import { areRowsValid, SqliteRows } from "./applied-rows.js";
 import { type Connection, closeWithoutCheckpoint, openConnection } from "./connection.js";
-import { repairIndexes, selfRepairFile, selfRepairStore } from "./mend.js";
+import { checkExpectedDigest } from "./integrity/repair.js";
+import { repairIndexes, selfRepairFile, selfRepairStore } from "./integrity/self-repair.js";
 import type { ModelStore, SqliteModel } from "./model.js";
-import { checkExpectedDigest } from "./repair.js";
 import {
   assertNothingStored,
   prepareSchema,
@@ -37,7 +38,6 @@ import {
   writeState,
 } from "./schema.js";
 import { toStateMachineError } from "./sqlite-error.js";
-import { areRowsValid, SqliteRows } from "./sqlite-rows.js";
 
 export interface WriterOptions<Rules extends StateRules> {
   readonly model: SqliteModel<Rules>;

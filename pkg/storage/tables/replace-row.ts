@@ -1,4 +1,4 @@
-import type { StoredRecord } from "../integrity/thing.js";
+import type { StoredRecord } from "../integrity/stored-record.js";
 import type { RowStore } from "./row-store.js";
 
 /**

@@ -1,6 +1,6 @@
 import { CommandType } from "../../replication/command.js";
 import { ReplicationError } from "../../replication/errors.js";
-import { invalid, toObject } from "../envelope.js";
+import { invalid, toObject } from "../apply/envelope.js";
 import type { Precondition } from "../graph/graph.js";
 import { STORAGE_LIMITS } from "../limits.js";
 import { isKeyspaceName } from "./row.js";

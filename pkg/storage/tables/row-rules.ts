@@ -1,8 +1,8 @@
 import { ReplicationError } from "../../replication/errors.js";
-import type { DigestSums } from "../digest-sums.js";
-import type { Refusal } from "../envelope.js";
-import { estimateRowsCost } from "../short-commands.js";
-import { type ParsedCommand, type Prepared, refusedCommand } from "../state-engine.js";
+import { estimateRowsCost } from "../apply/command-cost.js";
+import type { Refusal } from "../apply/envelope.js";
+import { type ParsedCommand, type Prepared, refusedCommand } from "../apply/state-engine.js";
+import type { DigestSums } from "../integrity/digest-sums.js";
 import { rowId, rowRecord } from "./row.js";
 import { decodeRows, type RowCommand, type RowStep } from "./row-command.js";
 import { NOTIFICATION_KEYSPACE, parseNotification, type RowStore } from "./row-store.js";

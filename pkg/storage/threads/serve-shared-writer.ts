@@ -1,11 +1,11 @@
 import type { MessagePort } from "node:worker_threads";
 import type { StateMachine } from "../../replication/ports/index.js";
 import { nextTick, systemTimers } from "../../runtime/node/index.js";
-import { MigratingWriter } from "./movable-writing.js";
-import { serveWriter, toWriterDeps } from "./serve-writing.js";
+import { BackgroundReader, LocalWriter } from "./local-writer.js";
+import { MigratingWriter } from "./migrating-writer.js";
+import { serveWriter, toWriterDeps } from "./serve-writer.js";
 import type { WriterWorkerData } from "./worker-messages.js";
-import { BackgroundReader, LocalWriter } from "./writing.js";
-import { WorkerWriter } from "./writing-apart.js";
+import { WorkerWriter } from "./writer-proxy.js";
 
 /**
  * Entry point of a writer thread that also hosts other work; see `WriterPortSource.lodge`.

@@ -3,10 +3,10 @@ import { regionModel } from "../crdt/region-model.js";
 import { RegionFileReader } from "../crdt/region-reader.js";
 import { REGION_RULES } from "../crdt/rules.js";
 import type { Connection } from "../sqlite/connection.js";
-import { graphModel } from "../sqlite/graph-model.js";
+import { graphModel } from "../sqlite/graph/graph-model.js";
+import { SqliteReader } from "../sqlite/graph/sqlite-reader.js";
 import type { SqliteModel } from "../sqlite/model.js";
 import type { GraphCommandRules } from "../sqlite/single-storage.js";
-import { SqliteReader } from "../sqlite/sqlite-reader.js";
 import type { StoreSettings } from "./worker-messages.js";
 
 /** Resolves a model by name in a worker, because functions cannot be passed between threads. */

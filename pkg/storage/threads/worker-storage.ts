@@ -24,6 +24,7 @@ import {
   threadProgram,
   WIDE_THREAD_LIMITS,
 } from "../../runtime/node/index.js";
+import { OfflineWrites } from "../apply/offline-writes.js";
 import type { DecodedCommand } from "../graph/commands.js";
 import type {
   Change,
@@ -34,9 +35,8 @@ import type {
   Page,
 } from "../graph/graph.js";
 import { checkApplied, toLaggingError } from "../graph/queries.js";
-import { OfflineWrites } from "../offline-writes.js";
 import { type Connection, openConnection } from "../sqlite/connection.js";
-import { SqliteReader } from "../sqlite/sqlite-reader.js";
+import { SqliteReader } from "../sqlite/graph/sqlite-reader.js";
 import type { SqliteStorage } from "../sqlite/sqlite-storage.js";
 import {
   APPLY_AHEAD_MAX,

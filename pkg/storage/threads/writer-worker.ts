@@ -1,7 +1,7 @@
 import { workerData } from "node:worker_threads";
-import { serveWriter, toWriterDeps } from "./serve-writing.js";
+import { LocalWriter } from "./local-writer.js";
+import { serveWriter, toWriterDeps } from "./serve-writer.js";
 import type { WriterWorkerData } from "./worker-messages.js";
-import { LocalWriter } from "./writing.js";
 
 /** Entry point of the dedicated writer thread. */
 const data = workerData as WriterWorkerData;

@@ -1,6 +1,7 @@
 import { compareUtf8, type RegionId } from "../../../pkg/base/index.js";
 import { ReplicationError } from "../../../pkg/replication/errors.js";
 import type { ApplyResult, Digest, Entry } from "../../../pkg/replication/ports/index.js";
+import { StateEngine } from "../../../pkg/storage/apply/state-engine.js";
 import type { Conflict } from "../../../pkg/storage/crdt/conflict.js";
 import type { Image, Resolver } from "../../../pkg/storage/crdt/conflict-resolver.js";
 import { CONFLICT_MARKS, openConflictsOf } from "../../../pkg/storage/crdt/open-conflicts.js";
@@ -14,10 +15,9 @@ import type {
 } from "../../../pkg/storage/crdt/region-store.js";
 import { RegionalRules } from "../../../pkg/storage/crdt/regional-rules.js";
 import type { RegionRules } from "../../../pkg/storage/crdt/rules.js";
-import { definitionOf, isDefinition } from "../../../pkg/storage/graph/definitions.js";
 import type { IndexRecord } from "../../../pkg/storage/graph/records.js";
+import { definitionOf, isDefinition } from "../../../pkg/storage/index/definitions.js";
 import { MemoryStore } from "../../../pkg/storage/memory/memory-store.js";
-import { StateEngine } from "../../../pkg/storage/state-engine.js";
 import { definitionLine } from "./schema-model.js";
 
 /** Everything that a region keeps, in maps. */

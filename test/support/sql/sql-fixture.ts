@@ -21,7 +21,7 @@ import type {
 import { type OpenRequest, SqlHost, type WriteRequest } from "../../../pkg/session/sql/sql-host.js";
 import { WrittenRows } from "../../../pkg/session/sql/written-rows.js";
 import { factsOf, SqlError, typeOfOid } from "../../../pkg/sql/index.js";
-import { LEVEL_NEWEST } from "../../../pkg/storage/format-level.js";
+import { LEVEL_NEWEST } from "../../../pkg/storage/apply/format-level.js";
 import {
   encodeRows,
   type Operation,

@@ -1,0 +1,58 @@
+import type { Operation } from "../graph/graph.js";
+import type { RowCommand } from "../tables/row-command.js";
+import { INDEX_KEYSPACE } from "../tables/row-store.js";
+
+/**
+ * Highest cost, in records touched, of a batch that is applied without yielding on a shared thread:
+ * about 100 ms, more on a busy machine. It affects where a batch runs, never its result.
+ */
+export const SHORT_COST_MAX = 2_000;
+/**
+ * Highest cost of a batch that is applied in slices. Parsing and recording effects cannot yield.
+ */
+export const SLICED_COST_MAX = 10_000;
+export const SLICED_BYTES_MAX = 4 * 1024 * 1024;
+/** Cost of a `check` without an index, which may scan 10,000 nodes. */
+const SCAN_COST = 250;
+/** Schema operations have unbounded cost: they may process a whole label or index. */
+const SCHEMA_OPERATION = /index|schema/;
+
+/** Store statistics that cost estimation needs. */
+interface StoreStats {
+  /** Counts the edges of a node up to `limit`. */
+  edgesOf(id: string, limit: number): number;
+  isIndexed(label: string, property: string): boolean;
+}
+
+/** Estimates how many records a command may touch. Counting stops above `SHORT_COST_MAX`. */
+export function estimateCost(operations: readonly Operation[], stats: StoreStats): number {
+  let cost = 0;
+  for (const operation of operations) {
+    if (SCHEMA_OPERATION.test(operation.op)) return Number.POSITIVE_INFINITY;
+    cost += 1;
+    if (operation.op === "delete_node") cost += stats.edgesOf(operation.id, SHORT_COST_MAX);
+    if (operation.op === "check") cost += checkCost(operation, stats);
+    if (cost > SHORT_COST_MAX) break;
+  }
+  return cost;
+}
+
+/** Slices end between operations, so every operation must touch at most one record. */
+export function isSliceable(operations: readonly Operation[], stats: StoreStats): boolean {
+  return operations.every((operation) => {
+    if (operation.op === "check") return checkCost(operation, stats) <= 1;
+    return operation.op !== "delete_node" && !SCHEMA_OPERATION.test(operation.op);
+  });
+}
+
+function checkCost(check: Extract<Operation, { op: "check" }>, stats: StoreStats): number {
+  const usesIndex = "node" in check || stats.isIndexed(check.label, check.property);
+  return usesIndex ? check.count : SCAN_COST;
+}
+
+/** Cost of a row command. Keyspace drops, index changes and prefix counts are unbounded. */
+export function estimateRowsCost({ rows, drop = [] }: RowCommand): number {
+  const isBounded =
+    drop.length === 0 && rows.every((step) => !("prefix" in step) && step.space !== INDEX_KEYSPACE);
+  return isBounded ? rows.length : Number.POSITIVE_INFINITY;
+}

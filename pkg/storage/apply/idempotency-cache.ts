@@ -1,0 +1,153 @@
+import { crc32 } from "node:zlib";
+import { invariant } from "../../base/index.js";
+import { CommandType } from "../../replication/command.js";
+import { STORAGE_LIMITS } from "../limits.js";
+import type { Envelope, Refusal } from "./envelope.js";
+
+/** Suffix of a command whose data may differ between retries of the same request. */
+export const NON_REPEATABLE_SUFFIX = ',"anew":true}';
+const NON_REPEATABLE_BYTES = [...Buffer.from(NON_REPEATABLE_SUFFIX)];
+
+/**
+ * Checksum that detects a different batch under a reused request id.
+ * @returns undefined if retries of this command cannot be compared
+ */
+export function requestChecksum({
+  type,
+  data,
+}: Pick<Envelope, "type" | "data">): number | undefined {
+  if (type !== CommandType.batchWrite) return undefined;
+  const start = data.length - NON_REPEATABLE_BYTES.length;
+  return NON_REPEATABLE_BYTES.every((byte, at) => data[start + at] === byte)
+    ? undefined
+    : crc32(data);
+}
+
+/** The refusal for a different request under a used id. */
+export const KEY_REUSED: Refusal = {
+  code: "KEY_REUSED",
+  message:
+    "this request id (Idempotency-Key) was used for another request, which was applied; send this one under an id of its own",
+};
+
+const UUID_V7 = /^[0-9a-f]{8}-[0-9a-f]{4}-7[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$/i;
+
+export interface IdempotencyCacheOptions {
+  /** Number of most recent log entries whose request ids are retained. */
+  readonly window: number;
+  /** Loads the stored request id of an entry. Called only to confirm a hash match. */
+  idAt(index: number): string | undefined;
+  /** Randomizes the hash so that clients cannot force collisions. Results do not depend on it. */
+  readonly seed?: number | undefined;
+}
+
+/**
+ * Maps the request ids of the last `window` log entries to their indexes.
+ *
+ * An id expires by log index, so lookups depend only on the log and agree on all replicas. Only
+ * hashes are held in memory, in a chained hash table over ring buffers: hundreds of thousands of id
+ * strings would dominate the heap.
+ */
+export class IdempotencyCache {
+  readonly #options: IdempotencyCacheOptions;
+  /** Bucket heads: the newest log index in each hash bucket, or 0. Chains continue in `#back`. */
+  readonly #newest: Float64Array;
+  /** Hash of each entry's request id, at `index % window`. */
+  readonly #hashes: Uint32Array;
+  /** Distance to the previous entry in the same bucket, or 0, at `index % window`. */
+  readonly #back: Uint32Array;
+  /** Leader timestamp of each entry in the window, at `index % window`. */
+  readonly #times: Float64Array;
+  /** The latest leader timestamp among the entries that have left the window. */
+  #horizonMs = 0;
+
+  constructor(options: IdempotencyCacheOptions) {
+    const { window } = options;
+    invariant(
+      Number.isSafeInteger(window) && window > 0,
+      "the idempotency window is a positive integer",
+    );
+    this.#options = options;
+    this.#newest = new Float64Array(2 ** Math.floor(Math.log2(window)));
+    this.#hashes = new Uint32Array(window);
+    this.#back = new Uint32Array(window);
+    this.#times = new Float64Array(window);
+  }
+
+  get horizonMs(): number {
+    return this.#horizonMs;
+  }
+
+  /** @returns the index at which the id was applied, if that is within the window of entry `at` */
+  find(requestId: string, at: number): number | undefined {
+    const { window, idAt } = this.#options;
+    const hash = this.#hash(requestId);
+    let index = this.#newest[hash & (this.#newest.length - 1)] as number;
+    // Chains are never pruned: the search stops at the edge of the window.
+    while (index > 0 && at - index < window) {
+      if (this.#hashes[index % window] === hash && idAt(index) === requestId) return index;
+      const back = this.#back[index % window] as number;
+      index = back === 0 ? 0 : index - back;
+    }
+    return undefined;
+  }
+
+  /**
+   * Whether the id is a UUIDv7 older than the window, so that it may already have been applied. An
+   * id generated shortly before the leader accepted the entry never expires, however fast the
+   * window moves.
+   */
+  isExpired(requestId: string, timestampMs: number): boolean {
+    if (this.#horizonMs === 0 || !UUID_V7.test(requestId)) return false;
+    const createdMs = Number.parseInt(requestId.slice(0, 8) + requestId.slice(9, 13), 16);
+    return createdMs < this.#horizonMs && createdMs < timestampMs - STORAGE_LIMITS.expiryGraceMs;
+  }
+
+  /** Moves the window to `index`. Must be called for every index, in order. */
+  advance(index: number, timestampMs: number): void {
+    const slot = index % this.#options.window;
+    const leaving = this.#times[slot] as number;
+    if (leaving > this.#horizonMs) this.#horizonMs = leaving;
+    this.#times[slot] = timestampMs;
+  }
+
+  /** Adds an id that `find` did not return. Indexes must ascend. */
+  remember(requestId: string, index: number): void {
+    const { window } = this.#options;
+    const hash = this.#hash(requestId);
+    const chain = hash & (this.#newest.length - 1);
+    const back = index - (this.#newest[chain] as number);
+    this.#hashes[index % window] = hash;
+    this.#back[index % window] = back < window ? back : 0;
+    this.#newest[chain] = index;
+  }
+
+  /** Rebuilds the cache from stored entries, which must be in ascending order of index. */
+  reload(
+    horizonMs: number,
+    entries: Iterable<{ index: number; timestampMs: number; requestId: string }>,
+  ): void {
+    this.#newest.fill(0);
+    this.#times.fill(0);
+    this.#horizonMs = horizonMs;
+    for (const { index, timestampMs, requestId } of entries) {
+      this.#times[index % this.#options.window] = timestampMs;
+      if (requestId !== "") this.remember(requestId, index);
+    }
+  }
+
+  /** Empties the cache. Earlier ids that carry a timestamp are refused as expired from now on. */
+  forget(): void {
+    const latestMs = this.#times.reduce((latest, ms) => Math.max(latest, ms), this.#horizonMs);
+    this.reload(latestMs, []);
+  }
+
+  /** FNV-1a, 32 bits. */
+  #hash(text: string): number {
+    let hash = (0x811c9dc5 ^ (this.#options.seed ?? 0)) >>> 0;
+    for (let i = 0; i < text.length; i += 1) {
+      hash = Math.imul(hash ^ text.charCodeAt(i), 0x01000193);
+    }
+    return hash >>> 0;
+  }
+}

@@ -1,0 +1,501 @@
+import {
+  beginsHistory,
+  type ForkedTerm,
+  invariant,
+  type JsonValue,
+  type NewHistory,
+  NO_POSITION,
+  type Position,
+  recordTerm,
+  toLogIndex,
+  toTerm,
+} from "../../base/index.js";
+import {
+  type ApplyResult,
+  decodeLevel,
+  type Entry,
+  type FormatInfo,
+  StateMachineError,
+} from "../../replication/ports/index.js";
+import { quoted } from "../canonical.js";
+import { DigestSums } from "../integrity/digest-sums.js";
+import { SHORT_COST_MAX, SLICED_BYTES_MAX, SLICED_COST_MAX } from "./command-cost.js";
+import { decodeEnvelope, type Envelope, type Refusal } from "./envelope.js";
+import { isFeatureEnabled, LEVEL_FIRST, LEVEL_NEWEST } from "./format-level.js";
+import { IdempotencyCache, KEY_REUSED, requestChecksum } from "./idempotency-cache.js";
+import type { Slices } from "./slices.js";
+
+/**
+ * Request ids, results and effects of a range of applied entries. Backs retries and the change
+ * stream.
+ */
+export interface AppliedRow {
+  readonly firstIndex: number;
+  readonly lastIndex: number;
+  /** Flat JSON array with three items per command: index, leader timestamp in ms, request id. */
+  readonly requests: string;
+  /** JSON array with one result per command. */
+  readonly results: string;
+  /** JSON array with one `Effect[]` per command. */
+  readonly effects: string;
+}
+
+/** Record counts by kind. */
+export type Counts = Readonly<Record<string, number>>;
+
+/** Engine metadata, committed atomically with the data that it describes. */
+export interface EngineState {
+  readonly position: Position;
+  readonly counts: Counts;
+  readonly horizonMs: number;
+  readonly digest: Uint8Array;
+  /** Changes at or below this index are unavailable, even inside the idempotency window. */
+  readonly changesFrom: number;
+  /** See `format-level.ts`. Default: `LEVEL_FIRST`. */
+  readonly level?: number | undefined;
+  /** Histories that began in this log, oldest first. Omitted if empty. */
+  readonly histories?: readonly NewHistory[] | undefined;
+  /** Terms since the first failover that may have lost entries, oldest first. Omitted if empty. */
+  readonly forks?: readonly ForkedTerm[] | undefined;
+  /** Last index of the newest applied row, to detect lost rows. Older versions omit it. */
+  readonly lastRow?: number | undefined;
+}
+
+export type Outcome =
+  | { readonly ok: true; readonly value: JsonValue }
+  | ({ readonly ok: false } & Refusal);
+
+type StoredOutcome = Outcome & {
+  /** Checksum of the request, to detect a different request under the same id. */
+  readonly request?: number;
+};
+
+/**
+ * An evaluated command that has not modified the store yet. It can be discarded without rollback.
+ */
+export interface Prepared {
+  readonly outcome: Outcome;
+  /** JSON array of effects for the change stream; `[]` for a refusal. */
+  readonly effects: string;
+  /** The outcome's value as JSON, if already serialized. */
+  readonly valueText?: string;
+  /** Writes the changes to the store and updates the counts and the digest. */
+  commit(digest: DigestSums): void;
+}
+
+export interface PreparedSlices extends Omit<Prepared, "commit"> {
+  commit(digest: DigestSums): Slices;
+}
+
+/** A command that can yield while it is prepared and committed. */
+interface SlicedCommand {
+  readonly cost: number;
+  prepare(index: number): Slices<PreparedSlices>;
+}
+
+/** A decoded command that has not been evaluated yet. */
+export interface ParsedCommand {
+  /** Estimated number of records touched; see `SHORT_COST_MAX`. */
+  cost(): number;
+  /** @param index - the command's log index, used as the version of the records it writes */
+  prepare(index: number): Prepared;
+  /** The yielding form of the command, if it has one. */
+  sliced?(): SlicedCommand | undefined;
+}
+
+/**
+ * The command semantics of one state machine. They must be deterministic: only the command and the
+ * store may be read, never a clock, randomness or the environment.
+ */
+export interface StateRules {
+  counts: Counts;
+  /** The current format level, set by the engine. Omitted by rules without format levels. */
+  level?: number;
+  /** @param index - the command's log index, used as the version of the records it writes */
+  prepare(envelope: Envelope, index: number): Prepared;
+  /**
+   * Decodes a command so that its cost can be estimated. If omitted, no command counts as short.
+   */
+  read?(envelope: Envelope): ParsedCommand;
+  /** Applies deferred digest updates. Called before the digest is read. */
+  settle?(digest: DigestSums): void;
+}
+
+/** Storage for the request ids, results and effects of applied commands. */
+export interface AppliedRows {
+  appendApplied(row: AppliedRow): void;
+  /** The row that covers the index. */
+  appliedRow(index: number): AppliedRow | undefined;
+}
+
+interface ParsedEntry<Command = Pick<ParsedCommand, "prepare">> {
+  readonly envelope: Envelope;
+  readonly command: Command;
+}
+
+/** A prepared command that only returns the refusal. */
+export function refusedCommand(refusal: Refusal): Prepared {
+  return { outcome: { ok: false, ...refusal }, effects: "[]", commit: () => {} };
+}
+
+/** Histories that a store records. Bookmarks of older ones are accepted unchecked. */
+const HISTORIES_MAX = 16;
+/** Small batches share an applied row up to this many commands, or until the next commit. */
+const ROW_COMMANDS_MIN = 16;
+/** Size at which an applied row is flushed in the middle of a batch. */
+const ROW_CHARS_MAX = 4 * 1024 * 1024;
+
+/**
+ * The apply loop shared by all state machines. It enforces log order, deduplicates requests,
+ * records results and effects, and maintains the digest.
+ */
+export class StateEngine<Rules extends StateRules = StateRules> {
+  readonly #rules: Rules;
+  readonly #rows: AppliedRows;
+  readonly #requests: IdempotencyCache;
+  readonly #digest = new DigestSums();
+  #position: Position = NO_POSITION;
+  #changesFrom = 0;
+  #histories: readonly NewHistory[] = [];
+  #forks: readonly ForkedTerm[] = [];
+  #pending = new RowBuilder();
+
+  /** @param seed - hash seed of the idempotency cache */
+  constructor(rules: Rules, rows: AppliedRows, rememberedRequestsMax: number, seed?: number) {
+    this.#rules = rules;
+    this.#rows = rows;
+    this.#requests = new IdempotencyCache({
+      window: rememberedRequestsMax,
+      idAt: (index) => this.#findApplied(index)?.requestId,
+      seed,
+    });
+  }
+
+  get position(): Position {
+    return this.#position;
+  }
+
+  get counts(): Counts {
+    return this.#rules.counts;
+  }
+
+  /** Undefined for rules without format levels. */
+  get format(): FormatInfo | undefined {
+    const { level } = this.#rules;
+    return level === undefined ? undefined : { level, newest: LEVEL_NEWEST };
+  }
+
+  shards(): readonly number[] {
+    this.#rules.settle?.(this.#digest);
+    return this.#digest.toShards();
+  }
+
+  state(): EngineState {
+    this.flushRow();
+    this.#rules.settle?.(this.#digest);
+    const { level = LEVEL_FIRST } = this.#rules;
+    return {
+      ...(level === LEVEL_FIRST ? {} : { level }),
+      ...(this.#histories.length === 0 ? {} : { histories: this.#histories }),
+      ...(this.#forks.length === 0 ? {} : { forks: this.#forks }),
+      position: this.#position,
+      counts: this.counts,
+      horizonMs: this.#requests.horizonMs,
+      digest: this.#digest.encode(),
+      changesFrom: this.#changesFrom,
+    };
+  }
+
+  load(state: EngineState | undefined, rows: Iterable<AppliedRow>): void {
+    this.#pending = new RowBuilder();
+    this.#position = state?.position ?? NO_POSITION;
+    this.#rules.counts = state?.counts ?? {};
+    this.#changesFrom = state?.changesFrom ?? 0;
+    this.#histories = state?.histories ?? [];
+    this.#forks = state?.forks ?? [];
+    if (this.#rules.level !== undefined) this.#rules.level = state?.level ?? LEVEL_FIRST;
+    if (state === undefined) this.#digest.clear();
+    else this.#digest.load(state.digest);
+    this.#requests.reload(state?.horizonMs ?? 0, requestsOf(rows));
+  }
+
+  /**
+   * Variant of `apply` for a shared thread, which must not block for long.
+   * @returns the results if the batch is short. Otherwise nothing has been applied: the result is a
+   * generator that applies the batch in slices, or undefined if the batch cannot be sliced.
+   */
+  applyIfShort(entries: readonly Entry[]): ApplyResult[] | Slices<ApplyResult[]> | undefined {
+    const parsed: ParsedEntry<ParsedCommand>[] = [];
+    let steps = 0;
+    for (const entry of entries) {
+      if (entry.kind === "level" && !isTrailingBareLevel(entry, entries)) return undefined;
+      if (entry.kind !== "command") continue;
+      const envelope = decodeEnvelope(entry.payload);
+      const command = this.#rules.read?.(envelope);
+      if (command === undefined) return undefined;
+      if (steps <= SHORT_COST_MAX) steps += command.cost();
+      parsed.push({ envelope, command });
+    }
+    let next = 0;
+    if (steps <= SHORT_COST_MAX) return this.apply(entries, () => parsed[next++] as ParsedEntry);
+    const sliced = toSliced(parsed);
+    return sliced && this.#applyInSlices(entries, sliced);
+  }
+
+  /** Between slices a command is partly applied, so the state must not be read or committed. */
+  *#applyInSlices(
+    entries: readonly Entry[],
+    sliced: ParsedEntry<SlicedCommand>[],
+  ): Slices<ApplyResult[]> {
+    const results: ApplyResult[] = [];
+    for (const entry of entries) {
+      if (entry.kind !== "command") {
+        this.apply([entry]);
+        continue;
+      }
+      const { envelope, command } = sliced.shift() as ParsedEntry<SlicedCommand>;
+      const prepared = yield* command.prepare(entry.index);
+      yield;
+      // Stays empty if the request is refused or is a duplicate.
+      let changes: Iterable<void> = [];
+      const commit = (digest: DigestSums) => {
+        changes = prepared.commit(digest);
+      };
+      const ready = { envelope, command: { prepare: () => ({ ...prepared, commit }) } };
+      results.push(...this.apply([entry], () => ready));
+      yield* changes;
+    }
+    return results;
+  }
+
+  apply(
+    entries: readonly Entry[],
+    open = (entry: Entry): ParsedEntry => this.#parse(entry),
+  ): ApplyResult[] {
+    const results: ApplyResult[] = [];
+    for (const entry of entries) {
+      invariant(entry.index === this.#position.index + 1, "entries are applied in order");
+      const command = entry.kind === "level" ? this.#applyLevel(entry) : entry;
+      if (command?.kind === "command") results.push(this.#applyCommand(command, open(command)));
+      else this.#requests.advance(entry.index, 0);
+      if (beginsHistory(entry, this.#position)) this.#beginHistory(entry);
+      this.#forks = recordTerm(this.#forks, entry, this.#position);
+      this.#position = { index: entry.index, term: entry.term };
+    }
+    if (this.#pending.count >= ROW_COMMANDS_MIN) this.flushRow();
+    return results;
+  }
+
+  /** Performs an offline write. Records get the current applied index as their version. */
+  write(prepare: (rules: Rules, version: number) => Prepared): Outcome {
+    const prepared = prepare(this.#rules, this.#position.index);
+    if (prepared.outcome.ok) prepared.commit(this.#digest);
+    return prepared.outcome;
+  }
+
+  setPosition(position: Position): void {
+    this.#position = position;
+    this.#changesFrom = position.index;
+  }
+
+  /** Replaces the digest and counts with values recomputed from the data. */
+  recount(shards: readonly number[], counts: Counts): void {
+    this.#digest.setShards(shards);
+    this.#rules.counts = counts;
+  }
+
+  /** Discards the idempotency cache and the change history up to the current position. */
+  discardHistory(): void {
+    this.#changesFrom = this.#position.index;
+    this.#requests.forget();
+  }
+
+  #beginHistory({ index, term }: Position): void {
+    this.#histories = [...this.#histories, { first: index, term }].slice(-HISTORIES_MAX);
+  }
+
+  /**
+   * Applies a `level` entry. The level never decreases: a lower or equal one is ignored.
+   * @returns the command embedded in the entry, if any
+   */
+  #applyLevel(entry: Entry): Entry | undefined {
+    const raised = decodeLevel(entry.payload);
+    if (raised === undefined) return undefined;
+    const { level } = this.#rules;
+    if (level !== undefined && raised.level > level) {
+      if (raised.level > LEVEL_NEWEST) {
+        throw new StateMachineError(
+          "STORAGE_FAILED",
+          `entry ${entry.index} raises the format to level ${raised.level}, this program applies up to level ${LEVEL_NEWEST}; start the newer version`,
+        );
+      }
+      this.#rules.level = raised.level;
+    }
+    return raised.command && { ...entry, kind: "command", payload: raised.command };
+  }
+
+  #parse({ payload }: Entry): ParsedEntry {
+    const envelope = decodeEnvelope(payload);
+    return { envelope, command: { prepare: (index) => this.#rules.prepare(envelope, index) } };
+  }
+
+  #applyCommand({ index }: Entry, { envelope, command }: ParsedEntry): ApplyResult {
+    const { requestId, timestampMs } = envelope;
+    if (requestId !== "") {
+      const known = this.#requests.find(requestId, index);
+      if (known !== undefined) {
+        this.#requests.advance(index, 0);
+        const { request, ...first } = this.#cachedOutcome(known);
+        const checksum = requestChecksum(envelope);
+        if (request !== undefined && checksum !== undefined && checksum !== request) {
+          return { index, replayed: false, ok: false, ...KEY_REUSED };
+        }
+        return { index, replayed: true, ...first };
+      }
+      if (this.#requests.isExpired(requestId, timestampMs)) {
+        this.#requests.advance(index, 0);
+        return { index, replayed: false, ok: false, ...EXPIRED };
+      }
+    }
+    const { refusal } = envelope;
+    const prepared = refusal === undefined ? command.prepare(index) : refusedCommand(refusal);
+    const { outcome, effects } = prepared;
+    // Effects may be as long as the maximum string length, and then need a row of their own.
+    if (this.#pending.chars + effects.length > ROW_CHARS_MAX) this.flushRow();
+    const { level = 0 } = this.#rules;
+    const hasChecksum = outcome.ok && requestId !== "" && isFeatureEnabled("requestSums", level);
+    const request = hasChecksum ? requestChecksum(envelope) : undefined;
+    this.#pending.add(envelope, index, storedOutcomeJson(prepared, request), effects);
+    if (outcome.ok) prepared.commit(this.#digest);
+    if (this.#pending.chars > ROW_CHARS_MAX) this.flushRow();
+    this.#requests.advance(index, timestampMs);
+    if (requestId !== "") this.#requests.remember(requestId, index);
+    if (outcome.ok) return { index, replayed: false, ok: true, value: outcome.value };
+    return { index, replayed: false, ok: false, code: outcome.code, message: outcome.message };
+  }
+
+  #cachedOutcome(index: number): StoredOutcome {
+    const found = this.#findApplied(index);
+    invariant(found !== undefined, "a cached request has an applied row");
+    return found.outcome();
+  }
+
+  /** Loads the stored record of a command; undefined if the entry is no command or has expired. */
+  #findApplied(
+    index: number,
+  ): { readonly requestId: string; outcome(): StoredOutcome } | undefined {
+    if (this.#pending.firstIndex <= index) this.flushRow();
+    const row = this.#rows.appliedRow(index);
+    if (row === undefined) return undefined;
+    const requests: (number | string)[] = JSON.parse(row.requests);
+    let at = 0;
+    while (at * 3 < requests.length && requests[at * 3] !== index) at += 1;
+    if (at * 3 >= requests.length) return undefined;
+    return {
+      requestId: requests[at * 3 + 2] as string,
+      outcome: () => (JSON.parse(row.results) as StoredOutcome[])[at] as StoredOutcome,
+    };
+  }
+
+  /** Writes the buffered results of small batches as one applied row. */
+  flushRow(): void {
+    const row = this.#pending.take();
+    if (row !== undefined) this.#rows.appendApplied(row);
+  }
+}
+
+/** @returns undefined if a command cannot yield, or the batch exceeds the slicing limits */
+function toSliced(
+  parsed: readonly ParsedEntry<ParsedCommand>[],
+): ParsedEntry<SlicedCommand>[] | undefined {
+  const sliced: ParsedEntry<SlicedCommand>[] = [];
+  let [steps, bytes] = [0, 0];
+  for (const { envelope, command: whole } of parsed) {
+    const command = whole.sliced?.();
+    if (command === undefined) return undefined;
+    steps += command.cost;
+    bytes += envelope.data.length;
+    sliced.push({ envelope, command });
+  }
+  return steps <= SLICED_COST_MAX && bytes <= SLICED_BYTES_MAX ? sliced : undefined;
+}
+
+/**
+ * Whether a `level` entry is last and embeds no command. Otherwise commands would have to be
+ * decoded at the new level before it is applied.
+ */
+function isTrailingBareLevel(level: Entry, entries: readonly Entry[]): boolean {
+  return level === entries.at(-1) && decodeLevel(level.payload)?.command === undefined;
+}
+
+const EXPIRED: Refusal = {
+  code: "CONFLICT",
+  message:
+    "request id expired: it was made before the oldest request that is remembered, so whether it was applied is not known; look before you write again with a new id",
+};
+
+/** @returns a `StoredOutcome` as JSON */
+function storedOutcomeJson({ outcome, valueText }: Prepared, request: number | undefined): string {
+  const end = request === undefined ? "}" : `,"request":${request}}`;
+  if (valueText !== undefined) return `{"ok":true,"value":${valueText}${end}`;
+  return `${JSON.stringify(outcome).slice(0, -1)}${end}`;
+}
+
+/** Accumulates the applied commands of a batch as JSON, so that they cost one insert. */
+class RowBuilder {
+  #requests = "";
+  #results = "";
+  #effects = "";
+  count = 0;
+  firstIndex = Number.POSITIVE_INFINITY;
+  #lastIndex = 0;
+  chars = 0;
+
+  add(envelope: Envelope, index: number, outcome: string, effects: string): void {
+    const { requestId, timestampMs } = envelope;
+    if (this.count === 0) this.firstIndex = index;
+    this.#lastIndex = index;
+    const before = this.count === 0 ? "[" : ",";
+    this.#requests += `${before}${index},${timestampMs},${quoted(requestId)}`;
+    this.#results += before + outcome;
+    this.#effects += before + effects;
+    this.count += 1;
+    this.chars += effects.length;
+  }
+
+  take(): AppliedRow | undefined {
+    if (this.count === 0) return undefined;
+    const row = {
+      firstIndex: this.firstIndex,
+      lastIndex: this.#lastIndex,
+      requests: `${this.#requests}]`,
+      results: `${this.#results}]`,
+      effects: `${this.#effects}]`,
+    };
+    this.#requests = "";
+    this.#results = "";
+    this.#effects = "";
+    this.firstIndex = Number.POSITIVE_INFINITY;
+    this.count = 0;
+    this.chars = 0;
+    return row;
+  }
+}
+
+function* requestsOf(rows: Iterable<AppliedRow>) {
+  for (const row of rows) {
+    const flat: (number | string)[] = JSON.parse(row.requests);
+    for (let i = 0; i + 2 < flat.length; i += 3) {
+      yield {
+        index: flat[i] as number,
+        timestampMs: flat[i + 1] as number,
+        requestId: flat[i + 2] as string,
+      };
+    }
+  }
+}
+
+/** Validates and brands a stored index and term. */
+export function toPosition(index: number, term: number): Position {
+  return { index: toLogIndex(index), term: toTerm(term) };
+}

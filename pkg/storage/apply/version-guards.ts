@@ -1,0 +1,62 @@
+import { CommandType } from "../../replication/command.js";
+import type { VersionGuard, VersionGuards } from "../../replication/ports/index.js";
+import type { OperationResult } from "../graph/graph.js";
+import { decodeEnvelope } from "./envelope.js";
+
+/** The fields of a graph operation or row step that carry version preconditions. */
+interface GuardedStep {
+  readonly op?: unknown;
+  readonly id?: unknown;
+  readonly space?: unknown;
+  readonly key?: unknown;
+  readonly if?: { version?: unknown } | null;
+  version?: unknown;
+}
+
+/** The version guards of graph operations and of SQL rows. */
+export const VERSION_GUARDS: VersionGuards = {
+  rewrite(payload, versionOf) {
+    const { type, data, refusal } = decodeEnvelope(payload);
+    const isGuarded = type === CommandType.batchWrite || type === CommandType.rows;
+    const command = isGuarded && refusal === undefined ? parse(data) : undefined;
+    const steps = command?.ops ?? command?.rows;
+    if (!Array.isArray(steps)) return payload;
+    const changed = steps.filter((step) => rewriteStep(step ?? {}, versionOf));
+    if (changed.length === 0) return payload;
+    const envelope = JSON.parse(Buffer.from(payload).toString("utf8"));
+    const rewritten = Buffer.from(JSON.stringify(command)).toString("base64");
+    // Preserve the bytes of the other fields: a standby re-encodes its copy of the entry from them.
+    const text = Buffer.from(payload).toString("utf8");
+    return Buffer.from(text.replace(`"${envelope.Data}"`, () => `"${rewritten}"`));
+  },
+
+  unchanged(result) {
+    const results = (Array.isArray(result) ? result : []) as readonly Partial<OperationResult>[];
+    // Of several operations on one record, the last has its final version.
+    const last = new Map(results.map((one) => [keyOf(one ?? {}), one]));
+    const kept = [...last].filter(([, one]) => one?.outcome === "unchanged" && one.version);
+    return Object.fromEntries(kept.map(([key, { version }]) => [key, version as number]));
+  },
+};
+
+/** A command that cannot be parsed has no guards; the state machine refuses it. */
+function parse(data: Buffer): { readonly ops?: unknown; readonly rows?: unknown } | undefined {
+  try {
+    return JSON.parse(data.toString("utf8")) ?? undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/** @returns whether the version in the step's guard was changed */
+function rewriteStep(step: GuardedStep, versionOf: (guard: VersionGuard) => number): boolean {
+  const guard = step.if ?? step;
+  const { version } = guard;
+  if (typeof version !== "number") return false;
+  guard.version = versionOf({ version, key: guard === step ? null : keyOf(step) });
+  return guard.version !== version;
+}
+
+function keyOf({ op, id, space, key }: GuardedStep): string {
+  return op === undefined ? `row ${space} ${key}` : `${String(op).split("_").at(-1)} ${id}`;
+}

@@ -1,0 +1,45 @@
+import { LEVEL_NEWEST } from "../apply/format-level.js";
+import { decodeCommand } from "./commands.js";
+import type { Operation } from "./graph.js";
+
+/** The request id of a command and the keys of the entities that it writes. */
+export interface CommandKeys {
+  /** Empty if the command has none. */
+  readonly requestId: string;
+  /** In operation order. Edges removed by a detaching delete are not listed. */
+  readonly keys: readonly string[];
+}
+
+/** @returns no keys for a payload that would be refused */
+export function keysOfCommand(payload: Uint8Array): CommandKeys {
+  const { requestId, operations } = decodeCommand(payload, LEVEL_NEWEST);
+  return { requestId, keys: operations.flatMap((operation) => keyOf(operation) ?? []) };
+}
+
+/** The record key of a node, as used by `ComparableContent`. */
+export function nodeKey(id: string): string {
+  return `n:${id}`;
+}
+
+export function edgeKey(id: string): string {
+  return `e:${id}`;
+}
+
+function keyOf(operation: Operation): string | undefined {
+  switch (operation.op) {
+    case "put_node":
+    case "patch_node":
+    case "delete_node":
+    case "increment_node":
+    case "touch_node":
+      return nodeKey(operation.id);
+    case "put_edge":
+    case "patch_edge":
+    case "delete_edge":
+    case "increment_edge":
+    case "touch_edge":
+      return edgeKey(operation.id);
+    default:
+      return undefined;
+  }
+}

@@ -1,0 +1,187 @@
+import { edgeKey, nodeKey } from "./command-keys.js";
+import type { CheckEdges, CheckNodes } from "./graph.js";
+import { type EdgeRecord, type IndexRecord, indexId, type NodeRecord } from "./records.js";
+
+/** The reads that applying a command needs. */
+export interface GraphView {
+  node(id: string): NodeRecord | undefined;
+  edge(id: string): EdgeRecord | undefined;
+  /**
+   * Up to `limit` distinct edges incident to the node, ordered by id.
+   * @param charsMax - stop after the edge that takes the total size above this many characters
+   */
+  edgesOf(nodeId: string, limit: number, charsMax?: number): readonly EdgeRecord[];
+  index(label: string, property: string): IndexRecord | undefined;
+  /** The index records that encode a `SchemaDefinition`. */
+  definitions(): readonly IndexRecord[];
+  /** Up to `limit` ids of nodes with this key in the definition's index, in ascending order. */
+  nodesWithKey(definition: IndexRecord, key: string, limit: number): readonly string[];
+  /** True if an existing index proves that all nodes satisfy a new constraint, saving a scan. */
+  isProvenByIndex(constraint: IndexRecord): boolean;
+  /** Nodes with the label and an id greater than `after`, ordered by id. */
+  nodesWithLabel(label: string, after: string, limit: number): readonly NodeRecord[];
+  /**
+   * Versions of up to `limit` nodes that match a `check`.
+   * @returns undefined if there is no index and more than `limit` nodes would have to be scanned
+   */
+  checkedNodes(check: CheckNodes, limit: number): readonly number[] | undefined;
+  /** Versions of up to `limit` edges that match a `check`. */
+  checkedEdges(check: CheckEdges, limit: number): readonly number[];
+}
+
+/** Before and after images of a record; undefined means that it does not exist. */
+export interface Change<R> {
+  readonly before: R | undefined;
+  after: R | undefined;
+}
+
+const NONE: ReadonlyMap<string, never> = new Map<string, never>();
+
+/**
+ * The uncommitted changes of one command, overlaid on the store. A failed command discards its
+ * write set and needs no rollback.
+ */
+export class WriteSet implements Pick<GraphView, "node" | "edge" | "edgesOf" | "index"> {
+  /** The state before the command. `before` reads the same state, with cached before images. */
+  readonly base: GraphView;
+  readonly nodes = new Map<string, Change<NodeRecord>>();
+  // Allocated lazily, because most commands change only one node.
+  #edges: Map<string, Change<EdgeRecord>> | undefined;
+  #indexes: Map<string, Change<IndexRecord>> | undefined;
+  #increments: Map<string, Map<string, number>> | undefined;
+  /** Size of all before and after images, in characters. */
+  chars = 0;
+  /** Ids of changed edges, by their old and new endpoints. */
+  #edgesByNode: Map<string, Set<string>> | undefined;
+
+  constructor(base: GraphView) {
+    this.base = base;
+  }
+
+  get edges(): ReadonlyMap<string, Change<EdgeRecord>> {
+    return this.#edges ?? NONE;
+  }
+
+  get indexes(): ReadonlyMap<string, Change<IndexRecord>> {
+    return this.#indexes ?? NONE;
+  }
+
+  /** Total increments, by entity key and property. */
+  get increments(): ReadonlyMap<string, Map<string, number>> {
+    return this.#increments ?? NONE;
+  }
+
+  /** The state before the command, served from before images where possible. */
+  get before(): Pick<GraphView, "node" | "edge"> {
+    return {
+      node: (id) => (this.nodes.has(id) ? this.nodes.get(id)?.before : this.base.node(id)),
+      edge: (id) => (this.edges.has(id) ? this.edges.get(id)?.before : this.base.edge(id)),
+    };
+  }
+
+  node(id: string): NodeRecord | undefined {
+    const change = this.nodes.get(id);
+    return change === undefined ? this.base.node(id) : change.after;
+  }
+
+  edge(id: string): EdgeRecord | undefined {
+    const change = this.edges.get(id);
+    return change === undefined ? this.base.edge(id) : change.after;
+  }
+
+  index(label: string, property: string): IndexRecord | undefined {
+    const change = this.indexes.get(indexId({ label, property }));
+    return change === undefined ? this.base.index(label, property) : change.after;
+  }
+
+  edgesOf(nodeId: string, limit: number, charsMax?: number): readonly EdgeRecord[] {
+    const changedEdges = this.#edgesByNode?.get(nodeId);
+    const hidden = changedEdges?.size ?? 0;
+    const found = this.base
+      .edgesOf(nodeId, limit + hidden, charsMax)
+      .filter((edge) => !this.edges.has(edge.id));
+    for (const id of changedEdges ?? []) {
+      const edge = this.edges.get(id)?.after;
+      if (edge !== undefined && (edge.from === nodeId || edge.to === nodeId)) found.push(edge);
+    }
+    return found.slice(0, limit);
+  }
+
+  /** @param known - the result of `node(id)` just before this call */
+  setNode(id: string, known: NodeRecord | undefined, after: NodeRecord | undefined): void {
+    this.chars += set(this.nodes, id, known, after, nodeChars);
+    if (after === undefined) this.#increments?.delete(nodeKey(id));
+  }
+
+  setEdge(id: string, known: EdgeRecord | undefined, after: EdgeRecord | undefined): void {
+    this.#edges ??= new Map();
+    this.chars += set(this.#edges, id, known, after, edgeChars);
+    if (after === undefined) this.#increments?.delete(edgeKey(id));
+    for (const edge of [known, after]) {
+      if (edge === undefined) continue;
+      this.#touch(edge.from, id);
+      this.#touch(edge.to, id);
+    }
+  }
+
+  addIncrement(key: string, property: string, by: number): void {
+    const sums = this.increments.get(key) ?? new Map<string, number>();
+    this.#increments ??= new Map();
+    this.#increments.set(key, sums.set(property, (sums.get(property) ?? 0) + by));
+  }
+
+  setIndex(known: IndexRecord | undefined, after: IndexRecord | undefined): void {
+    const index = after ?? known;
+    this.#indexes ??= new Map();
+    if (index !== undefined) set(this.#indexes, indexId(index), known, after, () => 0);
+  }
+
+  #touch(nodeId: string, edgeId: string): void {
+    this.#edgesByNode ??= new Map();
+    const ids = this.#edgesByNode.get(nodeId);
+    if (ids === undefined) this.#edgesByNode.set(nodeId, new Set([edgeId]));
+    else ids.add(edgeId);
+  }
+}
+
+/** @returns the growth of the write set, in characters */
+function set<R>(
+  changes: Map<string, Change<R>>,
+  id: string,
+  known: R | undefined,
+  after: R | undefined,
+  charsOf: (record: R) => number,
+): number {
+  const size = (record: R | undefined) => (record === undefined ? 0 : charsOf(record));
+  const change = changes.get(id);
+  if (change === undefined) {
+    changes.set(id, { before: known, after });
+    return RECORD_OVERHEAD_CHARS + size(known) + size(after);
+  }
+  const grown = size(after) - size(change.after);
+  change.after = after;
+  return grown;
+}
+
+/** Upper bound of the characters that an effect adds to a record's content. */
+const RECORD_OVERHEAD_CHARS = 150;
+
+function nodeChars({ id, labels, properties }: NodeRecord): number {
+  return id.length + labels.length + properties.length;
+}
+
+/** Takes edges up to and including the one that brings their total size above `charsMax`. */
+export function upToChars(edges: Iterable<EdgeRecord>, charsMax: number): readonly EdgeRecord[] {
+  const taken: EdgeRecord[] = [];
+  let chars = 0;
+  for (const edge of edges) {
+    taken.push(edge);
+    chars += edgeChars(edge);
+    if (chars > charsMax) break;
+  }
+  return taken;
+}
+
+function edgeChars({ id, from, to, type, properties }: EdgeRecord): number {
+  return id.length + from.length + to.length + type.length + properties.length;
+}

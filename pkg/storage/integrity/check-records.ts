@@ -1,0 +1,60 @@
+import { isCorruption } from "./corruption.js";
+import { type ContentSource, ContentTotals, type Pause } from "./inspect-content.js";
+
+/** Maximum number of corrupt record keys that a check reports. */
+export const CORRUPT_KEYS_MAX = 100;
+
+/** The findings of an integrity check in progress; see `ContentCheck`. */
+export interface Findings {
+  things: number;
+  readonly damaged: string[];
+  damagedCount: number;
+  lookUps: number;
+  readonly other: string[];
+}
+
+export function noFindings(): Findings {
+  return { things: 0, damaged: [], damagedCount: 0, lookUps: 0, other: [] };
+}
+
+/**
+ * Verifies every record against its stored hash and its index entries.
+ * @returns the recomputed digest shards
+ */
+export async function checkRecords<R>(
+  source: ContentSource<R>,
+  found: Findings,
+  pause: Pause,
+): Promise<readonly number[]> {
+  const totals = new ContentTotals();
+  const { keyOf, hashOf, storedHashOf: keptHashOf } = source.shape;
+  try {
+    for (const slice of source.records()) {
+      for (const record of slice) {
+        const [key, hash] = [keyOf(record), hashOf(record)];
+        totals.add(key, hash);
+        found.things += 1;
+        if (hash !== keptHashOf(record)) {
+          found.damagedCount += 1;
+          if (found.damaged.length < CORRUPT_KEYS_MAX) found.damaged.push(key);
+        } else if (source.isFindable?.(record) === false) found.lookUps += 1;
+      }
+      await pause();
+    }
+    const isValid = found.damagedCount === 0 && found.lookUps === 0;
+    for (const orphans of (isValid && source.orphanedEntries?.()) || []) {
+      found.lookUps += orphans;
+      await pause();
+    }
+  } catch (error) {
+    recordCorruption(error, found);
+  }
+  return totals.result().sums;
+}
+
+/** Records a corruption error as a finding. Rethrows any other error. */
+export function recordCorruption(error: unknown, found: Findings): void {
+  if (!isCorruption(error)) throw error;
+  const message = error instanceof Error ? error.message : String(error);
+  if (!found.other.includes(message)) found.other.push(message);
+}

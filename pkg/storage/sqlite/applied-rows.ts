@@ -1,0 +1,232 @@
+import { crc32 } from "node:zlib";
+import type { LogIndex, Position } from "../../base/index.js";
+import type { AppliedRow, AppliedRows } from "../apply/state-engine.js";
+import type { Change, Effect } from "../graph/graph.js";
+import { checkAfter, checkLimit, toChanges } from "../graph/queries.js";
+import { corruptionError, guardRead } from "../integrity/corruption.js";
+import type { Connection, Statement } from "./connection.js";
+import { readState } from "./schema.js";
+
+const COLUMNS =
+  'first_index AS "firstIndex", last_index AS "lastIndex", requests, results, effects';
+
+/** The `applied` table: request ids, results and effects of applied commands, for any model. */
+export class SqliteRows implements AppliedRows {
+  readonly #connection: Connection;
+  readonly #append: Statement;
+  readonly #covering: Statement;
+  readonly #drop: Statement;
+  readonly #newest: Statement;
+  /**
+   * Last index of the newest row. Tracked separately, so that a lost tail of the table is detected.
+   */
+  #lastRow = 0;
+
+  constructor(connection: Connection) {
+    this.#connection = connection;
+    this.#append = connection.prepare("INSERT INTO applied VALUES (?, ?, ?, ?, ?)");
+    this.#covering = connection.prepare(
+      `SELECT ${COLUMNS} FROM applied WHERE last_index >= ? ORDER BY last_index LIMIT 1`,
+    );
+    this.#newest = connection.prepare("SELECT max(last_index) FROM applied").pluck();
+    this.#drop = connection.prepare("DELETE FROM applied WHERE last_index <= ?");
+  }
+
+  get lastRow(): number {
+    return this.#lastRow;
+  }
+
+  /** @param lastRow - from the committed engine state; undefined if an older version wrote it */
+  reload(lastRow: number | undefined): void {
+    this.#lastRow = lastRow ?? (this.#newest.get() as number | null) ?? 0;
+  }
+
+  appendApplied({ lastIndex, firstIndex, requests, results, effects }: AppliedRow): void {
+    const sealed = seal({ requests, results, effects }, this.#lastRow);
+    this.#append.run(lastIndex, firstIndex, sealed, results, effects);
+    this.#lastRow = lastIndex;
+  }
+
+  appliedRow(index: number): AppliedRow | undefined {
+    const row = this.#covering.get(index) as AppliedRow | undefined;
+    return row && verifyAppliedRow(row);
+  }
+
+  /** Rows that end after the index, oldest first, with request ids only. */
+  *requestRows(above: number): Iterable<AppliedRow> {
+    const rows = this.#connection
+      .prepare(
+        `SELECT first_index AS "firstIndex", last_index AS "lastIndex", requests, '' AS results,
+         '' AS effects FROM applied WHERE last_index > ? ORDER BY last_index`,
+      )
+      .iterate(above) as IterableIterator<AppliedRow>;
+    for (const row of rows) yield verifyRequests(row);
+  }
+
+  dropApplied(upTo: number): void {
+    this.#drop.run(upTo);
+  }
+}
+
+const SLICE_ROWS_MAX = 17;
+
+/**
+ * Scans all rows in slices, verifying their checksums and their links to the previous row.
+ * @throws StateMachineError `STORAGE_DAMAGED`
+ */
+export function* checkedRows(
+  connection: Connection,
+  { floor, lastRow }: RetainedRange,
+): Iterable<readonly AppliedRow[]> {
+  const slice = connection.prepare(
+    `SELECT ${COLUMNS} FROM applied WHERE last_index >= ? ORDER BY last_index LIMIT ${SLICE_ROWS_MAX}`,
+  );
+  // Slices overlap by one row, so that a row lost between two slices is detected.
+  let from = -1;
+  for (;;) {
+    const rows = slice.all(from) as AppliedRow[];
+    const isEnd = rows.length < SLICE_ROWS_MAX;
+    const retained = { floor: Math.max(floor, from), lastRow: isEnd ? lastRow : undefined };
+    const verified = [...verifyRows(rows, retained)];
+    yield verified;
+    if (isEnd) return;
+    from = verified.at(-1)?.lastIndex ?? from;
+  }
+}
+
+/** The first row that ends after the index, unverified. */
+export function nextRow(connection: Connection, after: number): AppliedRow | undefined {
+  return connection
+    .prepare(`SELECT ${COLUMNS} FROM applied WHERE last_index > ? ORDER BY last_index LIMIT 1`)
+    .get(after) as AppliedRow | undefined;
+}
+
+/**
+ * Reads the committed change stream in one read transaction.
+ * @throws ReplicationError `COMPACTED`
+ */
+export function readChanges<E = Effect>(
+  connection: Connection,
+  rememberedRequestsMax: number,
+  after: LogIndex | Position,
+  limit: number,
+): Change<E>[] {
+  checkLimit(limit);
+  const read = connection.transaction(() => {
+    const state = readState(connection);
+    const index = checkAfter(after, state, rememberedRequestsMax);
+    const rows = connection
+      .prepare(`SELECT ${COLUMNS} FROM applied WHERE last_index > ? ORDER BY last_index`)
+      .iterate(index);
+    const retained = { floor: index, lastRow: state?.lastRow };
+    const verified = verifyRows(rows as IterableIterator<AppliedRow>, retained);
+    return toChanges<E>(verified, index, limit, state);
+  });
+  return guardRead(read);
+}
+
+/**
+ * The trailer of a row: two checksums and the last index of the previous row. It is appended to the
+ * `requests` array, where readers consume complete triples only. So it needs no extra column, and
+ * versions without checksums ignore it.
+ */
+const SEAL = /,"=([0-9a-f]{8}):([0-9a-f]{8}):(\d+)"\]$/;
+
+type RowTexts = Pick<AppliedRow, "requests" | "results" | "effects">;
+
+function seal({ requests, results, effects }: RowTexts, before: number): string {
+  const sums = `${hex(crc32(requests, before))}:${hex(crc32(effects, crc32(results)))}`;
+  return `${requests.slice(0, -1)},"=${sums}:${before}"]`;
+}
+
+function hex(sum: number): string {
+  return sum.toString(16).padStart(8, "0");
+}
+
+/** Verifies `requests`. A row from a version without checksums is only checked for valid JSON. */
+function verifyRequests<R extends AppliedRow>(row: R): R {
+  const found = SEAL.exec(row.requests);
+  if (found === null) {
+    const items: readonly unknown[] = parsed(row, row.requests);
+    if (items.length % 3 !== 0) throw corruptRowError(row);
+    return row;
+  }
+  const requests = `${row.requests.slice(0, found.index)}]`;
+  if (found[1] !== hex(crc32(requests, Number(found[3])))) throw corruptRowError(row);
+  return row;
+}
+
+/** @throws StateMachineError `STORAGE_DAMAGED` if the row does not match its checksums */
+export function verifyAppliedRow(row: AppliedRow): AppliedRow {
+  const found = SEAL.exec(verifyRequests(row).requests);
+  if (found === null) {
+    parsed(row, row.results);
+    parsed(row, row.effects);
+  } else if (found[2] !== hex(crc32(row.effects, crc32(row.results)))) throw corruptRowError(row);
+  return row;
+}
+
+export function isValidRow(row: AppliedRow): boolean {
+  try {
+    verifyAppliedRow(row);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+/** Whether the row has checksums and matches them. */
+export function matchesChecksums(row: AppliedRow): boolean {
+  return SEAL.test(row.requests) && isValidRow(row);
+}
+
+function parsed(row: AppliedRow, text: string) {
+  try {
+    return JSON.parse(text);
+  } catch {
+    throw corruptRowError(row);
+  }
+}
+
+export function areRowsValid(connection: Connection, retained: RetainedRange): boolean {
+  try {
+    for (const _ of checkedRows(connection, retained));
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+/** The range of applied rows that must exist. */
+interface RetainedRange {
+  /** Rows that end at or before this index may have been pruned. */
+  readonly floor: number;
+  /** Last index of the newest row; undefined if unknown. */
+  readonly lastRow: number | undefined;
+}
+
+/**
+ * @throws StateMachineError `STORAGE_DAMAGED` for a corrupt row, or a missing one at any position
+ */
+function* verifyRows(rows: Iterable<AppliedRow>, { floor, lastRow = 0 }: RetainedRange) {
+  let last: number | undefined;
+  for (const row of rows) {
+    const seal = SEAL.exec(verifyAppliedRow(row).requests)?.[3];
+    const before = seal === undefined ? undefined : Number(seal);
+    if (last !== undefined && row.firstIndex <= last) throw corruptRowError(row);
+    if (before !== undefined && (last === undefined ? before > floor : before !== last)) {
+      throw missingRowsError(last ?? floor, before);
+    }
+    last = row.lastIndex;
+    yield row;
+  }
+  if ((last ?? floor) < lastRow) throw missingRowsError(last ?? floor, lastRow);
+}
+
+function missingRowsError(after: number, upTo: number) {
+  return corruptionError(`the record of entries ${after + 1} to ${upTo}`);
+}
+
+function corruptRowError({ firstIndex, lastIndex }: AppliedRow) {
+  return corruptionError(`the record of entries ${firstIndex} to ${lastIndex}`);
+}

@@ -1,0 +1,436 @@
+import { crc32 } from "node:zlib";
+import { compareUtf8 } from "../../../base/index.js";
+import { isFeatureEnabled } from "../../apply/format-level.js";
+import type { IndexRecord, NodeRecord } from "../../graph/records.js";
+import { entryKey } from "../../index/definitions.js";
+import { rangeKey } from "../../index/range-key.js";
+import { type Connection, limitedBy, type Statement } from "../connection.js";
+import type { BackgroundWork } from "../model.js";
+
+export interface BackfillSizes {
+  /** Nodes or entries processed per backfill step. A write waits for at most one step. */
+  readonly step: number;
+  /**
+   * Entries that are collected and sorted before insertion. Inserted in node order, each entry
+   * would dirty a different page.
+   */
+  readonly batch: number;
+}
+
+/** Maximum characters of properties that one step reads. */
+const STEP_CHARS = 1024 * 1024;
+
+const SIZES: BackfillSizes = { step: 500, batch: 50_000 };
+
+export interface StoredIndex extends IndexRecord {
+  readonly id: number;
+}
+
+/**
+ * One of an index's two entry sets. Equality entries are stored under the index id, and ordered
+ * entries for range scans under the negated id.
+ */
+interface EntrySet extends Pick<IndexRecord, "label" | "property"> {
+  readonly id: number;
+}
+
+/**
+ * Backfill progress by entry set id: the last indexed node id, or null when complete. An unlisted
+ * equality set is complete; an unlisted ordered set does not exist.
+ */
+type BackfillCursors = ReadonlyMap<number, string | null>;
+
+function keyOf(set: EntrySet, properties: Properties): string | Buffer | undefined {
+  return set.id > 0 ? entryKey(set, properties) : rangeKey(set, properties);
+}
+
+interface Batch {
+  readonly set: EntrySet;
+  /** The last node id scanned; undefined once the label is exhausted. */
+  end: string | undefined;
+  /** Entries as key, NUL, node id. Keys contain no NUL: ordered keys are hex-encoded. */
+  readonly found: string[];
+  /** Entries of `found` inserted so far. Scanning continues only while this is 0. */
+  written: number;
+  /** Nodes modified since they were scanned, which must be indexed again. */
+  readonly changed: Set<string>;
+}
+
+/**
+ * Maintains the entries of all property indexes. A new index on a large label is backfilled
+ * incrementally between writes, in node id order. Entries of a dropped index are deleted
+ * incrementally too.
+ */
+export class IndexEntries implements BackgroundWork {
+  readonly #connection: Connection;
+  readonly #sizes: BackfillSizes;
+  readonly #statements = new Map<string, Statement>();
+  #sets: readonly EntrySet[] = [];
+  readonly #cursors = new Map<number, string | null>();
+  #isSaved = true;
+  /** Ids of dropped entry sets whose entries have yet to be deleted. */
+  #droppedIds: number[] = [];
+  #batch: Batch | undefined;
+
+  constructor(connection: Connection, sizes = SIZES) {
+    this.#connection = connection;
+    this.#sizes = sizes;
+  }
+
+  get isPending(): boolean {
+    return this.#droppedIds.length > 0 || this.#sets.some((set) => !this.isFilled(set));
+  }
+
+  /** Reloads the in-memory state from the database. */
+  reload(indexes: readonly StoredIndex[]): void {
+    this.#batch = undefined;
+    this.#cursors.clear();
+    const fills = new IndexList(this.#connection).fills();
+    for (const { id } of indexes) {
+      for (const set of [id, -id]) {
+        const after = fills === undefined ? "" : fills.get(set);
+        if (after !== undefined) this.#cursors.set(set, after);
+      }
+    }
+    this.#sets = indexes.flatMap((index) =>
+      this.#cursors.has(-index.id) ? [index, orderedSet(index)] : [index],
+    );
+    const known = new Set(this.#sets.map(({ id }) => id));
+    this.#droppedIds = this.#ids().filter((id) => !known.has(id));
+    this.#isSaved = fills !== undefined;
+  }
+
+  /** Persists the backfill progress. Call before each commit. */
+  save(): void {
+    if (this.#isSaved) return;
+    this.#prepared("INSERT OR REPLACE INTO meta VALUES (?, ?)").run(
+      KEY,
+      encodeCursors(this.#cursors),
+    );
+    this.#isSaved = true;
+  }
+
+  /** An id above all current and dropped ones, so that leftover entries cannot join a new index. */
+  newId(): number {
+    const ids = [...this.#sets.map(({ id }) => id), ...this.#droppedIds];
+    return Math.max(0, ...ids.map(Math.abs)) + 1;
+  }
+
+  isFilled({ id }: EntrySet): boolean {
+    return (this.#cursors.get(id) ?? null) === null;
+  }
+
+  /** Whether any index lacks its ordered entry set. */
+  get lacksOrderedSets(): boolean {
+    return this.#sets.some(({ id }) => id > 0 && !this.#cursors.has(-id));
+  }
+
+  addOrderedSets(): void {
+    for (const index of this.#sets) {
+      if (index.id < 0 || this.#cursors.has(-index.id)) continue;
+      const set = orderedSet(index);
+      this.#sets = [...this.#sets, set];
+      this.#setCursor(set.id, "");
+      if (this.#isSmall(set)) this.complete(set);
+    }
+  }
+
+  /** Whether two nodes have the same key. */
+  hasDuplicates({ id }: StoredIndex): boolean {
+    const sql = `SELECT 1 FROM index_entries WHERE index_id = ?
+                 GROUP BY value_key HAVING count(*) > 1 LIMIT 1`;
+    return this.#prepared(sql).get(id) !== undefined;
+  }
+
+  /** Whether every node of the label has a key. */
+  coversLabel({ id, label }: StoredIndex): boolean {
+    const sql = `SELECT (SELECT count(*) FROM index_entries WHERE index_id = ?)
+                      = (SELECT count(*) FROM node_labels WHERE label = ?)`;
+    return this.#prepared(sql).pluck().get(id, label) === 1;
+  }
+
+  /** @param isGradual - backfill in the background through `step`, unless the label is small */
+  add(index: StoredIndex, isGradual: boolean): void {
+    this.#sets = [...this.#sets, index];
+    this.#setCursor(index.id, "");
+    if (!isGradual || this.#isSmall(index)) this.complete(index);
+    // Immediately, or the index would be reported online before range scans can use it.
+    if (isGradual) this.addOrderedSets();
+  }
+
+  /** Transfers the entries of one index to the index that replaces it. */
+  rename(before: StoredIndex, after: StoredIndex): void {
+    this.#sets = this.#sets.map((set) => {
+      if (Math.abs(set.id) !== before.id) return set;
+      return set.id > 0 ? after : orderedSet(after);
+    });
+    this.#batch = undefined;
+  }
+
+  /** @param isGradual - delete the entries in the background through `step` */
+  drop(index: StoredIndex, isGradual: boolean): void {
+    const dropped = this.#sets.filter(({ id }) => Math.abs(id) === index.id);
+    this.#sets = this.#sets.filter((set) => !dropped.includes(set));
+    this.#batch = undefined;
+    for (const { id } of dropped) {
+      this.#cursors.delete(id);
+      if (isGradual) this.#droppedIds.push(id);
+      else this.#prepared("DELETE FROM index_entries WHERE index_id = ?").run(id);
+    }
+    this.#isSaved = false;
+  }
+
+  /** Finishes the backfill synchronously. */
+  complete(set: EntrySet): void {
+    if (this.#batch?.set.id !== set.id) this.#batch = undefined;
+    while (!this.isFilled(set)) this.#backfillStep(set);
+  }
+
+  /** Rebuilds all entries from the nodes. */
+  rebuild(): void {
+    this.#connection.exec("DELETE FROM index_entries");
+    this.#droppedIds = [];
+    this.#batch = undefined;
+    for (const set of this.#sets) {
+      this.#setCursor(set.id, "");
+      this.complete(set);
+    }
+    this.save();
+  }
+
+  step(): void {
+    const set = this.#batch?.set ?? this.#sets.find((one) => !this.isFilled(one));
+    if (set !== undefined) this.#backfillStep(set);
+    else this.#deleteDroppedEntries();
+  }
+
+  change(id: string, before: NodeRecord | undefined, after: NodeRecord | undefined): void {
+    if (this.#sets.length === 0) return;
+    const [old, now] = [parsed(before), parsed(after)];
+    for (const set of this.#sets) {
+      const key = old?.labels.includes(set.label) ? keyOf(set, old.properties) : undefined;
+      const next = now?.labels.includes(set.label) ? keyOf(set, now.properties) : undefined;
+      const filledTo = this.#cursors.get(set.id) ?? null;
+      const isCovered = filledTo === null || compareUtf8(id, filledTo) <= 0;
+      if (isCovered && isSameKey(key, next)) continue;
+      // Also beyond the backfill cursor: a step before the last restart may have inserted an entry.
+      this.#remove(set, id, key);
+      if (isCovered) this.#insert(set, id, next);
+      else if (this.#batch?.set.id === set.id) {
+        const { end, changed } = this.#batch;
+        if (end === undefined || compareUtf8(id, end) <= 0) changed.add(id);
+      }
+    }
+  }
+
+  #backfillStep(set: EntrySet): void {
+    const end = this.#cursors.get(set.id) as string;
+    this.#batch ??= { set, end, found: [], written: 0, changed: new Set() };
+    const batch = this.#batch;
+    if (batch.end !== undefined && batch.written === 0 && batch.found.length < this.#sizes.batch) {
+      this.#scanNodes(batch, batch.end);
+    } else if (batch.written < batch.found.length) this.#insertEntries(batch);
+    else if (batch.changed.size > 0) this.#catchUp(batch);
+    else {
+      this.#setCursor(set.id, batch.end ?? null);
+      this.#batch = undefined;
+    }
+  }
+
+  #scanNodes(batch: Batch, after: string): void {
+    const nodes = this.#prepared(
+      `SELECT n.id, n.properties FROM node_labels l JOIN nodes n ON n.id = l.node_id
+       WHERE l.label = ? AND l.node_id > ? ORDER BY l.node_id`,
+    ).iterate(batch.set.label, after) as Iterable<Pick<NodeRecord, "id" | "properties">>;
+    let [count, chars] = [0, 0];
+    batch.end = undefined;
+    for (const { id, properties } of nodes) {
+      const key = keyOf(batch.set, JSON.parse(properties));
+      if (typeof key === "string") batch.found.push(`${key}\0${id}`);
+      else if (key !== undefined) batch.found.push(`${key.toString("hex")}\0${id}`);
+      count += 1;
+      chars += properties.length;
+      if (count < this.#sizes.step && chars < STEP_CHARS) continue;
+      batch.end = id;
+      break;
+    }
+    if (batch.end === undefined || batch.found.length >= this.#sizes.batch) batch.found.sort();
+  }
+
+  #insertEntries(batch: Batch): void {
+    const { found, written, changed, set } = batch;
+    const insert = this.#prepared("INSERT OR IGNORE INTO index_entries VALUES (?, ?, ?)");
+    batch.written = Math.min(found.length, written + this.#sizes.step);
+    for (const entry of found.slice(written, batch.written)) {
+      const end = entry.indexOf("\0");
+      const id = entry.slice(end + 1);
+      const key = entry.slice(0, end);
+      if (!changed.has(id)) insert.run(set.id, set.id > 0 ? key : Buffer.from(key, "hex"), id);
+    }
+  }
+
+  #catchUp({ changed, set }: Batch): void {
+    const read = this.#prepared("SELECT labels, properties FROM nodes WHERE id = ?");
+    for (const id of [...changed].slice(0, this.#sizes.step)) {
+      changed.delete(id);
+      const node = parsed(read.get(id) as NodeRecord | undefined);
+      if (node?.labels.includes(set.label)) this.#insert(set, id, keyOf(set, node.properties));
+    }
+  }
+
+  #deleteDroppedEntries(): void {
+    const [id] = this.#droppedIds;
+    const { changes } = this.#prepared(
+      `DELETE FROM index_entries WHERE (index_id, value_key, node_id) IN (
+         SELECT index_id, value_key, node_id FROM index_entries WHERE index_id = ? ${limitedBy("?")}
+       )`,
+    ).run(id, this.#sizes.step);
+    if (changes < this.#sizes.step) this.#droppedIds.shift();
+  }
+
+  #insert(set: EntrySet, id: string, key: string | Buffer | undefined): void {
+    if (key === undefined) return;
+    this.#prepared("INSERT OR IGNORE INTO index_entries VALUES (?, ?, ?)").run(set.id, key, id);
+  }
+
+  #remove(set: EntrySet, id: string, key: string | Buffer | undefined): void {
+    if (key === undefined) return;
+    this.#prepared(
+      "DELETE FROM index_entries WHERE index_id = ? AND value_key = ? AND node_id = ?",
+    ).run(set.id, key, id);
+  }
+
+  #isSmall({ label }: EntrySet): boolean {
+    const most = 2 * this.#sizes.step;
+    const sql = `SELECT count(*) FROM (SELECT 1 FROM node_labels WHERE label = ? ${limitedBy("?")})`;
+    return (this.#prepared(sql).pluck().get(label, most) as number) < most;
+  }
+
+  #setCursor(id: number, after: string | null): void {
+    if (after === null && id > 0) this.#cursors.delete(id);
+    else this.#cursors.set(id, after);
+    this.#isSaved = false;
+  }
+
+  /** The distinct entry set ids in the table, found with a skip scan. */
+  #ids(): readonly number[] {
+    const next = this.#prepared("SELECT min(index_id) FROM index_entries WHERE index_id > ?");
+    const ids: number[] = [];
+    for (let last: number | null = Number.MIN_SAFE_INTEGER; ; ) {
+      last = next.pluck().get(last) as number | null;
+      if (last === null) return ids;
+      ids.push(last);
+    }
+  }
+
+  #prepared(sql: string): Statement {
+    let statement = this.#statements.get(sql);
+    if (statement === undefined) {
+      statement = this.#connection.prepare(sql);
+      this.#statements.set(sql, statement);
+    }
+    return statement;
+  }
+}
+
+/**
+ * Background index maintenance. From format level 2 it also adds ordered entries to old indexes.
+ */
+export function indexMaintenance(
+  entries: IndexEntries,
+  rules: { readonly level: number },
+): BackgroundWork {
+  const lacksOrders = () =>
+    isFeatureEnabled("gradualIndexes", rules.level) && entries.lacksOrderedSets;
+  return {
+    get isPending() {
+      return entries.isPending || lacksOrders();
+    },
+    step: () => (lacksOrders() ? entries.addOrderedSets() : entries.step()),
+  };
+}
+
+type Properties = Readonly<Record<string, never>>;
+
+function orderedSet({ id, label, property }: EntrySet): EntrySet {
+  return { id: -id, label, property };
+}
+
+function isSameKey(one: string | Buffer | undefined, other: string | Buffer | undefined): boolean {
+  return one === other || (Buffer.isBuffer(one) && Buffer.isBuffer(other) && one.equals(other));
+}
+
+function parsed(node: NodeRecord | undefined) {
+  if (node === undefined) return undefined;
+  const labels: readonly string[] = JSON.parse(node.labels);
+  return { labels, properties: JSON.parse(node.properties) as Properties };
+}
+
+/**
+ * `meta` key of the backfill progress: a checksum, then JSON. If absent, all indexes are complete.
+ */
+const KEY = "index_fills";
+
+function encodeCursors(fills: BackfillCursors): string {
+  const text = JSON.stringify([...fills]);
+  return `${crc32(text)} ${text}`;
+}
+
+/** @returns undefined if the record is corrupt; the progress of every index is then unknown */
+function decodeCursors(stored: unknown): BackfillCursors | undefined {
+  if (stored === undefined) return new Map();
+  const [sum, text = ""] = String(stored).split(/ (.*)/s);
+  return sum === String(crc32(text)) ? new Map(JSON.parse(text)) : undefined;
+}
+
+/** An entry set and its backfill progress, as visible to a reader. */
+export interface ReadableEntries extends EntrySet {
+  /** The last indexed node id. Set only during the backfill, when the set cannot serve lookups. */
+  readonly filledTo?: string;
+}
+
+/** The key under which a node must be indexed, given the backfill progress; undefined if none. */
+export function expectedKey(
+  entries: ReadableEntries,
+  node: {
+    readonly id: string;
+    readonly labels: readonly string[];
+    readonly properties: Properties;
+  },
+): string | Buffer | undefined {
+  const isCovered = node.labels.includes(entries.label) && isBackfilled(entries, node.id);
+  return isCovered ? keyOf(entries, node.properties) : undefined;
+}
+
+export function isBackfilled({ filledTo }: ReadableEntries, nodeId: string): boolean {
+  return filledTo === undefined || compareUtf8(nodeId, filledTo) <= 0;
+}
+
+/** Lists the indexes visible to a connection. */
+export class IndexList {
+  readonly #indexes: Statement;
+  readonly #cursors: Statement;
+
+  constructor(connection: Connection) {
+    const sql = "SELECT id, label, property FROM indexes ORDER BY label, property";
+    this.#indexes = connection.prepare(sql);
+    this.#cursors = connection.prepare("SELECT value FROM meta WHERE key = ?").pluck();
+  }
+
+  fills(): BackfillCursors | undefined {
+    return decodeCursors(this.#cursors.get(KEY));
+  }
+
+  /** Equality sets first, then ordered sets, each sorted by label and property. */
+  all(): readonly ReadableEntries[] {
+    const indexes = this.#indexes.all() as EntrySet[];
+    if (indexes.length === 0) return [];
+    const fills = this.fills();
+    const readable = (set: EntrySet) => {
+      const filledTo = fills === undefined ? "" : (fills.get(set.id) ?? null);
+      return filledTo === null ? set : { ...set, filledTo };
+    };
+    const ordered = indexes.filter(({ id }) => fills?.has(-id)).map(orderedSet);
+    return [...indexes, ...ordered].map(readable);
+  }
+}

@@ -1,0 +1,229 @@
+import type { ForkedTerm, LogIndex, NewHistory, Position } from "../../../base/index.js";
+import { valueKey } from "../../canonical.js";
+import type {
+  Change,
+  EdgeQuery,
+  GraphCounts,
+  GraphEdge,
+  GraphNode,
+  NodeQuery,
+  Page,
+} from "../../graph/graph.js";
+import { checkLimit, decodeCursor, takePage } from "../../graph/queries.js";
+import {
+  type EdgeRecord,
+  type IndexRecord,
+  type NodeRecord,
+  toGraphEdge,
+  toGraphNode,
+  verifyEdge,
+  verifyNode,
+} from "../../graph/records.js";
+import { needsFullScan, remainingIds, selectNodes } from "../../graph/select-nodes.js";
+import { isDefinition } from "../../index/definitions.js";
+import { guardRead } from "../../integrity/corruption.js";
+import { sumContent } from "../../integrity/digest-sums.js";
+import { readChanges } from "../applied-rows.js";
+import { type Connection, limitedBy, type Statement } from "../connection.js";
+import { readState } from "../schema.js";
+import { allTableRows } from "../tables/table-rows.js";
+import { IndexList } from "./index-entries.js";
+
+const NODE = "id, labels, properties, version, hash";
+const EDGE = 'id, from_id AS "from", to_id AS "to", type, properties, version, hash';
+
+/**
+ * Reads committed graph data. Each call sees one consistent state. Every row read is verified
+ * against its hash, and a corrupt row fails the call with `STORAGE_FAILED`.
+ */
+export class SqliteReader {
+  readonly #connection: Connection;
+  readonly #window: number;
+  readonly #statements = new Map<string, Statement>();
+  #indexes: IndexList | undefined;
+
+  constructor(connection: Connection, rememberedRequestsMax: number) {
+    this.#connection = connection;
+    this.#window = rememberedRequestsMax;
+  }
+
+  getNode(id: string): GraphNode | undefined {
+    return guardRead(() => {
+      const found = this.#prepared(`SELECT ${NODE} FROM nodes WHERE id = ?`).get(id);
+      return found === undefined ? undefined : toGraphNode(verifyNode(found as NodeRecord));
+    });
+  }
+
+  getEdge(id: string): GraphEdge | undefined {
+    return guardRead(() => {
+      const found = this.#prepared(`SELECT ${EDGE} FROM edges WHERE id = ?`).get(id);
+      return found === undefined ? undefined : toGraphEdge(verifyEdge(found as EdgeRecord));
+    });
+  }
+
+  findNodes(query: NodeQuery): Page<GraphNode> {
+    checkLimit(query.limit);
+    return this.#inSnapshot(() =>
+      selectNodes(verified(this.#candidates(query), verifyNode), query),
+    );
+  }
+
+  /** Whether `findNodes` may have to scan all nodes, or all nodes of a label. */
+  isScan(query: NodeQuery): boolean {
+    const { ids, where = [], ranges = [] } = query;
+    if (ids !== undefined) return false;
+    const isFiltered = where.length + ranges.length > 0;
+    return needsFullScan(query) || (isFiltered && this.#usableIndex(query) === undefined);
+  }
+
+  findEdges(query: EdgeQuery): Page<GraphEdge> {
+    checkLimit(query.limit);
+    // Sort only the ids, because the edges may be large.
+    const side = (column: string) =>
+      `SELECT id FROM edges WHERE ${column} = @node AND id > @after
+       AND (@type IS NULL OR type = @type)`;
+    const sides = { out: ["from_id"], in: ["to_id"], both: ["from_id", "to_id"] }[query.direction];
+    const ids = `${sides.map(side).join(" UNION ")} ORDER BY id ${limitedBy("@limit")}`;
+    const sql = `SELECT ${EDGE} FROM edges WHERE id IN (${ids}) ORDER BY id`;
+    const after = decodeCursor(query.cursor);
+    return guardRead(() => {
+      const { nodeId: node, type = null, limit } = query;
+      const found = this.#prepared(sql).iterate({ node, after, type, limit: limit + 1 });
+      return takePage(
+        verified(found as IterableIterator<EdgeRecord>, verifyEdge),
+        limit,
+        toGraphEdge,
+      );
+    });
+  }
+
+  /** Total bytes of properties of the existing nodes and edges with these record keys. */
+  storedBytes(keys: readonly string[]): number {
+    let bytes = 0;
+    for (const key of keys) {
+      const table = key.startsWith("n:") ? "nodes" : "edges";
+      const sql = `SELECT octet_length(properties) FROM ${table} WHERE id = ?`;
+      bytes += (this.#prepared(sql).pluck().get(key.slice(2)) as number | undefined) ?? 0;
+    }
+    return bytes;
+  }
+
+  counts(): GraphCounts {
+    const { nodes = 0, edges = 0 } = guardRead(() => readState(this.#connection))?.counts ?? {};
+    return { nodes, edges };
+  }
+
+  forks(): readonly ForkedTerm[] {
+    return guardRead(() => readState(this.#connection))?.forks ?? [];
+  }
+
+  histories(): readonly NewHistory[] {
+    return guardRead(() => readState(this.#connection))?.histories ?? [];
+  }
+
+  indexes(): readonly { readonly label: string; readonly property: string }[] {
+    const sql = "SELECT label, property FROM indexes ORDER BY label, property";
+    const all = () => this.#prepared(sql).all() as { label: string; property: string }[];
+    return guardRead(all).filter((index) => !isDefinition(index));
+  }
+
+  /** @throws ReplicationError `COMPACTED` */
+  changes(after: LogIndex | Position, limit: number): Change[] {
+    return readChanges(this.#connection, this.#window, after, limit);
+  }
+
+  /**
+   * Recomputes the digest from the stored rows, ignoring stored hashes and sums.
+   * @param read - progress counter: element 0 is incremented for each row
+   */
+  recomputeShards(read?: Int32Array): readonly number[] {
+    return this.#inSnapshot(() =>
+      sumContent({
+        nodes: counted(this.#rows<NodeRecord>(`SELECT ${NODE} FROM nodes`), read),
+        edges: counted(this.#rows<EdgeRecord>(`SELECT ${EDGE} FROM edges`), read),
+        indexes: this.#rows<IndexRecord>("SELECT label, property, version, hash FROM indexes"),
+        tableRows: counted(allTableRows(this.#connection), read),
+      }),
+    );
+  }
+
+  #rows<R>(sql: string): IterableIterator<R> {
+    return this.#connection.prepare(sql).iterate() as IterableIterator<R>;
+  }
+
+  /** A generator, so that no statement is opened until the first node is requested. */
+  *#candidates(query: NodeQuery): Iterable<NodeRecord> {
+    if (query.ids !== undefined) {
+      yield* this.#nodesOf(remainingIds(query));
+      return;
+    }
+    const after = needsFullScan(query) ? "" : decodeCursor(query.cursor);
+    const index = this.#usableIndex(query);
+    const node = "n.id, n.labels, n.properties, n.version, n.hash";
+    if (index !== undefined) {
+      yield* this.#prepared(
+        `SELECT ${node} FROM index_entries e JOIN nodes n ON n.id = e.node_id
+         WHERE e.index_id = ? AND e.value_key IN (?, ?) AND e.node_id > ? ORDER BY e.node_id`,
+      ).iterate(index.id, ...index.keys, after) as IterableIterator<NodeRecord>;
+    } else if (query.label !== undefined) {
+      yield* this.#prepared(
+        `SELECT ${node} FROM node_labels l JOIN nodes n ON n.id = l.node_id
+         WHERE l.label = ? AND l.node_id > ? ORDER BY l.node_id`,
+      ).iterate(query.label, after) as IterableIterator<NodeRecord>;
+    } else {
+      const all = this.#prepared(`SELECT ${NODE} FROM nodes WHERE id > ? ORDER BY id`);
+      yield* all.iterate(after) as IterableIterator<NodeRecord>;
+    }
+  }
+
+  *#nodesOf(ids: readonly string[]): Iterable<NodeRecord> {
+    const read = this.#prepared(`SELECT ${NODE} FROM nodes WHERE id = ?`);
+    for (const id of ids) {
+      const found = read.get(id) as NodeRecord | undefined;
+      if (found !== undefined) yield found;
+    }
+  }
+
+  #usableIndex(
+    query: NodeQuery,
+  ): { readonly id: number; readonly keys: readonly [string, string] } | undefined {
+    if (query.label === undefined) return undefined;
+    const { label, where = [] } = query;
+    if (where.length === 0) return undefined;
+    this.#indexes ??= new IndexList(this.#connection);
+    const indexes = this.#indexes
+      .all()
+      .filter((one) => one.label === label && one.id > 0 && one.filledTo === undefined);
+    for (const { property, value, or = value } of where) {
+      const index = indexes.find((one) => one.property === property);
+      if (index !== undefined) return { id: index.id, keys: [valueKey(value), valueKey(or)] };
+    }
+    return undefined;
+  }
+
+  /** Runs `body` in one read transaction. */
+  #inSnapshot<T>(body: () => T): T {
+    return guardRead(this.#connection.transaction(body));
+  }
+
+  #prepared(sql: string): Statement {
+    let statement = this.#statements.get(sql);
+    if (statement === undefined) {
+      statement = this.#connection.prepare(sql);
+      this.#statements.set(sql, statement);
+    }
+    return statement;
+  }
+}
+
+/** Verifies each row against its hash before yielding it. */
+function* verified<R>(rows: Iterable<R>, check: (row: R) => R): Iterable<R> {
+  for (const row of rows) yield check(row);
+}
+
+function* counted<T>(rows: Iterable<T>, read: Int32Array | undefined): Iterable<T> {
+  for (const row of rows) {
+    yield row;
+    if (read !== undefined) Atomics.add(read, 0, 1);
+  }
+}

@@ -1,0 +1,369 @@
+import { isUnescaped, plainName, storedName } from "../../../values/index.js";
+import type { EngineState } from "../../apply/state-engine.js";
+import { valueKeyOfText } from "../../canonical.js";
+import { type EdgeRecord, type NodeRecord, verifyEdge, verifyNode } from "../../graph/records.js";
+import type {
+  BackfillProgress,
+  EdgeFilter,
+  EdgePageRequest,
+  GraphSource,
+  IndexStats,
+  OrderedIndex,
+  PageRequest,
+  RangePageRequest,
+  RangeSeek,
+  SourceEdge,
+  SourceIndex,
+  SourceNode,
+  ValueSeek,
+} from "../../graph-source.js";
+import { definitionOf, isDefinition } from "../../index/definitions.js";
+import { orderedBy } from "../../index/range-key.js";
+import type { SchemaDefinition } from "../../index/schema-definition.js";
+import { guardRead } from "../../integrity/corruption.js";
+import { type Connection, limitedBy, type Statement } from "../connection.js";
+import { readState } from "../schema.js";
+import { IndexList, type ReadableEntries } from "./index-entries.js";
+
+const NODE = "id, labels, properties, version, hash";
+const EDGE = 'id, from_id AS "from", to_id AS "to", type, properties, version, hash';
+const FIRST: EdgePageRequest = { limit: 1 };
+/** Size limit of the cache of parsed label lists. A graph has few distinct ones. */
+const LABEL_CACHE_MAX = 1_000;
+
+/** Maximum number of duplicate node pairs that `indexed` reports. */
+const DUPLICATES_MAX = 3;
+
+/** The property of a single-property index; undefined for a composite or existence constraint. */
+function onlyProperty(index: SourceIndex): string | undefined {
+  if (!isDefinition(index)) return index.property;
+  const { type, properties } = definitionOf(index);
+  return type === "exists" || properties.length > 1 ? undefined : properties[0];
+}
+
+/** A `GraphSource` on a SQLite connection. The connection's owner holds the read transaction. */
+export class SqliteSource implements GraphSource {
+  readonly #connection: Connection;
+  readonly #statements = new Map<string, Statement>();
+  readonly #sides: Statement[] = [];
+  readonly #labels = new Map<string, readonly string[]>();
+  readonly #list: IndexList;
+  #indexes: readonly ReadableEntries[] | undefined;
+  #state: EngineState | undefined;
+  /** SQLite's `data_version`, which changes when another connection commits. */
+  #version: number | undefined;
+
+  constructor(connection: Connection) {
+    this.#connection = connection;
+    this.#list = new IndexList(connection);
+  }
+
+  /**
+   * Call at the start of a read transaction. Drops cached metadata if the database has changed.
+   * @returns whether it has changed
+   */
+  begin(): boolean {
+    const version = this.#prepared("PRAGMA data_version").pluck().get() as number;
+    if (version === this.#version) return false;
+    this.#version = version;
+    this.#indexes = undefined;
+    this.#state = undefined;
+    return true;
+  }
+
+  /** The engine state of the current snapshot; undefined if the store has never been written. */
+  get state(): EngineState | undefined {
+    this.#state ??= readState(this.#connection);
+    return this.#state;
+  }
+
+  node(id: string): SourceNode | undefined {
+    const row = this.#prepared(`SELECT ${NODE} FROM nodes WHERE id = ?`).get(id);
+    return row === undefined ? undefined : this.#toNode(row as NodeRecord);
+  }
+
+  edge(id: string): SourceEdge | undefined {
+    const row = this.#prepared(`SELECT ${EDGE} FROM edges WHERE id = ?`).get(id);
+    return row === undefined ? undefined : toEdge(row as EdgeRecord);
+  }
+
+  nodes({ after = "", limit }: PageRequest): readonly SourceNode[] {
+    return this.#nodes(
+      `SELECT ${NODE} FROM nodes WHERE id > ? ORDER BY id ${limitedBy("?")}`,
+      after,
+      limit,
+    );
+  }
+
+  nodesByLabel(label: string, { after = "", limit }: PageRequest): readonly SourceNode[] {
+    return this.#nodes(
+      `SELECT n.id, n.labels, n.properties, n.version, n.hash
+       FROM node_labels l JOIN nodes n ON n.id = l.node_id
+       WHERE l.label = ? AND l.node_id > ? ORDER BY l.node_id ${limitedBy("?")}`,
+      label,
+      after,
+      limit,
+    );
+  }
+
+  nodesByValue(
+    { label, property, value }: ValueSeek,
+    { after = "", limit }: PageRequest,
+  ): readonly SourceNode[] | undefined {
+    const index = this.#declared().find(
+      (one) => one.label === label && onlyProperty(one) === storedName(property),
+    );
+    if (index === undefined || index.filledTo !== undefined) return undefined;
+    return this.#nodes(
+      `SELECT n.id, n.labels, n.properties, n.version, n.hash
+       FROM index_entries e JOIN nodes n ON n.id = e.node_id
+       WHERE e.index_id = ? AND e.value_key = ? AND e.node_id > ? ORDER BY e.node_id ${limitedBy("?")}`,
+      index.id,
+      valueKeyOfText(value),
+      after,
+      limit,
+    );
+  }
+
+  edgesOf(nodeId: string, filter: EdgeFilter, page: EdgePageRequest): readonly SourceEdge[] {
+    const { direction } = filter;
+    if (direction !== "both") return this.#side(nodeId, filter, direction, page);
+    const { after, limit } = page;
+    const isPastOut = after !== undefined && after.from !== nodeId;
+    const out = isPastOut ? [] : this.#side(nodeId, filter, "out", page);
+    if (out.length === limit) return out;
+    const rest = { limit: limit - out.length, after: isPastOut ? after : undefined };
+    return [...out, ...this.#side(nodeId, filter, "in", rest, "AND from_id <> to_id")];
+  }
+
+  edges(type: string | undefined, { after = "", limit }: PageRequest): readonly SourceEdge[] {
+    const isOfType = type === undefined ? "" : "AND type = @type";
+    const rows = this.#prepared(
+      `SELECT ${EDGE} FROM edges WHERE id > @after ${isOfType} ORDER BY id ${limitedBy("@limit")}`,
+    ).all({ after, limit, ...(type === undefined ? {} : { type }) }) as EdgeRecord[];
+    return rows.map(toEdge);
+  }
+
+  countNodes(label?: string): number {
+    if (label === undefined) return this.state?.counts.nodes ?? 0;
+    return this.#count("SELECT count(*) FROM node_labels WHERE label = ?", label);
+  }
+
+  countEdges(type?: string): number {
+    if (type === undefined) return this.state?.counts.edges ?? 0;
+    return this.#count("SELECT count(*) FROM edges WHERE type = ?", type);
+  }
+
+  /** Uses a skip scan, so the cost does not depend on the number of nodes. */
+  labels(): readonly string[] {
+    return this.#strings(
+      `WITH RECURSIVE found(label) AS (
+         SELECT min(label) FROM node_labels
+         UNION ALL
+         SELECT (SELECT min(label) FROM node_labels WHERE label > found.label)
+         FROM found WHERE label IS NOT NULL
+       ) SELECT label FROM found WHERE label IS NOT NULL`,
+    );
+  }
+
+  edgeTypes(): readonly string[] {
+    return this.#strings("SELECT DISTINCT type FROM edges ORDER BY type");
+  }
+
+  propertyKeys(): readonly string[] {
+    const keys = (table: string) => `SELECT k.key FROM ${table} t, json_each(t.properties) k`;
+    return this.#strings(`${keys("nodes")} UNION ${keys("edges")} ORDER BY 1`).map(plainName);
+  }
+
+  usesProperty(key: string): boolean {
+    // A substring search in the stored JSON, so a key of a nested map matches too.
+    const text = `${JSON.stringify(storedName(key))}:`;
+    const has = (table: string) => `EXISTS (SELECT 1 FROM ${table} WHERE instr(properties, @text))`;
+    const sql = `SELECT ${has("nodes")} OR ${has("edges")}`;
+    return this.#prepared(sql).pluck().get({ text }) === 1;
+  }
+
+  indexes(): readonly SourceIndex[] {
+    return this.#declared().flatMap((index) => {
+      const property = onlyProperty(index);
+      if (property === undefined || isUnescaped(property)) return [];
+      const { label, filledTo } = index;
+      return [
+        {
+          label,
+          property: plainName(property),
+          ...(filledTo === undefined ? {} : { isFilling: true }),
+        },
+      ];
+    });
+  }
+
+  orderedIndexes(): readonly OrderedIndex[] {
+    return this.#entries()
+      .filter(({ id, filledTo }) => id < 0 && filledTo === undefined)
+      .map((index) => ({ id: index.id, label: index.label, properties: orderedBy(index) }))
+      .filter(({ properties }) => properties.length > 0 && !properties.some(isUnescaped))
+      .map((index) => ({ ...index, properties: index.properties.map(plainName) }));
+  }
+
+  nodesByRange({ index, from, to, isDescending }: RangeSeek, { after, limit }: RangePageRequest) {
+    const [sign, direction] = isDescending ? ["<", "DESC"] : [">", "ASC"];
+    const afterCursor =
+      after === undefined ? "" : `AND (e.value_key, e.node_id) ${sign} (@key, @id)`;
+    const rows = this.#prepared(
+      `SELECT n.id, n.labels, n.properties, n.version, n.hash, e.value_key AS key
+       FROM index_entries e JOIN nodes n ON n.id = e.node_id
+       WHERE e.index_id = @index AND e.value_key >= @from AND e.value_key < @to ${afterCursor}
+       ORDER BY e.value_key ${direction}, e.node_id ${direction} ${limitedBy("@limit")}`,
+    ).all({ index, from, to, limit, ...after }) as (NodeRecord & { readonly key: Uint8Array })[];
+    const last = rows.length < limit ? undefined : rows.at(-1);
+    return {
+      nodes: rows.map((row) => this.#toNode(row)),
+      last: last && { key: last.key, id: last.id },
+    };
+  }
+
+  unnamedIndexes(): readonly SourceIndex[] {
+    return this.#declared()
+      .filter((index) => !isDefinition(index))
+      .map(({ label, property }) => ({ label, property }));
+  }
+
+  definitions(): readonly SchemaDefinition[] {
+    return this.#declared().filter(isDefinition).map(definitionOf);
+  }
+
+  filling(): readonly BackfillProgress[] {
+    return this.#declared().flatMap((index) => {
+      const { id, label, property } = index;
+      const inOrder = this.#entries().find((entries) => entries.id === -id);
+      const parts = [index, inOrder ?? index];
+      if (parts.every(({ filledTo }) => filledTo === undefined)) return [];
+      const percent = parts.reduce((sum, part) => sum + this.#percentOf(part) / parts.length, 0);
+      const name = isDefinition(index) ? definitionOf(index).name : undefined;
+      return [{ label, percent, ...(name === undefined ? { property } : { name }) }];
+    });
+  }
+
+  indexed(name: string): IndexStats | undefined {
+    const index = this.#declared().find(
+      (one) => isDefinition(one) && definitionOf(one).name === name,
+    );
+    if (index === undefined || index.filledTo !== undefined) return undefined;
+    const nodes = "SELECT count(*) FROM index_entries WHERE index_id = ?";
+    const equal = `SELECT min(node_id), max(node_id) FROM index_entries WHERE index_id = ?
+                   GROUP BY value_key HAVING count(*) > 1 LIMIT ${DUPLICATES_MAX}`;
+    return {
+      nodes: this.#prepared(nodes).pluck().get(index.id) as number,
+      equal: this.#prepared(equal).raw().all(index.id) as [string, string][],
+    };
+  }
+
+  #percentOf({ label, filledTo }: ReadableEntries): number {
+    if (filledTo === undefined) return 100;
+    const sql = "SELECT count(*) FROM node_labels WHERE label = ? AND node_id <= ?";
+    const filled = this.#prepared(sql).pluck().get(label, filledTo) as number;
+    return (100 * filled) / Math.max(1, this.countNodes(label));
+  }
+
+  /** The equality entry sets: one per index. */
+  #declared(): readonly ReadableEntries[] {
+    return this.#entries().filter(({ id }) => id > 0);
+  }
+
+  #entries(): readonly ReadableEntries[] {
+    this.#indexes ??= this.#list.all();
+    return this.#indexes;
+  }
+
+  #side(
+    nodeId: string,
+    { type, other }: EdgeFilter,
+    direction: "out" | "in",
+    { after, limit } = FIRST,
+    extraCondition = "",
+  ): readonly SourceEdge[] {
+    const isTyped = type !== undefined;
+    const isOrderedByEnd = isTyped && other === undefined;
+    const shape = { direction, isTyped, hasOther: other !== undefined, but: extraCondition };
+    const rows = this.#sideOf(shape).all({
+      node: nodeId,
+      id: after?.id ?? "",
+      limit,
+      ...(isTyped ? { type } : {}),
+      ...(other === undefined ? {} : { other }),
+      ...(isOrderedByEnd ? { end: (direction === "out" ? after?.to : after?.from) ?? "" } : {}),
+    }) as EdgeRecord[];
+    return rows.map(toEdge);
+  }
+
+  /** Caches statements by shape. Building and hashing the SQL took a third of a lookup's time. */
+  #sideOf(shape: Side): Statement {
+    const { direction, isTyped, hasOther, extraCondition } = shape;
+    const at =
+      (direction === "out" ? 8 : 0) +
+      (isTyped ? 4 : 0) +
+      (hasOther ? 2 : 0) +
+      (extraCondition === "" ? 1 : 0);
+    this.#sides[at] ??= this.#connection.prepare(sideSql(shape));
+    return this.#sides[at];
+  }
+
+  #nodes(sql: string, ...values: readonly unknown[]): readonly SourceNode[] {
+    const rows = this.#prepared(sql).all(...values) as NodeRecord[];
+    return rows.map((row) => this.#toNode(row));
+  }
+
+  #toNode(row: NodeRecord): SourceNode {
+    const { id, labels, properties, version } = guardRead(() => verifyNode(row));
+    return { id, labels: this.#labelsOf(labels), properties, version };
+  }
+
+  #labelsOf(text: string): readonly string[] {
+    const known = this.#labels.get(text);
+    if (known !== undefined) return known;
+    const labels: readonly string[] = JSON.parse(text);
+    if (this.#labels.size < LABEL_CACHE_MAX) this.#labels.set(text, labels);
+    return labels;
+  }
+
+  #count(sql: string, value: string): number {
+    return this.#prepared(sql).pluck().get(value) as number;
+  }
+
+  #strings(sql: string): readonly string[] {
+    return this.#prepared(sql).pluck().all() as string[];
+  }
+
+  #prepared(sql: string): Statement {
+    let statement = this.#statements.get(sql);
+    if (statement === undefined) {
+      statement = this.#connection.prepare(sql);
+      this.#statements.set(sql, statement);
+    }
+    return statement;
+  }
+}
+
+interface Side {
+  readonly direction: "out" | "in";
+  readonly isTyped: boolean;
+  readonly hasOther: boolean;
+  /** An extra SQL condition. There is only one, so the cache tests only for its presence. */
+  readonly extraCondition: string;
+}
+
+/** SQL for a node's edges in one direction, ordered as `GraphSource.edgesOf` specifies. */
+function sideSql({ direction, isTyped, hasOther, extraCondition }: Side): string {
+  const [own, end] = direction === "out" ? ["from_id", "to_id"] : ["to_id", "from_id"];
+  const isOrderedByEnd = isTyped && !hasOther;
+  const page = isOrderedByEnd ? `(${end}, id) > (@end, @id)` : "id > @id";
+  return `SELECT ${EDGE} FROM edges WHERE ${own} = @node ${isTyped ? "AND type = @type" : ""}
+    ${hasOther ? `AND ${end} = @other` : ""} AND ${page} ${extraCondition}
+    ORDER BY ${isOrderedByEnd ? `${end}, id` : "id"} ${limitedBy("@limit")}`;
+}
+
+function toEdge(row: EdgeRecord): SourceEdge {
+  const { hash: _, ...edge } = guardRead(() => verifyEdge(row));
+  return edge;
+}

@@ -1,0 +1,350 @@
+import { invariant } from "../../../base/index.js";
+import { nameOfKey } from "../../../replication/ports/index.js";
+import { valueKey } from "../../canonical.js";
+import type { CheckEdges, CheckNodes } from "../../graph/graph.js";
+import type { GraphStore } from "../../graph/graph-rules.js";
+import {
+  type EdgeRecord,
+  type IndexRecord,
+  indexId,
+  type NodeRecord,
+  verifyEdge,
+  verifyIndex,
+  verifyNode,
+} from "../../graph/records.js";
+import { upToChars } from "../../graph/write-set.js";
+import {
+  definitionOf,
+  hasSameEntries,
+  isConstraint,
+  isDefinition,
+  isIndexOf,
+} from "../../index/definitions.js";
+import type { ParsedKey, StoredRecord } from "../../integrity/stored-record.js";
+import { replaceRow } from "../../tables/replace-row.js";
+import { BatchedInsert } from "../batched-insert.js";
+import { type Connection, limitedBy, type Statement } from "../connection.js";
+import { selfRepairRecord } from "../integrity/self-repair-record.js";
+import { TableRows } from "../tables/table-rows.js";
+import { type BackfillSizes, IndexEntries, type StoredIndex } from "./index-entries.js";
+
+const EDGE = 'id, from_id AS "from", to_id AS "to", type, properties, version, hash';
+
+/** A node with its rowid. An update by rowid costs half as much as one by id. */
+interface StoredNode extends NodeRecord {
+  readonly row: number;
+}
+
+/**
+ * The write side of the graph in SQLite. The owner of the connection manages transactions. Records
+ * are verified before a command uses them, because updating a corrupt row would give it a valid
+ * hash.
+ */
+export class SqliteStore implements GraphStore {
+  /** Whether a corrupt record is repaired when read. Set only for the writer's store. */
+  selfRepairs = false;
+  /** Records that were repaired while commands were applied. */
+  readonly repaired: string[] = [];
+  readonly entries: IndexEntries;
+  readonly tableRows: TableRows;
+  readonly #connection: Connection;
+  readonly #statements = new Map<string, Statement>();
+  /** Declared indexes by `indexId`. */
+  #indexes = new Map<string, StoredIndex>();
+  #definitions: readonly IndexRecord[] = [];
+  readonly #getNode: Statement;
+  readonly #addNode: BatchedInsert;
+  readonly #setNode: Statement;
+  readonly #addLabel: Statement;
+
+  constructor(connection: Connection, sizes?: BackfillSizes) {
+    this.#connection = connection;
+    this.entries = new IndexEntries(connection, sizes);
+    this.tableRows = new TableRows(connection);
+    this.#getNode = connection
+      .prepare("SELECT rowid, labels, properties, version, hash FROM nodes WHERE id = ?")
+      .raw();
+    this.#addNode = new BatchedInsert(connection, "nodes", 5);
+    this.#setNode = connection.prepare(
+      "UPDATE nodes SET labels = ?, properties = ?, version = ?, hash = ? WHERE rowid = ?",
+    );
+    this.#addLabel = connection.prepare("INSERT INTO node_labels VALUES (?, ?)");
+    this.reload();
+  }
+
+  /** Reloads cached state from the database after a rollback. */
+  reload(): void {
+    const rows = this.#connection
+      .prepare("SELECT id, label, property, version, hash FROM indexes")
+      .all() as StoredIndex[];
+    this.#indexes = new Map(rows.map((row) => [indexId(row), verifyIndex(row)]));
+    this.entries.reload(rows);
+    for (const row of rows) if (isConstraint(row)) this.entries.complete(row);
+    this.#listDefinitions();
+    this.tableRows.reload();
+  }
+
+  node(id: string): NodeRecord | undefined {
+    return this.#readVerified(`n:${id}`, () => this.#readNode(id), verifyNode);
+  }
+
+  #readNode(id: string): StoredNode | undefined {
+    const found = this.#getNode.get(id) as [number, string, string, number, number] | undefined;
+    if (found === undefined) return undefined;
+    const [row, labels, properties, version, hash] = found;
+    return { id, labels, properties, version, hash, row };
+  }
+
+  edge(id: string): EdgeRecord | undefined {
+    const get = this.#prepared(`SELECT ${EDGE} FROM edges WHERE id = ?`);
+    return this.#readVerified(`e:${id}`, () => get.get(id) as EdgeRecord, verifyEdge);
+  }
+
+  edgesOf(nodeId: string, limit: number, charsMax = Infinity): readonly EdgeRecord[] {
+    const found = this.#prepared(
+      `SELECT ${EDGE} FROM edges WHERE id IN (
+         SELECT id FROM edges WHERE from_id = @node UNION SELECT id FROM edges WHERE to_id = @node
+         ORDER BY id ${limitedBy("@limit")}
+       ) ORDER BY id`,
+    ).iterate({ node: nodeId, limit }) as Iterable<EdgeRecord>;
+    return upToChars(found, charsMax).map(
+      (row) => this.#readVerified(`e:${row.id}`, () => row, verifyEdge) as EdgeRecord,
+    );
+  }
+
+  /**
+   * Reads and verifies a record. A corrupt one is repaired in place if its hash confirms the
+   * repair.
+   */
+  #readVerified<R extends { readonly id: string }>(
+    key: string,
+    read: () => R | undefined,
+    check: (row: R) => R,
+  ): R | undefined {
+    const found = read();
+    if (found === undefined) return undefined;
+    try {
+      return check(found);
+    } catch (error) {
+      if (!this.selfRepairs || !selfRepairRecord(this.#connection, key)) throw error;
+      this.repaired.push(nameOfKey(key));
+      return key.startsWith("n:") ? (this.node(found.id) as never) : (this.edge(found.id) as never);
+    }
+  }
+
+  definitions(): readonly IndexRecord[] {
+    return this.#definitions;
+  }
+
+  allIndexes(): Iterable<IndexRecord> {
+    return this.#indexes.values();
+  }
+
+  nodesWithKey(definition: IndexRecord, key: string, limit: number): readonly string[] {
+    const index = this.#indexes.get(indexId(definition));
+    return this.#prepared(
+      `SELECT node_id FROM index_entries WHERE index_id = ? AND value_key = ?
+       ORDER BY node_id ${limitedBy("?")}`,
+    )
+      .pluck()
+      .all(index?.id, key, limit) as string[];
+  }
+
+  isProvenByIndex(constraint: IndexRecord): boolean {
+    const { type, label, properties } = definitionOf(constraint);
+    const index = [...this.#indexes.values()].find((one) => isIndexOf(one, label, properties));
+    if (index === undefined) return false;
+    this.entries.complete(index);
+    const isUnique = () => !this.entries.hasDuplicates(index);
+    const coversLabel = () => this.entries.coversLabel(index);
+    return (type === "exists" || isUnique()) && (type === "unique" || coversLabel());
+  }
+
+  nodesWithLabel(label: string, after: string, limit: number): readonly NodeRecord[] {
+    return this.#prepared(
+      `SELECT n.id, n.labels, n.properties, n.version, n.hash
+       FROM node_labels l JOIN nodes n ON n.id = l.node_id
+       WHERE l.label = ? AND l.node_id > ? ORDER BY l.node_id ${limitedBy("?")}`,
+    ).all(label, after, limit) as NodeRecord[];
+  }
+
+  index(label: string, property: string): IndexRecord | undefined {
+    return this.#indexes.get(indexId({ label, property }));
+  }
+
+  checkedNodes(check: CheckNodes, limit: number): readonly number[] | undefined {
+    const { label, property, value } = check;
+    const index = this.#indexes.get(indexId({ label, property }));
+    const key = valueKey(value);
+    if (index !== undefined) {
+      // The result must not depend on this replica's backfill progress.
+      this.entries.complete(index);
+      return this.#prepared(
+        `SELECT n.version FROM index_entries e JOIN nodes n ON n.id = e.node_id
+         WHERE e.index_id = ? AND e.value_key = ? ${limitedBy("?")}`,
+      )
+        .pluck()
+        .all(index.id, key, limit) as number[];
+    }
+    const nodes = this.#connection
+      .prepare(
+        `SELECT n.version, n.properties FROM node_labels l JOIN nodes n ON n.id = l.node_id
+         WHERE l.label = ? ${limitedBy("?")}`,
+      )
+      .iterate(label, limit + 1) as Iterable<Pick<NodeRecord, "version" | "properties">>;
+    const versions: number[] = [];
+    let scanned = 0;
+    for (const { version, properties } of nodes) {
+      scanned += 1;
+      if (scanned > limit) return undefined;
+      const found = JSON.parse(properties);
+      if (Object.hasOwn(found, property) && valueKey(found[property]) === key) {
+        versions.push(version);
+      }
+    }
+    return versions;
+  }
+
+  checkedEdges({ node, direction, type }: CheckEdges, limit: number): readonly number[] {
+    const ends = { out: "from_id = @node", in: "to_id = @node" };
+    const at = direction === "both" ? `(${ends.out} OR ${ends.in})` : ends[direction];
+    return this.#prepared(
+      `SELECT version FROM edges WHERE ${at} AND (@type IS NULL OR type = @type) ${limitedBy("@limit")}`,
+    )
+      .pluck()
+      .all({ node, type: type ?? null, limit }) as number[];
+  }
+
+  /** `body` may change each node once, and must not read nodes or change indexes. */
+  batchInserts(body: () => void): void {
+    this.#addNode.batch(body);
+  }
+
+  /** @param before - the object returned by `node`, which carries the rowid */
+  changeNode(id: string, before: NodeRecord | undefined, after: NodeRecord | undefined): void {
+    if (before?.labels !== after?.labels) this.#changeLabels(id, before?.labels, after?.labels);
+    this.entries.change(id, before, after);
+    if (after === undefined) this.#prepared("DELETE FROM nodes WHERE id = ?").run(id);
+    else if (before === undefined) {
+      this.#addNode.add(id, after.labels, after.properties, after.version, after.hash);
+    } else {
+      const { row } = before as StoredNode;
+      const { labels, properties, version, hash } = after;
+      const { changes } = this.#setNode.run(labels, properties, version, hash, row);
+      invariant(changes === 1, "a node is updated through the rowid it was read from");
+    }
+  }
+
+  changeEdge(id: string, before: EdgeRecord | undefined, after: EdgeRecord | undefined): void {
+    if (after === undefined) {
+      this.#prepared("DELETE FROM edges WHERE id = ?").run(id);
+      return;
+    }
+    const { from, to, type, properties, version, hash } = after;
+    if (before?.from === from && before.to === to && before.type === type) {
+      // SQLite rewrites every index on a column in the SET list, even if the value is unchanged.
+      this.#prepared("UPDATE edges SET properties = ?, version = ?, hash = ? WHERE id = ?").run(
+        properties,
+        version,
+        hash,
+        id,
+      );
+      return;
+    }
+    const sql =
+      before === undefined
+        ? "INSERT INTO edges (from_id, to_id, type, properties, version, hash, id) VALUES (?, ?, ?, ?, ?, ?, ?)"
+        : "UPDATE edges SET from_id = ?, to_id = ?, type = ?, properties = ?, version = ?, hash = ? WHERE id = ?";
+    this.#prepared(sql).run(from, to, type, properties, version, hash, id);
+  }
+
+  changeIndex(
+    before: IndexRecord | undefined,
+    after: IndexRecord | undefined,
+    isGradual = false,
+  ): void {
+    const known = before && this.#indexes.get(indexId(before));
+    if (known !== undefined && after !== undefined && hasSameEntries(known, after)) {
+      this.#renameIndex(known, after);
+      return;
+    }
+    if (known !== undefined) {
+      this.#prepared("DELETE FROM indexes WHERE id = ?").run(known.id);
+      this.#indexes.delete(indexId(known));
+      this.entries.drop(known, isGradual);
+    }
+    if (after !== undefined) {
+      const { label, property, version, hash } = after;
+      const index = { ...after, id: this.entries.newId() };
+      this.#prepared("INSERT INTO indexes VALUES (?, ?, ?, ?, ?)").run(
+        index.id,
+        label,
+        property,
+        version,
+        hash,
+      );
+      this.#indexes.set(indexId(after), index);
+      // A constraint's entries decide which commands are rejected, so it is built synchronously.
+      this.entries.add(index, isGradual && !isConstraint(after));
+    }
+    this.#listDefinitions();
+  }
+
+  /** Replaces an index while keeping its entries, as when a prebuilt index becomes a constraint. */
+  #renameIndex(known: StoredIndex, after: IndexRecord): void {
+    const { property, version, hash } = after;
+    const index = { ...after, id: known.id };
+    this.#prepared("UPDATE indexes SET property = ?, version = ?, hash = ? WHERE id = ?").run(
+      property,
+      version,
+      hash,
+      known.id,
+    );
+    this.#indexes.delete(indexId(known));
+    this.#indexes.set(indexId(after), index);
+    this.entries.rename(known, index);
+    if (isConstraint(after)) this.entries.complete(index);
+    this.#listDefinitions();
+  }
+
+  /** Overwrites or deletes a record for repair, without reading the possibly corrupt old one. */
+  replace({ kind, id }: ParsedKey, record: StoredRecord | undefined): void {
+    if (kind === "t") replaceRow(this.tableRows, id, record);
+    else if (kind === "i") {
+      this.changeIndex(this.#indexes.get(id), undefined);
+      if (record?.kind === "i") this.changeIndex(undefined, record.row);
+    } else if (kind === "e") {
+      this.changeEdge(id, undefined, undefined);
+      if (record?.kind === "e") this.changeEdge(id, undefined, record.row);
+    } else {
+      this.#prepared("DELETE FROM node_labels WHERE node_id = ?").run(id);
+      this.#prepared("DELETE FROM index_entries WHERE node_id = ?").run(id);
+      this.#prepared("DELETE FROM nodes WHERE id = ?").run(id);
+      if (record?.kind === "n") this.changeNode(id, undefined, record.row);
+    }
+  }
+
+  #listDefinitions(): void {
+    this.#definitions = [...this.#indexes.values()].filter(isDefinition);
+  }
+
+  #changeLabels(id: string, before: string | undefined, after: string | undefined): void {
+    const old: readonly string[] = JSON.parse(before ?? "[]");
+    const now: readonly string[] = JSON.parse(after ?? "[]");
+    for (const label of old) {
+      if (!now.includes(label)) {
+        this.#prepared("DELETE FROM node_labels WHERE label = ? AND node_id = ?").run(label, id);
+      }
+    }
+    for (const label of now) if (!old.includes(label)) this.#addLabel.run(label, id);
+  }
+
+  #prepared(sql: string): Statement {
+    let statement = this.#statements.get(sql);
+    if (statement === undefined) {
+      statement = this.#connection.prepare(sql);
+      this.#statements.set(sql, statement);
+    }
+    return statement;
+  }
+}

@@ -1,0 +1,55 @@
+import { NO_POSITION } from "../../../base/index.js";
+import type { ContentCheck } from "../../../replication/ports/index.js";
+import type { EngineState, StateRules } from "../../apply/state-engine.js";
+import { changesFloor } from "../../graph/queries.js";
+import { type Findings, noFindings, recordCorruption } from "../../integrity/check-records.js";
+import type { Pause } from "../../integrity/inspect-content.js";
+import { checkedRows } from "../applied-rows.js";
+import type { Connection } from "../connection.js";
+import type { SqliteModel } from "../model.js";
+import { idempotencyWindow, readState } from "../schema.js";
+
+/** Everything that `connection` sees, which must be one state; see `ComparableContent.check`. */
+export async function checkStore(
+  connection: Connection,
+  model: Pick<SqliteModel<StateRules>, "check">,
+  pause: Pause,
+): Promise<ContentCheck> {
+  const found = noFindings();
+  const state = stateOf(connection, found);
+  const sums = await model.check(connection, found, pause);
+  await checkRows(connection, state, found, pause);
+  const stored = state === undefined ? sums : shardsOf(state);
+  // A damaged thing explains its own shard; what is left are things that are missing, or old.
+  const explained = found.damagedCount > 0 || found.other.length > 0;
+  const shards = explained ? [] : sums.flatMap((sum, at) => (sum === stored[at] ? [] : [at]));
+  return { position: state?.position ?? NO_POSITION, shards, ...found };
+}
+
+export function shardsOf({ digest }: Pick<EngineState, "digest">): readonly number[] {
+  return [...new Float64Array(new Uint8Array(digest).buffer)];
+}
+
+function stateOf(connection: Connection, found: Findings): EngineState | undefined {
+  try {
+    return readState(connection);
+  } catch (error) {
+    recordCorruption(error, found);
+    return undefined;
+  }
+}
+
+async function checkRows(
+  connection: Connection,
+  state: EngineState | undefined,
+  found: Findings,
+  pause: Pause,
+): Promise<void> {
+  const floor = state && changesFloor(state, idempotencyWindow(connection));
+  const stored = { floor: floor ?? Number.POSITIVE_INFINITY, lastRow: state?.lastRow };
+  try {
+    for (const _ of checkedRows(connection, stored)) await pause();
+  } catch (error) {
+    recordCorruption(error, found);
+  }
+}

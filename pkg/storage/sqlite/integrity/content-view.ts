@@ -1,0 +1,94 @@
+import type { Position } from "../../../base/index.js";
+import {
+  type ContentCheck,
+  type ContentQuery,
+  type ContentResults,
+  StateMachineError,
+} from "../../../replication/ports/index.js";
+import type { StateRules } from "../../apply/state-engine.js";
+import { type Connection, openConnection } from "../connection.js";
+import type { SqliteModel } from "../model.js";
+import { readState } from "../schema.js";
+import { checkStore } from "./check-store.js";
+
+/** Pause between the slices of a scrub. A slice takes about 1 ms. */
+export const SCRUB_PAUSE_MS = 4;
+/** Small, because a scan reads most pages once and the thread never returns cache memory. */
+const CACHE_KIB = 512;
+
+/** A read snapshot on a dedicated connection, for integrity checks and replica comparison. */
+export class ContentView {
+  readonly #model: SqliteModel<StateRules>;
+  readonly #path: string;
+  readonly #soon: ((run: () => void) => void) | undefined;
+  #connection: Connection | undefined;
+
+  /** @param soon - yields between slices; without it a query runs to completion */
+  constructor(model: SqliteModel<StateRules>, path: string, soon?: (run: () => void) => void) {
+    this.#model = model;
+    this.#path = path;
+    this.#soon = soon;
+  }
+
+  fix(): Position {
+    this.close();
+    const connection = openConnection(this.#path, "read");
+    try {
+      connection.pragma(`cache_size = -${CACHE_KIB}`);
+      connection.exec("BEGIN");
+      const state = readState(connection);
+      if (state === undefined)
+        throw new StateMachineError("STORAGE_FAILED", "the store has no committed state yet");
+      this.#connection = connection;
+      return state.position;
+    } catch (error) {
+      connection.close();
+      throw error;
+    }
+  }
+
+  async inspect<Kind extends keyof ContentResults>(
+    query: ContentQuery & { readonly kind: Kind },
+  ): Promise<ContentResults[Kind]> {
+    const connection = this.#opened();
+    const answer = await this.#model.inspect(connection, query, this.#pauseOn(connection));
+    return answer as ContentResults[Kind];
+  }
+
+  /**
+   * See `ComparableContent.check`. Opens a snapshot, verifies all data, and closes the snapshot.
+   */
+  async check(): Promise<ContentCheck> {
+    this.fix();
+    const connection = this.#opened();
+    try {
+      return await checkStore(connection, this.#model, this.#pauseOn(connection));
+    } finally {
+      if (this.#connection === connection) this.close();
+    }
+  }
+
+  /** Idempotent. */
+  close(): void {
+    const connection = this.#connection;
+    this.#connection = undefined;
+    connection?.close();
+  }
+
+  #pauseOn(connection: Connection): () => Promise<void> {
+    return async () => {
+      if (this.#soon === undefined) return;
+      await new Promise<void>((resolve) => this.#soon?.(resolve));
+      if (this.#opened() !== connection) throw releasedError();
+    };
+  }
+
+  #opened(): Connection {
+    if (this.#connection === undefined) throw releasedError();
+    return this.#connection;
+  }
+}
+
+function releasedError(): StateMachineError {
+  return new StateMachineError("STORAGE_FAILED", "the content snapshot has been released");
+}

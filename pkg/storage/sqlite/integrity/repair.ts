@@ -1,0 +1,66 @@
+import { type ContentRecord, StateMachineError } from "../../../replication/ports/index.js";
+import { ContentTotals } from "../../integrity/inspect-content.js";
+import {
+  fromValue,
+  hashOf,
+  keyOf,
+  parseKey,
+  type StoredRecord,
+} from "../../integrity/stored-record.js";
+import type { Connection } from "../connection.js";
+import type { SqliteStore } from "../graph/sqlite-store.js";
+import type { Repaired } from "../model.js";
+import { keyspaceTable } from "../tables/table-rows.js";
+import { SqliteContent } from "./sqlite-content.js";
+
+/** See `ModelStore.repair`. */
+export function repairStore(
+  connection: Connection,
+  store: SqliteStore,
+  records: readonly ContentRecord[],
+): Repaired {
+  for (const { key, value } of records) {
+    store.replace(parseKey(key), fromValue(key, value));
+  }
+  const totals = new ContentTotals();
+  const counts = { n: 0, e: 0, i: 0, t: 0 };
+  for (const slice of new SqliteContent(connection).records()) {
+    for (const record of slice) {
+      const hash = hashOf(record);
+      counts[record.kind] += 1;
+      totals.add(keyOf(record), hash);
+      if (record.row.hash !== hash) setHash(connection, record, hash);
+    }
+  }
+  store.entries.save();
+  store.reload();
+  return { content: totals.result(), counts: { nodes: counts.n, edges: counts.e } };
+}
+
+/**
+ * @throws StateMachineError `STORAGE_DAMAGED` if the recomputed digest differs from the expected
+ * one
+ */
+export function checkExpectedDigest(sums: readonly number[], proof: readonly number[]): void {
+  const differing = sums.filter((sum, shard) => sum !== proof[shard]).length;
+  if (differing === 0) return;
+  const text = `the repair was rolled back: ${differing} digest shards would still differ from the applied state`;
+  throw new StateMachineError("STORAGE_DAMAGED", text);
+}
+
+function setHash(connection: Connection, record: StoredRecord, hash: number): void {
+  if (record.kind === "i") {
+    const { label, property } = record.row;
+    connection
+      .prepare("UPDATE indexes SET hash = ? WHERE label = ? AND property = ?")
+      .run(hash, label, property);
+    return;
+  }
+  if (record.kind === "t") {
+    const { space, key } = record.row;
+    connection.prepare(`UPDATE ${keyspaceTable(space)} SET hash = ? WHERE key = ?`).run(hash, key);
+    return;
+  }
+  const table = record.kind === "n" ? "nodes" : "edges";
+  connection.prepare(`UPDATE ${table} SET hash = ? WHERE id = ?`).run(hash, record.row.id);
+}

@@ -1,0 +1,167 @@
+import { hash } from "node:crypto";
+import type { JsonValue } from "../../../base/index.js";
+import { canonicalText } from "../../canonical.js";
+import type { GraphEdge, GraphNode } from "../../graph/graph.js";
+import { edgeRecord, nodeRecord } from "../../graph/records.js";
+import { correctBitFlip, differsInOneBit } from "../../integrity/bit-flip.js";
+import { isValidRow, nextRow } from "../applied-rows.js";
+import type { Connection } from "../connection.js";
+import { keyspaceTable, listKeyspaces } from "../tables/table-rows.js";
+
+/**
+ * The table of one record kind, and the input of its hash: `head`, then the columns and the
+ * version, separated by NUL. Must match the hashes of graph and region records.
+ */
+interface RecordLayout {
+  readonly table: string;
+  readonly head: string;
+  /** SQL expression for the id part of the record key. */
+  readonly id: string;
+  readonly columns: readonly string[];
+  /** Number of leading columns that are covered by an index of the table. */
+  readonly indexed: number;
+  /** Offset of the id in the record key. Default: after the kind prefix. */
+  readonly named?: number;
+}
+
+const LAYOUTS: Readonly<Record<string, RecordLayout>> = {
+  n: { table: "nodes", head: "n\0", id: "id", columns: ["id", "labels", "properties"], indexed: 1 },
+  e: {
+    table: "edges",
+    head: "e\0",
+    id: "id",
+    columns: ["id", "from_id", "to_id", "type", "properties"],
+    indexed: 3,
+  },
+  i: {
+    table: "indexes",
+    head: "i\0",
+    id: "(label || char(0) || property)",
+    columns: ["label", "property"],
+    indexed: 2,
+  },
+  r: { table: "region_things", head: "r:", id: "key", columns: ["key", "text"], indexed: 1 },
+  s: { table: "region_notes", head: "s:", id: "id", columns: ["id", "text"], indexed: 1 },
+};
+
+/** Versions are below 2^53. */
+const VERSION_BITS = 53;
+
+/** The layout of an SQL table row. Each keyspace has its own SQLite table. */
+function rowLayout(connection: Connection, key: string): RecordLayout | undefined {
+  const end = key.indexOf("\0");
+  const space = key.slice(2, end);
+  if (!listKeyspaces(connection).includes(space)) return undefined;
+  const columns = ["key", "data"];
+  const head = `t\0${space}\0`;
+  return { table: keyspaceTable(space), head, id: "key", columns, indexed: 2, named: end + 1 };
+}
+
+interface RawRow {
+  readonly rowid: number;
+  readonly version: number;
+  readonly hash: number;
+  /** Raw column bytes, because corrupt text may not be valid UTF-8. */
+  readonly parts: readonly Buffer[];
+}
+
+/**
+ * Repairs one record from local data. A repair is written only if the record's hash confirms it.
+ * @returns false if the record is left unchanged
+ */
+export function selfRepairRecord(connection: Connection, key: string): boolean {
+  const layout = key.startsWith("t:") ? rowLayout(connection, key) : LAYOUTS[key[0] as string];
+  if (layout === undefined) return false;
+  const { table, id, columns, indexed } = layout;
+  const raw = columns.map((column) => `CAST(${column} AS BLOB)`).join(", ");
+  // Bypass the index, which may still hold the record's id from before the corruption.
+  const rows = connection
+    .prepare(`SELECT rowid, version, hash, ${raw} FROM ${table} NOT INDEXED WHERE +${id} = ?`)
+    .raw()
+    .all(key.slice(layout.named ?? 2)) as [number, number, number, ...Buffer[]][];
+  return rows.some(([rowid, version, storedHash, ...parts]) => {
+    // A misplaced page may put a row of another table here.
+    if (!Number.isSafeInteger(version) || !Number.isSafeInteger(storedHash)) return false;
+    if (!parts.every(Buffer.isBuffer)) return false;
+    const before = parts.slice(0, indexed).map((part) => part.toString("hex"));
+    const corrected = correctedRow(connection, layout, { rowid, version, hash: storedHash, parts });
+    if (corrected === undefined) return false;
+    const isKeyChanged = before.some((part, at) => part !== corrected.parts[at]?.toString("hex"));
+    // The index still has the correct key, so the update would create a duplicate entry.
+    if (isKeyChanged) connection.exec(`REINDEX ${table}`);
+    const set = columns.map((column) => `${column} = ?`).join(", ");
+    const texts = corrected.parts.map((part) => part.toString("utf8"));
+    connection
+      .prepare(`UPDATE ${table} SET ${set}, version = ?, hash = ? WHERE rowid = ?`)
+      .run(...texts, corrected.version, corrected.hash, rowid);
+    return true;
+  });
+}
+
+function correctedRow(
+  connection: Connection,
+  layout: RecordLayout,
+  row: RawRow,
+): RawRow | undefined {
+  const now = hashOf(layout, row);
+  if (now === row.hash) return undefined;
+  if (differsInOneBit(now, row.hash)) return { ...row, hash: now };
+  for (let bit = 0; bit < VERSION_BITS; bit += 1) {
+    const version = Number(BigInt(row.version) ^ (1n << BigInt(bit)));
+    if (hashOf(layout, { ...row, version }) === row.hash) return { ...row, version };
+  }
+  for (const part of row.parts) {
+    if (correctBitFlip(part, () => hashOf(layout, row) === row.hash)) return row;
+  }
+  return recoverFromEffects(connection, layout, row);
+}
+
+function hashOf(
+  { head }: RecordLayout,
+  { parts, version }: Pick<RawRow, "parts" | "version">,
+): number {
+  const joined = parts.flatMap((part) => [part, ZERO]);
+  const bytes = Buffer.concat([Buffer.from(head), ...joined, Buffer.from(String(version))]);
+  return Number.parseInt(hash("sha1", bytes, "hex").slice(0, 12), 16);
+}
+
+const ZERO = Buffer.alloc(1);
+
+/**
+ * Recovers a node or edge from the effects of its last write, if the change stream retains them.
+ */
+function recoverFromEffects(
+  connection: Connection,
+  layout: RecordLayout,
+  row: RawRow,
+): RawRow | undefined {
+  if (layout.table !== "nodes" && layout.table !== "edges") return undefined;
+  const applied = nextRow(connection, row.version - 1);
+  if (applied === undefined || !isValidRow(applied)) return undefined;
+  const commands: readonly (readonly EffectLike[])[] = JSON.parse(applied.effects);
+  for (const { node, edge } of commands.flat()) {
+    const parts = node === undefined ? edgeParts(edge) : nodeParts(node);
+    if (parts === undefined || parts.length !== layout.columns.length) continue;
+    const candidate = { ...row, parts: parts.map((part) => Buffer.from(part)) };
+    if (hashOf(layout, candidate) === row.hash) return candidate;
+  }
+  return undefined;
+}
+
+interface EffectLike {
+  readonly node?: GraphNode;
+  readonly edge?: GraphEdge;
+}
+
+function nodeParts({ id, labels, properties, version }: GraphNode): readonly string[] {
+  const text = canonicalText(properties as JsonValue);
+  const record = nodeRecord(id, JSON.stringify(labels), text, version);
+  return [record.id, record.labels, record.properties];
+}
+
+function edgeParts(edge: GraphEdge | undefined): readonly string[] | undefined {
+  if (edge === undefined) return undefined;
+  const properties = canonicalText(edge.properties as JsonValue);
+  const { id, from, to, type } = edgeRecord({ ...edge, properties });
+  return [id, from, to, type, properties];
+}

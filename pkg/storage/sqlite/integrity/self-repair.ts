@@ -1,0 +1,129 @@
+import { NO_POSITION } from "../../../base/index.js";
+import { type ContentCheck, nameOfKey } from "../../../replication/ports/index.js";
+import { correctBitFlip } from "../../integrity/bit-flip.js";
+import { isCorruption } from "../../integrity/corruption.js";
+import { isValidRow, matchesChecksums, nextRow } from "../applied-rows.js";
+import { type Connection, openConnection } from "../connection.js";
+import { SqliteStore } from "../graph/sqlite-store.js";
+import { repairStateRecord } from "../schema.js";
+import { keyspaceTable, listKeyspaces } from "../tables/table-rows.js";
+import { selfRepairRecord } from "./self-repair-record.js";
+
+/**
+ * Repairs the findings of a check from local data; see `ComparableContent.mend`. A record is
+ * repaired only if its hash confirms the result. Must be called outside a transaction.
+ * @returns descriptions of the repaired items
+ */
+export function selfRepairStore(connection: Connection, found: ContentCheck): readonly string[] {
+  try {
+    return connection.transaction(() => repairFindings(connection, found))();
+  } catch (error) {
+    // The file structure itself is corrupt, and the transaction has been rolled back.
+    if (isCorruption(error)) return [];
+    throw error;
+  }
+}
+
+function repairFindings(connection: Connection, found: ContentCheck): readonly string[] {
+  const repaired: string[] = [];
+  if (found.other.length > 0) {
+    if (repairStateRecord(connection)) repaired.push("the applied-state record");
+    repaired.push(...repairAppliedRows(connection));
+  }
+  for (const key of found.damaged) {
+    if (selfRepairRecord(connection, key)) repaired.push(nameOfKey(key));
+  }
+  const isGraph = connection.prepare("SELECT 1 FROM sqlite_schema WHERE name = 'node_labels'");
+  if (isGraph.get() !== undefined && found.lookUps > 0) {
+    rebuildIndexes(connection);
+    repaired.push(`${found.lookUps} secondary index entries`);
+  }
+  return repaired;
+}
+
+/**
+ * Rebuilds all secondary indexes. Must be called outside a transaction.
+ * @returns descriptions of the repaired items; empty if the tables themselves are corrupt
+ */
+export function repairIndexes(connection: Connection): readonly string[] {
+  const noFindings = { position: NO_POSITION, things: 0, shards: [], damaged: [], damagedCount: 0 };
+  return selfRepairStore(connection, { ...noFindings, lookUps: 1, other: [] }).map(
+    () => "all secondary indexes",
+  );
+}
+
+/**
+ * Repairs corruption that prevents a store from opening.
+ * @returns descriptions of the repaired items; empty if no repair was possible
+ */
+export function selfRepairFile(path: string): readonly string[] {
+  const connection = openConnection(path, "write");
+  try {
+    const keys = connection.prepare(`SELECT label || char(0) || property FROM indexes`).pluck();
+    const damaged = (keys.all() as string[]).map((id) => `i:${id}`);
+    const other = ["it cannot be opened"];
+    const noFindings = { position: NO_POSITION, things: 0, shards: [], lookUps: 0 };
+    return selfRepairStore(connection, {
+      ...noFindings,
+      damaged,
+      damagedCount: damaged.length,
+      other,
+    });
+  } finally {
+    connection.close();
+  }
+}
+
+/**
+ * Applied rows to try. The bit search blocks writes, and more corrupt rows suggest a larger fault.
+ */
+const TRIED_MAX = 4;
+
+/** Repairs single-bit errors in applied rows, using their checksums. */
+function repairAppliedRows(connection: Connection): readonly string[] {
+  const repaired: string[] = [];
+  let tried = 0;
+  let row = nextRow(connection, -1);
+  while (row !== undefined) {
+    const { firstIndex, lastIndex } = row;
+    if (!isValidRow(row)) {
+      tried += 1;
+      if (tried > TRIED_MAX) return repaired;
+      if (repairAppliedRow(connection, lastIndex)) {
+        repaired.push(`the record of entries ${firstIndex} to ${lastIndex}`);
+      }
+    }
+    row = nextRow(connection, lastIndex);
+  }
+  return repaired;
+}
+
+const TEXTS = ["requests", "results", "effects"] as const;
+
+function repairAppliedRow(connection: Connection, lastIndex: number): boolean {
+  const sql = `SELECT ${TEXTS.map((name) => `CAST(${name} AS BLOB)`)} FROM applied WHERE last_index = ?`;
+  const parts = connection.prepare(sql).raw().get(lastIndex) as [Buffer, Buffer, Buffer];
+  const isRight = () => {
+    const [requests, results, effects] = parts.map((part) => part.toString("utf8"));
+    const row = { requests, results, effects } as Record<(typeof TEXTS)[number], string>;
+    return matchesChecksums({ ...row, firstIndex: lastIndex, lastIndex });
+  };
+  if (!parts.some((part) => correctBitFlip(part, isRight))) return false;
+  const set = TEXTS.map((name) => `${name} = ?`).join(", ");
+  connection
+    .prepare(`UPDATE applied SET ${set} WHERE last_index = ?`)
+    .run(...parts.map((part) => part.toString("utf8")), lastIndex);
+  return true;
+}
+
+/** Rebuilds every structure that is derived from the nodes, edges and table rows. */
+function rebuildIndexes(connection: Connection): void {
+  connection.exec(`
+    REINDEX nodes;
+    REINDEX edges;
+    DELETE FROM node_labels;
+    INSERT OR IGNORE INTO node_labels SELECT l.value, n.id FROM nodes n, json_each(n.labels) l;
+  `);
+  for (const space of listKeyspaces(connection)) connection.exec(`REINDEX ${keyspaceTable(space)}`);
+  new SqliteStore(connection).entries.rebuild();
+}

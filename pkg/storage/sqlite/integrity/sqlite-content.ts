@@ -1,0 +1,215 @@
+import { compareUtf8 } from "../../../base/index.js";
+import type { AppliedRow } from "../../apply/state-engine.js";
+import type { EdgeRecord, IndexRecord, NodeRecord } from "../../graph/records.js";
+import { corruptionError, isSqliteCorruption } from "../../integrity/corruption.js";
+import type { ContentSource } from "../../integrity/inspect-content.js";
+import {
+  graphShape,
+  parseKey,
+  type RecordKind,
+  type StoredRecord,
+} from "../../integrity/stored-record.js";
+import { type RowRecord, rowId } from "../../tables/row.js";
+import { SqliteRows } from "../applied-rows.js";
+import type { Connection, Statement } from "../connection.js";
+import { expectedKey, IndexList, type ReadableEntries } from "../graph/index-entries.js";
+import { keyspaceTable, listKeyspaces } from "../tables/table-rows.js";
+import { countOrphanedEntries, type IndexEntryCounts } from "./check-indexes.js";
+
+const COLUMNS = {
+  n: 'rowid AS "rowid", id, labels, properties, version, hash',
+  e: 'rowid AS "rowid", id, from_id AS "from", to_id AS "to", type, properties, version, hash',
+} as const;
+const TABLE = { n: "nodes", e: "edges" } as const;
+
+/** Limits of one scan slice: rows, keys, and characters of properties. */
+const SLICE_ROWS_MAX = 256;
+const SLICE_KEYS_MAX = 1_024;
+const SLICE_CHARS_MAX = 256 * 1024;
+
+type Row = (NodeRecord | EdgeRecord) & { readonly rowid: number };
+type TableRow = RowRecord & { readonly rowid: number };
+
+/** Scans the records visible to a connection. No statement stays open between slices. */
+export class SqliteContent implements ContentSource<StoredRecord> {
+  readonly shape = graphShape;
+  readonly #connection: Connection;
+  readonly #statements = new Map<string, Statement>();
+  /** Index entries expected so far, counted by `isFindable`. */
+  readonly #entries: IndexEntryCounts = { nodes: 0, edges: 0, labels: 0, values: 0 };
+  /** Cached, because the snapshot does not change. */
+  #declared: readonly ReadableEntries[] | undefined;
+
+  constructor(connection: Connection) {
+    this.#connection = connection;
+  }
+
+  *records(): Iterable<readonly StoredRecord[]> {
+    yield* this.#rows("n");
+    yield* this.#rows("e");
+    yield this.#indexes();
+    for (const space of listKeyspaces(this.#connection)) yield* this.#tableRows(space);
+  }
+
+  *keys(): Iterable<readonly string[]> {
+    yield* this.#ids("n");
+    yield* this.#ids("e");
+    yield this.#indexes().map(({ row }) => `i:${row.label}\0${row.property}`);
+    for (const space of listKeyspaces(this.#connection))
+      for (const rows of this.#tableRows(space)) yield rows.map(({ row }) => `t:${rowId(row)}`);
+  }
+
+  record(key: string): StoredRecord | undefined {
+    const { kind, id } = parseKey(key);
+    if (kind === "i") {
+      return this.#indexes().find(({ row }) => `${row.label}\0${row.property}` === id);
+    }
+    if (kind === "t") return this.#tableRow(id);
+    const row = this.#prepared(`SELECT ${COLUMNS[kind]} FROM ${TABLE[kind]} WHERE id = ?`).get(id);
+    return row === undefined ? undefined : toRecord(kind, row as Row);
+  }
+
+  orphanedEntries(): Iterable<number> {
+    return countOrphanedEntries(this.#connection, this.#entries, this.#allDeclared());
+  }
+
+  /** Checks the id index, a node's label and property indexes, and an edge's endpoint indexes. */
+  isFindable(record: StoredRecord): boolean {
+    try {
+      return this.#isFound(record);
+    } catch (error) {
+      if (isSqliteCorruption(error)) return false;
+      throw error;
+    }
+  }
+
+  #isFound({ kind, row }: StoredRecord): boolean {
+    if (kind === "i") return true;
+    if (kind === "t") return this.#tableRow(rowId(row))?.row.hash === row.hash;
+    this.#entries[TABLE[kind]] += 1;
+    // Follow the entry to its row: a corrupt entry may point to another row.
+    const pointsToRow = (sql: string, ...values: readonly unknown[]) =>
+      this.#prepared(sql)
+        .pluck()
+        .get(...values) === row.hash;
+    if (!pointsToRow(`SELECT hash FROM ${TABLE[kind]} WHERE id = ?`, row.id)) return false;
+    if (kind === "e") {
+      const by = (end: string) =>
+        `SELECT hash FROM edges INDEXED BY edges_by_${end} WHERE ${end}_id = ? AND id = ?`;
+      return pointsToRow(by("from"), row.from, row.id) && pointsToRow(by("to"), row.to, row.id);
+    }
+    const labels: readonly string[] = JSON.parse(row.labels);
+    this.#entries.labels += labels.length;
+    const entry = this.#prepared("SELECT 1 FROM node_labels WHERE label = ? AND node_id = ?");
+    return (
+      labels.every((label) => entry.get(label, row.id) !== undefined) &&
+      this.#isIndexed(row, labels)
+    );
+  }
+
+  #isIndexed({ id, properties }: NodeRecord, labels: readonly string[]): boolean {
+    const wanted = this.#allDeclared().filter(({ label }) => labels.includes(label));
+    if (wanted.length === 0) return true;
+    const node = { id, labels, properties: JSON.parse(properties) };
+    const entry = this.#prepared(
+      "SELECT 1 FROM index_entries WHERE index_id = ? AND value_key = ? AND node_id = ?",
+    );
+    const keys = wanted.map((entries) => [entries.id, expectedKey(entries, node)] as const);
+    const kept = keys.filter(([, key]) => key !== undefined);
+    this.#entries.values += kept.length;
+    return kept.every(([index, key]) => entry.get(index, key, id) !== undefined);
+  }
+
+  #allDeclared(): readonly ReadableEntries[] {
+    this.#declared ??= new IndexList(this.#connection).all();
+    return this.#declared;
+  }
+
+  appliedRow(index: number): AppliedRow | undefined {
+    return new SqliteRows(this.#connection).appliedRow(index);
+  }
+
+  #tableRow(id: string): (StoredRecord & { readonly kind: "t" }) | undefined {
+    const [space = "", key = ""] = id.split("\0");
+    if (!listKeyspaces(this.#connection).includes(space)) return undefined;
+    const sql = `SELECT key, data, version, hash FROM ${keyspaceTable(space)} WHERE key = ?`;
+    const row = this.#prepared(sql).get(key) as RowRecord | undefined;
+    return row && { kind: "t", row: { ...row, space } };
+  }
+
+  *#tableRows(space: string): Iterable<readonly (StoredRecord & { readonly kind: "t" })[]> {
+    const table = keyspaceTable(space);
+    const slice = this.#prepared(
+      `SELECT rowid AS "rowid", key, data, version, hash FROM ${table} WHERE rowid > ?
+       ORDER BY rowid LIMIT ${SLICE_ROWS_MAX}`,
+    );
+    let after = Number.MIN_SAFE_INTEGER;
+    for (;;) {
+      const rows = slice.all(after) as TableRow[];
+      const last = rows.at(-1);
+      if (last === undefined) return;
+      if (last.rowid <= after) throw corruptionError(`the key order of ${table}`);
+      after = last.rowid;
+      yield rows.map(({ rowid: _, ...row }) => ({ kind: "t", row: { ...row, space } }));
+    }
+  }
+
+  *#rows(kind: "n" | "e"): Iterable<readonly StoredRecord[]> {
+    const slice = this.#prepared(
+      `SELECT ${COLUMNS[kind]} FROM ${TABLE[kind]} WHERE rowid > ? ORDER BY rowid LIMIT ${SLICE_ROWS_MAX}`,
+    );
+    let after = Number.MIN_SAFE_INTEGER;
+    for (;;) {
+      const records: StoredRecord[] = [];
+      const before = after;
+      let chars = 0;
+      for (const row of slice.iterate(after) as IterableIterator<Row>) {
+        after = row.rowid;
+        records.push(toRecord(kind, row));
+        // The column may be missing if a page of another table is misplaced here.
+        chars += row.properties?.length ?? 0;
+        if (chars > SLICE_CHARS_MAX) break;
+      }
+      if (records.length === 0) return;
+      // Swapped pages could make the scan loop forever.
+      if (after <= before) throw corruptionError(`the key order of ${TABLE[kind]}`);
+      yield records;
+    }
+  }
+
+  *#ids(kind: "n" | "e"): Iterable<readonly string[]> {
+    const first = this.#prepared(
+      `SELECT id FROM ${TABLE[kind]} ORDER BY id LIMIT ${SLICE_KEYS_MAX}`,
+    ).pluck();
+    const next = this.#prepared(
+      `SELECT id FROM ${TABLE[kind]} WHERE id > ? ORDER BY id LIMIT ${SLICE_KEYS_MAX}`,
+    ).pluck();
+    let ids = first.all() as string[];
+    while (ids.length > 0) {
+      yield ids.map((id) => `${kind}:${id}`);
+      const last = ids.at(-1) as string;
+      ids = next.all(last) as string[];
+      if (ids.length > 0 && compareUtf8(ids.at(-1) as string, last) <= 0) {
+        throw corruptionError(`the key order of ${TABLE[kind]}`);
+      }
+    }
+  }
+
+  #indexes(): readonly { readonly kind: "i"; readonly row: IndexRecord }[] {
+    const rows = this.#prepared("SELECT label, property, version, hash FROM indexes").all();
+    return rows.map((row) => ({ kind: "i", row: row as IndexRecord }));
+  }
+
+  #prepared(sql: string): Statement {
+    let statement = this.#statements.get(sql);
+    if (statement === undefined) {
+      statement = this.#connection.prepare(sql);
+      this.#statements.set(sql, statement);
+    }
+    return statement;
+  }
+}
+
+function toRecord(kind: Exclude<RecordKind, "i" | "t">, { rowid: _, ...row }: Row): StoredRecord {
+  return { kind, row } as StoredRecord;
+}

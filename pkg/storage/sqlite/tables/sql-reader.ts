@@ -1,0 +1,222 @@
+import type { Position } from "../../../base/index.js";
+import { ReplicationError } from "../../../replication/errors.js";
+import { type NodeRecord, nodeHash, verifyEdge, verifyNode } from "../../graph/records.js";
+import type { GraphSource } from "../../graph-source.js";
+import { corruptionError, guardRead } from "../../integrity/corruption.js";
+import { rowHash } from "../../tables/row.js";
+import { type Connection, limitedBy, openConnection, type Statement } from "../connection.js";
+import { SqliteSource } from "../graph/sqlite-source.js";
+import { RowOverlay } from "./row-overlay.js";
+
+type SqlValue = bigint | number | string | Uint8Array | null;
+
+/** User-defined scalar, aggregate and table-valued functions to register with SQLite. */
+export interface SqlExtensions {
+  readonly functions: readonly {
+    readonly name: string;
+    readonly isDeterministic: boolean;
+    readonly call: (...args: readonly SqlValue[]) => SqlValue;
+  }[];
+  readonly aggregates: Readonly<
+    Record<
+      string,
+      {
+        start(): unknown;
+        step(state: never, value: SqlValue): unknown;
+        result(state: never): SqlValue;
+      }
+    >
+  >;
+  readonly tables: Readonly<
+    Record<
+      string,
+      {
+        readonly columns: readonly string[];
+        readonly parameters: readonly string[];
+        rows(...args: readonly SqlValue[]): Iterable<readonly SqlValue[]>;
+      }
+    >
+  >;
+  /** Called for each scanned row. Throwing cancels the statement. */
+  readonly watch: () => void;
+}
+
+/** A cursor over the rows of a statement. */
+export interface SqlRows {
+  /** @throws ReplicationError `STORAGE_FAILED` for a corrupt row */
+  next(): readonly SqlValue[] | undefined;
+  /** Idempotent. */
+  close(): void;
+}
+
+/** Size limit of the prepared statement cache. */
+const PREPARED_MAX = 200;
+/** `temp_store` value that lets large sorts spill to disk. */
+const TEMPORARY_FILES = 1;
+
+/**
+ * Runs read-only SQL on a file that another thread writes. The connection is read-only, so SQLite
+ * itself refuses writes. Every row read is verified against its hash.
+ */
+export class SqlReader {
+  readonly #connection: Connection;
+  readonly #prepared = new Map<string, Statement>();
+  readonly #open = new Set<SqlRows>();
+  readonly #begin: Statement;
+  readonly #commit: Statement;
+  readonly #source: SqliteSource;
+  /** Table rows, with the uncommitted changes of this reader's transaction. */
+  readonly rows: RowOverlay;
+
+  constructor(path: string, extensions: SqlExtensions) {
+    this.#connection = openConnection(path, "read");
+    this.#connection.pragma("query_only = 1");
+    this.#connection.pragma(`temp_store = ${TEMPORARY_FILES}`);
+    this.#begin = this.#connection.prepare("BEGIN");
+    this.#commit = this.#connection.prepare("COMMIT");
+    this.#source = new SqliteSource(this.#connection);
+    this.rows = new RowOverlay(this.#connection);
+    this.#extend(extensions);
+  }
+
+  get source(): GraphSource {
+    return this.#source;
+  }
+
+  /** Opens a read snapshot that lasts until `rest` or `end`. */
+  begin(): Position {
+    this.#begin.run();
+    if (this.#source.begin()) this.rows.begin();
+    const position = this.#source.state?.position;
+    if (position !== undefined) return position;
+    this.end();
+    throw new ReplicationError("LAGGING", "the storage is not ready yet", { retryAfterMs: 100 });
+  }
+
+  /** Whether any cursor is open. */
+  get isReading(): boolean {
+    return this.#open.size > 0;
+  }
+
+  /** Closes all cursors and the snapshot. Uncommitted rows are kept for the next snapshot. */
+  rest(): void {
+    for (const rows of [...this.#open]) rows.close();
+    if (this.#connection.inTransaction) this.#commit.run();
+  }
+
+  /** Like `rest`, but also discards the uncommitted rows. Idempotent. */
+  end(): void {
+    this.rest();
+    this.rows.end();
+  }
+
+  /** @param parameters - values of the named parameters */
+  query(sql: string, parameters: Readonly<Record<string, SqlValue>>): SqlRows {
+    return guardRead(() => {
+      const statement = this.#statement(sql);
+      const iterator = statement.iterate(parameters) as IterableIterator<readonly SqlValue[]>;
+      const rows: SqlRows = {
+        next: () => guardRead(() => iterator.next().value as readonly SqlValue[] | undefined),
+        close: () => {
+          this.#open.delete(rows);
+          iterator.return?.();
+        },
+      };
+      this.#open.add(rows);
+      return rows;
+    });
+  }
+
+  /**
+   * Samples nodes with a label in id order, skipping corrupt ones.
+   * @param after - the last id of the previous sample
+   * @param key - only nodes that have this property, compared case-insensitively
+   */
+  sample(
+    { label, after = "", key = "" }: { label: string; after?: string; key?: string },
+    max: number,
+  ): readonly Pick<NodeRecord, "id" | "properties">[] {
+    const name = JSON.stringify(key).slice(1, -1).toLowerCase();
+    const rows = guardRead(() =>
+      this.#connection
+        .prepare(
+          `SELECT n.id, n.labels, n.properties, n.version, n.hash FROM nodes n
+           WHERE n.id IN (SELECT node_id FROM node_labels WHERE label = ? AND node_id > ?)
+             AND _watch(n.id) AND instr(lower(n.properties), ?) ORDER BY n.id ${limitedBy("?")}`,
+        )
+        .all(label, after, key === "" ? "" : `"${name}":`, max),
+    ) as NodeRecord[];
+    return rows.filter((row) => nodeHash(row) === row.hash);
+  }
+
+  close(): void {
+    this.end();
+    this.#connection.close();
+  }
+
+  /** Returns a cached statement, or a new one if the cached one has an open cursor. */
+  #statement(sql: string): Statement {
+    const known = this.#prepared.get(sql);
+    if (known !== undefined && !known.busy) return known;
+    const statement = this.#connection.prepare(sql).raw().safeIntegers() as Statement;
+    if (this.#prepared.size >= PREPARED_MAX) this.#prepared.clear();
+    this.#prepared.set(sql, statement);
+    return statement;
+  }
+
+  #extend({ functions, aggregates, tables, watch }: SqlExtensions): void {
+    const connection = this.#connection;
+    const options = { safeIntegers: true, varargs: true };
+    for (const { name, isDeterministic, call } of functions)
+      connection.function(name, { ...options, deterministic: isDeterministic }, call as never);
+    for (const [name, { start, step, result }] of Object.entries(aggregates))
+      connection.aggregate(`_${name}`, {
+        safeIntegers: true,
+        start: start as () => never,
+        step: step as never,
+        result: result as never,
+      });
+    for (const [name, table] of Object.entries(tables))
+      connection.table(`_${name}`, {
+        columns: [...table.columns],
+        parameters: [...table.parameters],
+        safeIntegers: true,
+        rows: table.rows as never,
+      });
+    connection.function("_watch", { varargs: true }, () => {
+      watch();
+      return 1;
+    });
+    this.#defineVerifiers(watch);
+  }
+
+  #defineVerifiers(watch: () => void): void {
+    const texts = (args: readonly unknown[]) => args as readonly string[];
+    this.#connection.function("_sound_row", { varargs: true }, (...row: readonly unknown[]) => {
+      watch();
+      const [space, key, data] = texts(row) as [string, string, string];
+      const [version, hash] = row.slice(3) as [number, number];
+      if (rowHash({ space, key, data, version }) === hash) return 1;
+      throw corruptionError(`table row "${space}.${key}"`);
+    });
+    this.#connection.function("_sound_node", { varargs: true }, (...row: readonly unknown[]) => {
+      watch();
+      const [id, labels, properties] = texts(row) as [string, string, string];
+      verifyNode({ id, labels, properties, version: row[3] as number, hash: row[4] as number });
+      return 1;
+    });
+    this.#connection.function("_sound_edge", { varargs: true }, (...row: readonly unknown[]) => {
+      watch();
+      const [id, from, to, type, properties] = texts(row) as [
+        string,
+        string,
+        string,
+        string,
+        string,
+      ];
+      const [version, hash] = row.slice(5) as [number, number];
+      verifyEdge({ id, from, to, type, properties, version, hash });
+      return 1;
+    });
+  }
+}

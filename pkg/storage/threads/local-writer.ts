@@ -1,0 +1,226 @@
+import { rmSync } from "node:fs";
+import { type Awaitable, invariant, type Position } from "../../base/index.js";
+import type {
+  ComparableContent,
+  ContentRecord,
+  Digest,
+  Entry,
+  SnapshotReader,
+  StateMachine,
+} from "../../replication/ports/index.js";
+import type { Logger } from "../../runtime/index.js";
+import { systemTimers } from "../../runtime/node/index.js";
+import { toOperationResult } from "../apply/offline-writes.js";
+import { RegionalRules } from "../crdt/regional-rules.js";
+import type { DecodedCommand } from "../graph/commands.js";
+import type { OperationResult } from "../graph/graph.js";
+import { ignoreCorruption } from "../integrity/corruption.js";
+import { latestRegionLog } from "../sqlite/region-log.js";
+import type { GraphCommandRules } from "../sqlite/single-storage.js";
+import {
+  checkSnapshot,
+  installSnapshot,
+  openSnapshot,
+  receiveSnapshot,
+  restorePath,
+  snapshotPath,
+} from "../sqlite/snapshot-file.js";
+import { openWriter, type SqliteWriter } from "../sqlite/sqlite-writer.js";
+import type { CallClient } from "./thread-calls.js";
+import { threadModel } from "./thread-models.js";
+import type { StoreSettings } from "./worker-messages.js";
+
+/** The storage's writer: the state machine plus the control calls of the storage owner. */
+export interface StorageWriter {
+  readonly machine: StateMachine;
+  /**
+   * Must be called first.
+   * @throws StateMachineError if the file is unusable
+   */
+  open(): Awaitable<void>;
+  commit(): Awaitable<Position>;
+  write(command: DecodedCommand): Awaitable<OperationResult>;
+  conflictNews(after: number): Awaitable<unknown>;
+  setPosition(position: Position): Awaitable<void>;
+  close(): Awaitable<void>;
+}
+
+export interface WriterDeps {
+  readonly settings: StoreSettings;
+  /** The storage owner, which closes all other connections while a snapshot is installed. */
+  readonly owner: CallClient;
+  /** The maintenance thread, which runs snapshots, scrubs and checkpoints. */
+  readonly keeper: CallClient;
+  readonly logger: Logger;
+}
+
+function soon(): Promise<void> {
+  return new Promise((resolve) => void systemTimers.soon(resolve));
+}
+
+/** Long reads that commit first and then run in the maintenance thread, without blocking writes. */
+export class BackgroundReader {
+  readonly #deps: WriterDeps;
+  readonly #commit: () => Awaitable<unknown>;
+  #snapshots = 0;
+
+  constructor(deps: WriterDeps, commit: () => Awaitable<unknown>) {
+    this.#deps = deps;
+    this.#commit = commit;
+  }
+
+  get content(): Pick<Required<ComparableContent>, "fix" | "inspect" | "release" | "check"> {
+    const { keeper } = this.#deps;
+    return {
+      fix: async () => {
+        await this.#commit();
+        return keeper.call<Position>("fix", []);
+      },
+      inspect: (query) => keeper.call("inspect", [query]),
+      release: () => keeper.call("unfix", []),
+      check: async () => {
+        await this.#commit();
+        return keeper.call("check", []);
+      },
+    };
+  }
+
+  async snapshot(): Promise<SnapshotReader> {
+    await this.#commit();
+    this.#snapshots += 1;
+    const file = snapshotPath(this.#deps.settings.path, this.#snapshots);
+    return openSnapshot(file, await this.#deps.keeper.call<Position>("copy", [file]));
+  }
+}
+
+/** A writer that runs in the current thread. */
+export class LocalWriter implements StorageWriter {
+  readonly machine: StateMachine;
+  readonly #deps: WriterDeps;
+  #writer: SqliteWriter<GraphCommandRules> | undefined;
+  #checkpointing: Promise<void> | undefined;
+
+  constructor(deps: WriterDeps) {
+    this.#deps = deps;
+    const opened = () => this.#opened();
+    const reader = new BackgroundReader(deps, () => this.commit());
+    this.machine = {
+      content: {
+        ...reader.content,
+        repair: (records: readonly ContentRecord[], proof) => opened().repair(records, proof),
+        mend: (found) => opened().mend(found),
+      },
+      regions: latestRegionLog(() => opened().regions),
+      applyBatch: (entries: readonly Entry[]) => opened().applyBatch(entries),
+      getWALPosition: (): Position => opened().applied,
+      format: () => opened().format,
+      durablePosition: (): Position => opened().durable,
+      flush: () => opened().flush(),
+      reusableBytes: () => opened().reusableBytes,
+      digest: (): Digest => opened().digest(),
+      snapshot: () => reader.snapshot(),
+      restore: (chunks) => this.#restore(chunks),
+      // Only the owner closes the storage. A replicator's `close` just flushes it.
+      close: async () => {
+        await this.#writer?.flush();
+      },
+    };
+  }
+
+  open(): void {
+    const { settings, logger } = this.#deps;
+    const requestCheckpoint = () => this.#requestCheckpoint();
+    const ports = { timers: systemTimers, logger, requestCheckpoint };
+    this.#writer = openWriter({ model: threadModel(settings), ...settings, ...ports });
+  }
+
+  /** See `SqliteWriter.applyIfShort`. */
+  applyIfShort(entries: readonly Entry[]) {
+    return this.#opened().applyIfShort(entries);
+  }
+
+  get applied(): Position {
+    return this.#opened().applied;
+  }
+
+  commit(): Position {
+    return this.#opened().commit();
+  }
+
+  write(command: DecodedCommand): OperationResult {
+    const prepare = (rules: GraphCommandRules, version: number) =>
+      rules.prepareCommand(command, version);
+    return toOperationResult(this.#opened().write(prepare));
+  }
+
+  conflictNews(after: number) {
+    const { rules } = this.#opened();
+    invariant(rules instanceof RegionalRules, "only region storage has conflicts");
+    return rules.conflictNews(after);
+  }
+
+  setPosition(position: Position): void {
+    this.#opened().setPosition(position);
+  }
+
+  async close(): Promise<void> {
+    await this.#writer?.close();
+  }
+
+  /** Closes the writer, so that one in another thread can take over. */
+  async leave(): Promise<void> {
+    await this.#opened().leave();
+    this.#writer = undefined;
+    await this.#checkpointing;
+  }
+
+  #opened(): SqliteWriter<GraphCommandRules> {
+    invariant(this.#writer !== undefined, "the writer is open");
+    return this.#writer;
+  }
+
+  #requestCheckpoint(): void {
+    const { keeper, logger } = this.#deps;
+    this.#checkpointing ??= keeper
+      .call<void>("checkpoint", [])
+      .catch((error: unknown) => {
+        logger.log("warn", "checkpoint_failed", "[storage] A checkpoint failed", {
+          reason: String(error),
+        });
+      })
+      .finally(() => {
+        this.#checkpointing = undefined;
+      });
+  }
+
+  async #restore(chunks: AsyncIterable<Uint8Array>): Promise<Position> {
+    const { settings } = this.#deps;
+    const file = restorePath(settings.path);
+    try {
+      await receiveSnapshot(chunks, file);
+      await checkSnapshot(file, settings.identity, threadModel(settings), soon);
+      await this.#install(file);
+    } finally {
+      rmSync(file, { force: true });
+    }
+    return this.applied;
+  }
+
+  /**
+   * All other connections must close first, or the -wal file cannot be checkpointed and removed.
+   */
+  async #install(file: string): Promise<void> {
+    const { owner, settings } = this.#deps;
+    await owner.call("suspend", []);
+    try {
+      await this.#writer?.close({ discard: true }).catch(ignoreCorruption);
+      installSnapshot(file, settings.path);
+    } finally {
+      try {
+        this.open();
+      } finally {
+        await owner.call("resume", [this.applied]);
+      }
+    }
+  }
+}

@@ -1,0 +1,233 @@
+import { type Awaitable, type Deferred, deferred, type Position } from "../../base/index.js";
+import {
+  type ApplyResult,
+  type Entry,
+  type StateMachine,
+  StateMachineError,
+} from "../../replication/ports/index.js";
+import type { Cancel, Timers } from "../../runtime/index.js";
+import type { Slices } from "../apply/slices.js";
+import type { DecodedCommand } from "../graph/commands.js";
+import type { OperationResult } from "../graph/graph.js";
+import type { BackgroundReader, StorageWriter } from "./local-writer.js";
+import { APPLY_AHEAD_MAX } from "./state-machine-port.js";
+
+/** Time after which the writer migrates back to the shared thread. */
+const RETURN_DELAY_MS = 10_000;
+/** The delay doubles with each migration, up to this limit. */
+const RETURN_DELAY_MS_MAX = 640_000;
+
+type Results = readonly ApplyResult[];
+
+interface DetachableWriter extends StorageWriter {
+  leave(): Promise<void>;
+}
+
+interface InlineWriter extends DetachableWriter {
+  applyIfShort(entries: readonly Entry[]): Results | Slices<Results> | undefined;
+}
+
+/** Creates writers for either thread. Each call returns a new, unopened writer. */
+export interface WriterFactory {
+  local(): InlineWriter;
+  worker(): DetachableWriter;
+  /** @param commit - commits the active writer, in whichever thread it runs */
+  reader(commit: () => Awaitable<Position>): Pick<BackgroundReader, "content" | "snapshot">;
+  readonly timers: Timers;
+  /** Runs a callback after the thread's other queued work. */
+  later(run: () => void): void;
+}
+
+type WriterCall<T> = (writer: StorageWriter) => Awaitable<T>;
+
+/**
+ * A writer that shares its thread with latency-sensitive work. Short batches run inline and large
+ * ones in slices. For anything longer the writer migrates to a worker thread, and returns later.
+ * Calls wait in order for slices and migrations. A failed migration fails the call that required
+ * it.
+ */
+export class MigratingWriter implements StorageWriter {
+  readonly machine: StateMachine;
+  readonly #factory: WriterFactory;
+  #local: InlineWriter | undefined;
+  #worker: DetachableWriter | undefined;
+  #isShared = false;
+  /** The migration or sliced batch in progress. Never rejects. */
+  #busy: Promise<void> | undefined;
+  /** Calls in flight. The writer does not migrate until they finish. */
+  #callsInFlight = 0;
+  #idle: Deferred<void> | undefined;
+  /** Long calls in flight. They postpone the return, so that other calls need not wait for them. */
+  #longCallsInFlight = 0;
+  #returnDelayMs = RETURN_DELAY_MS;
+  #cancelReturn: Cancel | undefined;
+
+  constructor(factory: WriterFactory) {
+    this.#factory = factory;
+    this.#local = factory.local();
+    this.machine = this.#toMachine();
+  }
+
+  open(): Awaitable<void> {
+    return this.#local?.open();
+  }
+
+  /** Marks the thread as shared, which enables slicing and migration. */
+  share(): void {
+    this.#isShared = true;
+  }
+
+  commit(): Awaitable<Position> {
+    return this.#run((writer) => writer.commit());
+  }
+
+  write(command: DecodedCommand): Awaitable<OperationResult> {
+    return this.#run((writer) => writer.write(command));
+  }
+
+  conflictNews(after: number): Awaitable<unknown> {
+    return this.#run((writer) => writer.conflictNews(after));
+  }
+
+  setPosition(position: Position): Awaitable<void> {
+    return this.#run((writer) => writer.setPosition(position));
+  }
+
+  async close(): Promise<void> {
+    this.#isShared = false;
+    await this.#run((writer) => writer.close());
+    this.#cancelReturn?.();
+  }
+
+  #toMachine(): StateMachine {
+    const reader = this.#factory.reader(() => this.commit());
+    const run = <T>(call: (machine: StateMachine) => Awaitable<T>) =>
+      this.#run((writer) => call(writer.machine));
+    const runLong = <T>(call: (machine: StateMachine) => Awaitable<T>) =>
+      this.#runLong((writer) => call(writer.machine));
+    return {
+      applyAheadMax: APPLY_AHEAD_MAX,
+      content: {
+        ...reader.content,
+        repair: (records, proof) =>
+          runLong(({ content }) => content?.repair(records, proof) as Awaitable<Position>),
+        mend: (found) => runLong(async ({ content }) => (await content?.mend?.(found)) ?? []),
+      },
+      applyBatch: (entries) => this.#applySoon(entries),
+      getWALPosition: () => run((machine) => machine.getWALPosition()),
+      format: () => run((machine) => machine.format?.()),
+      durablePosition: () => run((machine) => machine.durablePosition()),
+      flush: () => run((machine) => machine.flush()),
+      reusableBytes: () => run((machine) => machine.reusableBytes?.() ?? 0),
+      digest: () => run((machine) => machine.digest()),
+      snapshot: () => reader.snapshot(),
+      restore: (chunks) => runLong((machine) => machine.restore(chunks)),
+      close: () => run((machine) => machine.close()),
+    };
+  }
+
+  /**
+   * Lets the thread's pending sends and log writes run first, because peers are waiting for them.
+   */
+  async #applySoon(entries: readonly Entry[]): Promise<Results> {
+    if (this.#isShared) await new Promise<void>((resolve) => this.#factory.later(resolve));
+    // Wait in this function only, so that batches finish in order however long each waited.
+    while (this.#busy !== undefined) await this.#busy;
+    const call: WriterCall<Results> = ({ machine }) => machine.applyBatch(entries);
+    if (!this.#isShared || this.#local === undefined) return this.#invoke(call);
+    const applied = this.#local.applyIfShort(entries);
+    if (applied === undefined) return this.#runLong(call);
+    return "next" in applied ? await this.#exclusively(() => this.#slice(applied)) : applied;
+  }
+
+  async #slice(slices: Slices<Results>): Promise<Results> {
+    for (;;) {
+      await new Promise<void>((resolve) => void this.#factory.timers.soon(resolve));
+      const next = slices.next();
+      if (next.done) return next.value;
+    }
+  }
+
+  #run<T>(call: WriterCall<T>): Awaitable<T> {
+    return this.#busy === undefined ? this.#invoke(call) : this.#busy.then(() => this.#run(call));
+  }
+
+  async #runLong<T>(call: WriterCall<T>): Promise<T> {
+    while (this.#busy !== undefined) await this.#busy;
+    if (this.#isShared && this.#local !== undefined)
+      await this.#exclusively(() => this.#migrateToWorker());
+    this.#longCallsInFlight += 1;
+    try {
+      return await this.#invoke(call);
+    } finally {
+      this.#longCallsInFlight -= 1;
+    }
+  }
+
+  #invoke<T>(call: WriterCall<T>): Awaitable<T> {
+    const writer = this.#local ?? this.#worker;
+    if (writer === undefined) {
+      throw new StateMachineError(
+        "STORAGE_FAILED",
+        "the writer could not migrate to another thread",
+      );
+    }
+    const result = call(writer);
+    return result instanceof Promise ? this.#whileRunning(result) : result;
+  }
+
+  async #whileRunning<T>(result: Promise<T>): Promise<T> {
+    this.#callsInFlight += 1;
+    try {
+      return await result;
+    } finally {
+      this.#callsInFlight -= 1;
+      if (this.#callsInFlight === 0) this.#idle?.resolve();
+    }
+  }
+
+  /**
+   * Runs `task` with all other calls blocked. The result settles before the blocked calls resume.
+   */
+  #exclusively<T>(task: () => Promise<T>): Promise<T> {
+    const done = this.#whenIdle().then(task);
+    const end = () => {
+      this.#busy = undefined;
+    };
+    this.#busy = done.catch(() => {}).then(end);
+    return done;
+  }
+
+  async #whenIdle(): Promise<void> {
+    if (this.#callsInFlight === 0) return;
+    this.#idle = deferred();
+    await this.#idle.promise;
+    this.#idle = undefined;
+  }
+
+  async #migrateToWorker(): Promise<void> {
+    await this.#local?.leave();
+    this.#local = undefined;
+    const worker = this.#factory.worker();
+    await worker.open();
+    this.#worker = worker;
+    this.#returnLater();
+    this.#returnDelayMs = Math.min(2 * this.#returnDelayMs, RETURN_DELAY_MS_MAX);
+  }
+
+  #returnLater(): void {
+    this.#cancelReturn = this.#factory.timers.after(this.#returnDelayMs, () => {
+      const canMigrate = this.#longCallsInFlight === 0 && this.#busy === undefined;
+      if (canMigrate) this.#exclusively(() => this.#migrateBack()).catch(() => this.#returnLater());
+      else this.#returnLater();
+    });
+  }
+
+  async #migrateBack(): Promise<void> {
+    await this.#worker?.leave();
+    this.#worker = undefined;
+    const local = this.#factory.local();
+    await local.open();
+    this.#local = local;
+  }
+}

@@ -1,0 +1,41 @@
+import { type MessagePort, parentPort } from "node:worker_threads";
+import type { Position } from "../../base/index.js";
+import type { Logger } from "../../runtime/index.js";
+import type { DecodedCommand } from "../graph/commands.js";
+import type { StorageWriter, WriterDeps } from "./local-writer.js";
+import { serveStateMachine } from "./state-machine-port.js";
+import { CallClient, type Handlers, serveCalls } from "./thread-calls.js";
+import type { WorkerLogLine, WriterWorkerData } from "./worker-messages.js";
+
+/** Forwards log lines to the parent thread. */
+const logger: Logger = {
+  log: (level, event, message, fields) =>
+    parentPort?.postMessage({ level, event, message, fields } satisfies WorkerLogLine),
+  child: () => logger,
+};
+
+export function toWriterDeps({ settings, owner, keeper }: WriterWorkerData): WriterDeps {
+  return { settings, owner: new CallClient(owner), keeper: new CallClient(keeper), logger };
+}
+
+/**
+ * Serves the storage owner's calls in the writer thread. Other threads get their own ports, so
+ * their calls bypass the owner's thread.
+ * @param extraHandlers - additional methods to serve
+ */
+export function serveWriter(
+  control: MessagePort,
+  writer: StorageWriter,
+  extraHandlers: Handlers,
+): void {
+  serveCalls(control, {
+    open: () => writer.open(),
+    connect: (port: MessagePort) => serveStateMachine(port, writer.machine),
+    commit: () => writer.commit(),
+    write: (command: DecodedCommand) => writer.write(command),
+    conflictNews: (after: number) => writer.conflictNews(after),
+    setPosition: (position: Position) => writer.setPosition(position),
+    close: () => writer.close(),
+    ...extraHandlers,
+  });
+}

@@ -1,0 +1,87 @@
+import { MessageChannel, type Worker } from "node:worker_threads";
+import type { Position } from "../../base/index.js";
+import { type StateMachine, StateMachineError } from "../../replication/ports/index.js";
+import { startThread, THREAD_LIMITS, threadProgram } from "../../runtime/node/index.js";
+import type { DecodedCommand } from "../graph/commands.js";
+import type { OperationResult } from "../graph/graph.js";
+import type { StorageWriter, WriterDeps } from "./local-writer.js";
+import { APPLY_AHEAD_MAX, connectStateMachine } from "./state-machine-port.js";
+import { CallClient, relayCalls } from "./thread-calls.js";
+import type { WorkerLogLine, WriterWorkerData } from "./worker-messages.js";
+
+/** A writer in a child worker thread. Its calls to the owner and maintenance thread are relayed. */
+export class WorkerWriter implements StorageWriter {
+  readonly machine: StateMachine;
+  readonly #worker: Worker;
+  readonly #control: CallClient;
+  #isStopped = false;
+
+  constructor({ settings, owner, keeper, logger }: WriterDeps) {
+    const [control, toOwner, toKeeper, machine] = Array.from(
+      { length: 4 },
+      () => new MessageChannel(),
+    ) as [MessageChannel, MessageChannel, MessageChannel, MessageChannel];
+    relayCalls(toOwner.port1, owner);
+    relayCalls(toKeeper.port1, keeper);
+    this.#control = new CallClient(control.port1);
+    const workerData: WriterWorkerData = {
+      settings,
+      control: control.port2,
+      owner: toOwner.port2,
+      keeper: toKeeper.port2,
+    };
+    this.#worker = startThread(threadProgram("writer-worker", import.meta.url), {
+      workerData,
+      transferList: [control.port2, toOwner.port2, toKeeper.port2],
+      name: "storage-writer",
+      resourceLimits: THREAD_LIMITS,
+    });
+    this.#worker.on("message", ({ level, event, message, fields }: WorkerLogLine) =>
+      logger.log(level, event, message, fields),
+    );
+    this.#worker.on("error", (error) => this.#onDeath(error.message));
+    this.#worker.on("exit", (code) => this.#onDeath(`exited with code ${code}`));
+    this.#control.call("connect", [machine.port1], [machine.port1]).catch(() => {});
+    this.machine = connectStateMachine(machine.port2, APPLY_AHEAD_MAX);
+  }
+
+  open(): Promise<void> {
+    return this.#control.call("open", []);
+  }
+
+  commit(): Promise<Position> {
+    return this.#control.call("commit", []);
+  }
+
+  write(command: DecodedCommand): Promise<OperationResult> {
+    return this.#control.call("write", [command]);
+  }
+
+  conflictNews(after: number): Promise<unknown> {
+    return this.#control.call("conflictNews", [after]);
+  }
+
+  setPosition(position: Position): Promise<void> {
+    return this.#control.call("setPosition", [position]);
+  }
+
+  close(): Promise<void> {
+    return this.#end("close");
+  }
+
+  /** Stops the worker, so that a writer in this thread can take over. */
+  leave(): Promise<void> {
+    return this.#end("leave");
+  }
+
+  async #end(method: "close" | "leave"): Promise<void> {
+    await this.#control.call(method, []);
+    this.#isStopped = true;
+    await this.#worker.terminate();
+  }
+
+  #onDeath(reason: string): void {
+    if (this.#isStopped) return;
+    this.#control.fail(new StateMachineError("STORAGE_FAILED", `the writer thread: ${reason}`));
+  }
+}
