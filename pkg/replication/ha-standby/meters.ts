@@ -99,8 +99,8 @@ export class HaMetrics {
     const { standbys } = core.view(state);
     this.#inSync.set(state.lead?.inSync.length ?? 0);
     if (standbys.length === 0) this.#clearPeerGauges();
-    for (const { id, hasResponded: isHeard, durable, lagEntries, lagTicks } of standbys) {
-      if (!isHeard) continue;
+    for (const { id, hasResponded, durable, lagEntries, lagTicks } of standbys) {
+      if (!hasResponded) continue;
       const peer = nameOf(id);
       this.#reportedPeers.add(peer);
       this.#lagEntries.set(lagEntries, { peer });

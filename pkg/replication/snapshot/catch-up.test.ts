@@ -5,7 +5,7 @@ import { CatchUpRetention } from "./catch-up.js";
 const at = (index: number) => index as LogIndex;
 const [a, b] = ["a" as NodeId, "b" as NodeId];
 
-describe("CatchUp", () => {
+describe("CatchUpRetention", () => {
   it("RA-21 retains the log after a snapshot for the configured time (FC-026)", () => {
     const catchUp = new CatchUpRetention(2);
     catchUp.begin(a, at(70));

@@ -29,7 +29,7 @@ describe("an in-sync set that changes during a promotion", () => {
   function leadsWithoutWrite(rules: Partial<Rules>): boolean {
     const cluster = withoutThird(rules);
     cluster.isolate("b");
-    cluster.arbiter.outcome = (_, { op }) => (op === "acquire" ? "under way" : "answered");
+    cluster.arbiter.outcome = (_, { op }) => (op === "acquire" ? "delayed" : "answered");
     const asks = () => cluster.state("b").claim?.stage === "acquiring";
     for (let tick = 0; !asks() && tick < LONG; tick += 1) cluster.tick(1, ["b"]);
     cluster.input("a", { kind: "stalled" });

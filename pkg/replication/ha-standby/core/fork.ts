@@ -34,7 +34,7 @@ function mayFork(
 ): boolean {
   if (promotionReason === "founding" || s.follow?.yielded === true || s.log.last === 0)
     return false;
-  // With `all`, the former primary may have answered from an empty disk.
+  // With reason `all`, the former primary may have responded from a wiped disk.
   if (promotionReason === "order" || promotionReason === "all") return true;
   const maySplit = options.arbiter === "peer" && options.policy === "availability";
   if (maySplit && options.peers.some((id) => !fenced.has(id))) return true;

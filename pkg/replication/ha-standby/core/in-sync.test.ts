@@ -75,7 +75,7 @@ describe("a primary whose standby never connects", () => {
 
 const outcomeOfRecords = (
   cluster: TestCluster,
-  fate: "failed" | "unheard" | "under way" | "answered",
+  fate: "failed" | "response lost" | "delayed" | "answered",
 ) => {
   cluster.arbiter.outcome = (_, { op }) => (op === "record" ? fate : "answered");
 };
@@ -85,7 +85,7 @@ const records = (cluster: TestCluster) =>
 describe("an in-sync set update with an unknown outcome", () => {
   it("HA-11 is retried, and includes a standby that has reconnected", () => {
     const cluster = new TestCluster(["a", "b"]).bootstrap();
-    outcomeOfRecords(cluster, "unheard");
+    outcomeOfRecords(cluster, "response lost");
     cluster.isolate("b");
     cluster.until(() => cluster.arbiter.inSync.length === 1, "the arbiter dropped b");
     cluster.cut.clear();
@@ -100,7 +100,7 @@ describe("an in-sync set update with an unknown outcome", () => {
   it("HA-11 is invalidated by a new epoch before a standby in it is removed", () => {
     const cluster = new TestCluster(["a", "b", "c"]).bootstrap();
     const { term } = cluster.state("a").hard;
-    outcomeOfRecords(cluster, "under way");
+    outcomeOfRecords(cluster, "delayed");
     cluster.isolate("b");
     cluster.until(() => cluster.state("a").lead?.unsettled.length === 1, "dropping b was given up");
     outcomeOfRecords(cluster, "answered");
@@ -119,7 +119,7 @@ describe("an in-sync set update with an unknown outcome", () => {
    */
   function countsStandbyBeingRemoved(rules: Partial<Rules>): boolean {
     const cluster = new TestCluster(["a", "b", "c"], {}, rules).bootstrap();
-    outcomeOfRecords(cluster, "under way");
+    outcomeOfRecords(cluster, "delayed");
     cluster.isolate("b");
     cluster.until(() => cluster.state("a").lead?.pending != null, "dropping b is under way");
     cluster.cut.clear();
@@ -141,7 +141,7 @@ describe("an in-sync set update with an unknown outcome", () => {
     const cluster = new TestCluster(["a", "b"]);
     cluster.boot("a");
     cluster.until(() => cluster.view("a").isLeader, "a leads alone");
-    cluster.arbiter.outcome = (_, { op }) => (op === "record" ? "under way" : "answered");
+    cluster.arbiter.outcome = (_, { op }) => (op === "record" ? "delayed" : "answered");
     cluster.boot("b");
     cluster.until(() => cluster.state("a").lead?.pending != null, "adding b is under way");
     cluster.arbiter.outcome = () => "failed";

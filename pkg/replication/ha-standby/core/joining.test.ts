@@ -29,7 +29,7 @@ describe("a returning standby", () => {
 
   it("HA-10 is reported in sync only after the arbiter has recorded it", () => {
     const cluster = returnsWithoutEntries();
-    cluster.arbiter.outcome = (_, { op }) => (op === "record" ? "under way" : "answered");
+    cluster.arbiter.outcome = (_, { op }) => (op === "record" ? "delayed" : "answered");
     cluster.dropKind = null;
     cluster.until(() => cluster.state("a").lead?.pending != null, "it is being recorded");
     cluster.tick(TICKS.heartbeatTicks);

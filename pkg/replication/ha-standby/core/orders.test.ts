@@ -86,7 +86,7 @@ describe("role change events", () => {
     const cluster = new TestCluster(["a", "b"]).bootstrap();
     cluster.crash("a");
     cluster.until(() => cluster.view("b").isLeader, "b takes over");
-    expect(cluster.view("b").standbys).toMatchObject([{ id: "a", isHeard: false }]);
+    expect(cluster.view("b").standbys).toMatchObject([{ id: "a", hasResponded: false }]);
   });
 });
 
@@ -95,7 +95,7 @@ describe("admin commands never reduce availability", () => {
     const cluster = new TestCluster(["a", "b"]).bootstrap();
     cluster.arbiter.outcome = () => "failed";
     cluster.tick(2 * TICKS.ttlTicks);
-    cluster.arbiter.outcome = () => "under way";
+    cluster.arbiter.outcome = () => "delayed";
     for (let round = 0; round < 3 * TICKS.ttlTicks; round += 1) {
       promote(cluster, "b");
       cluster.tick();
@@ -152,7 +152,7 @@ describe("admin commands never reduce availability", () => {
   /** Requests a switchover after an event loop stall, before the arbiter has responded again. */
   function switchedAfterStall(): TestCluster {
     const cluster = new TestCluster(["a", "b"]).bootstrap();
-    cluster.arbiter.outcome = () => "under way";
+    cluster.arbiter.outcome = () => "delayed";
     cluster.input("a", { kind: "stalled" });
     cluster.input("a", { kind: "switchover", ticket: 1, target: null });
     cluster.deliver();

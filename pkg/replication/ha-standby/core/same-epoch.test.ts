@@ -71,7 +71,7 @@ describe.each(["async", "semi_sync", "sync"] as const)("competing promotions, %s
   });
 
   it("HA-39 a node that was fenced before it learned of its grant does not wait either", () => {
-    const cluster = race(syncMode, 1, "unheard");
+    const cluster = race(syncMode, 1, "response lost");
     expectWritesSoon(cluster, TICKS.failoverTicks - 1);
   });
 });

@@ -105,11 +105,11 @@ export interface FollowedPrimary {
 
 /**
  * Why a node may become primary:
- * - `bootstrap`: there has been no primary yet.
- * - `last_primary`: the last lease holder takes its role back.
- * - `in_sync`: an in-sync standby takes over.
- * - `newest_log`: all nodes respond, none has a primary, and this one has the newest log.
- * - `forced`: an operator forced the promotion.
+ * - `founding`: bootstrap; there has been no primary yet.
+ * - `own`: the last lease holder takes its role back.
+ * - `follow`: an in-sync standby takes over.
+ * - `all`: all nodes respond, none has a primary, and this one has the newest log.
+ * - `order`: an operator forced the promotion.
  */
 export type PromotionReason = "founding" | "own" | "follow" | "all" | "order";
 

@@ -144,7 +144,7 @@ describe("apply on a standby", () => {
   it("HA-14 covers only committed, durable entries, one apply at a time", () => {
     const cluster = follower();
     const { last } = cluster.state("b").log;
-    Object.assign(cluster.node("b"), { syncs: false, works: false });
+    Object.assign(cluster.node("b"), { autoSync: false, completesEffects: false });
     const told = { ...batch(cluster, last + 1, last + 3), commit: at(last + 90) } as HaMessage;
     cluster.message("a", "b", told);
     expect([cluster.state("b").hard.commit, cluster.effectsOf("b", "apply")]).toEqual([last, []]);

@@ -30,9 +30,9 @@ export type RequestOutcome =
   /** The request fails immediately without effect, but the caller cannot know that. */
   | "failed"
   /** The request takes effect, but the response is lost. */
-  | "unheard"
+  | "response lost"
   /** The request is delayed and never answered; `deliverDelayed` applies it later. */
-  | "under way";
+  | "delayed";
 
 interface ArbiterCall {
   readonly from: NodeId;
@@ -64,10 +64,10 @@ export class TestArbiter {
     this.calls.push(call);
     const outcome = this.outcome(call.from, call.request);
     if (outcome === "failed") return null;
-    if (outcome === "under way") this.#delayed.push(call);
-    if (outcome === "under way") return undefined;
+    if (outcome === "delayed") this.#delayed.push(call);
+    if (outcome === "delayed") return undefined;
     const ok = this.#decide(call.from, call.request);
-    return outcome === "unheard" ? undefined : { ok, record: this.record() };
+    return outcome === "response lost" ? undefined : { ok, record: this.record() };
   }
 
   /** Applies the delayed requests. */

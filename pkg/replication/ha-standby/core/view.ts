@@ -125,7 +125,7 @@ function retainFrom({ options }: CoreDeps, s: HaState): LogIndex {
 function standbysOf({ options }: CoreDeps, s: HaState): StandbyView[] {
   return [...(s.lead?.peers ?? [])].map(([id, peer]) => ({
     id,
-    isHeard: peer.disk !== null,
+    hasResponded: peer.disk !== null,
     inContact: peer.disk !== null && s.now - peer.heardAt < options.ticks.contactTicks,
     silentTicks: s.now - peer.heardAt,
     aligned: peer.aligned,

@@ -210,7 +210,7 @@ function onFinish(state: ReceiverState, input: InputOf<"finish">): ReceiverStep 
   const finishRequests = [...active.finishRequests, ticket];
   const after = {
     ...state,
-    transfer: { ...active, phase: "verifying", asking: finishRequests } as const,
+    transfer: { ...active, phase: "verifying", finishRequests } as const,
   };
   return transfer.phase === "verifying"
     ? { state: after, effects: [] }
@@ -276,7 +276,7 @@ function onSynced(state: ReceiverState, transfer: Transfer, durable: number): Re
 
 function onIntact(state: ReceiverState, transfer: Transfer): ReceiverStep {
   const { offer, finishRequests } = transfer;
-  const installing = { ...transfer, phase: "installing", asking: [] } as const;
+  const installing = { ...transfer, phase: "installing", finishRequests: [] } as const;
   return {
     state: { ...state, transfer: installing },
     effects: [

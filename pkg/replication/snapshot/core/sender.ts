@@ -137,11 +137,11 @@ function abort(state: SenderState, outcome: SenderOutcome): SenderStep {
 }
 
 function onTick(state: SenderState): SenderStep {
-  const quietTicks = state.stalledTicks + 1;
-  if (quietTicks >= state.limits.stallTicksMax) {
+  const stalledTicks = state.stalledTicks + 1;
+  if (stalledTicks >= state.limits.stallTicksMax) {
     return abort(state, { kind: "failed", reason: "stalled" });
   }
-  const next = { ...state, quietTicks };
+  const next = { ...state, stalledTicks };
   if (state.waitTicks === 0) return { state: next, effects: [] };
   const waiting = { ...next, waitTicks: state.waitTicks - 1 };
   if (waiting.waitTicks > 0) return { state: waiting, effects: [] };
@@ -253,7 +253,7 @@ function pump(state: SenderState, effects: SenderEffect[]): SenderStep {
     sent += 1;
     inFlight += 1;
   }
-  const after = { ...state, sent, flying: inFlight, loading };
+  const after = { ...state, sent, inFlight, loading };
   if (state.acked < state.chunks) return { state: after, effects };
   effects.push({ kind: "send_finish", round: state.round });
   return { state: { ...after, phase: "finishing", waitTicks: 0 }, effects };

@@ -25,7 +25,7 @@ describe("a lease", () => {
 
   it("HA-4 is extended from the send time even if the response is slow", () => {
     const cluster = isolatedPrimary();
-    cluster.arbiter.outcome = () => "under way";
+    cluster.arbiter.outcome = () => "delayed";
     cluster.until(() => cluster.state("a").lead?.renewal !== null, "a renewal is under way");
     const { renewal } = cluster.state("a").lead ?? {};
     cluster.tick(3, ["a"]);
@@ -40,7 +40,7 @@ describe("a lease", () => {
   it("HA-4 is invalidated by an event loop stall (FC-079)", () => {
     const cluster = new TestCluster(["a", "b"]).bootstrap();
     cluster.propose("a", 1);
-    cluster.arbiter.outcome = () => "under way";
+    cluster.arbiter.outcome = () => "delayed";
     cluster.dropKind = "heartbeat";
     cluster.input("a", { kind: "stalled" });
     cluster.deliver();
@@ -64,7 +64,7 @@ describe("a lease", () => {
   it("HA-4 is not used if it has expired by the time the grant arrives", () => {
     const cluster = new TestCluster(["a", "b"]).bootstrap();
     cluster.crash("a");
-    cluster.arbiter.outcome = (_, { op }) => (op === "acquire" ? "under way" : "answered");
+    cluster.arbiter.outcome = (_, { op }) => (op === "acquire" ? "delayed" : "answered");
     cluster.until(() => cluster.state("b").claim?.stage === "acquiring", "b asks for the lease");
     const id = cluster.state("b").claim?.id ?? 0;
     cluster.input("b", { kind: "stalled" });
@@ -143,7 +143,7 @@ describe("write authority", () => {
     cluster.propose("a", 1);
     cluster.deliver();
     const [apply] = cluster.effectsOf("a", "apply");
-    cluster.arbiter.outcome = () => "under way";
+    cluster.arbiter.outcome = () => "delayed";
     cluster.input("a", { kind: "stalled" });
     const position = {
       index: apply?.upTo ?? cluster.state("a").applied,

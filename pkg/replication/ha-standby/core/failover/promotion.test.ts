@@ -88,7 +88,7 @@ describe("a promotion", () => {
   it("HA-18 leaves a standby after a crash, even if the lease was granted (FC-099)", () => {
     const cluster = new TestCluster(["a", "b"]).bootstrap();
     cluster.crash("a");
-    cluster.arbiter.outcome = (_, { op }) => (op === "acquire" ? "unheard" : "answered");
+    cluster.arbiter.outcome = (_, { op }) => (op === "acquire" ? "response lost" : "answered");
     cluster.until(() => cluster.state("b").claim?.stage === "acquiring", "b asks for the lease");
     expect(cluster.arbiter.holder).toBe("b");
     cluster.restart(cluster.crash("b"));
