@@ -1,16 +1,16 @@
 import type { JsonValue, NodeId } from "../base/index.js";
-import type { PaceMinute } from "./driver/pace.js";
+import type { LatencyMinute } from "./driver/pace.js";
 import { ReplicationError } from "./errors.js";
 import type { FailoverEvent } from "./failover-log.js";
 import type { Health } from "./replicator.js";
 
 /** The admin action that requests one node's diagnostics. */
-export const ACCOUNT = "account";
+export const DIAGNOSTICS_ACTION = "account";
 /** The admin action that requests the diagnostics of all members. */
-export const ACCOUNTS = "accounts";
+export const CLUSTER_DIAGNOSTICS_ACTION = "accounts";
 
 /** A node's self-report for troubleshooting. */
-export interface Account {
+export interface NodeDiagnostics {
   /**
    * Wall clock time of the report in milliseconds, for detecting clock skew. Omitted when
    * standalone.
@@ -19,24 +19,28 @@ export interface Account {
   readonly health: Health;
   /** Role changes, including those before the last restart, oldest first. */
   readonly failovers: readonly FailoverEvent[];
-  readonly pace: readonly PaceMinute[];
+  readonly pace: readonly LatencyMinute[];
 }
 
-export interface AccountAnswer {
+export interface DiagnosticsResponse {
   readonly node: NodeId;
   readonly answer: JsonValue | ReplicationError;
 }
 
 /** An older version responds, but rejects the action as unknown. */
-function withoutAccount({ code, message }: ReplicationError) {
+function toUnavailable({ code, message }: ReplicationError) {
   return code === "CONFLICT" || code === "INVALID" ? { older: true } : { silent: message };
 }
 
 /** Maps each node id to its diagnostics, or to the reason why they are unavailable. */
-export function toAccounts(own: NodeId, account: Account, others: readonly AccountAnswer[]) {
-  const told = others.map(({ node, answer }) => [
+export function toClusterDiagnostics(
+  own: NodeId,
+  diagnostics: NodeDiagnostics,
+  others: readonly DiagnosticsResponse[],
+) {
+  const reported = others.map(({ node, answer }) => [
     node,
-    answer instanceof ReplicationError ? withoutAccount(answer) : answer,
+    answer instanceof ReplicationError ? toUnavailable(answer) : answer,
   ]);
-  return Object.fromEntries([[own, account], ...told]) as JsonValue;
+  return Object.fromEntries([[own, diagnostics], ...reported]) as JsonValue;
 }

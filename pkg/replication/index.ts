@@ -12,14 +12,14 @@
  */
 
 export type {
-  AnswerData,
   FromNode,
   NodeChannel,
   OpenChannel,
   ToNode,
+  WriteResultData,
 } from "./client/channel.js";
-export { describeFailure, type HostParts, NodeHost } from "./client/node-host.js";
-export { type ClientParts, ReplicatorClient } from "./client/replicator-client.js";
+export { describeFailure, type HostDeps, NodeHost } from "./client/node-host.js";
+export { type ClientDeps, ReplicatorClient } from "./client/replicator-client.js";
 export { type Command, CommandType, type CommandTypeCode } from "./command.js";
 export { ApplyWatchdog } from "./driver/apply-watchdog.js";
 export type { NodeIdentity } from "./driver/node.js";

@@ -1,10 +1,10 @@
-import { type HostParts, NodeHost, type OpenChannel } from "../replication/index.js";
+import { type HostDeps, NodeHost, type OpenChannel } from "../replication/index.js";
 
 type Kind = { readonly kind: string };
 
 /** Runs the node in the calling thread, for simulations, tests and small machines. */
 export function openDirectChannel<State, I extends Kind, E extends Kind>(
-  deps: Omit<HostParts<State, I, E>, "deliver">,
+  deps: Omit<HostDeps<State, I, E>, "deliver">,
 ): OpenChannel {
   return (deliver) => {
     const host = new NodeHost({ ...deps, deliver });

@@ -9,7 +9,7 @@ import {
   toLogIndex,
   toTerm,
 } from "../../pkg/base/index.js";
-import { Scrubbing } from "../../pkg/replication/driver/scrubbing.js";
+import { Scrubber } from "../../pkg/replication/driver/scrubbing.js";
 import { ReplicationError } from "../../pkg/replication/index.js";
 import {
   damageText,
@@ -51,7 +51,7 @@ interface Member {
   storage: SqliteStorage;
   state: ReplaceableState;
   verification: Verification;
-  scrubbing: Scrubbing;
+  scrubbing: Scrubber;
   applied: number;
   applying: boolean;
   isDown: boolean;
@@ -161,7 +161,7 @@ export class BitRotCluster {
       this.#host(id),
     );
     const { mistake } = this.#options;
-    const scrubbing = new Scrubbing({
+    const scrubbing = new Scrubber({
       ...ports,
       stateMachine: state,
       intervalMs: SCRUB_MS,

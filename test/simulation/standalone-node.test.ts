@@ -20,7 +20,7 @@ async function open(options: Partial<SimNodeOptions> & { syncDelayMs?: number } 
 }
 
 /** Resolves with the error code, or `ok`. */
-const fate = (write: Promise<unknown>) =>
+const outcomeOf = (write: Promise<unknown>) =>
   write.then(
     () => "ok",
     (error: { code: string }) => error.code,
@@ -49,12 +49,12 @@ function fullOnDemand(inner: StateMachine) {
 }
 
 /** Pipelines two batches at 1 ms each, and refuses one on demand as SQLite's writer does. */
-class AheadMachine implements StateMachine {
+class PipelinedMachine implements StateMachine {
   readonly applyAheadMax = 2;
   readonly #inner: StateMachine;
   readonly #clock: ReturnType<VirtualTime["clock"]>;
-  #underWay = 0;
-  underWayMost = 0;
+  #inFlight = 0;
+  inFlightMax = 0;
   /** First index of the batch that is refused once. */
   refuseAt = 0;
   readonly refused: number[] = [];
@@ -65,10 +65,10 @@ class AheadMachine implements StateMachine {
   }
 
   async applyBatch(entries: readonly Entry[]) {
-    this.#underWay += 1;
-    this.underWayMost = Math.max(this.underWayMost, this.#underWay);
+    this.#inFlight += 1;
+    this.inFlightMax = Math.max(this.inFlightMax, this.#inFlight);
     await new Promise<void>((done) => this.#clock.after(1, done));
-    this.#underWay -= 1;
+    this.#inFlight -= 1;
     const first = entries[0]?.index ?? 0;
     const { index } = await this.#inner.getWALPosition();
     if (first === this.refuseAt || first > index + 1) {
@@ -102,7 +102,7 @@ describe("driver and node", () => {
     const { time, disk, node } = await open();
     disk.stall();
     const answers: string[] = [];
-    void fate(node.write(put("a"))).then((code) => answers.push(code));
+    void outcomeOf(node.write(put("a"))).then((code) => answers.push(code));
     await time.advance(2_000);
     expect(answers).toEqual([]);
     expect(await node.node("a")).toBeUndefined();
@@ -126,13 +126,13 @@ describe("driver and node", () => {
   it("DR-3 CL-5 a failed sync fails the node: pending writes are unknown, later ones refused (FC-035, FC-043)", async () => {
     const { time, disk, node } = await open({ syncDelayMs: 5 });
     disk.failNextSync("EIO");
-    const first = fate(node.write(put("a")));
+    const first = outcomeOf(node.write(put("a")));
     await time.advance(1);
-    const second = fate(node.write(put("b")));
+    const second = outcomeOf(node.write(put("b")));
     await time.advance(100);
     expect(await first).toBe("COMMIT_UNKNOWN");
     expect(await second).toBe("COMMIT_UNKNOWN");
-    expect(await fate(node.write(put("c")))).toBe("STORAGE_FAILED");
+    expect(await outcomeOf(node.write(put("c")))).toBe("STORAGE_FAILED");
     expect(await node.client.health()).toMatchObject({ state: "failed", healthy: false });
     expect(node.client.isLeader()).toBe(false);
   });
@@ -166,7 +166,7 @@ describe("driver and node", () => {
     const { time, node } = await open();
     const patch = [{ op: "patch_node", id: "a", properties: { n: 1 } }] as const;
     const write = () => time.run(node.write(patch, "job"), LIMIT);
-    for (const _ of "123") expect(await fate(write())).toBe("NOT_FOUND");
+    for (const _ of "123") expect(await outcomeOf(write())).toBe("NOT_FOUND");
     const { index } = await time.run(node.write(put("a")), LIMIT);
     const both = await time.run(
       Promise.all([node.write(patch, "job"), node.write(patch, "job")]),
@@ -178,7 +178,7 @@ describe("driver and node", () => {
     const long = "x".repeat(128);
     const missing = [{ op: "delete_node", id: "none" }] as const;
     const remembered = { code: "NOT_FOUND", details: { replayed: true } };
-    expect(await fate(time.run(node.write(missing, long), LIMIT))).toBe("NOT_FOUND");
+    expect(await outcomeOf(time.run(node.write(missing, long), LIMIT))).toBe("NOT_FOUND");
     await expect(time.run(node.write(missing, long), LIMIT)).rejects.toMatchObject(remembered);
   });
 
@@ -186,20 +186,20 @@ describe("driver and node", () => {
     const limits = { pendingProposalsMax: 3 };
     const { time, disk, node } = await open({ limits });
     disk.stall();
-    const fates = ["a", "b", "c", "d", "e"].map((id) => fate(node.write(put(id))));
+    const outcomes = ["a", "b", "c", "d", "e"].map((id) => outcomeOf(node.write(put(id))));
     await time.advance(10);
-    expect(await Promise.all(fates.slice(3))).toEqual(["OVERLOADED", "OVERLOADED"]);
+    expect(await Promise.all(outcomes.slice(3))).toEqual(["OVERLOADED", "OVERLOADED"]);
     disk.unstall();
     await time.advance(10);
-    expect(await Promise.all(fates.slice(0, 3))).toEqual(["ok", "ok", "ok"]);
+    expect(await Promise.all(outcomes.slice(0, 3))).toEqual(["ok", "ok", "ok"]);
     expect(await node.node("d")).toBeUndefined();
-    expect(await fate(time.run(node.write(put("f")), LIMIT))).toBe("ok");
+    expect(await outcomeOf(time.run(node.write(put("f")), LIMIT))).toBe("ok");
   });
 
   it("DR-5 an oversized command fails with TOO_LARGE", async () => {
     const { time, node } = await open({ limits: { commandBytesMax: 500 } });
     const large = node.write([{ op: "put_node", id: "a", properties: { text: "x".repeat(900) } }]);
-    expect(await fate(time.run(large, LIMIT))).toBe("TOO_LARGE");
+    expect(await outcomeOf(time.run(large, LIMIT))).toBe("TOO_LARGE");
   });
 
   it("DR-12 concurrent writes never use the disk reserve, but deletes may (FC-036)", async () => {
@@ -209,29 +209,29 @@ describe("driver and node", () => {
     await time.advance(1_100);
     const text = "x".repeat(100_000);
     const writes = Array.from({ length: 30 }, (_, at) =>
-      fate(node.write([{ op: "put_node", id: `n${at}`, properties: { text } }])),
+      outcomeOf(node.write([{ op: "put_node", id: `n${at}`, properties: { text } }])),
     );
-    const fates = await time.run(Promise.all(writes), LIMIT);
-    expect(new Set(fates)).toEqual(new Set(["ok", "OVERLOADED"]));
+    const outcomes = await time.run(Promise.all(writes), LIMIT);
+    expect(new Set(outcomes)).toEqual(new Set(["ok", "OVERLOADED"]));
     expect(disk.freeBytes()).toBeGreaterThanOrEqual(4_000_000);
     disk.capacityBytes -= disk.freeBytes() - 1_500_000;
     await time.advance(1_100);
     const refused = time.run(node.write(put("small")), LIMIT);
     await expect(refused).rejects.toThrow("the disk is nearly full");
     const last = { op: "delete_node", id: "before" } as const;
-    expect(await fate(time.run(node.write([last]), LIMIT))).toBe("ok");
+    expect(await outcomeOf(time.run(node.write([last]), LIMIT))).toBe("ok");
   });
 
   it("DR-5 a full disk refuses writes cleanly, serves reads, and recovers (FC-036)", async () => {
     const { time, disk, node } = await open();
     await time.run(node.write(put("before")), LIMIT);
     disk.capacityBytes = 0;
-    expect(await fate(time.run(node.write(put("during")), LIMIT))).toBe("OVERLOADED");
+    expect(await outcomeOf(time.run(node.write(put("during")), LIMIT))).toBe("OVERLOADED");
     expect((await time.run(node.client.health(), LIMIT)).state).toBe("read_only");
     expect(await node.node("before")).toBeDefined();
     disk.capacityBytes = 2 ** 40;
     await time.advance(2_500);
-    expect(await fate(time.run(node.write(put("after")), LIMIT))).toBe("ok");
+    expect(await outcomeOf(time.run(node.write(put("after")), LIMIT))).toBe("ok");
     node.die("crash");
     await node.start();
     expect(await node.node("during")).toBeUndefined();
@@ -248,30 +248,30 @@ describe("driver and node", () => {
     const { time, node } = await open({ wrapStorage });
     await time.run(node.write(put("a")), LIMIT);
     if (control !== undefined) control.full = true;
-    const stuck = fate(node.write(put("b")));
+    const stuck = outcomeOf(node.write(put("b")));
     await time.advance(1_000);
-    expect(await fate(time.run(node.write(put("c")), LIMIT))).toBe("OVERLOADED");
+    expect(await outcomeOf(time.run(node.write(put("c")), LIMIT))).toBe("OVERLOADED");
     if (control !== undefined) control.full = false;
     await time.advance(1_000);
     expect(await stuck).toBe("ok");
-    expect(await fate(time.run(node.write(put("d")), LIMIT))).toBe("ok");
+    expect(await outcomeOf(time.run(node.write(put("d")), LIMIT))).toBe("ok");
   });
 
   it("DR-9 pipelines batches in order, and applies none after a refused one", async () => {
     const time = new VirtualTime();
     const disk = new SimDisk({ time, random: seededRandom(1) });
-    let machine: AheadMachine | undefined;
+    let machine: PipelinedMachine | undefined;
     const wrapStorage = (inner: StateMachine) => {
-      machine = new AheadMachine(inner, time);
+      machine = new PipelinedMachine(inner, time);
       return machine;
     };
     const node = new SimNode({ time, disk, wrapStorage, limits: { applyBatchEntriesMax: 2 } });
     await node.start();
     const ids = ["a", "b", "c", "d", "e", "f", "g"];
-    const writes = Promise.all(ids.map((id) => fate(node.write(put(id)))));
+    const writes = Promise.all(ids.map((id) => outcomeOf(node.write(put(id)))));
     if (machine !== undefined) machine.refuseAt = 3;
     expect(await time.run(writes, LIMIT)).toEqual(ids.map(() => "ok"));
-    expect(machine?.underWayMost).toBe(2);
+    expect(machine?.inFlightMax).toBe(2);
     expect(machine?.refused).toEqual([3, 5]);
     expect(await node.node("g")).toMatchObject({ version: 7 });
   });
@@ -286,7 +286,7 @@ describe("driver and node", () => {
     expect(await node.node("d")).toBeUndefined();
     await time.advance(3_000);
     expect(await node.node("d")).toBeDefined();
-    expect(await fate(time.run(node.write(put("e")), LIMIT))).toBe("ok");
+    expect(await outcomeOf(time.run(node.write(put("e")), LIMIT))).toBe("ok");
   });
 
   it("DR-6 compacts below the durable position, and refuses to start if that state is lost (FC-039, FC-051)", async () => {
@@ -324,23 +324,23 @@ describe("driver and node", () => {
 
   it("DR-8 shutdown drains in-flight writes, refuses new ones, and is idempotent (FC-156, FC-190)", async () => {
     const { time, node } = await open({ syncDelayMs: 20 });
-    const underWay = fate(node.write(put("a")));
+    const inFlight = outcomeOf(node.write(put("a")));
     const closing = node.client.shutdown();
     expect(node.client.shutdown()).toBe(closing);
     await time.advance(1);
-    expect(await fate(node.write(put("b")))).toBe("SHUTTING_DOWN");
+    expect(await outcomeOf(node.write(put("b")))).toBe("SHUTTING_DOWN");
     await time.run(closing, LIMIT);
-    expect(await underWay).toBe("ok");
-    expect(await fate(node.write(put("c")))).toBe("CLOSED");
+    expect(await inFlight).toBe("ok");
+    expect(await outcomeOf(node.write(put("c")))).toBe("CLOSED");
   });
 
   it("DR-8 a hung disk does not block shutdown forever", async () => {
     const limits = { drainTimeoutMs: 1_000 };
     const { time, disk, node } = await open({ limits });
     disk.stall();
-    const stuck = fate(node.write(put("a")));
+    const stuck = outcomeOf(node.write(put("a")));
     await time.advance(10);
-    const closing = fate(node.client.shutdown());
+    const closing = outcomeOf(node.client.shutdown());
     await time.advance(10_000);
     expect(await closing).toBe("STORAGE_FAILED");
     expect(await stuck).toBe("COMMIT_UNKNOWN");
@@ -351,7 +351,7 @@ describe("client", () => {
   it("CL-2 drops a response after the deadline, and the write can be retried by its id", async () => {
     const { time, disk, node } = await open({ limits: { commitTimeoutMs: 200 } });
     disk.stall();
-    const late = fate(node.write(put("a"), "r1"));
+    const late = outcomeOf(node.write(put("a"), "r1"));
     await time.advance(500);
     expect(await late).toBe("COMMIT_UNKNOWN");
     disk.unstall();
@@ -381,11 +381,11 @@ describe("client", () => {
     const time = new VirtualTime();
     const disk = new SimDisk({ time, random: seededRandom(1) });
     const node = new SimNode({ time, disk });
-    expect(await fate(node.write(put("a")))).toBe("NO_LEADER");
+    expect(await outcomeOf(node.write(put("a")))).toBe("NO_LEADER");
     await node.start();
     expect(await time.run(node.client.waitForLeader(1_000), LIMIT)).toBe("n1");
     await time.run(node.client.shutdown(), LIMIT);
-    expect(await fate(node.client.read("ONE"))).toBe("CLOSED");
+    expect(await outcomeOf(node.client.read("ONE"))).toBe("CLOSED");
   });
 
   it("DR-4 the commands of a batch succeed or fail independently", async () => {

@@ -8,9 +8,9 @@ const SEEDS = runsOf(1_000);
 const FIRST_SEED = Number(process.env.SIM_SEED ?? 1);
 
 /** The outcome of a write. Each write is a batch of two nodes and an edge. */
-type Fate = "acknowledged" | "refused" | "unknown";
+type Outcome = "acknowledged" | "refused" | "unknown";
 
-const parts = (number: number) => {
+const operationsOf = (number: number) => {
   const properties = { value: number };
   return [
     { op: "put_node", id: `${number}/a`, properties },
@@ -31,7 +31,7 @@ class Run {
   readonly time = new VirtualTime();
   readonly disk: SimDisk;
   readonly node: SimNode;
-  readonly fates = new Map<number, Fate>();
+  readonly outcomes = new Map<number, Outcome>();
   #next = 1;
 
   constructor(seed: number) {
@@ -57,12 +57,12 @@ class Run {
   }
 
   #write(number: number): void {
-    this.fates.set(number, "unknown");
+    this.outcomes.set(number, "unknown");
     const requestId = this.random.chance(1, 2) ? `write-${number}` : undefined;
-    void this.node.write(parts(number), requestId).then(
-      () => this.fates.set(number, "acknowledged"),
+    void this.node.write(operationsOf(number), requestId).then(
+      () => this.outcomes.set(number, "acknowledged"),
       (error: { outcome?: string }) => {
-        if (error.outcome === "not_applied") this.fates.set(number, "refused");
+        if (error.outcome === "not_applied") this.outcomes.set(number, "refused");
       },
     );
   }
@@ -80,15 +80,15 @@ class Run {
    * rows.
    */
   async check(): Promise<void> {
-    for (const [number, fate] of this.fates) {
+    for (const [number, outcome] of this.outcomes) {
       const { storage } = this.node;
       const found = [
         await storage.getNode(`${number}/a`, NO_POSITION),
         await storage.getNode(`${number}/b`, NO_POSITION),
         await storage.getEdge(`${number}/e`, NO_POSITION),
       ].filter((part) => part?.properties.value === number).length;
-      const allowed = { acknowledged: [3], refused: [0], unknown: [0, 3] }[fate];
-      expect(allowed, `write ${number} is ${fate}`).toContain(found);
+      const allowed = { acknowledged: [3], refused: [0], unknown: [0, 3] }[outcome];
+      expect(allowed, `write ${number} is ${outcome}`).toContain(found);
     }
     expect((await this.node.storage.recomputeDigest()).shards).toEqual(
       (await this.node.storage.digest()).shards,
@@ -112,7 +112,8 @@ describe("a standalone node under power loss", () => {
           cause,
         });
       }
-      for (const fate of run.fates.values()) if (fate === "acknowledged") acknowledged += 1;
+      for (const outcome of run.outcomes.values())
+        if (outcome === "acknowledged") acknowledged += 1;
       for (const [kind, count] of Object.entries(run.disk.hits))
         hits[kind] = (hits[kind] ?? 0) + count;
     }

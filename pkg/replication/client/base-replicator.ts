@@ -1,9 +1,9 @@
 import type { JsonValue, Position } from "../../base/index.js";
 import type { SnapshotReader, StateMachine } from "../ports/index.js";
 import type { Mode, ReadLevel } from "../replicator.js";
-import { type ClientParts, ReplicatorClient } from "./replicator-client.js";
+import { type ClientDeps, ReplicatorClient } from "./replicator-client.js";
 
-export interface ReplicatorDeps extends Omit<ClientParts, "mode"> {
+export interface ReplicatorDeps extends Omit<ClientDeps, "mode"> {
   readonly stateMachine: Pick<StateMachine, "snapshot">;
 }
 

@@ -1,7 +1,7 @@
 import type { Health, ReplicatorEvent } from "../replicator.js";
 
 /** Applies an event to the cached health report. */
-export function changedHealth(health: Health, event: ReplicatorEvent): Health {
+export function applyHealthEvent(health: Health, event: ReplicatorEvent): Health {
   if (event.kind === "members") return health;
   if (event.kind === "role") return { ...health, role: event.role, term: event.term };
   if (event.kind === "leader") {

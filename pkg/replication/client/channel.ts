@@ -1,5 +1,5 @@
 import type { JsonValue, Position } from "../../base/index.js";
-import type { Order } from "../driver/mode.js";
+import type { AdminCommand } from "../driver/mode.js";
 import type { ReadRequest } from "../driver/waiting-reads.js";
 import type { ErrorData } from "../errors.js";
 import type { PackedPayloads } from "../payload.js";
@@ -13,7 +13,7 @@ import type { Durability, Health, ReplicatorEvent } from "../replicator.js";
 export type ToNode =
   | { readonly kind: "propose"; readonly firstCall: number; readonly packed: PackedPayloads }
   | { readonly kind: "read"; readonly call: number; readonly request: ReadRequest }
-  | { readonly kind: "order"; readonly call: number; readonly order: Order }
+  | { readonly kind: "order"; readonly call: number; readonly order: AdminCommand }
   | { readonly kind: "health"; readonly call: number }
   | { readonly kind: "metrics"; readonly call: number }
   /** Replaces the peer credentials. The response is that of an admin command. */
@@ -21,7 +21,7 @@ export type ToNode =
   | { readonly kind: "stop" };
 
 /** The response to one write. `value` is the state machine's result. */
-export type AnswerData =
+export type WriteResultData =
   | {
       readonly call: number;
       readonly index: number;
@@ -36,7 +36,7 @@ export type AnswerData =
 export type FromNode =
   | { readonly kind: "started"; readonly health: Health }
   | { readonly kind: "start_failed"; readonly error: ErrorData }
-  | { readonly kind: "answers"; readonly answers: readonly AnswerData[] }
+  | { readonly kind: "answers"; readonly answers: readonly WriteResultData[] }
   | { readonly kind: "position"; readonly call: number; readonly position: Position }
   | { readonly kind: "ordered"; readonly call: number; readonly result: JsonValue }
   /** A read or an admin command failed. */

@@ -2,7 +2,7 @@ import { ReplicationError } from "../errors.js";
 import { DURABILITIES, type Durability, type Mode } from "../replicator.js";
 
 /** The strongest durability that each mode can provide. */
-const MOST: Readonly<Record<Mode, Durability>> = {
+const STRONGEST: Readonly<Record<Mode, Durability>> = {
   standalone: "local",
   ha_standby: "persisted",
   raft: "quorum",
@@ -14,8 +14,8 @@ export function durabilityRefusal(
   mode: Mode,
   durability: Durability,
 ): ReplicationError | undefined {
-  const given = DURABILITIES.slice(0, DURABILITIES.indexOf(MOST[mode]) + 1);
-  if (given.includes(durability)) return undefined;
-  const message = `durability: mode ${mode} gives ${given.join(", ")}`;
+  const supported = DURABILITIES.slice(0, DURABILITIES.indexOf(STRONGEST[mode]) + 1);
+  if (supported.includes(durability)) return undefined;
+  const message = `durability: mode ${mode} gives ${supported.join(", ")}`;
   return new ReplicationError("INVALID", message, { field: "durability" });
 }

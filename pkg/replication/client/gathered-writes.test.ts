@@ -3,21 +3,21 @@ import { VirtualTime } from "../../../test/support/index.js";
 import type { RequestId } from "../../base/index.js";
 import { DEFAULT_LIMITS } from "../limits.js";
 import type { ToNode } from "./channel.js";
-import { GatheredWrites } from "./gathered-writes.js";
+import { WriteBatcher } from "./gathered-writes.js";
 
-const TWO_UNDER_WAY = { ...DEFAULT_LIMITS, messagesUnderWayMax: 2 };
+const TWO_IN_FLIGHT = { ...DEFAULT_LIMITS, messagesUnderWayMax: 2 };
 
 /**
  * Returns a batcher, a function that adds writes in one turn, and the calls of each sent message.
  */
-function open(limits = TWO_UNDER_WAY) {
+function open(limits = TWO_IN_FLIGHT) {
   const time = new VirtualTime();
   const sent: number[][] = [];
   const onMessage = (message: ToNode) => {
     if (message.kind !== "propose") return;
     sent.push(Array.from(message.packed.ends, (_, at) => message.firstCall + at));
   };
-  const writes = new GatheredWrites(time, limits, onMessage);
+  const writes = new WriteBatcher(time, limits, onMessage);
   let call = 0;
   const write = async (count = 1, data = new Uint8Array()) => {
     for (let left = count; left > 0; left -= 1) {
@@ -44,7 +44,7 @@ describe("WriteBatcher", () => {
     await write();
     await write(2);
     expect(sent).toEqual([[1], [2]]);
-    writes.onAnswers();
+    writes.onResponse();
     await time.advance(0);
     expect(sent).toEqual([[1], [2], [3, 4, 5]]);
     expect(time.pending()).toBe(0);
@@ -55,7 +55,7 @@ describe("WriteBatcher", () => {
     await write();
     await write();
     await write();
-    writes.onAnswers();
+    writes.onResponse();
     await write(2);
     expect(sent).toEqual([[1], [2], [3, 4, 5]]);
   });
@@ -65,7 +65,7 @@ describe("WriteBatcher", () => {
     for (let round = 1; round <= 10; round += 1) {
       await write();
       expect(sent).toHaveLength(round);
-      writes.onAnswers();
+      writes.onResponse();
     }
     expect(time.monotonicMs()).toBe(0);
   });
@@ -89,14 +89,14 @@ describe("WriteBatcher", () => {
   });
 
   it("CL-9 sends a batch immediately at the count or byte limit", async () => {
-    const { sent, write } = open({ ...TWO_UNDER_WAY, gatheredWritesMax: 4 });
+    const { sent, write } = open({ ...TWO_IN_FLIGHT, gatheredWritesMax: 4 });
     await write();
     await write();
     await write(3);
     expect(sent).toHaveLength(2);
     await write();
     expect(sent.at(-1)).toEqual([3, 4, 5, 6]);
-    const large = open({ ...TWO_UNDER_WAY, gatheredBytesMax: 1_000 });
+    const large = open({ ...TWO_IN_FLIGHT, gatheredBytesMax: 1_000 });
     await large.write();
     await large.write();
     await large.write();

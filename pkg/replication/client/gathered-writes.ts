@@ -18,16 +18,16 @@ export interface Write extends Command {
  * message costs an append, a sync and a round trip on every node, so while enough messages are in
  * flight, new writes wait for the next response or for the batch's time or size limit.
  */
-export class GatheredWrites {
+export class WriteBatcher {
   readonly #timers: Timers;
   readonly #limits: ReplicationLimits;
   readonly #send: (message: ToNode) => void;
   readonly #packer = new PayloadPacker();
   #firstCall = 0;
   /** Messages sent since the last response. */
-  #underWay = 0;
-  #turnEnds = false;
-  #cancelLatest: Cancel | undefined;
+  #inFlight = 0;
+  #isScheduled = false;
+  #cancelTimer: Cancel | undefined;
 
   constructor(timers: Timers, limits: ReplicationLimits, send: (message: ToNode) => void) {
     this.#timers = timers;
@@ -39,24 +39,24 @@ export class GatheredWrites {
   add(call: number, { type, data, timestamp, requestId, durability }: Write): void {
     if (this.#packer.count === 0) this.#firstCall = call;
     this.#packer.add(type, data, timestamp, requestId, durability);
-    this.#lookSoon();
+    this.#scheduleFlush();
   }
 
-  #lookSoon(): void {
-    if (this.#turnEnds) return;
-    this.#turnEnds = true;
+  #scheduleFlush(): void {
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
     this.#timers.soon(() => {
-      this.#turnEnds = false;
+      this.#isScheduled = false;
       if (this.#packer.count === 0) return;
-      if (this.#mayGo()) this.flush();
-      else this.#cancelLatest ??= this.#timers.after(this.#limits.gatherMsMax, () => this.flush());
+      if (this.#shouldFlush()) this.flush();
+      else this.#cancelTimer ??= this.#timers.after(this.#limits.gatherMsMax, () => this.flush());
     });
   }
 
-  #mayGo(): boolean {
+  #shouldFlush(): boolean {
     const { messagesUnderWayMax, gatheredWritesMax, gatheredBytesMax } = this.#limits;
     return (
-      this.#underWay < messagesUnderWayMax ||
+      this.#inFlight < messagesUnderWayMax ||
       this.#packer.count >= gatheredWritesMax ||
       this.#packer.byteLength >= gatheredBytesMax
     );
@@ -64,19 +64,19 @@ export class GatheredWrites {
 
   /** Sends the current batch, so that any later request is ordered after it. */
   flush(): void {
-    this.#cancelLatest?.();
-    this.#cancelLatest = undefined;
+    this.#cancelTimer?.();
+    this.#cancelTimer = undefined;
     if (this.#packer.count === 0) return;
-    this.#underWay += 1;
+    this.#inFlight += 1;
     this.#send({ kind: "propose", firstCall: this.#firstCall, packed: this.#packer.take() });
   }
 
   /**
    * Sends the batch at the end of this turn, together with the writes that the responses trigger.
    */
-  onAnswers(): void {
-    this.#underWay = 0;
-    if (this.#packer.count > 0) this.#lookSoon();
+  onResponse(): void {
+    this.#inFlight = 0;
+    if (this.#packer.count > 0) this.#scheduleFlush();
   }
 
   /** Drops the unsent batch and returns its call numbers. */

@@ -1,20 +1,20 @@
 import { closeAllInOrder, type JsonValue, type Position, unreachable } from "../../base/index.js";
 import {
-  type ClientAnswer,
+  type ClientResult,
   type ClientWrite,
-  type NodeParts,
+  type NodeDeps,
   ReplicationNode,
 } from "../driver/node.js";
 import { type ErrorData, ReplicationError, toErrorData } from "../errors.js";
 import { unpackPayloads } from "../payload.js";
 import type { PeerCredentials } from "../peer-proof.js";
 import { LogError, StateMachineError } from "../ports/index.js";
-import type { AnswerData, FromNode, ToNode } from "./channel.js";
+import type { FromNode, ToNode, WriteResultData } from "./channel.js";
 
 type Kind = { readonly kind: string };
 
-export interface HostParts<State, I extends Kind, E extends Kind>
-  extends Omit<NodeParts<State, I, E>, "listener"> {
+export interface HostDeps<State, I extends Kind, E extends Kind>
+  extends Omit<NodeDeps<State, I, E>, "listener"> {
   /** Returns this thread's metrics as plain data. */
   readonly readMetrics: () => Promise<JsonValue>;
   /** Replaces the secrets and certificates used with peers. Undefined in standalone mode. */
@@ -24,24 +24,25 @@ export interface HostParts<State, I extends Kind, E extends Kind>
 
 /** The node's end of a channel: starts the node and translates between its calls and messages. */
 export class NodeHost<State, I extends Kind, E extends Kind> {
-  readonly #parts: HostParts<State, I, E>;
+  readonly #deps: HostDeps<State, I, E>;
   #node: ReplicationNode<State, I, E> | undefined;
   #stopWanted = false;
 
-  constructor(parts: HostParts<State, I, E>) {
-    this.#parts = parts;
+  constructor(deps: HostDeps<State, I, E>) {
+    this.#deps = deps;
   }
 
   /** Delivers `started` or `start_failed`; never rejects. */
   async start(): Promise<void> {
-    const { deliver } = this.#parts;
+    const { deliver } = this.#deps;
     try {
       this.#node = await ReplicationNode.start({
-        ...this.#parts,
+        ...this.#deps,
         listener: {
-          onAnswers: (answers) => deliver({ kind: "answers", answers: answers.map(toAnswerData) }),
+          onAnswers: (answers) =>
+            deliver({ kind: "answers", answers: answers.map(toWriteResultData) }),
           onRead: (call, outcome) => deliver(toReadReply(call, outcome)),
-          onOrder: (call, outcome) => deliver(toOrderReply(call, outcome)),
+          onAdminResult: (call, outcome) => deliver(toAdminReply(call, outcome)),
           onEvent: (event) => deliver({ kind: "event", event }),
           onFailure: (error) => deliver({ kind: "failed", error: describeFailure(error) }),
         },
@@ -50,7 +51,7 @@ export class NodeHost<State, I extends Kind, E extends Kind> {
       if (this.#stopWanted) this.onMessage({ kind: "stop" });
     } catch (error) {
       deliver({ kind: "start_failed", error: describeFailure(error) });
-      const { stateMachine, log } = this.#parts;
+      const { stateMachine, log } = this.#deps;
       await closeAllInOrder([() => stateMachine.close(), () => log.close()]).catch(() => {});
       deliver({ kind: "stopped" });
     }
@@ -73,10 +74,10 @@ export class NodeHost<State, I extends Kind, E extends Kind> {
         node.order(message.call, message.order);
         return;
       case "health":
-        this.#parts.deliver({ kind: "health", call: message.call, health: node.health() });
+        this.#deps.deliver({ kind: "health", call: message.call, health: node.health() });
         return;
       case "metrics":
-        void this.#answerMetrics(message.call);
+        void this.#sendMetrics(message.call);
         return;
       case "renew":
         void this.#renew(message.call, message.proof);
@@ -89,13 +90,13 @@ export class NodeHost<State, I extends Kind, E extends Kind> {
     }
   }
 
-  async #answerMetrics(call: number): Promise<void> {
-    const metrics = await this.#parts.readMetrics();
-    this.#parts.deliver({ kind: "metrics", call, metrics });
+  async #sendMetrics(call: number): Promise<void> {
+    const metrics = await this.#deps.readMetrics();
+    this.#deps.deliver({ kind: "metrics", call, metrics });
   }
 
   async #renew(call: number, proof: PeerCredentials): Promise<void> {
-    const { deliver, renew } = this.#parts;
+    const { deliver, renew } = this.#deps;
     try {
       await renew?.(proof);
       deliver({ kind: "ordered", call, result: null });
@@ -108,9 +109,9 @@ export class NodeHost<State, I extends Kind, E extends Kind> {
   async #stop(node: ReplicationNode<State, I, E>): Promise<void> {
     try {
       await node.stop();
-      this.#parts.deliver({ kind: "stopped" });
+      this.#deps.deliver({ kind: "stopped" });
     } catch (error) {
-      this.#parts.deliver({ kind: "stopped", error: describeFailure(error) });
+      this.#deps.deliver({ kind: "stopped", error: describeFailure(error) });
     }
   }
 }
@@ -132,13 +133,13 @@ function toReadReply(call: number, outcome: Position | ReplicationError): FromNo
     : { kind: "position", call, position: outcome };
 }
 
-function toOrderReply(call: number, outcome: JsonValue | ReplicationError): FromNode {
+function toAdminReply(call: number, outcome: JsonValue | ReplicationError): FromNode {
   return outcome instanceof ReplicationError
     ? { kind: "refused", call, error: toErrorData(outcome) }
     : { kind: "ordered", call, result: outcome };
 }
 
-function toAnswerData({ call, answer }: ClientAnswer): AnswerData {
+function toWriteResultData({ call, answer }: ClientResult): WriteResultData {
   if ("refused" in answer) return { call, error: toErrorData(answer.refused) };
   const { result, term, durability } = answer;
   if (result.ok) {

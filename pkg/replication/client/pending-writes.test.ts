@@ -37,7 +37,7 @@ describe("pending writes", () => {
     await time.advance(200);
     await assertion;
     pending.resolve(1, receipt(9));
-    expect(pending.lastAnswered).toEqual({ index: 9, term: 1 });
+    expect(pending.lastAcknowledged).toEqual({ index: 9, term: 1 });
   });
 
   it("CL-2 an abort ends the wait with an unknown outcome", async () => {

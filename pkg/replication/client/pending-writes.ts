@@ -25,7 +25,7 @@ export class PendingWrites {
   readonly #signals = new WeakMap<AbortSignal, Set<number>>();
   #sweep: Cancel | undefined;
   /** The highest position of an acknowledged write. */
-  lastAnswered: Position = NO_POSITION;
+  lastAcknowledged: Position = NO_POSITION;
 
   constructor(clock: Clock, timers: Timers) {
     this.#clock = clock;
@@ -47,8 +47,8 @@ export class PendingWrites {
   }
 
   resolve(call: number, receipt: Receipt): void {
-    if (receipt.index > this.lastAnswered.index) {
-      this.lastAnswered = { index: receipt.index, term: receipt.term };
+    if (receipt.index > this.lastAcknowledged.index) {
+      this.lastAcknowledged = { index: receipt.index, term: receipt.term };
     }
     this.#take(call)?.resolve(receipt);
   }

@@ -7,7 +7,7 @@ import type { Health } from "../replicator.js";
 import type { FromNode, ToNode } from "./channel.js";
 import { ReplicatorClient } from "./replicator-client.js";
 
-const partsOn = (clock: Clock & Timers) =>
+const depsOn = (clock: Clock & Timers) =>
   ({
     mode: "raft",
     nodeId: "n1" as NodeId,
@@ -23,7 +23,7 @@ async function follower(maxLagEntries: number | null) {
   const sent: ToNode[] = [];
   const health = { nodeId: "n1", isLeader: false, appliedIndex: 7, term: 2 } as Health;
   const client = new ReplicatorClient({
-    ...partsOn(clock),
+    ...depsOn(clock),
     maxLagEntries,
     open: (deliver: (message: FromNode) => void) => {
       queueMicrotask(() => deliver({ kind: "started", health }));
@@ -39,16 +39,17 @@ async function follower(maxLagEntries: number | null) {
     },
   });
   await client.start();
-  const asked = () => sent.flatMap((message) => (message.kind === "read" ? message.request : []));
-  return { client, asked };
+  const requests = () =>
+    sent.flatMap((message) => (message.kind === "read" ? message.request : []));
+  return { client, asked: requests };
 }
 
 describe("replicator client in a cluster", () => {
   it("CL-4 a read uses the node's maximum lag unless it specifies its own", async () => {
-    const { client, asked } = await follower(50);
+    const { client, asked: requests } = await follower(50);
     await client.read("ONE");
     await client.read("ONE", { maxLagEntries: 3 });
-    expect(asked().map(({ maxLagEntries }) => maxLagEntries)).toEqual([50, 3]);
+    expect(requests().map(({ maxLagEntries }) => maxLagEntries)).toEqual([50, 3]);
     const open = await follower(null);
     await open.client.read("ONE");
     expect(open.asked()[0]?.maxLagEntries).toBeNull();
@@ -74,10 +75,10 @@ describe("replicator client in a cluster", () => {
     const command = { type: 7, data: new Uint8Array() } as const;
     await expect(client.apply(command)).rejects.toMatchObject({ code: "NO_LEADER" });
     void client.start();
-    const impatient = client.apply(command, { timeoutMs: 10 }).catch(({ code }) => code);
+    const shortTimeout = client.apply(command, { timeoutMs: 10 }).catch(({ code }) => code);
     const write = client.apply(command);
     await time.advance(20);
-    expect([await impatient, sent]).toEqual(["NO_LEADER", []]);
+    expect([await shortTimeout, sent]).toEqual(["NO_LEADER", []]);
     const health = { nodeId: "n1", appliedIndex: 7, term: 2 } as Health;
     deliver({ kind: "started", health });
     await time.advance(1);
@@ -94,7 +95,7 @@ describe("replicator client in a cluster", () => {
     const sent: ToNode[] = [];
     let deliver: (message: FromNode) => void = () => {};
     const client = new ReplicatorClient({
-      ...partsOn(clock),
+      ...depsOn(clock),
       limits: { ...DEFAULT_LIMITS, messagesUnderWayMax: 2 },
       open: (toClient) => {
         deliver = toClient;
@@ -103,20 +104,26 @@ describe("replicator client in a cluster", () => {
     });
     void client.start();
     deliver({ kind: "started", health: { nodeId: "n1", appliedIndex: 7, term: 2 } as Health });
-    const fates: Promise<string>[] = [];
+    const outcomes: Promise<string>[] = [];
     for (let write = 0; write < 3; write += 1) {
       const command = { type: 7, data: new Uint8Array() } as const;
-      fates.push(client.apply(command).then(String, ({ code }) => code));
+      outcomes.push(client.apply(command).then(String, ({ code }) => code));
       await time.advance(0);
     }
     expect(sent.map(({ kind }) => kind)).toEqual(["propose", "propose"]);
-    return { time, client, sent, fates, deliver: (message: FromNode) => deliver(message) };
+    return {
+      time,
+      client,
+      sent,
+      fates: outcomes,
+      deliver: (message: FromNode) => deliver(message),
+    };
   }
 
   it("CL-9 flushes the batch before a read and before a stop", async () => {
-    const asked = await busy();
-    void asked.client.read("LEADER").catch(() => {});
-    expect(asked.sent.slice(2)).toMatchObject([
+    const requests = await busy();
+    void requests.client.read("LEADER").catch(() => {});
+    expect(requests.sent.slice(2)).toMatchObject([
       { kind: "propose", firstCall: 3 },
       { kind: "read" },
     ]);
@@ -130,10 +137,10 @@ describe("replicator client in a cluster", () => {
   });
 
   it("CL-5 on node failure, an unsent write is reported as not applied", async () => {
-    const { time, sent, fates, deliver } = await busy();
+    const { time, sent, fates: outcomes, deliver } = await busy();
     const error = { code: "STORAGE_FAILED", message: "the disk is gone", details: {} } as const;
     deliver({ kind: "failed", error });
-    expect(await Promise.all(fates)).toEqual([
+    expect(await Promise.all(outcomes)).toEqual([
       "COMMIT_UNKNOWN",
       "COMMIT_UNKNOWN",
       "STORAGE_FAILED",

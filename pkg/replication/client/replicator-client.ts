@@ -12,7 +12,7 @@ import {
 } from "../../base/index.js";
 import type { Cancel, Clock, Timers } from "../../runtime/index.js";
 import type { Command } from "../command.js";
-import type { Order } from "../driver/mode.js";
+import type { AdminCommand } from "../driver/mode.js";
 import { type ErrorData, fromErrorData, ReplicationError } from "../errors.js";
 import type { ReplicationLimits } from "../limits.js";
 import { toTimestamp } from "../payload.js";
@@ -28,14 +28,14 @@ import type {
   ReplicatorEvent,
   WriteOptions,
 } from "../replicator.js";
-import { changedHealth } from "./changed-health.js";
-import type { AnswerData, FromNode, NodeChannel, OpenChannel, ToNode } from "./channel.js";
+import { applyHealthEvent } from "./changed-health.js";
+import type { FromNode, NodeChannel, OpenChannel, ToNode, WriteResultData } from "./channel.js";
 import { durabilityRefusal } from "./durability.js";
-import { GatheredWrites } from "./gathered-writes.js";
+import { WriteBatcher } from "./gathered-writes.js";
 import { PendingWrites } from "./pending-writes.js";
 import { WriteConsistency, type WritePolicy } from "./write-consistency.js";
 
-export interface ClientParts {
+export interface ClientDeps {
   readonly mode: Mode;
   /** Null if the id is known only after startup. */
   readonly nodeId: NodeId | null;
@@ -64,17 +64,17 @@ const STOP_POLL_MS = 250;
 /** Maximum number of times that a rejected request can be resubmitted under one id. */
 const ROUNDS_MAX = 32;
 /** The longest request id that leaves space for a `~N` suffix. */
-const RENAMED_LENGTH_MAX = 125;
+const SUFFIXED_ID_LENGTH_MAX = 125;
 
-type Asked = Position | Health | JsonValue;
+type NodeResponse = Position | Health | JsonValue;
 
 /** The application's end of a node: batches writes, matches responses and enforces timeouts. */
 export class ReplicatorClient implements Replicator {
-  readonly #parts: ClientParts;
-  readonly #gathered: GatheredWrites;
+  readonly #deps: ClientDeps;
+  readonly #batcher: WriteBatcher;
   readonly #pending: PendingWrites;
   readonly #consistency: WriteConsistency | undefined;
-  readonly #asked = new InFlightMap<number, Deferred<Asked>>();
+  readonly #requests = new InFlightMap<number, Deferred<NodeResponse>>();
   readonly #listeners = new Set<(event: ReplicatorEvent) => void>();
   readonly #started = deferred();
   readonly #stopped = deferred();
@@ -83,22 +83,22 @@ export class ReplicatorClient implements Replicator {
   #phase: "new" | "starting" | "open" | "closing" | "closed" = "new";
   #failure: ReplicationError | undefined;
   #health: Health | undefined;
-  #stamp = { atMs: -1, text: "" };
+  #cachedTimestamp = { atMs: -1, text: "" };
   #closing: Promise<void> | undefined;
   /** Number of calls waiting for startup. */
-  #early = 0;
+  #awaitingStart = 0;
 
-  constructor(parts: ClientParts) {
-    this.#parts = parts;
-    this.#gathered = new GatheredWrites(parts.timers, parts.limits, (message) =>
+  constructor(deps: ClientDeps) {
+    this.#deps = deps;
+    this.#batcher = new WriteBatcher(deps.timers, deps.limits, (message) =>
       this.#channel?.send(message),
     );
-    this.#pending = new PendingWrites(parts.clock, parts.timers);
+    this.#pending = new PendingWrites(deps.clock, deps.timers);
     this.#consistency =
-      parts.writePolicy &&
+      deps.writePolicy &&
       new WriteConsistency({
-        ...parts,
-        policy: parts.writePolicy,
+        ...deps,
+        policy: deps.writePolicy,
         submit: (command, timeoutMs, options) => {
           // The node may have stopped while the write waited for admission.
           const refusal = this.#refusal();
@@ -111,7 +111,7 @@ export class ReplicatorClient implements Replicator {
   }
 
   mode(): Mode {
-    return this.#parts.mode;
+    return this.#deps.mode;
   }
 
   /**
@@ -119,7 +119,7 @@ export class ReplicatorClient implements Replicator {
    * started
    */
   nodeId(): NodeId {
-    const id = this.#health?.nodeId ?? this.#parts.nodeId;
+    const id = this.#health?.nodeId ?? this.#deps.nodeId;
     if (id === null) throw new ReplicationError("NO_LEADER", "the node has no id before it starts");
     return id;
   }
@@ -141,7 +141,7 @@ export class ReplicatorClient implements Replicator {
   start(): Promise<void> {
     if (this.#phase !== "new") return this.#started.promise;
     this.#phase = "starting";
-    this.#channel = this.#parts.open((message) => this.#deliver(message));
+    this.#channel = this.#deps.open((message) => this.#deliver(message));
     return this.#started.promise;
   }
 
@@ -150,7 +150,7 @@ export class ReplicatorClient implements Replicator {
       return this.#onceStarted(options, (o) => this.apply(command, o));
     const { durability } = options;
     const refusal =
-      this.#refusal() ?? (durability && durabilityRefusal(this.#parts.mode, durability));
+      this.#refusal() ?? (durability && durabilityRefusal(this.#deps.mode, durability));
     if (refusal !== undefined) return Promise.reject(refusal);
     if (options.signal?.aborted === true) {
       return Promise.reject(
@@ -158,7 +158,8 @@ export class ReplicatorClient implements Replicator {
       );
     }
     const timeoutMs =
-      options.timeoutMs || this.#parts.limits.commitTimeoutMs + sizeMs(command.data.byteLength);
+      options.timeoutMs ||
+      this.#deps.limits.commitTimeoutMs + extraTimeoutMs(command.data.byteLength);
     if (this.#consistency !== undefined)
       return this.#consistency.write(command, timeoutMs, options);
     return this.#submit(command, timeoutMs, options);
@@ -167,7 +168,7 @@ export class ReplicatorClient implements Replicator {
   #submit(command: Command, timeoutMs: number, options: WriteOptions): Promise<Receipt> {
     const { requestId } = command;
     return requestId === undefined
-      ? this.#propose(command, this.#parts.createRequestId(), timeoutMs, options)
+      ? this.#propose(command, this.#deps.createRequestId(), timeoutMs, options)
       : this.#applyOnce(command, requestId, timeoutMs, options);
   }
 
@@ -183,7 +184,7 @@ export class ReplicatorClient implements Replicator {
     timeoutMs: number,
     options: WriteOptions,
   ): Promise<Receipt> {
-    const { clock } = this.#parts;
+    const { clock } = this.#deps;
     const deadlineMs = clock.monotonicMs() + timeoutMs;
     for (let round = 1; ; round += 1) {
       const leftMs = Math.max(1, deadlineMs - clock.monotonicMs());
@@ -193,7 +194,7 @@ export class ReplicatorClient implements Replicator {
       } catch (error) {
         const isOld = error instanceof ReplicationError && error.details.replayed === true;
         if (!isOld || options.signal?.aborted === true) throw error;
-        if (round < ROUNDS_MAX && id.length <= RENAMED_LENGTH_MAX) continue;
+        if (round < ROUNDS_MAX && id.length <= SUFFIXED_ID_LENGTH_MAX) continue;
         const hint =
           "this request id was refused before and its cached error was returned: use a new id";
         throw new ReplicationError(error.code, error.message, { ...error.details, hint });
@@ -210,7 +211,7 @@ export class ReplicatorClient implements Replicator {
     const call = this.#nextCall;
     this.#nextCall += 1;
     const timestamp = this.#timestamp();
-    this.#gathered.add(call, { type, data, requestId, timestamp, durability });
+    this.#batcher.add(call, { type, data, requestId, timestamp, durability });
     return this.#pending.wait(call, timeoutMs, signal);
   }
 
@@ -225,24 +226,24 @@ export class ReplicatorClient implements Replicator {
    * Holds a call that arrives during log recovery until the node has started.
    * @throws ReplicationError `NO_LEADER` if startup outlasts the caller's timeout
    */
-  async #onceStarted<O extends ApplyOptions, T>(options: O, ask: (left: O) => Promise<T>) {
-    const { clock, timers, limits } = this.#parts;
-    if (this.#early >= limits.pendingProposalsMax) throw starting();
+  async #onceStarted<O extends ApplyOptions, T>(options: O, call: (left: O) => Promise<T>) {
+    const { clock, timers, limits } = this.#deps;
+    if (this.#awaitingStart >= limits.pendingProposalsMax) throw starting();
     const timeoutMs = options.timeoutMs || limits.commitTimeoutMs;
     const deadlineMs = clock.monotonicMs() + timeoutMs;
-    const late = deferred<never>();
-    const giveUp = () => late.reject(starting());
-    const cancel = timers.after(timeoutMs, giveUp);
-    options.signal?.addEventListener("abort", giveUp, { once: true });
-    this.#early += 1;
+    const timeout = deferred<never>();
+    const abort = () => timeout.reject(starting());
+    const cancel = timers.after(timeoutMs, abort);
+    options.signal?.addEventListener("abort", abort, { once: true });
+    this.#awaitingStart += 1;
     try {
-      await Promise.race([this.#started.promise, late.promise]);
+      await Promise.race([this.#started.promise, timeout.promise]);
     } finally {
-      this.#early -= 1;
+      this.#awaitingStart -= 1;
       cancel();
-      options.signal?.removeEventListener("abort", giveUp);
+      options.signal?.removeEventListener("abort", abort);
     }
-    return ask({ ...options, timeoutMs: Math.max(1, deadlineMs - clock.monotonicMs()) });
+    return call({ ...options, timeoutMs: Math.max(1, deadlineMs - clock.monotonicMs()) });
   }
 
   #refusal(): ReplicationError | undefined {
@@ -253,9 +254,9 @@ export class ReplicatorClient implements Replicator {
     }
     if (this.#phase === "closed") return new ReplicationError("CLOSED", "the node was shut down");
     const waiting = this.#pending.size + (this.#consistency?.size ?? 0);
-    if (waiting >= this.#parts.limits.pendingProposalsMax) {
+    if (waiting >= this.#deps.limits.pendingProposalsMax) {
       return new ReplicationError("OVERLOADED", `${waiting} writes are already waiting`, {
-        retryAfterMs: this.#parts.limits.applyRetryMs,
+        retryAfterMs: this.#deps.limits.applyRetryMs,
       });
     }
     return undefined;
@@ -263,11 +264,11 @@ export class ReplicatorClient implements Replicator {
 
   /** Formats the timestamp at most once per millisecond. */
   #timestamp(): string {
-    const nowMs = this.#parts.clock.wallMs();
-    if (nowMs !== this.#stamp.atMs) {
-      this.#stamp = { atMs: nowMs, text: toTimestamp(nowMs) };
+    const nowMs = this.#deps.clock.wallMs();
+    if (nowMs !== this.#cachedTimestamp.atMs) {
+      this.#cachedTimestamp = { atMs: nowMs, text: toTimestamp(nowMs) };
     }
-    return this.#stamp.text;
+    return this.#cachedTimestamp.text;
   }
 
   async read(level: ReadLevel, options: ReadOptions = {}): Promise<Position> {
@@ -276,15 +277,15 @@ export class ReplicatorClient implements Replicator {
     if (this.#phase !== "open" && this.#phase !== "closing") throw this.#refusal();
     const after = options.after?.index ?? 0;
     // A standalone node acknowledged every write itself, so the last one satisfies any read level.
-    const seen = this.#pending.lastAnswered;
-    if (this.#parts.mode === "standalone" && after <= seen.index) return seen;
-    const timeoutMs = options.timeoutMs || this.#parts.limits.commitTimeoutMs;
-    const maxLagEntries = options.maxLagEntries ?? this.#parts.maxLagEntries ?? null;
-    const waitsFor = this.#parts.mode === "standalone" ? 0 : after;
+    const seen = this.#pending.lastAcknowledged;
+    if (this.#deps.mode === "standalone" && after <= seen.index) return seen;
+    const timeoutMs = options.timeoutMs || this.#deps.limits.commitTimeoutMs;
+    const maxLagEntries = options.maxLagEntries ?? this.#deps.maxLagEntries ?? null;
+    const waitsFor = this.#deps.mode === "standalone" ? 0 : after;
     const { key } = options;
     const request = { level, after: waitsFor, maxLagEntries, timeoutMs, key };
     const read = (call: number): ToNode => ({ kind: "read", call, request });
-    const reached = (await this.#ask(read, options)) as Position;
+    const reached = (await this.#request(read, options)) as Position;
     if (after <= reached.index) return reached;
     throw new ReplicationError(
       "LAGGING",
@@ -297,11 +298,15 @@ export class ReplicatorClient implements Replicator {
   }
 
   /** Sends an admin command to the node. */
-  async order(action: string, args: Order["args"], options: ApplyOptions = {}): Promise<JsonValue> {
+  async order(
+    action: string,
+    args: AdminCommand["args"],
+    options: ApplyOptions = {},
+  ): Promise<JsonValue> {
     if (this.#failure !== undefined) throw this.#failure;
     if (this.#phase !== "open" && this.#phase !== "closing") throw this.#refusal();
     const order = (call: number): ToNode => ({ kind: "order", call, order: { action, args } });
-    return (await this.#ask(order, options, "COMMIT_UNKNOWN")) as JsonValue;
+    return (await this.#request(order, options, "COMMIT_UNKNOWN")) as JsonValue;
   }
 
   /**
@@ -311,13 +316,13 @@ export class ReplicatorClient implements Replicator {
   async renew(proof: PeerCredentials): Promise<void> {
     if (this.#failure !== undefined) throw this.#failure;
     if (this.#phase !== "open") throw this.#refusal();
-    await this.#ask((call) => ({ kind: "renew", call, proof }), {}, "COMMIT_UNKNOWN");
+    await this.#request((call) => ({ kind: "renew", call, proof }), {}, "COMMIT_UNKNOWN");
   }
 
   async health(): Promise<Health> {
     const isOpen = this.#phase === "open" || this.#phase === "closing";
     if (isOpen && (this.#failure === undefined || this.#health === undefined)) {
-      this.#health = (await this.#ask((call) => ({ kind: "health", call }), {})) as Health;
+      this.#health = (await this.#request((call) => ({ kind: "health", call }), {})) as Health;
     }
     if (this.#health === undefined) {
       throw this.#refusal() ?? new ReplicationError("NO_LEADER", "the node has not started yet");
@@ -328,52 +333,52 @@ export class ReplicatorClient implements Replicator {
   /** The node's own metrics as plain data, to be merged with those of this thread. */
   async metrics(options: Pick<ApplyOptions, "timeoutMs"> = {}): Promise<object | undefined> {
     if (this.#phase !== "open" || this.#failure !== undefined) return undefined;
-    return (await this.#ask((call) => ({ kind: "metrics", call }), options)) as object;
+    return (await this.#request((call) => ({ kind: "metrics", call }), options)) as object;
   }
 
-  #ask(
-    question: (call: number) => ToNode,
+  #request(
+    buildMessage: (call: number) => ToNode,
     options: ApplyOptions,
-    late: "LAGGING" | "COMMIT_UNKNOWN" = "LAGGING",
-  ): Promise<Asked> {
+    timeout: "LAGGING" | "COMMIT_UNKNOWN" = "LAGGING",
+  ): Promise<NodeResponse> {
     const call = this.#nextCall;
     this.#nextCall += 1;
-    const asked = deferred<Asked>();
-    this.#asked.set(call, asked);
-    const timeoutMs = options.timeoutMs || this.#parts.limits.commitTimeoutMs;
-    const message = question(call);
-    const cancel = this.#parts.timers.after(timeoutMs, () => {
+    const response = deferred<NodeResponse>();
+    this.#requests.set(call, response);
+    const timeoutMs = options.timeoutMs || this.#deps.limits.commitTimeoutMs;
+    const message = buildMessage(call);
+    const cancel = this.#deps.timers.after(timeoutMs, () => {
       const within = `within ${timeoutMs / 1_000} s`;
       const isLeaderless = message.kind === "read" && this.leaderId() === null;
-      asked.reject(
+      response.reject(
         isLeaderless
-          ? new ReplicationError(late, `no leader confirmed the read ${within}`, {
+          ? new ReplicationError(timeout, `no leader confirmed the read ${within}`, {
               hint: "find the missing nodes: nornicctl explain leader",
             })
-          : new ReplicationError(late, `the node did not answer ${within}`),
+          : new ReplicationError(timeout, `the node did not answer ${within}`),
       );
     });
-    this.#gathered.flush();
+    this.#batcher.flush();
     this.#channel?.send(message);
-    return asked.promise.finally(() => {
+    return response.promise.finally(() => {
       cancel();
-      this.#asked.take(call);
+      this.#requests.take(call);
     });
   }
 
   async waitForLeader(timeoutMs: number): Promise<NodeId> {
     const cancelled = deferred<NodeId>();
-    const cancel = this.#parts.timers.after(timeoutMs, () =>
+    const cancel = this.#deps.timers.after(timeoutMs, () =>
       cancelled.reject(
         new ReplicationError("NO_LEADER", `no leader within ${timeoutMs / 1_000} s`),
       ),
     );
-    const look = () => {
+    const check = () => {
       const leader = this.#failure === undefined ? this.leaderId() : null;
       if (leader !== null) cancelled.resolve(leader);
     };
-    const stop = this.onEvent(look);
-    look();
+    const stop = this.onEvent(check);
+    check();
     return cancelled.promise.finally(() => {
       cancel();
       stop();
@@ -390,7 +395,7 @@ export class ReplicatorClient implements Replicator {
       case "started":
         this.#health = message.health;
         this.#phase = "open";
-        this.#pending.lastAnswered = {
+        this.#pending.lastAcknowledged = {
           index: message.health.appliedIndex,
           term: message.health.term,
         };
@@ -401,23 +406,23 @@ export class ReplicatorClient implements Replicator {
         this.#started.reject(this.#failure);
         return;
       case "answers":
-        for (const answer of message.answers) this.#onAnswer(answer);
-        this.#gathered.onAnswers();
+        for (const result of message.answers) this.#onWriteResult(result);
+        this.#batcher.onResponse();
         return;
       case "position":
-        this.#asked.get(message.call)?.resolve(message.position);
+        this.#requests.get(message.call)?.resolve(message.position);
         return;
       case "health":
-        this.#asked.get(message.call)?.resolve(message.health);
+        this.#requests.get(message.call)?.resolve(message.health);
         return;
       case "metrics":
-        this.#asked.get(message.call)?.resolve(message.metrics);
+        this.#requests.get(message.call)?.resolve(message.metrics);
         return;
       case "ordered":
-        this.#asked.get(message.call)?.resolve(message.result);
+        this.#requests.get(message.call)?.resolve(message.result);
         return;
       case "refused":
-        this.#asked.get(message.call)?.reject(fromErrorData(message.error));
+        this.#requests.get(message.call)?.reject(fromErrorData(message.error));
         return;
       case "event":
         this.#onEvent(message.event);
@@ -434,12 +439,12 @@ export class ReplicatorClient implements Replicator {
     }
   }
 
-  #onAnswer(answer: AnswerData): void {
-    if ("error" in answer) {
-      this.#pending.reject(answer.call, fromErrorData(answer.error));
+  #onWriteResult(result: WriteResultData): void {
+    if ("error" in result) {
+      this.#pending.reject(result.call, fromErrorData(result.error));
       return;
     }
-    const { call, index, term, durability, replayed, value } = answer;
+    const { call, index, term, durability, replayed, value } = result;
     invariant(index > 0, "an acknowledged write must have a position");
     this.#pending.resolve(call, {
       index: index as Receipt["index"],
@@ -451,7 +456,7 @@ export class ReplicatorClient implements Replicator {
   }
 
   #onEvent(event: ReplicatorEvent): void {
-    if (this.#health !== undefined) this.#health = changedHealth(this.#health, event);
+    if (this.#health !== undefined) this.#health = applyHealthEvent(this.#health, event);
     if (event.kind === "leader") void this.health().catch(() => {});
     for (const listener of this.#listeners) listener(event);
   }
@@ -462,10 +467,10 @@ export class ReplicatorClient implements Replicator {
   #fail(error: ErrorData): void {
     this.#failure ??= fromErrorData(error);
     const failure = this.#failure;
-    for (const call of this.#gathered.discard()) this.#pending.reject(call, failure);
+    for (const call of this.#batcher.discard()) this.#pending.reject(call, failure);
     this.#pending.abandon(`the node failed: ${failure.message}`, failure);
     this.#consistency?.abandon();
-    for (const asked of this.#asked.values()) asked.reject(failure);
+    for (const response of this.#requests.values()) response.reject(failure);
   }
 
   shutdown(): Promise<void> {
@@ -478,15 +483,15 @@ export class ReplicatorClient implements Replicator {
       this.#phase = "closed";
       return;
     }
-    const stopMs = this.#parts.limits.drainTimeoutMs + STOP_EXTRA_MS;
+    const stopMs = this.#deps.limits.drainTimeoutMs + STOP_EXTRA_MS;
     let stuck = await this.#awaitStart(stopMs);
     this.#phase = "closing";
     if (this.#consistency !== undefined) {
-      await this.#consistency.drain(this.#parts.limits.drainTimeoutMs);
+      await this.#consistency.drain(this.#deps.limits.drainTimeoutMs);
     }
-    this.#gathered.flush();
+    this.#batcher.flush();
     this.#channel?.send({ kind: "stop" });
-    const { timers, abandonStateMachine } = this.#parts;
+    const { timers, abandonStateMachine } = this.#deps;
     // A node with a hung disk may never report `stopped`.
     const cancel = timers.after(stopMs, () => this.#stopped.reject(notClosed(stopMs, stuck)));
     const cancelAbandon =
@@ -513,7 +518,7 @@ export class ReplicatorClient implements Replicator {
    * @returns the call that was abandoned, if any
    */
   async #awaitStart(stopMs: number): Promise<string | undefined> {
-    const { timers, abandonStateMachine } = this.#parts;
+    const { timers, abandonStateMachine } = this.#deps;
     let cancel: Cancel | undefined;
     let stuck: string | undefined;
     const check = () => {
@@ -532,7 +537,7 @@ export class ReplicatorClient implements Replicator {
 }
 
 /** Extra timeout for a large command, which takes longer to write and to apply. */
-function sizeMs(bytes: number): number {
+function extraTimeoutMs(bytes: number): number {
   return Math.floor(bytes / 65_536) * 250;
 }
 

@@ -262,9 +262,9 @@ export class WriteConsistency {
   }
 }
 
-function stronger(asked: Durability | undefined, minimum: Durability): Durability {
-  if (asked === undefined) return minimum;
-  return DURABILITIES.indexOf(asked) > DURABILITIES.indexOf(minimum) ? asked : minimum;
+function stronger(requested: Durability | undefined, minimum: Durability): Durability {
+  if (requested === undefined) return minimum;
+  return DURABILITIES.indexOf(requested) > DURABILITIES.indexOf(minimum) ? requested : minimum;
 }
 
 function namesFailing(

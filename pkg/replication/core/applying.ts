@@ -1,5 +1,5 @@
 import type { LogIndex, Position } from "../../base/index.js";
-import { type Obstacles, obstacleOf } from "../driver/obstacles.js";
+import { type DiskConditions, diskPressureReason } from "../driver/obstacles.js";
 import type { PendingBatch } from "./state.js";
 import { type LogTurn, note } from "./turn.js";
 
@@ -22,7 +22,7 @@ export function markApplied(
   const { s } = turn;
   s.applied = applied;
   s.answered = Math.max(s.answered, applied) as LogIndex;
-  if (s.obstacles.storageFull) setObstacles(turn, { ...s.obstacles, storageFull: false });
+  if (s.obstacles.storageFull) setDiskConditions(turn, { ...s.obstacles, storageFull: false });
   if (s.waiting.length === 0) return;
   const waiting: PendingBatch[] = [];
   for (const batch of s.waiting) {
@@ -63,7 +63,7 @@ export function onApplyRefused(turn: LogTurn, { position }: { readonly position:
   const { s } = turn;
   s.applied = position.index;
   s.applying = position.index;
-  setObstacles(turn, { ...s.obstacles, storageFull: true });
+  setDiskConditions(turn, { ...s.obstacles, storageFull: true });
 }
 
 /** Retries an apply that failed for lack of disk space. */
@@ -73,9 +73,9 @@ export function retryApply({ s, effects }: LogTurn, upTo: LogIndex): void {
   effects.push({ kind: "apply", upTo });
 }
 
-export function setObstacles(turn: LogTurn, obstacles: Obstacles): void {
-  const before = obstacleOf(turn.s.obstacles);
-  const after = obstacleOf(obstacles);
+export function setDiskConditions(turn: LogTurn, obstacles: DiskConditions): void {
+  const before = diskPressureReason(turn.s.obstacles);
+  const after = diskPressureReason(obstacles);
   turn.s.obstacles = obstacles;
   if (before === null && after !== null) note(turn, "writes_refused", after);
   if (before !== null && after === null) note(turn, "writes_resumed", before);

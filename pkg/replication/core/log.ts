@@ -3,7 +3,7 @@ import type { Proposal } from "../driver/effects.js";
 import { FULL } from "../driver/obstacles.js";
 import type { Entry, EntryKind, HardState } from "../ports/index.js";
 import { appended, lastPosition, type TermRun, truncated } from "../progress/index.js";
-import { setObstacles } from "./applying.js";
+import { setDiskConditions } from "./applying.js";
 import type { PendingBatch } from "./state.js";
 import { type LogTurn, refuse } from "./turn.js";
 
@@ -105,7 +105,7 @@ export function refuseTail(turn: LogTurn, from: LogIndex): void {
     if (first >= from) refuse(turn, tickets, "OVERLOADED", FULL);
   }
   s.waiting = s.waiting.filter(({ first }) => first < from);
-  setObstacles(turn, { ...s.obstacles, logFull: true });
+  setDiskConditions(turn, { ...s.obstacles, logFull: true });
 }
 
 /** Appends writes to the log and registers them as pending. */

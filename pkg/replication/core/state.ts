@@ -1,6 +1,6 @@
 import { type LogIndex, NO_POSITION, type NodeId, type Term } from "../../base/index.js";
 import type { Effect } from "../driver/effects.js";
-import { NO_OBSTACLES, type Obstacles } from "../driver/obstacles.js";
+import { DISK_OK, type DiskConditions } from "../driver/obstacles.js";
 import type { HardState } from "../ports/index.js";
 import type { LogTerms } from "../progress/index.js";
 
@@ -62,7 +62,7 @@ export interface LogState<Message = unknown> {
   readonly answered: LogIndex;
   readonly waiting: readonly PendingBatch[];
   readonly readyReads: readonly ReadyRead[];
-  readonly obstacles: Obstacles;
+  readonly obstacles: DiskConditions;
   /** This node lost entries that it had acknowledged or committed. */
   readonly lost: boolean;
 }
@@ -85,6 +85,6 @@ export const EMPTY_LOG_STATE: LogState<never> = {
   answered: ZERO,
   waiting: [],
   readyReads: [],
-  obstacles: NO_OBSTACLES,
+  obstacles: DISK_OK,
   lost: false,
 };

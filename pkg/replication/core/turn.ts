@@ -29,7 +29,7 @@ export interface CoreRules {
   mustHold(isHardStatePending: boolean): boolean;
 }
 
-export type CoreParts<K extends CoreTypes> = Pick<K, "options" | "rules">;
+export type SharedCoreDeps<K extends CoreTypes> = Pick<K, "options" | "rules">;
 
 type Mutable<State> = { -readonly [Key in keyof State]: State[Key] };
 
@@ -61,7 +61,7 @@ interface Sink<Item> {
  * The working state of one step: a shallow copy of the core's state, and the effects collected so
  * far. Handlers assign the fields of `s` but never mutate their values. `finishTurn` ends the step.
  */
-export interface Turn<K extends CoreTypes> extends CoreParts<K> {
+export interface Turn<K extends CoreTypes> extends SharedCoreDeps<K> {
   readonly s: Mutable<K["state"]>;
   readonly persist: PersistRequest;
   readonly outbox: Addressed<K["message"]>[];
@@ -81,7 +81,7 @@ export interface LogTurn {
 }
 
 /** @param s - the step's own copy of the state, or a state that is only read */
-export function beginTurn<K extends CoreTypes>(deps: CoreParts<K>, s: K["state"]): Turn<K> {
+export function beginTurn<K extends CoreTypes>(deps: SharedCoreDeps<K>, s: K["state"]): Turn<K> {
   return {
     options: deps.options,
     rules: deps.rules,

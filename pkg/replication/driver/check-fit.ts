@@ -7,7 +7,7 @@ import type { LogStore } from "../ports/index.js";
  * term.
  * @throws ReplicationError `STORAGE_FAILED`
  */
-export function checkFit(log: LogStore, applied: Position): void {
+export function checkLogMatchesState(log: LogStore, applied: Position): void {
   if (applied.index > log.last.index) {
     throw new ReplicationError(
       "STORAGE_FAILED",

@@ -3,7 +3,7 @@ import type { Logger } from "../../runtime/index.js";
 import type { ReplicationLimits } from "../limits.js";
 import type { LogStore, StateMachine } from "../ports/index.js";
 
-export interface CompactionParts {
+export interface CompactorDeps {
   readonly log: LogStore;
   readonly stateMachine: StateMachine;
   readonly limits: ReplicationLimits;
@@ -15,29 +15,29 @@ export interface CompactionParts {
   beforeCut(upTo: LogIndex): Promise<LogIndex>;
   cut(base: Position): void;
   /** Detects a state machine rollback. Called before its durable position is trusted. */
-  noticeFallback(): Promise<void>;
+  detectRollback(): Promise<void>;
 }
 
 /** A smaller log is not compacted to free disk space. */
-const LOG_BYTES_WORTH_DROPPING = 1024 * 1024;
+const RECLAIM_LOG_BYTES_MIN = 1024 * 1024;
 
 /** Drops the log's oldest segments once the state machine holds them durably (FC-039). */
-export class Compaction {
-  readonly #parts: CompactionParts;
+export class Compactor {
+  readonly #deps: CompactorDeps;
   #waiting = 0;
   #last: Promise<unknown> = Promise.resolve();
   #ended = false;
 
-  constructor(parts: CompactionParts) {
-    this.#parts = parts;
+  constructor(deps: CompactorDeps) {
+    this.#deps = deps;
   }
 
   /** Compacts if enough entries can be removed. Never rejects. */
-  async tend(): Promise<void> {
-    const { limits, logger } = this.#parts;
+  async compactIfDue(): Promise<void> {
+    const { limits, logger } = this.#deps;
     if (this.#waiting > 0 || this.#ended) return;
     try {
-      await this.#inTurn(() => this.#cut(limits.compactionThresholdEntries));
+      await this.#serialized(() => this.#compact(limits.compactionThresholdEntries));
     } catch (error) {
       logger.log("warn", "compaction_failed", `Log compaction failed: ${String(error)}`);
     }
@@ -47,14 +47,14 @@ export class Compaction {
    * Frees space on a nearly full disk by dropping all applied entries, including the trailing ones
    * kept for lagging followers, which then need a snapshot. Never rejects.
    */
-  async makeRoom(): Promise<void> {
-    const { log, stateMachine, logger } = this.#parts;
-    if (this.#waiting > 0 || this.#ended || log.sizeBytes < LOG_BYTES_WORTH_DROPPING) return;
+  async freeDiskSpace(): Promise<void> {
+    const { log, stateMachine, logger } = this.#deps;
+    if (this.#waiting > 0 || this.#ended || log.sizeBytes < RECLAIM_LOG_BYTES_MIN) return;
     try {
-      await this.#inTurn(async () => {
+      await this.#serialized(async () => {
         await stateMachine.flush();
         await log.beginSegment?.();
-        await this.#cut(1, 0);
+        await this.#compact(1, 0);
       });
     } catch (error) {
       logger.log("warn", "compaction_failed", `Log compaction failed: ${String(error)}`);
@@ -66,10 +66,10 @@ export class Compaction {
    * @returns the state machine's durable position
    */
   now(): Promise<Position> {
-    return this.#inTurn(async () => {
-      await this.#parts.stateMachine.flush();
-      await this.#cut(1);
-      return this.#parts.stateMachine.durablePosition();
+    return this.#serialized(async () => {
+      await this.#deps.stateMachine.flush();
+      await this.#compact(1);
+      return this.#deps.stateMachine.durablePosition();
     });
   }
 
@@ -79,7 +79,7 @@ export class Compaction {
     await this.#last;
   }
 
-  #inTurn<T>(body: () => Promise<T>): Promise<T> {
+  #serialized<T>(body: () => Promise<T>): Promise<T> {
     this.#waiting += 1;
     const run = this.#last.then(body).finally(() => {
       this.#waiting -= 1;
@@ -88,18 +88,18 @@ export class Compaction {
     return run;
   }
 
-  async #cut(
+  async #compact(
     entriesMin: number,
-    trailingEntries = this.#parts.limits.trailingEntries,
+    trailingEntries = this.#deps.limits.trailingEntries,
   ): Promise<void> {
-    const { log, stateMachine } = this.#parts;
-    await this.#parts.noticeFallback();
+    const { log, stateMachine } = this.#deps;
+    await this.#deps.detectRollback();
     const durable = await stateMachine.durablePosition();
     const upTo = durable.index - trailingEntries;
     if (upTo - log.firstIndex < entriesMin) return;
-    const allowed = await this.#parts.beforeCut(upTo as LogIndex);
+    const allowed = await this.#deps.beforeCut(upTo as LogIndex);
     if (allowed < log.firstIndex) return;
     await log.truncatePrefix(allowed);
-    this.#parts.cut(log.base);
+    this.#deps.cut(log.base);
   }
 }

@@ -8,16 +8,16 @@ import {
   type LogStore,
 } from "../ports/index.js";
 import type { Core, CoreView, Effect, Input } from "./effects.js";
-import type { Answer } from "./tickets.js";
+import type { WriteResult } from "./tickets.js";
 import { WalApplier, type WalApplierDeps } from "./wal-applier.js";
 
-export type TicketAnswer = Answer & { readonly ticket: number };
+export type TicketResult = WriteResult & { readonly ticket: number };
 
 /**
  * The driver's callbacks. Notes are delivered as their effect executes; responses after the step.
  */
 export interface DriverListener {
-  onAnswers(answers: readonly TicketAnswer[]): void;
+  onAnswers(results: readonly TicketResult[]): void;
   onNote(event: string, reason: string): void;
   /** The core's view may have changed. */
   onStep(): void;
@@ -27,14 +27,14 @@ export interface DriverListener {
   onFailure(error: Error): void;
 }
 
-export interface DriverParts<E> extends WalApplierDeps {
+export interface DriverDeps<E> extends WalApplierDeps {
   readonly listener: DriverListener;
   /** Executes a mode-specific effect. It may call `input`, which is queued until the step ends. */
   readonly carryOut: (effect: E) => void;
 }
 
 /** Inputs that go to the front of the queue. */
-const AT_ONCE: ReadonlySet<string> = new Set(["persist_refused", "sent", "installed"]);
+const PRIORITY_INPUTS: ReadonlySet<string> = new Set(["persist_refused", "sent", "installed"]);
 
 type EffectOf<Kind extends Effect["kind"]> = Extract<Effect, { kind: Kind }>;
 
@@ -51,7 +51,7 @@ export class Driver<
 > {
   readonly applier: WalApplier;
   readonly #core: Core<State, I, E>;
-  readonly #parts: DriverParts<E>;
+  readonly #deps: DriverDeps<E>;
   #state: State;
   #viewed: { readonly state: State; readonly view: CoreView } | undefined;
   readonly #inputs: (Input | I)[] = [];
@@ -63,20 +63,20 @@ export class Driver<
   #syncWanted = false;
   /** Results of applied writes whose acknowledgement is deferred, by ticket. */
   readonly #held = new Map<number, { readonly result: ApplyResult; readonly term: number }>();
-  #answers: TicketAnswer[] = [];
+  #results: TicketResult[] = [];
   #failure: Error | undefined;
   #ended = false;
 
-  constructor(core: Core<State, I, E>, parts: DriverParts<E>, applied: Position) {
+  constructor(core: Core<State, I, E>, deps: DriverDeps<E>, applied: Position) {
     this.#core = core;
-    this.#parts = parts;
+    this.#deps = deps;
     this.#state = core.initial;
     const host = {
       input: (input: Input) => this.input(input),
       hasFailed: () => this.#failure !== undefined,
       fail: (error: unknown) => this.fail(error),
     };
-    this.applier = new WalApplier(parts, host, applied);
+    this.applier = new WalApplier(deps, host, applied);
   }
 
   view(): CoreView {
@@ -104,7 +104,7 @@ export class Driver<
    */
   input(input: Input | I): void {
     if (this.#failure !== undefined || this.#ended) return;
-    if (AT_ONCE.has(input.kind)) this.#inputs.unshift(input);
+    if (PRIORITY_INPUTS.has(input.kind)) this.#inputs.unshift(input);
     else this.#inputs.push(input);
     if (!this.#running && !this.#paused) this.#run();
   }
@@ -139,21 +139,21 @@ export class Driver<
     const step = this.#core.step(this.#state, input);
     this.#core.assertInvariants(step.state);
     this.#state = step.state;
-    for (const effect of step.effects) this.#carryOut(effect);
+    for (const effect of step.effects) this.#execute(effect);
     // The step has consumed every result that a write was waiting for.
     if (input.kind === "applied") this.applier.clearResults();
   }
 
   #report(): void {
-    if (this.#answers.length > 0 && this.#failure === undefined) {
-      const answers = this.#answers;
-      this.#answers = [];
-      this.#parts.listener.onAnswers(answers);
+    if (this.#results.length > 0 && this.#failure === undefined) {
+      const results = this.#results;
+      this.#results = [];
+      this.#deps.listener.onAnswers(results);
     }
-    this.#parts.listener.onStep();
+    this.#deps.listener.onStep();
   }
 
-  #carryOut(effect: Effect | E): void {
+  #execute(effect: Effect | E): void {
     const shared = effect as Effect;
     switch (shared.kind) {
       case "persist":
@@ -163,7 +163,7 @@ export class Driver<
         this.applier.apply(shared.upTo);
         return;
       case "answer":
-        this.#answer(shared);
+        this.#acknowledge(shared);
         return;
       case "hold":
         this.#held.set(shared.ticket, {
@@ -178,22 +178,22 @@ export class Driver<
         this.#refuse(shared);
         return;
       case "note":
-        this.#parts.listener.onNote(shared.event, shared.reason);
+        this.#deps.listener.onNote(shared.event, shared.reason);
         return;
       default:
-        this.#parts.carryOut(effect as E);
+        this.#deps.carryOut(effect as E);
     }
   }
 
   #persist(effect: EffectOf<"persist">): void {
-    const { log } = this.#parts;
+    const { log } = this.#deps;
     const { seq, hard, entries, truncateFrom } = effect;
     const from = entries[0]?.index;
     if (truncateFrom !== undefined) log.truncateSuffix(truncateFrom);
     try {
       save(log, hard, entries);
     } catch (error) {
-      if (from === undefined || !isRefusal(error, hard, log.hardState)) throw error;
+      if (from === undefined || !isRecoverableLogFull(error, hard, log.hardState)) throw error;
       this.input({ kind: "persist_refused", seq, from });
     }
     this.#persistSeq = seq;
@@ -204,7 +204,7 @@ export class Driver<
   async #sync(): Promise<void> {
     if (this.#syncing) return;
     this.#syncing = true;
-    const { log, clock, listener } = this.#parts;
+    const { log, clock, listener } = this.#deps;
     try {
       while (this.#syncWanted && this.#failure === undefined && !this.#ended) {
         this.#syncWanted = false;
@@ -222,32 +222,32 @@ export class Driver<
     }
   }
 
-  #answer({ ticket, index, term, durability }: EffectOf<"answer">): void {
-    this.#answers.push({ ticket, result: this.applier.resultAt(index), term, durability });
+  #acknowledge({ ticket, index, term, durability }: EffectOf<"answer">): void {
+    this.#results.push({ ticket, result: this.applier.resultAt(index), term, durability });
   }
 
   #settle({ ticket, durability }: EffectOf<"settle">): void {
     const held = this.#held.get(ticket);
     invariant(held !== undefined, "only a held write can be settled");
     this.#held.delete(ticket);
-    this.#answers.push({ ticket, ...held, durability });
+    this.#results.push({ ticket, ...held, durability });
   }
 
   #refuse(effect: EffectOf<"refuse">): void {
     for (const ticket of effect.tickets) {
       this.#held.delete(ticket);
       const refused = new ReplicationError(effect.code, effect.reason, {
-        retryAfterMs: effect.code === "OVERLOADED" ? this.#parts.limits.applyRetryMs : undefined,
+        retryAfterMs: effect.code === "OVERLOADED" ? this.#deps.limits.applyRetryMs : undefined,
         ...(effect.hint === undefined ? {} : { hint: effect.hint }),
       });
-      this.#answers.push({ ticket, refused });
+      this.#results.push({ ticket, refused });
     }
   }
 
   /** Ignores all further inputs, so that the log and the state machine can be closed. */
   end(): void {
     this.#ended = true;
-    this.applier.dropGathered();
+    this.applier.cancelDelayedBatch();
     this.#inputs.length = 0;
   }
 
@@ -261,9 +261,9 @@ export class Driver<
     if (this.#failure !== undefined || this.#ended) return;
     this.#failure = error instanceof Error ? error : new Error(String(error));
     this.#inputs.length = 0;
-    this.#answers = [];
-    this.applier.dropGathered();
-    this.#parts.listener.onFailure(this.#failure);
+    this.#results = [];
+    this.applier.cancelDelayedBatch();
+    this.#deps.listener.onFailure(this.#failure);
     if (error instanceof InvariantViolation) throw error;
   }
 }
@@ -281,9 +281,13 @@ function save(log: LogStore, hard: HardState | undefined, entries: readonly Entr
  * True if a full log rejected only entries, which is recoverable. The commit index can be saved
  * later, but failing to save a term, vote or epoch is fatal.
  */
-function isRefusal(error: unknown, wanted: HardState | undefined, kept: HardState): boolean {
+function isRecoverableLogFull(
+  error: unknown,
+  requested: HardState | undefined,
+  saved: HardState,
+): boolean {
   if (!(error instanceof LogError && error.code === "LOG_FULL")) return false;
-  if (wanted === undefined) return true;
-  const { term, votedFor, epoch } = wanted;
-  return term === kept.term && votedFor === kept.votedFor && epoch === kept.epoch;
+  if (requested === undefined) return true;
+  const { term, votedFor, epoch } = requested;
+  return term === saved.term && votedFor === saved.votedFor && epoch === saved.epoch;
 }

@@ -1,9 +1,9 @@
 import type { JsonValue, NodeId } from "../../base/index.js";
 import { MessageType, type PeerMessage } from "../ports/index.js";
 import { PayloadFields } from "../wire/index.js";
-import type { Order } from "./mode.js";
+import type { AdminCommand } from "./mode.js";
 
-export interface FrontEndsParts {
+export interface FrontEndsDeps {
   readonly self: NodeId;
   /** The other members. */
   peers(): readonly NodeId[];
@@ -15,11 +15,11 @@ export interface FrontEndsParts {
  * from its host program and queries the others on demand, without caching.
  */
 export class FrontEnds {
-  readonly #parts: FrontEndsParts;
-  #own: Order["args"] = {};
+  readonly #deps: FrontEndsDeps;
+  #own: AdminCommand["args"] = {};
 
-  constructor(parts: FrontEndsParts) {
-    this.#parts = parts;
+  constructor(deps: FrontEndsDeps) {
+    this.#deps = deps;
   }
 
   get own(): JsonValue {
@@ -27,9 +27,9 @@ export class FrontEnds {
   }
 
   /** @returns the addresses by node id, omitting members that did not respond */
-  async collect(own: Order["args"]): Promise<JsonValue> {
+  async collect(own: AdminCommand["args"]): Promise<JsonValue> {
     this.#own = own;
-    const { self, peers, call } = this.#parts;
+    const { self, peers, call } = this.#deps;
     const found: [string, JsonValue][] = [[self, own]];
     const message = { type: MessageType.order, payload: { action: "front ends", args: {} } };
     await Promise.all(

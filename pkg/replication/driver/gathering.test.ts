@@ -27,8 +27,8 @@ const core: Core<null, Commit, Nothing> = {
 async function start(isAwaited: boolean) {
   const time = new VirtualTime();
   const fileSystem = new SimDisk({ time, random: seededRandom(1) });
-  const parts = { fileSystem, logger: silentLogger, metrics: noMetrics, clock: time };
-  const log = await openSegmentedLog({ directory: "/wal", clusterId: "c", ...parts });
+  const deps = { fileSystem, logger: silentLogger, metrics: noMetrics, clock: time };
+  const log = await openSegmentedLog({ directory: "/wal", clusterId: "c", ...deps });
   const entries = new Entries();
   log.append(
     Array.from({ length: 100 }, (_, n) => entries.command([{ op: "put_node", id: `n${n}` }])),

@@ -25,8 +25,8 @@ const hard = (term: number, commit: number): HardState => ({
 async function start() {
   const time = new VirtualTime();
   const disk = new SimDisk({ time, random: seededRandom(1) });
-  const parts = { fileSystem: disk, logger: silentLogger, metrics: noMetrics, clock: time };
-  const log = await openSegmentedLog({ directory: "/wal", clusterId: "c", ...parts });
+  const deps = { fileSystem: disk, logger: silentLogger, metrics: noMetrics, clock: time };
+  const log = await openSegmentedLog({ directory: "/wal", clusterId: "c", ...deps });
   const seen: string[] = [];
   const core: Core<null, Begin, Nothing> = {
     initial: null,

@@ -4,12 +4,12 @@ import type { ReplicationError } from "../errors.js";
 import type { ContentCheck, Entry } from "../ports/index.js";
 import type { Health, ReadLevel, ReplicatorEvent } from "../replicator.js";
 import type { Core, CoreView, Input } from "./effects.js";
-import type { PaceMinute } from "./pace.js";
+import type { LatencyMinute } from "./pace.js";
 import type { TicketBook, Write } from "./tickets.js";
 
 /** Completes a read with the position that it must see, or with an error. */
 export type SettleRead = (outcome: Position | ReplicationError) => void;
-export type SettleOrder = (outcome: JsonValue | ReplicationError) => void;
+export type SettleAdminCommand = (outcome: JsonValue | ReplicationError) => void;
 
 /** The node's services for its mode. */
 export interface ModeHost<State, I> {
@@ -22,15 +22,15 @@ export interface ModeHost<State, I> {
   applied(): Position;
   health(): Health;
   /** Per-minute latencies of the last hour. */
-  pace(): readonly PaceMinute[];
+  latencyHistory(): readonly LatencyMinute[];
   /** Reports that the mode restored a snapshot. Call only with no apply in flight. */
   restored(position: Position): void;
   /** DR-13: disables apply batching until `work` ends. */
-  applyingAtOnce<T>(work: () => Promise<T>): Promise<T>;
+  withImmediateApply<T>(work: () => Promise<T>): Promise<T>;
   /** Runs `body` between two steps of the core. */
   exclusively(body: () => Promise<void>): Promise<void>;
   /** Emits an event to this node's listeners. */
-  tell(event: ReplicatorEvent): void;
+  emit(event: ReplicatorEvent): void;
   /** Fails the node: nothing more is acknowledged, and the process must exit. */
   fail(error: unknown): void;
 }
@@ -40,7 +40,7 @@ export type ModeHealth = Pick<Health, "address" | "leaderAddr" | "peers" | "lagM
   Partial<Pick<Health, "region" | "regions" | "reason" | "healthy" | "catchingUp">>;
 
 /** An action of the admin API with its arguments. */
-export interface Order {
+export interface AdminCommand {
   readonly action: string;
   readonly args: { readonly [name: string]: JsonValue };
 }
@@ -77,7 +77,7 @@ export interface Mode<State, I, E> {
   defect?(): string | undefined;
   /** Asks to transfer leadership because this leader's state machine is stalled. */
   abdicate?(): void;
-  order(order: Order, settle: SettleOrder): void;
+  order(command: AdminCommand, settle: SettleAdminCommand): void;
   describe(note: string): { readonly level: LogLevel; readonly text: string };
   /** Called for each core event, after it is logged. */
   noted?(note: string, reason: string): void;
@@ -86,7 +86,7 @@ export interface Mode<State, I, E> {
    * Called before compaction up to `upTo`, to save state that only the log holds.
    * @returns the index up to which the log may be compacted
    */
-  beforeCut(upTo: LogIndex): Promise<LogIndex>;
+  beforeCompaction(upTo: LogIndex): Promise<LogIndex>;
   cut(base: Position): void;
   /** Waits for a leadership transfer, if any. Called after `stop` was fed to the core. */
   leaving(): Promise<void>;

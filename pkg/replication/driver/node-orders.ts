@@ -3,9 +3,9 @@ import { type ErrorData, fromErrorData, ReplicationError, toErrorData } from "..
 import { toLeaderCallError } from "../no-answer.js";
 import { MessageType, type PeerMessage, type PeerPayload } from "../ports/index.js";
 import { PayloadFields } from "../wire/index.js";
-import type { Order } from "./mode.js";
+import type { AdminCommand } from "./mode.js";
 
-export type Outcome = JsonValue | ReplicationError;
+export type AdminResult = JsonValue | ReplicationError;
 
 type Call = (message: PeerMessage) => Promise<PeerMessage>;
 
@@ -13,9 +13,13 @@ type Call = (message: PeerMessage) => Promise<PeerMessage>;
  * Runs an admin command on another node. Resolves with the result or the error; never rejects.
  * @param name - the node's display name
  */
-export async function orderAt(name: string, order: Order, call: Call): Promise<Outcome> {
+export async function callAdminCommand(
+  name: string,
+  command: AdminCommand,
+  call: Call,
+): Promise<AdminResult> {
   try {
-    return await answerTo(order, call);
+    return await sendCommand(command, call);
   } catch (error) {
     const reason = error instanceof Error ? error.message : String(error);
     return new ReplicationError("COMMIT_UNKNOWN", `${name} did not answer: ${reason}`);
@@ -23,31 +27,35 @@ export async function orderAt(name: string, order: Order, call: Call): Promise<O
 }
 
 /** Like `callAdminCommand`, for a leader-only command. An unsent one fails with `NO_LEADER`. */
-export async function orderAtLeader(name: string, order: Order, call: Call): Promise<Outcome> {
+export async function callLeaderCommand(
+  name: string,
+  command: AdminCommand,
+  call: Call,
+): Promise<AdminResult> {
   try {
-    return await answerTo(order, call);
+    return await sendCommand(command, call);
   } catch (error) {
     return toLeaderCallError(name, error);
   }
 }
 
-async function answerTo({ action, args }: Order, call: Call): Promise<Outcome> {
+async function sendCommand({ action, args }: AdminCommand, call: Call): Promise<AdminResult> {
   const payload = { action, args } as PeerPayload;
-  const answer = await call({ type: MessageType.order, payload });
-  const fields = new PayloadFields(answer.payload, "orderResponse");
+  const response = await call({ type: MessageType.order, payload });
+  const fields = new PayloadFields(response.payload, "orderResponse");
   const error = fields.value("error");
   if (error === undefined) return fields.json("result");
   return fromErrorData(error as never as ErrorData);
 }
 
 /** Decodes and executes an admin command from another node, and encodes the response. */
-export async function answerOrder(
+export async function handleAdminCommand(
   message: PeerMessage,
-  carryOut: (order: Order) => Promise<Outcome>,
+  execute: (command: AdminCommand) => Promise<AdminResult>,
 ): Promise<PeerMessage> {
   const fields = new PayloadFields(message.payload, "order");
   const action = fields.text("action", 64);
-  const outcome = await carryOut({ action, args: fields.json("args") as Order["args"] });
+  const outcome = await execute({ action, args: fields.json("args") as AdminCommand["args"] });
   const payload: PeerPayload =
     outcome instanceof ReplicationError
       ? (JSON.parse(JSON.stringify({ error: toErrorData(outcome) })) as PeerPayload)

@@ -9,29 +9,29 @@ const at = (index: number): Position => ({ index: index as LogIndex, term: 1 as 
 it("DR-13 a read waits for delayed entries, and is pending until it completes", async () => {
   const caughtUp = deferred();
   let applied = at(1);
-  const asked: SettleRead[] = [];
-  const answers: unknown[] = [];
+  const requested: SettleRead[] = [];
+  const responses: unknown[] = [];
   const reads = new NodeReads({
     clock: { monotonicMs: () => 0, wallMs: () => 0 },
     pendingReadsMax: 10,
     view: () => ({}) as CoreView,
     applied: () => applied,
     catchUp: () => (applied.index < 5 ? caughtUp.promise : undefined),
-    ask: (_request, settle) => void asked.push(settle),
-    answer: (_call, outcome) => void answers.push(outcome),
+    requestPosition: (_request, settle) => void requested.push(settle),
+    respond: (_call, outcome) => void responses.push(outcome),
   });
   reads.begin(7, { level: "ONE", after: 0, maxLagEntries: null, timeoutMs: 1_000 });
-  expect(asked).toEqual([]);
+  expect(requested).toEqual([]);
   applied = at(5);
   caughtUp.resolve();
   await caughtUp.promise;
-  expect(asked).toHaveLength(1);
+  expect(requested).toHaveLength(1);
   // The mode may hold the read until more is applied, so apply batching must stay off.
-  expect(reads.areOpen).toBe(true);
-  asked[0]?.(at(6));
-  expect(reads.areOpen).toBe(true);
+  expect(reads.hasPending).toBe(true);
+  requested[0]?.(at(6));
+  expect(reads.hasPending).toBe(true);
   applied = at(6);
   reads.release();
-  expect(answers).toEqual([at(6)]);
-  expect(reads.areOpen).toBe(false);
+  expect(responses).toEqual([at(6)]);
+  expect(reads.hasPending).toBe(false);
 });

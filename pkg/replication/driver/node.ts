@@ -13,16 +13,16 @@ import { type LogStore, type StateMachine, StateMachineError } from "../ports/in
 import type { Health, Mode as ModeName, ReplicatorEvent } from "../replicator.js";
 import type { FormatLevelCache } from "../upgrade/level-in-force.js";
 import type { ApplyWatchdog } from "./apply-watchdog.js";
-import { checkFit } from "./check-fit.js";
-import { Compaction } from "./compaction.js";
-import { Driver, type TicketAnswer } from "./driver.js";
+import { checkLogMatchesState } from "./check-fit.js";
+import { Compactor } from "./compaction.js";
+import { Driver, type TicketResult } from "./driver.js";
 import { type CoreView, lagOf } from "./effects.js";
-import type { Mode, Order } from "./mode.js";
+import type { AdminCommand, Mode } from "./mode.js";
 import { NodeReads } from "./node-reads.js";
 import { FULL, NEARLY_FULL } from "./obstacles.js";
-import { Pace } from "./pace.js";
-import { Scrubbing } from "./scrubbing.js";
-import { type Answer, TicketBook, type Write } from "./tickets.js";
+import { LatencyHistory } from "./pace.js";
+import { Scrubber } from "./scrubbing.js";
+import { TicketBook, type Write, type WriteResult } from "./tickets.js";
 import type { ReadRequest } from "./waiting-reads.js";
 
 export interface NodeIdentity {
@@ -33,7 +33,7 @@ export interface NodeIdentity {
 
 type Kind = { readonly kind: string };
 
-export interface NodeParts<State, I extends Kind, E extends Kind> {
+export interface NodeDeps<State, I extends Kind, E extends Kind> {
   readonly identity: NodeIdentity;
   readonly mode: Mode<State, I, E>;
   readonly log: LogStore;
@@ -62,15 +62,15 @@ export interface ClientWrite extends Pick<Write, "payload" | "durability"> {
   readonly call: number;
 }
 
-export interface ClientAnswer {
+export interface ClientResult {
   readonly call: number;
-  readonly answer: Answer;
+  readonly answer: WriteResult;
 }
 
 export interface NodeListener {
-  onAnswers(answers: readonly ClientAnswer[]): void;
+  onAnswers(results: readonly ClientResult[]): void;
   onRead(call: number, outcome: Position | ReplicationError): void;
-  onOrder(call: number, outcome: JsonValue | ReplicationError): void;
+  onAdminResult(call: number, outcome: JsonValue | ReplicationError): void;
   onEvent(event: ReplicatorEvent): void;
   onFailure(error: Error): void;
 }
@@ -82,7 +82,7 @@ const DELETE_BYTES_MIN = 1024 * 1024;
 /**
  * Free space is rechecked after this many written bytes, since other processes use the disk too.
  */
-const LOOK_EVERY_BYTES = 1024 * 1024;
+const DISK_CHECK_BYTES = 1024 * 1024;
 /** An entry that stalls every replica must not cause an election each second. */
 const ABDICATION_INTERVAL_MS = 5_000;
 
@@ -91,20 +91,20 @@ const ABDICATION_INTERVAL_MS = 5_000;
  * disk monitoring. It owns the log and the state machine it is given.
  */
 export class ReplicationNode<State, I extends Kind, E extends Kind> {
-  readonly #parts: NodeParts<State, I, E>;
+  readonly #deps: NodeDeps<State, I, E>;
   readonly #driver: Driver<State, I, E>;
   readonly #ready: Deferred = deferred();
   readonly #reads: NodeReads;
-  readonly #compaction: Compaction;
-  readonly #scrubbing: Scrubbing;
+  readonly #compactor: Compactor;
+  readonly #scrubber: Scrubber;
   #pendingCount = 0;
   #pendingBytes = 0;
   /** Number of requests from other nodes that wait for the local state. */
   #urgentCount = 0;
   readonly #tickets = new TicketBook();
   /** Responses buffered for the client, which receives them in one message. */
-  #answers: ClientAnswer[] = [];
-  readonly #pace: Pace;
+  #results: ClientResult[] = [];
+  readonly #latency: LatencyHistory;
   #drained: Deferred | undefined;
   #lastView: CoreView;
   #housekeeping: Cancel | undefined;
@@ -114,51 +114,51 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   /** The state machine's reusable space, refreshed only while disk space is low. */
   #reusableBytes = 0;
   /** Payload written since the last free space check. */
-  #bytesSinceLook = 0;
+  #bytesSinceCheck = 0;
   /**
    * Space above the reserve needed by the largest refused write. The disk counts as low until then.
    */
-  #bytesWanted = 0;
+  #bytesNeeded = 0;
   /** The outage last announced to listeners. */
   #lastOutage: string | undefined;
   #nextAbdicationMs = Number.NEGATIVE_INFINITY;
   #closing: Promise<void> | undefined;
 
-  private constructor(parts: NodeParts<State, I, E>, applied: Position) {
-    this.#parts = parts;
-    const { mode } = parts;
-    this.#pace = new Pace(parts.clock);
+  private constructor(deps: NodeDeps<State, I, E>, applied: Position) {
+    this.#deps = deps;
+    const { mode } = deps;
+    this.#latency = new LatencyHistory(deps.clock);
     this.#reads = new NodeReads({
-      clock: parts.clock,
-      pendingReadsMax: parts.limits.pendingReadsMax,
+      clock: deps.clock,
+      pendingReadsMax: deps.limits.pendingReadsMax,
       view: () => this.#driver.view(),
       applied: () => this.#driver.applier.applied,
       catchUp: () => this.#driver.applier.catchUp(),
-      ask: ({ level, key }, settle) => mode.read(level, key, settle),
-      answer: (call, outcome) => parts.listener.onRead(call, outcome),
+      requestPosition: ({ level, key }, settle) => mode.read(level, key, settle),
+      respond: (call, outcome) => deps.listener.onRead(call, outcome),
     });
     const listener = {
-      onAnswers: (answers: readonly TicketAnswer[]) => this.#onAnswers(answers),
+      onAnswers: (results: readonly TicketResult[]) => this.#onResults(results),
       onNote: (event: string, reason: string) => this.#onNote(event, reason),
       onStep: () => this.#onStep(),
-      onSync: (ms: number) => this.#pace.sync(ms),
+      onSync: (ms: number) => this.#latency.sync(ms),
       onFailure: (error: Error) => this.#onFailure(error),
     };
     const carryOut = (effect: E) => mode.carryOut(effect);
     const atMarker = mode.atMarker?.bind(mode);
     const isAwaited = () => this.#isAwaited();
-    const driverParts = { ...parts, listener, carryOut, atMarker, isAwaited };
+    const driverParts = { ...deps, listener, carryOut, atMarker, isAwaited };
     this.#driver = new Driver(mode.core, driverParts, applied);
     this.#lastView = this.#driver.view();
-    this.#compaction = new Compaction({
-      ...parts,
-      beforeCut: (upTo) => mode.beforeCut(upTo),
+    this.#compactor = new Compactor({
+      ...deps,
+      beforeCut: (upTo) => mode.beforeCompaction(upTo),
       cut: (base) => mode.cut(base),
-      noticeFallback: () => this.#driver.applier.noticeFallback(),
+      detectRollback: () => this.#driver.applier.detectRollback(),
     });
-    this.#scrubbing = new Scrubbing({
-      ...parts,
-      intervalMs: parts.limits.scrubIntervalMs,
+    this.#scrubber = new Scrubber({
+      ...deps,
+      intervalMs: deps.limits.scrubIntervalMs,
       onDamage: (found) => mode.damaged?.(found),
     });
     mode.bind({
@@ -169,11 +169,11 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       view: () => this.#driver.view(),
       applied: () => this.#driver.applier.applied,
       health: () => this.health(),
-      pace: () => this.#pace.minutes(),
+      latencyHistory: () => this.#latency.minutes(),
       restored: (position) => this.#driver.applier.restored(position),
-      applyingAtOnce: (work) => this.#applyingAtOnce(work),
+      withImmediateApply: (work) => this.#withImmediateApply(work),
       exclusively: (body) => this.#driver.exclusively(body),
-      tell: (event) => parts.listener.onEvent(event),
+      emit: (event) => deps.listener.onEvent(event),
       fail: (error) => this.#driver.fail(error),
     });
   }
@@ -184,12 +184,12 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
    * @throws ReplicationError `STORAGE_FAILED` if the log and the state machine do not match
    */
   static async start<State, I extends Kind, E extends Kind>(
-    parts: NodeParts<State, I, E>,
+    deps: NodeDeps<State, I, E>,
   ): Promise<ReplicationNode<State, I, E>> {
-    const { log, mode, logger, stateMachine } = parts;
+    const { log, mode, logger, stateMachine } = deps;
     const applied = await stateMachine.getWALPosition();
-    checkFit(log, applied);
-    const node = new ReplicationNode(parts, applied);
+    checkLogMatchesState(log, applied);
+    const node = new ReplicationNode(deps, applied);
     const behind = log.last.index - applied.index;
     if (behind > 0) {
       logger.log("info", "replay_started", "Replaying the log into the state machine", {
@@ -200,29 +200,29 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     await node.#ready.promise;
     await mode.started();
     node.#scheduleHousekeeping();
-    node.#scrubbing.start();
+    node.#scrubber.start();
     return node;
   }
 
   /** Submits writes. Each gets exactly one response through the listener. */
   propose(writes: readonly ClientWrite[]): void {
     const accepted: Write[] = [];
-    const sinceMs = this.#parts.clock.monotonicMs();
+    const sinceMs = this.#deps.clock.monotonicMs();
     for (const { call, payload, durability } of writes) {
       const bytes = payload.byteLength;
       const refused = this.#admit(bytes);
       if (refused !== undefined) {
-        this.#answer(call, { refused });
+        this.#respond(call, { refused });
         continue;
       }
-      const onAnswer = (answer: Answer) => {
-        this.#answer(call, answer);
+      const onAnswer = (answer: WriteResult) => {
+        this.#respond(call, answer);
         this.#release(bytes, sinceMs);
       };
-      accepted.push({ payload, durability, onAnswer });
+      accepted.push({ payload, durability, onResult: onAnswer });
     }
-    this.#sendAnswers();
-    if (accepted.length > 0) this.#parts.mode.propose(accepted);
+    this.#flushResults();
+    if (accepted.length > 0) this.#deps.mode.propose(accepted);
   }
 
   /**
@@ -230,27 +230,28 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
    */
   read(call: number, request: ReadRequest): void {
     const failure = this.#failureError() ?? this.#lostError();
-    if (failure !== undefined) this.#parts.listener.onRead(call, failure);
+    if (failure !== undefined) this.#deps.listener.onRead(call, failure);
     else this.#reads.begin(call, request);
   }
 
   /** Runs an admin command and responds through the listener. */
-  order(call: number, order: Order): void {
+  order(call: number, command: AdminCommand): void {
     const failure = this.#failureError();
-    if (failure !== undefined) this.#parts.listener.onOrder(call, failure);
-    else if (order.action === "compact") void this.#compact(call);
-    else this.#parts.mode.order(order, (outcome) => this.#parts.listener.onOrder(call, outcome));
+    if (failure !== undefined) this.#deps.listener.onAdminResult(call, failure);
+    else if (command.action === "compact") void this.#compact(call);
+    else
+      this.#deps.mode.order(command, (outcome) => this.#deps.listener.onAdminResult(call, outcome));
   }
 
   async #compact(call: number): Promise<void> {
-    const { listener, log } = this.#parts;
+    const { listener, log } = this.#deps;
     try {
-      const { index, term } = await this.#compaction.now();
-      listener.onOrder(call, { index, term, first_index: log.firstIndex });
+      const { index, term } = await this.#compactor.now();
+      listener.onAdminResult(call, { index, term, first_index: log.firstIndex });
     } catch (error) {
       const reason = error instanceof Error ? error.message : String(error);
       const message = `log compaction failed: ${reason}`;
-      listener.onOrder(call, new ReplicationError("STORAGE_FAILED", message));
+      listener.onAdminResult(call, new ReplicationError("STORAGE_FAILED", message));
     }
   }
 
@@ -261,7 +262,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   }
 
   #lostError(): ReplicationError | undefined {
-    const { lost } = this.#parts.stateMachine;
+    const { lost } = this.#deps.stateMachine;
     if (lost === undefined) return undefined;
     return new ReplicationError(
       "LAGGING",
@@ -272,7 +273,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
 
   #admit(bytes: number): ReplicationError | undefined {
     const { pendingProposalsMax, pendingBytesMax, commandBytesMax, applyRetryMs } =
-      this.#parts.limits;
+      this.#deps.limits;
     const failure = this.#failureError();
     if (failure !== undefined) return failure;
     if (bytes > commandBytesMax) {
@@ -298,39 +299,41 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   #release(bytes: number, sinceMs: number): void {
     this.#pendingCount -= 1;
     this.#pendingBytes -= bytes;
-    this.#pace.write(this.#parts.clock.monotonicMs() - sinceMs);
+    this.#latency.write(this.#deps.clock.monotonicMs() - sinceMs);
     if (this.#pendingCount === 0) this.#drained?.resolve();
   }
 
   /** The single entry point into the core for client, forwarded and internal writes. */
   #append(writes: readonly Write[]): void {
-    const proposals = this.#withRoom(writes).map(({ kind, payload, durability, onAnswer }) => {
-      return { ticket: this.#tickets.issue(onAnswer), kind, payload, durability };
-    });
+    const proposals = this.#admitByFreeSpace(writes).map(
+      ({ kind, payload, durability, onResult: onAnswer }) => {
+        return { ticket: this.#tickets.issue(onAnswer), kind, payload, durability };
+      },
+    );
     if (proposals.length > 0) this.#driver.input({ kind: "propose", proposals });
   }
 
-  #onAnswers(answers: readonly TicketAnswer[]): void {
-    for (const answer of answers) this.#tickets.settle(this.#explained(answer));
-    this.#sendAnswers();
+  #onResults(results: readonly TicketResult[]): void {
+    for (const answer of results) this.#tickets.settle(this.#explained(answer));
+    this.#flushResults();
   }
 
-  #explained(answer: TicketAnswer): TicketAnswer {
-    const refused = "refused" in answer ? this.#parts.mode.explain?.(answer.refused) : undefined;
+  #explained(answer: TicketResult): TicketResult {
+    const refused = "refused" in answer ? this.#deps.mode.explain?.(answer.refused) : undefined;
     return refused === undefined ? answer : { ticket: answer.ticket, refused };
   }
 
   /** Buffers a response. A microtask flushes those from outside the core, such as a leader's. */
-  #answer(call: number, answer: Answer): void {
-    if (this.#answers.length === 0) void Promise.resolve().then(() => this.#sendAnswers());
-    this.#answers.push({ call, answer });
+  #respond(call: number, answer: WriteResult): void {
+    if (this.#results.length === 0) void Promise.resolve().then(() => this.#flushResults());
+    this.#results.push({ call, answer });
   }
 
-  #sendAnswers(): void {
-    const answers = this.#answers;
-    if (answers.length === 0) return;
-    this.#answers = [];
-    this.#parts.listener.onAnswers(answers);
+  #flushResults(): void {
+    const results = this.#results;
+    if (results.length === 0) return;
+    this.#results = [];
+    this.#deps.listener.onAnswers(results);
   }
 
   /**
@@ -338,12 +341,12 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
    */
   #isAwaited(): boolean {
     const { state, leaderId, isLeader } = this.#driver.view();
-    const leads = isLeader || leaderId === this.#parts.identity.nodeId;
+    const leads = isLeader || leaderId === this.#deps.identity.nodeId;
     if (leads || state === "starting") return true;
-    return this.#pendingCount > 0 || this.#reads.areOpen || this.#urgentCount > 0;
+    return this.#pendingCount > 0 || this.#reads.hasPending || this.#urgentCount > 0;
   }
 
-  async #applyingAtOnce<T>(work: () => Promise<T>): Promise<T> {
+  async #withImmediateApply<T>(work: () => Promise<T>): Promise<T> {
     this.#urgentCount += 1;
     void this.#driver.applier.catchUp();
     try {
@@ -354,9 +357,9 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   }
 
   #onNote(event: string, reason: string): void {
-    const { level, text } = this.#parts.mode.describe(event);
-    this.#parts.logger.log(level, event, text, { reason, term: this.#driver.view().term });
-    this.#parts.mode.noted?.(event, reason);
+    const { level, text } = this.#deps.mode.describe(event);
+    this.#deps.logger.log(level, event, text, { reason, term: this.#driver.view().term });
+    this.#deps.mode.noted?.(event, reason);
   }
 
   #onStep(): void {
@@ -365,13 +368,13 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     this.#lastView = view;
     if (this.#isAwaited()) void this.#driver.applier.catchUp();
     if (before.state === "starting" && view.state !== "starting") this.#ready.resolve();
-    this.#parts.mode.stepped?.();
+    this.#deps.mode.stepped?.();
     this.#reads.release();
-    const { listener, clock } = this.#parts;
+    const { listener, clock } = this.#deps;
     const leaderId = this.#leaderOf(view);
     const { term } = view;
-    const isNews = view.isLeader !== before.isLeader || term !== before.term;
-    if (isNews || leaderId !== this.#leaderOf(before)) {
+    const hasChanged = view.isLeader !== before.isLeader || term !== before.term;
+    if (hasChanged || leaderId !== this.#leaderOf(before)) {
       listener.onEvent({ kind: "leader", leaderId, term, at: clock.wallMs() });
     }
     if (view.role !== before.role) {
@@ -383,14 +386,14 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   }
 
   #leaderOf(view: CoreView): NodeId | null {
-    return view.isLeader ? this.#parts.identity.nodeId : (view.leaderId ?? null);
+    return view.isLeader ? this.#deps.identity.nodeId : (view.leaderId ?? null);
   }
 
   #onFailure(error: Error): void {
-    this.#parts.mode.noted?.("node_failed", error.message);
+    this.#deps.mode.noted?.("node_failed", error.message);
     this.#ready.reject(error);
     this.#drained?.resolve();
-    this.#parts.logger.log(
+    this.#deps.logger.log(
       "error",
       "node_failed",
       `The node has stopped: ${error.message}. Nothing more is acknowledged; ${nextStep(error)}`,
@@ -398,35 +401,35 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
         ? { index: error.details.index, stack: error.details.stack }
         : undefined,
     );
-    const at = this.#parts.clock.wallMs();
-    this.#parts.listener.onEvent({ kind: "state", state: "failed", reason: error.message, at });
-    this.#parts.listener.onFailure(error);
+    const at = this.#deps.clock.wallMs();
+    this.#deps.listener.onEvent({ kind: "state", state: "failed", reason: error.message, at });
+    this.#deps.listener.onFailure(error);
   }
 
   #scheduleRetry(): void {
     this.#retry?.();
     this.#retry = undefined;
     if (this.#lastView.state !== "read_only" || this.#closing !== undefined) return;
-    this.#retry = this.#parts.timers.after(this.#parts.limits.applyRetryMs, () => {
+    this.#retry = this.#deps.timers.after(this.#deps.limits.applyRetryMs, () => {
       this.#driver.input({ kind: "apply_retry" });
       this.#scheduleRetry();
     });
   }
 
   #scheduleHousekeeping(): void {
-    const { timers, limits } = this.#parts;
+    const { timers, limits } = this.#deps;
     this.#housekeeping = timers.after(limits.housekeepingIntervalMs, () => {
       this.#watchDisk();
       this.#reads.expire();
       this.#watchStateMachine();
-      if (this.#driver.failure === undefined) void this.#tendRoom();
+      if (this.#driver.failure === undefined) void this.#reclaimSpace();
       if (this.#closing === undefined) this.#scheduleHousekeeping();
     });
   }
 
   /** Why the state machine of a running node cannot serve. */
   #outage(): string | undefined {
-    const { watchdog, stateMachine, mode } = this.#parts;
+    const { watchdog, stateMachine, mode } = this.#deps;
     const { state } = this.#driver.view();
     if (this.#driver.failure !== undefined || state === "stopping") return undefined;
     return watchdog?.stall ?? stateMachine.lost ?? mode.defect?.();
@@ -434,7 +437,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
 
   /** DR-15: announces state machine outages, and transfers leadership during a stall. */
   #watchStateMachine(): void {
-    const { watchdog, mode, clock, listener, identity } = this.#parts;
+    const { watchdog, mode, clock, listener, identity } = this.#deps;
     if (this.#driver.failure !== undefined) return;
     const outage = this.#outage();
     if (outage !== this.#lastOutage) {
@@ -454,14 +457,14 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
    * Compacts the log. A leader with a full disk keeps its trailing entries, which followers may
    * need.
    */
-  async #tendRoom(): Promise<void> {
-    const { identity, stateMachine } = this.#parts;
+  async #reclaimSpace(): Promise<void> {
+    const { identity, stateMachine } = this.#deps;
     if (this.#lastView.state !== "read_only") {
-      await this.#compaction.tend();
+      await this.#compactor.compactIfDue();
       return;
     }
     if (identity.mode === "standalone" || !this.#lastView.isLeader) {
-      await this.#compaction.makeRoom();
+      await this.#compactor.freeDiskSpace();
     }
     try {
       this.#reusableBytes = (await stateMachine.reusableBytes?.()) ?? 0;
@@ -474,29 +477,29 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
    * DR-12: refuses writes that would use the disk reserve, which shutdown, startup and deletes
    * need.
    */
-  #withRoom(writes: readonly Write[]): readonly Write[] {
-    const { limits, onlyDeletes } = this.#parts;
+  #admitByFreeSpace(writes: readonly Write[]): readonly Write[] {
+    const { limits, onlyDeletes } = this.#deps;
     const bytes = writes.reduce((sum, { payload }) => sum + payload.byteLength, 0);
-    this.#bytesSinceLook += bytes;
+    this.#bytesSinceCheck += bytes;
     if (limits.freeBytesMin === 0) return writes;
-    const taken = Math.max(this.#bytesSinceLook, this.#pendingBytes);
-    const isFresh = this.#bytesSinceLook < LOOK_EVERY_BYTES;
+    const taken = Math.max(this.#bytesSinceCheck, this.#pendingBytes);
+    const isFresh = this.#bytesSinceCheck < DISK_CHECK_BYTES;
     if (isFresh && DISK_BYTES_PER_BYTE * taken <= this.#spareBytes()) return writes;
     this.#watchDisk();
     const before = DISK_BYTES_PER_BYTE * Math.max(0, this.#pendingBytes - bytes);
     let spare = this.#spareBytes() - before;
-    const hasRoomToDelete = this.#freeBytes >= DELETE_BYTES_MIN;
-    const reason = hasRoomToDelete ? NEARLY_FULL : FULL;
+    const hasSpaceToDelete = this.#freeBytes >= DELETE_BYTES_MIN;
+    const reason = hasSpaceToDelete ? NEARLY_FULL : FULL;
     const refused: Write[] = [];
     const fitting = writes.filter((write) => {
       const { payload } = write;
-      const wanted = DISK_BYTES_PER_BYTE * payload.byteLength;
-      if (wanted <= spare || (hasRoomToDelete && onlyDeletes?.(payload) === true)) {
-        spare -= wanted;
-        this.#bytesSinceLook += payload.byteLength;
+      const needed = DISK_BYTES_PER_BYTE * payload.byteLength;
+      if (needed <= spare || (hasSpaceToDelete && onlyDeletes?.(payload) === true)) {
+        spare -= needed;
+        this.#bytesSinceCheck += payload.byteLength;
         return true;
       }
-      this.#bytesWanted = Math.max(this.#bytesWanted, wanted);
+      this.#bytesNeeded = Math.max(this.#bytesNeeded, needed);
       refused.push(write);
       return false;
     });
@@ -505,7 +508,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       const error = new ReplicationError("OVERLOADED", reason, {
         retryAfterMs: limits.applyRetryMs,
       });
-      for (const { onAnswer } of refused) onAnswer({ refused: error });
+      for (const { onResult: onAnswer } of refused) onAnswer({ refused: error });
     }
     return fitting;
   }
@@ -514,37 +517,37 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
    * Space available to writes. Reusable space in the state's files offsets up to half the reserve.
    */
   #spareBytes(): number {
-    const { freeBytesMin } = this.#parts.limits;
+    const { freeBytesMin } = this.#deps.limits;
     const withReuse = this.#freeBytes + this.#reusableBytes - freeBytesMin;
     return Math.min(withReuse, this.#freeBytes - freeBytesMin / 2);
   }
 
   #watchDisk(): void {
-    const { fileSystem, logDirectory, dataDirectory } = this.#parts;
+    const { fileSystem, logDirectory, dataDirectory } = this.#deps;
     try {
       const folders = dataDirectory === undefined ? [logDirectory] : [logDirectory, dataDirectory];
       this.#freeBytes = Math.min(...folders.map((folder) => fileSystem.freeBytes(folder)));
     } catch (error) {
       this.#freeBytes = Number.POSITIVE_INFINITY;
-      this.#parts.logger.log(
+      this.#deps.logger.log(
         "warn",
         "free_space_unknown",
         `Free space cannot be read: ${String(error)}`,
       );
     }
-    this.#bytesSinceLook = 0;
-    const low = this.#spareBytes() < this.#bytesWanted;
-    if (!low) this.#bytesWanted = 0;
+    this.#bytesSinceCheck = 0;
+    const low = this.#spareBytes() < this.#bytesNeeded;
+    if (!low) this.#bytesNeeded = 0;
     this.#driver.input({ kind: "disk", low });
   }
 
   health(): Health {
-    const { identity, log, mode } = this.#parts;
+    const { identity, log, mode } = this.#deps;
     const view = this.#driver.view();
     const failed = this.#driver.failure;
     const lag = lagOf(view);
     const leaderId = this.#leaderOf(view);
-    const { damage } = this.#scrubbing;
+    const { damage } = this.#scrubber;
     const outage = this.#outage();
     const obstacle = failed?.message ?? view.reason;
     const ofMode = mode.health();
@@ -585,21 +588,21 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   }
 
   /** Tolerates a full disk at shutdown, because the next start replays the log. */
-  async #flushAtEnd(): Promise<void> {
+  async #flushOnStop(): Promise<void> {
     try {
-      await this.#parts.stateMachine.flush();
+      await this.#deps.stateMachine.flush();
     } catch (error) {
       if (!(error instanceof StateMachineError && error.code === "STORAGE_FULL")) throw error;
       const text = "The disk is full: the next start applies the last writes from the log";
-      this.#parts.logger.log("warn", "stopped_behind", text, { reason: error.message });
+      this.#deps.logger.log("warn", "stopped_behind", text, { reason: error.message });
     }
   }
 
   async #stop(): Promise<void> {
-    const { timers, limits, stateMachine, log, mode } = this.#parts;
+    const { timers, limits, stateMachine, log, mode } = this.#deps;
     this.#driver.input({ kind: "stop" });
     this.#housekeeping?.();
-    this.#scrubbing.close();
+    this.#scrubber.close();
     this.#retry?.();
     if (this.#pendingCount > 0 && this.#driver.failure === undefined) {
       this.#drained = deferred();
@@ -611,9 +614,9 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       () => mode.leaving(),
       () => mode.close(),
       async () => this.#driver.end(),
-      () => this.#compaction.end(),
+      () => this.#compactor.end(),
       async () => {
-        if (this.#driver.failure === undefined) await this.#flushAtEnd();
+        if (this.#driver.failure === undefined) await this.#flushOnStop();
       },
       () => stateMachine.close(),
       () => log.close(),

@@ -1,14 +1,14 @@
 import { describe, expect, it } from "vitest";
 import type { NodeId } from "../../base/index.js";
-import { OpenQuestions, TAKEN } from "./open-questions.js";
+import { EMPTY_ACK, PendingPeerRequests } from "./open-questions.js";
 
 const n1 = "n1" as NodeId;
 const message = (type: number) => ({ type, payload: null });
 
-function world() {
+function setup() {
   let nowMs = 0;
   const clock = { monotonicMs: () => nowMs, wallMs: () => nowMs };
-  const open = new OpenQuestions(clock, 1_000);
+  const open = new PendingPeerRequests(clock, 1_000);
   const pass = (ms: number) => {
     nowMs += ms;
     open.sweep();
@@ -18,19 +18,19 @@ function world() {
 
 describe("PendingPeerRequests", () => {
   it("RB-1 a response completes the oldest request and acknowledges the others it covers", async () => {
-    const { open } = world();
-    const asked = [5, 9, 12].map((upTo) => open.ask(n1, "append_response", upTo));
+    const { open } = setup();
+    const responses = [5, 9, 12].map((upTo) => open.add(n1, "append_response", upTo));
     expect(open.answer(n1, "append_response", message(4), 9)).toBe(true);
-    expect(await Promise.all(asked.slice(0, 2))).toEqual([message(4), TAKEN]);
+    expect(await Promise.all(responses.slice(0, 2))).toEqual([message(4), EMPTY_ACK]);
     expect(open.answer(n1, "append_response", message(4), 12)).toBe(true);
-    expect(await asked[2]).toEqual(message(4));
+    expect(await responses[2]).toEqual(message(4));
     expect(open.answer(n1, "append_response", message(4), 12)).toBe(false);
   });
 
   it("RB-1 a rejection completes one request, and only of the same kind and peer", async () => {
-    const { open } = world();
-    const first = open.ask(n1, "append_response", 5);
-    const second = open.ask(n1, "append_response", 9);
+    const { open } = setup();
+    const first = open.add(n1, "append_response", 5);
+    const second = open.add(n1, "append_response", 9);
     expect(open.answer(n1, "heartbeat_response", message(4), 9)).toBe(false);
     expect(open.answer("n2" as NodeId, "append_response", message(4), 9)).toBe(false);
     expect(open.answer(n1, "append_response", message(7), 0)).toBe(true);
@@ -40,15 +40,15 @@ describe("PendingPeerRequests", () => {
   });
 
   it("RB-2 fails requests on timeout and on close", async () => {
-    const { open, pass } = world();
-    const old = open.ask(n1, "vote_response", 0);
-    const oldFate = old.catch((error: { code: string }) => error.code);
+    const { open, pass } = setup();
+    const old = open.add(n1, "vote_response", 0);
+    const oldResult = old.catch((error: { code: string }) => error.code);
     pass(600);
-    const young = open.ask(n1, "vote_response", 0);
-    const youngFate = young.catch((error: { code: string }) => error.code);
+    const young = open.add(n1, "vote_response", 0);
+    const youngResult = young.catch((error: { code: string }) => error.code);
     pass(600);
-    expect(await oldFate).toBe("NO_LEADER");
+    expect(await oldResult).toBe("NO_LEADER");
     open.close();
-    expect(await youngFate).toBe("NO_LEADER");
+    expect(await youngResult).toBe("NO_LEADER");
   });
 });

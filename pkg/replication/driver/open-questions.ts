@@ -4,11 +4,11 @@ import { ReplicationError } from "../errors.js";
 import { MessageType, type PeerMessage } from "../ports/index.js";
 
 /** Maximum number of pending requests per peer and kind. One more evicts the oldest. */
-const OPEN_QUESTIONS_MAX = 4_096;
+const PENDING_REQUESTS_MAX = 4_096;
 /** The empty response to a message that needs no response of its own. */
-export const TAKEN: PeerMessage = { type: MessageType.taken, payload: null };
+export const EMPTY_ACK: PeerMessage = { type: MessageType.taken, payload: null };
 
-interface Question {
+interface PendingRequest {
   readonly answer: Deferred<PeerMessage>;
   /** The last index that the request carried; 0 if it had no entries. */
   readonly upTo: number;
@@ -16,13 +16,13 @@ interface Question {
 }
 
 /** Requests from peers that are waiting for the core's response. */
-export class OpenQuestions {
+export class PendingPeerRequests {
   readonly #clock: Clock;
   readonly #timeoutMs: number;
-  readonly #open: {
+  readonly #queues: {
     readonly from: NodeId;
     readonly kind: string;
-    readonly questions: Question[];
+    readonly requests: PendingRequest[];
   }[] = [];
 
   constructor(clock: Clock, timeoutMs: number) {
@@ -30,17 +30,17 @@ export class OpenQuestions {
     this.#timeoutMs = timeoutMs;
   }
 
-  ask(from: NodeId, kind: string, upTo: number): Promise<PeerMessage> {
-    let questions = this.#of(from, kind);
-    if (questions === undefined) {
-      questions = [];
-      this.#open.push({ from, kind, questions });
+  add(from: NodeId, kind: string, upTo: number): Promise<PeerMessage> {
+    let requests = this.#of(from, kind);
+    if (requests === undefined) {
+      requests = [];
+      this.#queues.push({ from, kind, requests });
     }
-    if (questions.length >= OPEN_QUESTIONS_MAX)
-      drop(questions.shift(), "too many pending requests");
-    const answer = deferred<PeerMessage>();
-    questions.push({ answer, upTo, sinceMs: this.#clock.monotonicMs() });
-    return answer.promise;
+    if (requests.length >= PENDING_REQUESTS_MAX)
+      drop(requests.shift(), "too many pending requests");
+    const response = deferred<PeerMessage>();
+    requests.push({ answer: response, upTo, sinceMs: this.#clock.monotonicMs() });
+    return response.promise;
   }
 
   /**
@@ -49,38 +49,38 @@ export class OpenQuestions {
    * @returns false if no request was pending
    */
   answer(to: NodeId, kind: string, message: PeerMessage, upTo: number): boolean {
-    const questions = this.#of(to, kind);
-    const oldest = questions?.shift();
+    const requests = this.#of(to, kind);
+    const oldest = requests?.shift();
     oldest?.answer.resolve(message);
-    let next = questions?.[0];
+    let next = requests?.[0];
     while (next !== undefined && next.upTo > 0 && next.upTo <= upTo) {
-      questions?.shift()?.answer.resolve(TAKEN);
-      next = questions?.[0];
+      requests?.shift()?.answer.resolve(EMPTY_ACK);
+      next = requests?.[0];
     }
     return oldest !== undefined;
   }
 
-  #of(from: NodeId, kind: string): Question[] | undefined {
-    return this.#open.find((one) => one.kind === kind && one.from === from)?.questions;
+  #of(from: NodeId, kind: string): PendingRequest[] | undefined {
+    return this.#queues.find((one) => one.kind === kind && one.from === from)?.requests;
   }
 
   /** Fails the requests whose caller has timed out. Call periodically. */
   sweep(): void {
     const beforeMs = this.#clock.monotonicMs() - this.#timeoutMs;
-    for (const { questions } of this.#open) {
-      while (questions[0] !== undefined && questions[0].sinceMs < beforeMs) {
-        drop(questions.shift(), "the request timed out");
+    for (const { requests } of this.#queues) {
+      while (requests[0] !== undefined && requests[0].sinceMs < beforeMs) {
+        drop(requests.shift(), "the request timed out");
       }
     }
   }
 
   close(): void {
-    for (const { questions } of this.#open) {
-      for (const question of questions.splice(0)) drop(question, "this node is stopping");
+    for (const { requests } of this.#queues) {
+      for (const request of requests.splice(0)) drop(request, "this node is stopping");
     }
   }
 }
 
-function drop(question: Question | undefined, reason: string): void {
-  question?.answer.reject(new ReplicationError("NO_LEADER", reason));
+function drop(request: PendingRequest | undefined, reason: string): void {
+  request?.answer.reject(new ReplicationError("NO_LEADER", reason));
 }

@@ -1,20 +1,20 @@
 import { expect, it } from "vitest";
 import { VirtualTime } from "../../../test/support/index.js";
-import { Pace } from "./pace.js";
+import { LatencyHistory } from "./pace.js";
 
 const MINUTE_MS = 60_000;
 
 it("keeps per-minute totals and maxima of write and sync latency for an hour", async () => {
   const time = new VirtualTime();
-  const pace = new Pace(time);
-  pace.write(2);
-  pace.write(5);
-  pace.sync(1);
+  const history = new LatencyHistory(time);
+  history.write(2);
+  history.write(5);
+  history.sync(1);
   const first = { writes: 2, writeMs: 7, writeMsMax: 5, syncs: 1, syncMs: 1, syncMsMax: 1 };
-  expect(pace.minutes()).toMatchObject([first]);
+  expect(history.minutes()).toMatchObject([first]);
   await time.advance(30 * MINUTE_MS);
-  pace.sync(4);
-  expect(pace.minutes()).toMatchObject([first, { writes: 0, syncMsMax: 4 }]);
+  history.sync(4);
+  expect(history.minutes()).toMatchObject([first, { writes: 0, syncMsMax: 4 }]);
   await time.advance(31 * MINUTE_MS);
-  expect(pace.minutes()).toMatchObject([{ syncMsMax: 4 }]);
+  expect(history.minutes()).toMatchObject([{ syncMsMax: 4 }]);
 });

@@ -1,7 +1,7 @@
 import type { Clock } from "../../runtime/index.js";
 
 /** Latencies of the writes and log syncs that completed within one minute. */
-export interface PaceMinute {
+export interface LatencyMinute {
   /** Start of the minute, in wall clock milliseconds. */
   readonly at: number;
   readonly writes: number;
@@ -13,13 +13,13 @@ export interface PaceMinute {
   readonly syncMsMax: number;
 }
 
-type Minute = { -readonly [Key in keyof PaceMinute]: PaceMinute[Key] };
+type Minute = { -readonly [Key in keyof LatencyMinute]: LatencyMinute[Key] };
 
 const MINUTE_MS = 60_000;
 const MINUTES_MAX = 60;
 
 /** Per-minute write and sync latencies of the last hour, for diagnosing slow writes afterwards. */
-export class Pace {
+export class LatencyHistory {
   readonly #clock: Clock;
   readonly #minutes: Minute[] = [];
 
@@ -44,7 +44,7 @@ export class Pace {
   }
 
   /** Oldest first. */
-  minutes(): readonly PaceMinute[] {
+  minutes(): readonly LatencyMinute[] {
     const since = this.#clock.wallMs() - MINUTES_MAX * MINUTE_MS;
     return this.#minutes.filter(({ at }) => at > since).map((minute) => ({ ...minute }));
   }

@@ -1,6 +1,6 @@
 import type { JsonValue, LogIndex, NodeId, Position } from "../../base/index.js";
 import type { Cancel, Clock, Timers } from "../../runtime/index.js";
-import type { Account } from "../accounts.js";
+import type { NodeDiagnostics } from "../accounts.js";
 import type { LogState } from "../core/state.js";
 import { ReplicationError } from "../errors.js";
 import type { FailoverLog } from "../failover-log.js";
@@ -9,15 +9,15 @@ import { CatchUp, type ReplicaPosition } from "../progress/index.js";
 import type { SnapshotTransfers } from "../snapshot/index.js";
 import type { Upgrade } from "../upgrade/index.js";
 import type { Verification, VerificationHost } from "../verification/index.js";
-import type { ModeHost, Order, SettleOrder } from "./mode.js";
-import type { Outcome } from "./node-orders.js";
+import type { AdminCommand, ModeHost, SettleAdminCommand } from "./mode.js";
+import type { AdminResult } from "./node-orders.js";
 import { TickClock } from "./tick-clock.js";
-import type { Question, Refusal, Write } from "./tickets.js";
+import type { CoreRequest, Refusal, Write } from "./tickets.js";
 
 /** Interval of snapshot, verification and request housekeeping, in milliseconds. */
 const SLOW_TICK_MS = 100;
 
-export interface PeerModeParts {
+export interface PeerModeDeps {
   readonly own: { readonly id: NodeId };
   readonly failovers: FailoverLog;
   readonly clock: Clock;
@@ -41,7 +41,7 @@ type TickInput = { readonly kind: "tick" } | { readonly kind: "stalled" };
  * verification, format upgrades and diagnostics.
  */
 export abstract class PeerMode<State extends PeerState, I> {
-  readonly #parts: PeerModeParts;
+  readonly #deps: PeerModeDeps;
   readonly #ticks: TickClock;
   readonly #catchUp = new CatchUp();
   #host: ModeHost<State, I | TickInput> | undefined;
@@ -51,11 +51,13 @@ export abstract class PeerMode<State extends PeerState, I> {
 
   protected abstract readonly verification: Verification;
   protected abstract readonly upgrade: Upgrade;
-  protected abstract readonly orders: { at(node: NodeId, order: Order): Promise<Outcome> };
+  protected abstract readonly adminCommands: {
+    at(node: NodeId, command: AdminCommand): Promise<AdminResult>;
+  };
 
-  protected constructor(parts: PeerModeParts) {
-    const { clock, timing } = parts;
-    this.#parts = parts;
+  protected constructor(deps: PeerModeDeps) {
+    const { clock, timing } = deps;
+    this.#deps = deps;
     this.#ticks = new TickClock({ clock, ...timing });
     this.#slowMs = clock.monotonicMs();
   }
@@ -63,16 +65,16 @@ export abstract class PeerMode<State extends PeerState, I> {
   /** The leader known to this node. */
   protected abstract leader(): NodeId | null;
   protected abstract connection(id: NodeId): PeerConnection | undefined;
-  protected abstract copies(): SnapshotTransfers | undefined;
+  protected abstract snapshots(): SnapshotTransfers | undefined;
   /** The members that verification compares, and which of them are authoritative. */
-  protected abstract compared(): ReturnType<VerificationHost["members"]>;
+  protected abstract verifiedMembers(): ReturnType<VerificationHost["members"]>;
   protected abstract position(): ReplicaPosition;
   /** Propagates the core's new state to the mode's other components after a step. */
-  protected abstract follow(): void;
+  protected abstract onStateChange(): void;
   protected abstract onTick(nowMs: number): void;
   protected abstract onSlowTick(nowMs: number): void;
   /** Closes the mode's components, starting with its peer connections. */
-  protected abstract closeParts(): Promise<void>;
+  protected abstract closeComponents(): Promise<void>;
 
   bind(host: ModeHost<State, I>): void {
     this.#host = host;
@@ -85,20 +87,20 @@ export abstract class PeerMode<State extends PeerState, I> {
 
   protected input(input?: I): void {
     if (this.#closing !== undefined) return;
-    this.#passTime();
+    this.#advanceTime();
     if (input !== undefined) this.bound().input(input);
     this.#observe();
-    this.follow();
+    this.onStateChange();
   }
 
   #observe(): void {
-    this.#catchUp.observe(this.position(), this.#parts.clock.monotonicMs());
+    this.#catchUp.observe(this.position(), this.#deps.clock.monotonicMs());
   }
 
   /** RB-15: why this node's state is not recent enough to serve clients; null when it is. */
   protected catchingUp(): string | null {
     this.#observe();
-    const reason = this.#catchUp.reason(this.#parts.clock.monotonicMs());
+    const reason = this.#catchUp.reason(this.#deps.clock.monotonicMs());
     return reason ?? this.verification.quarantine()?.message ?? null;
   }
 
@@ -110,15 +112,15 @@ export abstract class PeerMode<State extends PeerState, I> {
   /** Proposes writes to the local core. */
   protected append(writes: readonly Write[]): void {
     if (this.#closing !== undefined) return;
-    this.#passTime();
+    this.#advanceTime();
     this.bound().append(writes);
-    this.follow();
+    this.onStateChange();
   }
 
   /**
    * FC-060: delivers elapsed ticks, or a stall, before any input, so that no expired lease is used.
    */
-  #passTime(): void {
+  #advanceTime(): void {
     const ticks = this.#ticks.advance();
     const host: ModeHost<State, I | TickInput> = this.bound();
     if (ticks === "stalled") host.input({ kind: "stalled" });
@@ -126,34 +128,37 @@ export abstract class PeerMode<State extends PeerState, I> {
   }
 
   /** Submits a read or an admin request to the core under a new ticket. */
-  protected ask<T>(question: Question<I>, owner: (answer: T | Refusal) => void): void {
-    this.input({ ...question, ticket: this.bound().tickets.issue(owner) } as I);
+  protected submitRequest<T>(
+    request: CoreRequest<I>,
+    callback: (answer: T | Refusal) => void,
+  ): void {
+    this.input({ ...request, ticket: this.bound().tickets.issue(callback) } as I);
   }
 
   /** Starts the tick timer and the background work that involves peers. */
   protected begin(): void {
     this.verification.start();
     this.#ticks.restart();
-    this.follow();
-    this.copies()?.start();
-    this.#parts.failovers.recordStart(this.bound().state().hard.term);
-    this.#tickSoon();
+    this.onStateChange();
+    this.snapshots()?.start();
+    this.#deps.failovers.recordStart(this.bound().state().hard.term);
+    this.#scheduleTick();
   }
 
-  #tickSoon(): void {
-    const { timers, timing, clock } = this.#parts;
+  #scheduleTick(): void {
+    const { timers, timing, clock } = this.#deps;
     this.#ticking = timers.after(timing.tickMs, () => {
       this.input();
       const nowMs = clock.monotonicMs();
       this.onTick(nowMs);
       if (nowMs - this.#slowMs >= SLOW_TICK_MS) {
         this.#slowMs = nowMs;
-        this.copies()?.tick();
+        this.snapshots()?.tick();
         this.onSlowTick(nowMs);
         this.verification.tick();
         this.upgrade.tick(this.bound().state().lead?.readyIndex ?? null, nowMs);
       }
-      if (this.#closing === undefined) this.#tickSoon();
+      if (this.#closing === undefined) this.#scheduleTick();
     });
   }
 
@@ -182,26 +187,30 @@ export abstract class PeerMode<State extends PeerState, I> {
     return this.verification.defect;
   }
 
-  protected account(): Account {
+  protected diagnostics(): NodeDiagnostics {
     const host = this.bound();
-    const { clock, failovers } = this.#parts;
+    const { clock, failovers } = this.#deps;
     const at = clock.wallMs();
-    return { at, health: host.health(), failovers: failovers.list(), pace: host.pace() };
+    return { at, health: host.health(), failovers: failovers.list(), pace: host.latencyHistory() };
   }
 
   /** @returns false if the command is not an upgrade command */
-  protected beginUpgrade(order: Order, settle: SettleOrder): boolean {
+  protected beginUpgrade(command: AdminCommand, settle: SettleAdminCommand): boolean {
     const leader = this.leader();
-    const isElsewhere = leader !== null && leader !== this.#parts.own.id;
-    const toLeader = () => this.#demand(leader as NodeId, order);
-    const work = this.upgrade.begin(order.action, isElsewhere ? toLeader : undefined, order.args);
+    const isRemoteLeader = leader !== null && leader !== this.#deps.own.id;
+    const toLeader = () => this.#callOrThrow(leader as NodeId, command);
+    const work = this.upgrade.begin(
+      command.action,
+      isRemoteLeader ? toLeader : undefined,
+      command.args,
+    );
     work?.().then(settle, settle);
     return work !== undefined;
   }
 
   /** Runs an admin command on `node` and throws its error, if any. */
-  async #demand(node: NodeId, order: Order): Promise<JsonValue> {
-    const outcome = await this.orders.at(node, order);
+  async #callOrThrow(node: NodeId, command: AdminCommand): Promise<JsonValue> {
+    const outcome = await this.adminCommands.at(node, command);
     if (outcome instanceof ReplicationError) throw outcome;
     return outcome;
   }
@@ -210,30 +219,30 @@ export abstract class PeerMode<State extends PeerState, I> {
    * Adapts this mode for replica verification.
    * @param transferAction - the admin action that transfers leadership
    */
-  protected verificationHost(handOver: string): VerificationHost {
-    const self = this.#parts.own.id;
+  protected verificationHost(transferAction: string): VerificationHost {
+    const self = this.#deps.own.id;
     return {
       self,
-      members: () => this.compared(),
+      members: () => this.verifiedMembers(),
       append: (write) => this.append([write]),
       leads: () => this.bound().view().isLeader,
       leader: () => this.leader(),
       applied: () => this.bound().applied().index,
       connection: (id) => this.connection(id),
-      sendSnapshot: async (to, copy) => {
-        const copies = this.copies();
-        if (copies === undefined) await copy.close();
-        else await copies.sendForced(to, copy);
+      sendSnapshot: async (to, snapshot) => {
+        const snapshots = this.snapshots();
+        if (snapshots === undefined) await snapshot.close();
+        else await snapshots.sendForced(to, snapshot);
       },
-      handOver: () => void this.orders.at(self, { action: handOver, args: {} }),
-      verifyAtLeader: (leader) => this.#demand(leader, { action: "verify", args: {} }),
+      handOver: () => void this.adminCommands.at(self, { action: transferAction, args: {} }),
+      verifyAtLeader: (leader) => this.#callOrThrow(leader, { action: "verify", args: {} }),
       fail: (error) => this.bound().fail(error),
     };
   }
 
   /** Waits while a successor is expected, up to the transfer timeout. */
   protected async waitForSuccessor(isExpected: () => boolean): Promise<void> {
-    const { clock, timers, timing } = this.#parts;
+    const { clock, timers, timing } = this.#deps;
     const untilMs = clock.monotonicMs() + timing.handOverMs;
     while (isExpected() && clock.monotonicMs() < untilMs) {
       await new Promise<void>((done) => void timers.after(timing.tickMs, done));
@@ -247,7 +256,7 @@ export abstract class PeerMode<State extends PeerState, I> {
 
   async #close(): Promise<void> {
     this.#ticking?.();
-    await this.closeParts();
-    await this.#parts.failovers.close();
+    await this.closeComponents();
+    await this.#deps.failovers.close();
   }
 }

@@ -15,7 +15,7 @@ import {
   type StateMachine,
 } from "../ports/index.js";
 
-export interface ScrubbingParts {
+export interface ScrubberDeps {
   readonly stateMachine: StateMachine;
   readonly clock: Clock;
   readonly timers: Timers;
@@ -28,11 +28,11 @@ export interface ScrubbingParts {
 }
 
 /** Delay before the first scrub, and between scrubs while corruption is known, in milliseconds. */
-const SOON_MS = 2_000;
+const SHORT_INTERVAL_MS = 2_000;
 /**
  * While corruption is known, the pause after a scrub also includes this multiple of its duration.
  */
-const REST_SHARE = 4;
+const PAUSE_FACTOR = 4;
 
 const RESULTS = ["sound", "mended", "damaged"] as const;
 
@@ -40,24 +40,24 @@ const RESULTS = ["sound", "mended", "damaged"] as const;
  * DR-10: periodically verifies all stored data and repairs corruption. A scrub pauses after each
  * slice, so it uses about a fifth of one CPU while it runs.
  */
-export class Scrubbing {
-  readonly #parts: ScrubbingParts;
+export class Scrubber {
+  readonly #deps: ScrubberDeps;
   readonly #checks: Counter;
-  readonly #things: Gauge;
+  readonly #corruptRecords: Gauge;
   #known: string | undefined;
   #next: Cancel | undefined;
   #closed = false;
 
-  constructor(parts: ScrubbingParts) {
-    this.#parts = parts;
-    const { metrics } = parts;
+  constructor(deps: ScrubberDeps) {
+    this.#deps = deps;
+    const { metrics } = deps;
     this.#checks = metrics.counter(
       "nornicdb_storage_checks_total",
       "Checks of everything stored: sound, mended or damaged",
       ["result"],
     );
     for (const result of RESULTS) this.#checks.add(0, { result });
-    this.#things = metrics.gauge(
+    this.#corruptRecords = metrics.gauge(
       "nornicdb_storage_damaged_things",
       "Damaged nodes, edges and other data on this node's disk, at the last check",
     );
@@ -65,13 +65,13 @@ export class Scrubbing {
 
   /** Describes the known corruption on this node, if any. */
   get damage(): string | undefined {
-    return this.#parts.stateMachine.lost ?? this.#known;
+    return this.#deps.stateMachine.lost ?? this.#known;
   }
 
   start(): void {
-    const { stateMachine, intervalMs } = this.#parts;
+    const { stateMachine, intervalMs } = this.#deps;
     if (stateMachine.content?.check === undefined) return;
-    this.#schedule(Math.min(SOON_MS, intervalMs));
+    this.#schedule(Math.min(SHORT_INTERVAL_MS, intervalMs));
   }
 
   close(): void {
@@ -81,15 +81,15 @@ export class Scrubbing {
 
   #schedule(delayMs: number): void {
     if (this.#closed) return;
-    this.#next = this.#parts.timers.after(delayMs, () => void this.#run());
+    this.#next = this.#deps.timers.after(delayMs, () => void this.#run());
   }
 
   async #run(): Promise<void> {
-    const { clock, intervalMs, logger } = this.#parts;
+    const { clock, intervalMs, logger } = this.#deps;
     const startMs = clock.monotonicMs();
     try {
-      if (this.#parts.stateMachine.lost === undefined) await this.#check();
-      else this.#things.set(1);
+      if (this.#deps.stateMachine.lost === undefined) await this.#check();
+      else this.#corruptRecords.set(1);
     } catch (error) {
       // The state was replaced or closed during the scrub. The next one sees the new state.
       const reason = error instanceof Error ? error.message : String(error);
@@ -101,29 +101,29 @@ export class Scrubbing {
       );
     }
     const tookMs = clock.monotonicMs() - startMs;
-    const soonMs = Math.min(intervalMs, SOON_MS + REST_SHARE * tookMs);
-    this.#schedule(this.damage === undefined ? intervalMs : soonMs);
+    const shortIntervalMs = Math.min(intervalMs, SHORT_INTERVAL_MS + PAUSE_FACTOR * tookMs);
+    this.#schedule(this.damage === undefined ? intervalMs : shortIntervalMs);
   }
 
   async #check(): Promise<void> {
-    const { content } = this.#parts.stateMachine;
+    const { content } = this.#deps.stateMachine;
     let found = await content?.check?.();
     if (found === undefined || this.#closed) return;
     let result: (typeof RESULTS)[number] = "sound";
     if (!isValidContent(found)) {
       // A repair blocks the writer, so do not retry one that already failed on the same corruption.
-      const isNews = damageText(found) !== this.#known;
-      const mended = isNews ? ((await content?.mend?.(found)) ?? []) : [];
-      if (mended.length > 0) found = (await content?.check?.()) ?? found;
+      const isNew = damageText(found) !== this.#known;
+      const repaired = isNew ? ((await content?.mend?.(found)) ?? []) : [];
+      if (repaired.length > 0) found = (await content?.check?.()) ?? found;
       result = isValidContent(found) ? "mended" : "damaged";
     }
     this.#checks.add(1, { result });
-    this.#things.set(damageCount(found));
-    this.#tell(found);
+    this.#corruptRecords.set(damageCount(found));
+    this.#report(found);
   }
 
-  #tell(found: ContentCheck): void {
-    const { logger, onDamage } = this.#parts;
+  #report(found: ContentCheck): void {
+    const { logger, onDamage } = this.#deps;
     const before = this.#known;
     this.#known = isValidContent(found) ? undefined : damageText(found);
     if (this.#known !== undefined) onDamage(found);

@@ -3,7 +3,7 @@ import type { LogIndex, NodeId, Term } from "../../base/index.js";
 import { toWalBatch, type WalBatch } from "../ha-standby/messages.js";
 import type { Entry, LogStore } from "../ports/index.js";
 import { sendEntries } from "./send-entries.js";
-import { UNANSWERED_BYTES_MAX, Unanswered } from "./unanswered.js";
+import { IN_FLIGHT_BYTES_MAX, InFlightBytes } from "./unanswered.js";
 
 const MIB = 1024 * 1024;
 const to = "b" as NodeId;
@@ -16,14 +16,14 @@ const at = (index: number): Entry => ({
 
 describe("sendEntries", () => {
   it("HB-51 stops reading entries at the limit of unacknowledged bytes", () => {
-    const unanswered = new Unanswered();
+    const inFlight = new InFlightBytes();
     const batches: WalBatch[] = [];
-    const answered: (() => void)[] = [];
+    const acknowledge: (() => void)[] = [];
     const peers = {
-      hasRoom: (id: NodeId) => unanswered.hasRoom(id),
+      hasRoom: (id: NodeId) => inFlight.hasCapacity(id),
       send: (id: NodeId, batch: WalBatch) => {
         batches.push(batch);
-        answered.push(unanswered.sent(id, batch.entries));
+        acknowledge.push(inFlight.sent(id, batch.entries));
       },
     };
     const log = { firstIndex: 1, read: (from: number) => [at(from)] } as unknown as LogStore;
@@ -44,12 +44,12 @@ describe("sendEntries", () => {
         peers,
         toWalBatch,
       );
-    const fitting = UNANSWERED_BYTES_MAX / MIB;
+    const fitting = IN_FLIGHT_BYTES_MAX / MIB;
     for (let from = 1; from <= fitting; from += 1) expect(send(from)).toMatchObject({ upTo: from });
     const next = fitting + 1;
     expect(send(next)).toMatchObject({ upTo: fitting, bytes: 0, compacted: false });
     expect(batches).toHaveLength(fitting);
-    answered[0]?.();
+    acknowledge[0]?.();
     expect(send(next)).toMatchObject({ upTo: next, bytes: MIB });
   });
 });

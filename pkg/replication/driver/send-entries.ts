@@ -5,7 +5,7 @@ import { payloadBytes } from "./unanswered.js";
 
 export interface EntriesReceiver<Message> {
   /** False while the limit of in-flight bytes to the peer is reached. */
-  hasRoom(to: NodeId): boolean;
+  hasCapacity(to: NodeId): boolean;
   send(to: NodeId, message: Message): void;
 }
 
@@ -23,7 +23,7 @@ export function sendEntries<Message>(
   const { to, term, from, upTo, bytesMax, entriesMax } = effect;
   const before = (from - 1) as LogIndex;
   const compacted = from < log.firstIndex;
-  if (compacted || !peers.hasRoom(to)) {
+  if (compacted || !peers.hasCapacity(to)) {
     return { kind: "sent", to, term, upTo: before, bytes: 0, compacted };
   }
   const end = Math.min(upTo, before + entriesMax) as LogIndex;

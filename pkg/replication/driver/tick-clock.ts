@@ -1,6 +1,6 @@
 import type { Clock } from "../../runtime/index.js";
 
-export interface TickClockParts {
+export interface TickClockDeps {
   readonly clock: Clock;
   /** Tick length in milliseconds. */
   readonly tickMs: number;
@@ -13,28 +13,28 @@ export interface TickClockParts {
  * timer callbacks would stretch leases and election timeouts.
  */
 export class TickClock {
-  readonly #parts: TickClockParts;
-  #seenMs: number;
+  readonly #deps: TickClockDeps;
+  #lastCallMs: number;
   #tickedMs: number;
 
-  constructor(parts: TickClockParts) {
-    this.#parts = parts;
-    this.#seenMs = parts.clock.monotonicMs();
-    this.#tickedMs = this.#seenMs;
+  constructor(deps: TickClockDeps) {
+    this.#deps = deps;
+    this.#lastCallMs = deps.clock.monotonicMs();
+    this.#tickedMs = this.#lastCallMs;
   }
 
   /** Discards the time elapsed so far. */
   restart(): void {
-    this.#seenMs = this.#parts.clock.monotonicMs();
-    this.#tickedMs = this.#seenMs;
+    this.#lastCallMs = this.#deps.clock.monotonicMs();
+    this.#tickedMs = this.#lastCallMs;
   }
 
   /** Returns the ticks since the last call. Call before anything that depends on time. */
   advance(): number | "stalled" {
-    const { clock, tickMs, stallMs } = this.#parts;
+    const { clock, tickMs, stallMs } = this.#deps;
     const nowMs = clock.monotonicMs();
-    const gapMs = nowMs - this.#seenMs;
-    this.#seenMs = nowMs;
+    const gapMs = nowMs - this.#lastCallMs;
+    this.#lastCallMs = nowMs;
     if (gapMs > stallMs) {
       this.#tickedMs = nowMs;
       return "stalled";

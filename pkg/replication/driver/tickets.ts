@@ -15,16 +15,16 @@ export interface Applied {
 }
 
 /** The result of one write. */
-export type Answer = Applied | Refusal;
+export type WriteResult = Applied | Refusal;
 
 /** A write before it enters the core, where a ticket replaces `onAnswer`. */
 export interface Write extends Omit<Proposal, "ticket"> {
   /** Called once, unless the node stops first. */
-  readonly onAnswer: (answer: Answer) => void;
+  readonly onResult: (result: WriteResult) => void;
 }
 
 /** A core's read and admin inputs, without their ticket. */
-export type Question<I> = I extends { readonly ticket: number } ? Omit<I, "ticket"> : never;
+export type CoreRequest<I> = I extends { readonly ticket: number } ? Omit<I, "ticket"> : never;
 
 /**
  * DR-14: maps tickets to callbacks. A core's state is plain data and cannot hold callbacks, so each
@@ -32,20 +32,20 @@ export type Question<I> = I extends { readonly ticket: number } ? Omit<I, "ticke
  * book.
  */
 export class TicketBook {
-  readonly #owners = new InFlightMap<number, (answer: never) => void>();
+  readonly #callbacks = new InFlightMap<number, (result: never) => void>();
   #last = 0;
 
   /**
    * @param callback - receives a refusal, or the effect `T` with which the core completes the input
    */
-  issue<T>(owner: (answer: T | Refusal) => void): number {
+  issue<T>(callback: (result: T | Refusal) => void): number {
     this.#last += 1;
-    this.#owners.set(this.#last, owner);
+    this.#callbacks.set(this.#last, callback);
     return this.#last;
   }
 
   /** Calls the ticket's callback and releases the ticket. */
-  settle(answer: { readonly ticket: number }): void {
-    this.#owners.take(answer.ticket)?.(answer as never);
+  settle(result: { readonly ticket: number }): void {
+    this.#callbacks.take(result.ticket)?.(result as never);
   }
 }

@@ -5,15 +5,15 @@ import type { Entry } from "../ports/index.js";
  * Maximum unacknowledged payload per peer. Twice the core's window, to allow for a retransmission
  * while the connection still carries the original.
  */
-export const UNANSWERED_BYTES_MAX = 16_777_216;
+export const IN_FLIGHT_BYTES_MAX = 16_777_216;
 
 /** Counts the entry bytes in flight to each peer. */
-export class Unanswered {
+export class InFlightBytes {
   readonly #bytes = new Map<NodeId, number>();
 
   /** False while the peer is at the limit, so that no more entries are read for it. */
-  hasRoom(to: NodeId): boolean {
-    return (this.#bytes.get(to) ?? 0) < UNANSWERED_BYTES_MAX;
+  hasCapacity(to: NodeId): boolean {
+    return (this.#bytes.get(to) ?? 0) < IN_FLIGHT_BYTES_MAX;
   }
 
   /** @returns a function to call when these entries are acknowledged or their call fails */

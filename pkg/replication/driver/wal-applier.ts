@@ -50,11 +50,11 @@ export class WalApplier {
   readonly #batchSize: ApplyBatchSize;
   #applied: Position;
   /** The last index submitted to the state machine; at least `#applied`. */
-  #handedOut: LogIndex;
+  #submitted: LogIndex;
   /** The last index requested by the core. */
   #applyUpTo: LogIndex;
   /** DR-13: set while unawaited entries are delayed to form a larger batch. */
-  #gathering: Cancel | undefined;
+  #batchTimer: Cancel | undefined;
   /** Resolves when the delayed entries, and any requested meanwhile, are applied. */
   #catchingUp: Deferred | undefined;
   #applyCalls = 0;
@@ -62,7 +62,7 @@ export class WalApplier {
    * The last submitted batch ends in a barrier entry, so nothing more is submitted until it is
    * handled.
    */
-  #standing = false;
+  #atBarrier = false;
   /** A batch ran out of space, so nothing more is submitted until the position is known. */
   #applyRefused = false;
   #results = new Map<number, ApplyResult>();
@@ -72,7 +72,7 @@ export class WalApplier {
     this.#host = host;
     this.#batchSize = new ApplyBatchSize(deps.limits.applyBatchEntriesMax);
     this.#applied = applied;
-    this.#handedOut = applied.index;
+    this.#submitted = applied.index;
     this.#applyUpTo = applied.index;
   }
 
@@ -88,23 +88,23 @@ export class WalApplier {
    * Checks the state machine's position. Its last commit may have failed while no apply was in
    * flight, in which case the log must be replayed.
    */
-  async noticeFallback(): Promise<void> {
+  async detectRollback(): Promise<void> {
     const expected = this.#applied;
     if (this.isBusy || this.#host.hasFailed()) return;
     const position = await this.#deps.stateMachine.getWALPosition();
     if (this.isBusy || this.#applied !== expected || position.index >= expected.index) return;
-    this.#fallBack(position);
+    this.#rollBack(position);
   }
 
   /** The core has committed the log up to `upTo`. */
   apply(upTo: LogIndex): void {
     this.#applyUpTo = upTo;
     const { limits, timers, isAwaited } = this.#deps;
-    const count = upTo - this.#handedOut;
+    const count = upTo - this.#submitted;
     const isWanted = this.#catchingUp !== undefined || isAwaited();
-    if (isWanted || count >= this.#batchSize.entries) this.#handOut();
+    if (isWanted || count >= this.#batchSize.entries) this.#submitBatches();
     else if (count > 0) {
-      this.#gathering ??= timers.after(limits.applyGatherMs, () => void this.catchUp());
+      this.#batchTimer ??= timers.after(limits.applyGatherMs, () => void this.catchUp());
     }
   }
 
@@ -114,11 +114,11 @@ export class WalApplier {
    * none
    */
   catchUp(): Promise<void> | undefined {
-    if (this.#gathering === undefined) return this.#catchingUp?.promise;
+    if (this.#batchTimer === undefined) return this.#catchingUp?.promise;
     const catchingUp = deferred();
     this.#catchingUp = catchingUp;
     try {
-      this.#handOut();
+      this.#submitBatches();
     } catch (error) {
       this.#host.fail(error);
     }
@@ -131,69 +131,70 @@ export class WalApplier {
   }
 
   /** Cancels the delayed batch and releases its waiters. The core must request it again. */
-  dropGathered(): void {
-    this.#gathering?.();
-    this.#gathering = undefined;
+  cancelDelayedBatch(): void {
+    this.#batchTimer?.();
+    this.#batchTimer = undefined;
     this.#endCatchUp();
   }
 
-  #handOut(): void {
-    this.#gathering?.();
-    this.#gathering = undefined;
+  #submitBatches(): void {
+    this.#batchTimer?.();
+    this.#batchTimer = undefined;
     const { log, stateMachine, limits } = this.#deps;
     const callsMax = stateMachine.applyAheadMax ?? 1;
     while (
-      this.#handedOut < this.#applyUpTo &&
+      this.#submitted < this.#applyUpTo &&
       this.#applyCalls < callsMax &&
       !this.#applyRefused &&
-      !this.#standing &&
+      !this.#atBarrier &&
       !this.#host.hasFailed()
     ) {
-      const from = (this.#handedOut + 1) as LogIndex;
-      const to = Math.min(this.#applyUpTo, this.#handedOut + this.#batchSize.entries) as LogIndex;
-      const entries = this.#upToHalt(log.read(from, to, limits.applyBatchBytesMax));
+      const from = (this.#submitted + 1) as LogIndex;
+      const to = Math.min(this.#applyUpTo, this.#submitted + this.#batchSize.entries) as LogIndex;
+      const entries = this.#upToBarrier(log.read(from, to, limits.applyBatchBytesMax));
       const last = entries.at(-1);
       invariant(last !== undefined, "committed entries must be readable from the log");
-      this.#standing = this.#isHalt(last);
-      this.#handedOut = last.index;
+      this.#atBarrier = this.#isBarrier(last);
+      this.#submitted = last.index;
       this.#applyCalls += 1;
       void this.#applyBatch(entries, last);
     }
   }
 
   /** Applying pauses after a marker, for verification, and after a format level change. */
-  #isHalt({ kind }: Entry): boolean {
+  #isBarrier({ kind }: Entry): boolean {
     return kind === "level" || (kind === "marker" && this.#deps.atMarker !== undefined);
   }
 
-  #upToHalt(entries: readonly Entry[]): readonly Entry[] {
-    const at = entries.findIndex((entry) => this.#isHalt(entry));
+  #upToBarrier(entries: readonly Entry[]): readonly Entry[] {
+    const at = entries.findIndex((entry) => this.#isBarrier(entry));
     return at < 0 ? entries : entries.slice(0, at + 1);
   }
 
-  async #atHalt(entry: Entry): Promise<void> {
+  async #handleBarrier(entry: Entry): Promise<void> {
     if (entry.kind === "level") await this.#deps.level?.refresh();
     else await this.#deps.atMarker?.(entry);
   }
 
   async #applyBatch(entries: readonly Entry[], last: Entry): Promise<void> {
-    const isHalt = this.#isHalt(last);
+    const isBarrier = this.#isBarrier(last);
     let results: readonly ApplyResult[];
     try {
       const startMs = this.#deps.clock.monotonicMs();
       results = await this.#deps.stateMachine.applyBatch(entries);
       this.#batchSize.record(entries.length, this.#deps.clock.monotonicMs() - startMs);
-      if (isHalt) await this.#atHalt(last);
+      if (isBarrier) await this.#handleBarrier(last);
       // Add an empty result, unless a `level` entry carried a command with a result of its own.
-      if (isHalt && results.at(-1)?.index !== last.index) results = [...results, done(last)];
+      if (isBarrier && results.at(-1)?.index !== last.index)
+        results = [...results, emptyResult(last)];
     } catch (error) {
       this.#applyCalls -= 1;
-      if (isHalt) this.#standing = false;
+      if (isBarrier) this.#atBarrier = false;
       await this.#onApplyError(error);
       return;
     }
     this.#applyCalls -= 1;
-    if (isHalt) this.#standing = false;
+    if (isBarrier) this.#atBarrier = false;
     if (!this.#host.hasFailed()) this.#onApplied(results, last);
   }
 
@@ -218,13 +219,13 @@ export class WalApplier {
       if (this.#applyCalls > 0) return;
       const position = await this.#deps.stateMachine.getWALPosition();
       this.#applyRefused = false;
-      this.#fallBack(position);
+      this.#rollBack(position);
     } catch (fatal) {
       this.#host.fail(fatal);
     }
   }
 
-  #fallBack(position: Position): void {
+  #rollBack(position: Position): void {
     this.restored(position);
     this.#host.input({ kind: "apply_refused", position });
   }
@@ -233,9 +234,9 @@ export class WalApplier {
   restored(position: Position): void {
     invariant(this.#applyCalls === 0, "no apply may be in flight during a restore");
     this.#applied = position;
-    this.#handedOut = position.index;
+    this.#submitted = position.index;
     this.#applyUpTo = position.index;
-    this.dropGathered();
+    this.cancelDelayedBatch();
     // Ignore errors: a failed state machine reports them on its next batch.
     this.#deps.level?.refresh().catch(() => {});
   }
@@ -252,6 +253,6 @@ export class WalApplier {
   }
 }
 
-function done({ index }: Entry): ApplyResult {
+function emptyResult({ index }: Entry): ApplyResult {
   return { index, replayed: false, ok: true, value: null };
 }

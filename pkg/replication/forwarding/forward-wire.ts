@@ -1,5 +1,5 @@
 import { isSafeCount, type JsonValue } from "../../base/index.js";
-import type { Answer } from "../driver/tickets.js";
+import type { WriteResult } from "../driver/tickets.js";
 import { ERROR_CODES, type ErrorData, fromErrorData, toErrorData } from "../errors.js";
 import { type PackedPayloads, unpackPayloads } from "../payload.js";
 import {
@@ -67,7 +67,7 @@ function readDurabilities(fields: PayloadFields, count: number): (readonly [numb
   });
 }
 
-export function encodeForwardResponse(answers: readonly Answer[]): PeerMessage {
+export function encodeForwardResponse(answers: readonly WriteResult[]): PeerMessage {
   const list = answers.map((answer) =>
     "refused" in answer
       ? { error: toErrorData(answer.refused) }
@@ -78,7 +78,7 @@ export function encodeForwardResponse(answers: readonly Answer[]): PeerMessage {
 }
 
 /** @throws ReplicationError `INVALID` naming the field */
-export function decodeForwardResponse(message: PeerMessage): Answer[] {
+export function decodeForwardResponse(message: PeerMessage): WriteResult[] {
   if (message.type !== MessageType.forwardResponse) throw badField("type", "forwardResponse");
   const list = new PayloadFields(message.payload, "forwardResponse").list(
     "answers",
@@ -87,7 +87,7 @@ export function decodeForwardResponse(message: PeerMessage): Answer[] {
   return list.map((item, at) => decodeWriteResult(item, `forwardResponse.answers[${at}]`));
 }
 
-function decodeWriteResult(item: PeerPayload, where: string): Answer {
+function decodeWriteResult(item: PeerPayload, where: string): WriteResult {
   const fields = new PayloadFields(item, where);
   if (fields.value("error") !== undefined) {
     const error = fields.fields("error");

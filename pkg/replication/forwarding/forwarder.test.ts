@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { settle, VirtualTime } from "../../../test/support/index.js";
 import type { NodeId } from "../../base/index.js";
-import type { Answer } from "../driver/tickets.js";
+import type { WriteResult } from "../driver/tickets.js";
 import { type ErrorCode, ReplicationError } from "../errors.js";
 import { TransportError } from "../ports/index.js";
 import { Forwarder } from "./forwarder.js";
@@ -13,7 +13,7 @@ const LEADER_WAIT_MS = 1_000;
  */
 async function outcomeOf(...refusals: readonly (ErrorCode | TransportError)[]): Promise<string> {
   const time = new VirtualTime();
-  const results: Answer[] = [];
+  const results: WriteResult[] = [];
   const left = [...refusals];
   const forwarder = new Forwarder({
     clock: time,
@@ -22,7 +22,7 @@ async function outcomeOf(...refusals: readonly (ErrorCode | TransportError)[]): 
     self: "n1" as NodeId,
     leader: () => "n2" as NodeId,
     append: () => expect.unreachable(),
-    forward: async (): Promise<readonly Answer[]> => {
+    forward: async (): Promise<readonly WriteResult[]> => {
       const code = left.shift();
       if (code === undefined) throw new Error("the link broke");
       if (code instanceof TransportError) throw code;
@@ -30,7 +30,7 @@ async function outcomeOf(...refusals: readonly (ErrorCode | TransportError)[]): 
     },
     noLeader: () => new ReplicationError("NO_LEADER", "nobody was found"),
   });
-  forwarder.submit([{ payload: new Uint8Array([1]), onAnswer: (last) => results.push(last) }]);
+  forwarder.submit([{ payload: new Uint8Array([1]), onResult: (last) => results.push(last) }]);
   for (let tries = 0; tries < 20 && results.length === 0; tries += 1) {
     await settle();
     await time.advance(LEADER_WAIT_MS / 10);

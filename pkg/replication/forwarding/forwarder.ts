@@ -1,6 +1,6 @@
 import type { NodeId } from "../../base/index.js";
 import type { Clock } from "../../runtime/index.js";
-import type { Answer, Write } from "../driver/tickets.js";
+import type { Write, WriteResult } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
 import { toLeaderCallError } from "../no-answer.js";
 
@@ -16,7 +16,7 @@ export interface ForwarderDeps {
   /** Proposes writes to the local core. */
   append(writes: readonly Write[]): void;
   /** Sends writes to the leader. Rejects if no response arrives; their outcome is then unknown. */
-  forward(leader: NodeId, writes: readonly ForwardedWrite[]): Promise<readonly Answer[]>;
+  forward(leader: NodeId, writes: readonly ForwardedWrite[]): Promise<readonly WriteResult[]>;
   /** Builds the error for writes that timed out waiting for a leader. */
   noLeader(): ReplicationError;
 }
@@ -26,7 +26,7 @@ export type ForwardedWrite = Pick<Write, "payload" | "durability">;
 
 /** A write across its retries. `onAnswer` receives the result of each attempt. */
 interface PendingWrite extends Write {
-  readonly onFinalResult: Write["onAnswer"];
+  readonly onFinalResult: Write["onResult"];
   readonly sinceMs: number;
   /** An earlier attempt may have been appended, so a later refusal no longer proves failure. */
   mayBeAppended: boolean;
@@ -49,12 +49,12 @@ export class Forwarder {
 
   submit(writes: readonly Write[]): void {
     const sinceMs = this.#deps.clock.monotonicMs();
-    const pending = writes.map(({ payload, durability, onAnswer: onFinalResult }) => {
-      const onAnswer = (result: Answer) => this.#onAttemptResult(write, result);
+    const pending = writes.map(({ payload, durability, onResult: onFinalResult }) => {
+      const onAnswer = (result: WriteResult) => this.#onAttemptResult(write, result);
       const write: PendingWrite = {
         payload,
         durability,
-        onAnswer,
+        onResult: onAnswer,
         onFinalResult,
         sinceMs,
         mayBeAppended: false,
@@ -64,7 +64,7 @@ export class Forwarder {
     this.#send(pending);
   }
 
-  #onAttemptResult(write: PendingWrite, result: Answer): void {
+  #onAttemptResult(write: PendingWrite, result: WriteResult): void {
     if (!("refused" in result)) write.onFinalResult(result);
     else if (this.#shouldRetry(write, result.refused)) this.#parked.push(write);
     else refuse(write, result.refused);
@@ -107,14 +107,14 @@ export class Forwarder {
   }
 
   async #forward(leader: NodeId, writes: readonly Write[]): Promise<void> {
-    let results: readonly Answer[];
+    let results: readonly WriteResult[];
     try {
       results = await this.#deps.forward(leader, writes);
     } catch (error) {
       const refused = toLeaderCallError(leader, error);
       results = writes.map(() => ({ refused }));
     }
-    for (const [at, write] of writes.entries()) write.onAnswer(fromLeader(results[at]));
+    for (const [at, write] of writes.entries()) write.onResult(fromLeader(results[at]));
   }
 
   #expire(): void {
@@ -137,7 +137,7 @@ function refuse(write: PendingWrite, error: ReplicationError): void {
 /**
  * Maps the leader's `SHUTTING_DOWN` to `NO_LEADER`, so that the write is retried on its successor.
  */
-function fromLeader(result: Answer | undefined): Answer {
+function fromLeader(result: WriteResult | undefined): WriteResult {
   if (result === undefined) {
     return {
       refused: new ReplicationError(

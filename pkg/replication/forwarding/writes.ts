@@ -1,5 +1,5 @@
 import type { NodeId } from "../../base/index.js";
-import type { Answer, Write } from "../driver/tickets.js";
+import type { Write, WriteResult } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
 import type { PeerMessage } from "../ports/index.js";
 import {
@@ -47,19 +47,22 @@ export class WriteRouter {
    * Sends writes to the leader once, without retries. Rejects if no leader is known, or if no
    * response arrives and the outcome is unknown.
    */
-  async offer(writes: readonly ForwardedWrite[]): Promise<readonly Answer[]> {
+  async offer(writes: readonly ForwardedWrite[]): Promise<readonly WriteResult[]> {
     const leader = this.#deps.leader();
     if (leader === null) throw this.#deps.noLeader();
     return leader === this.#deps.self ? this.#appendOnce(writes) : this.#forward(leader, writes);
   }
 
-  async #forward(leader: NodeId, writes: readonly ForwardedWrite[]): Promise<readonly Answer[]> {
+  async #forward(
+    leader: NodeId,
+    writes: readonly ForwardedWrite[],
+  ): Promise<readonly WriteResult[]> {
     const { call, retryMs } = this.#deps;
     return decodeForwardResponse(await call(leader, forwardMessage(writes), retryMs));
   }
 
   /** Resolves when every write has a result or an error. */
-  #appendOnce(writes: readonly ForwardedWrite[]): Promise<readonly Answer[]> {
+  #appendOnce(writes: readonly ForwardedWrite[]): Promise<readonly WriteResult[]> {
     if (writes.length === 0) return Promise.resolve([]);
     if (this.#remoteCount + writes.length > REMOTE_WRITES_MAX) {
       const refused = new ReplicationError("OVERLOADED", "too many forwarded writes are waiting", {
@@ -69,10 +72,10 @@ export class WriteRouter {
     }
     this.#remoteCount += writes.length;
     return new Promise((resolve) => {
-      const results = new Array<Answer>(writes.length);
+      const results = new Array<WriteResult>(writes.length);
       let missing = writes.length;
       const owned = writes.map(({ payload, durability }, at) => {
-        const onAnswer = (result: Answer) => {
+        const onAnswer = (result: WriteResult) => {
           results[at] = result;
           this.#remoteCount -= 1;
           missing -= 1;

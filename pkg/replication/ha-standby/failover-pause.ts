@@ -1,6 +1,6 @@
 import { isSafeCount, type JsonValue, type NodeId } from "../../base/index.js";
 import type { Clock, FileSystem, Gauge, Logger, Metrics } from "../../runtime/index.js";
-import type { Order } from "../driver/mode.js";
+import type { AdminCommand } from "../driver/mode.js";
 import { ReplicationError } from "../errors.js";
 
 const FILE = "failover-pause.json";
@@ -24,7 +24,7 @@ export interface FailoverPauseHost {
   hold(paused: boolean): void;
   /** Sends the admin command to every other node. */
   others(
-    command: Order,
+    command: AdminCommand,
   ): Promise<readonly { readonly node: NodeId; readonly answer: JsonValue | ReplicationError }[]>;
 }
 
@@ -87,7 +87,7 @@ export class FailoverPause {
   }
 
   /** The handler of an admin command; undefined if the action is not about pausing failover. */
-  work(action: string, args: Order["args"]): (() => Promise<JsonValue>) | undefined {
+  work(action: string, args: AdminCommand["args"]): (() => Promise<JsonValue>) | undefined {
     if (action === PAUSE_LOCAL_ACTION)
       return () => this.#set(toUntilMs(args.until_ms, this.#deps.clock));
     if (action === "pause failover") {

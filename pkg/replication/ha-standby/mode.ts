@@ -1,9 +1,19 @@
 import type { JsonValue, LogIndex, NodeId, Position } from "../../base/index.js";
 import type { LogLevel } from "../../runtime/index.js";
-import { ACCOUNT, ACCOUNTS, toAccounts } from "../accounts.js";
+import {
+  CLUSTER_DIAGNOSTICS_ACTION,
+  DIAGNOSTICS_ACTION,
+  toClusterDiagnostics,
+} from "../accounts.js";
 import type { Core } from "../driver/effects.js";
 import { FrontEnds } from "../driver/front-ends.js";
-import type { Mode, ModeHealth, Order, SettleOrder, SettleRead } from "../driver/mode.js";
+import type {
+  AdminCommand,
+  Mode,
+  ModeHealth,
+  SettleAdminCommand,
+  SettleRead,
+} from "../driver/mode.js";
 import { PeerMode } from "../driver/peer-mode.js";
 import type { Write } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
@@ -49,7 +59,7 @@ export class HaMode
   readonly #peers: HaPeers;
   readonly #streamer: WalStreamer;
   readonly #lease: LeaseKeeper;
-  protected readonly orders: HaAdminCommands;
+  protected readonly adminCommands: HaAdminCommands;
   readonly #reads: HaReads;
   readonly #writes: HaWrites;
   readonly #salvage: SalvageCommands;
@@ -100,13 +110,13 @@ export class HaMode
       peers: () => deps.peers.map(({ id }) => id),
       call: (to, message) => this.call(to, message, FRONT_ENDS_CALL_MS),
     });
-    this.orders = new HaAdminCommands({
+    this.adminCommands = new HaAdminCommands({
       self: own.id,
       idOf: (name) => this.#names.idOf(name),
       nameOf: (id) => this.#peers.nameOf(id),
       primary: () => this.leader(),
       term: () => this.bound().view().term,
-      ask: (request, owner) => this.ask(request, owner),
+      ask: (request, owner) => this.submitRequest(request, owner),
       call: (to, message, action) => this.call(to, message, this.#commandTimeoutMs(action)),
       work: (action, args) =>
         this.#handlerOf(action, args) ??
@@ -122,8 +132,8 @@ export class HaMode
       nameOf: (id) => this.#peers.nameOf(id),
       primary: () => this.leader(),
       position: () => this.bound().applied(),
-      ask: (owner) => this.ask({ kind: "read" }, owner),
-      order: (node, command) => this.orders.at(node, command),
+      ask: (owner) => this.submitRequest({ kind: "read" }, owner),
+      order: (node, command) => this.adminCommands.at(node, command),
       quarantine: () => this.verification.quarantine(),
     });
   }
@@ -132,7 +142,7 @@ export class HaMode
   #commandTimeoutMs(action: string): number {
     const { retryMs, callTimeoutMs } = this.#deps.timing;
     if (action === "verify" || action === "reseed") return 2 * VERIFY_LIMITS.responseMsMax;
-    return action === ACCOUNT ? callTimeoutMs : retryMs;
+    return action === DIAGNOSTICS_ACTION ? callTimeoutMs : retryMs;
   }
 
   #openUpgrade(): Upgrade {
@@ -145,11 +155,11 @@ export class HaMode
   }
 
   /** Sends an admin command to every other node. */
-  #sendToOthers(command: Order) {
+  #sendToOthers(command: AdminCommand) {
     return Promise.all(
       this.#deps.peers.map(async ({ id }) => ({
         node: this.#peers.nameOf(id),
-        answer: await this.orders.at(id, command),
+        answer: await this.adminCommands.at(id, command),
       })),
     );
   }
@@ -183,7 +193,7 @@ export class HaMode
       case MessageType.verify:
         return this.verification.handle(message);
       case MessageType.order:
-        return this.orders.answer(message);
+        return this.adminCommands.answer(message);
     }
     throw new ReplicationError(
       "INVALID",
@@ -207,7 +217,7 @@ export class HaMode
       ...this.#deps,
       ...this.#deps.timing,
       state: () => this.bound().state(),
-      hasRoom: (to) => this.#peers.hasCapacity(to),
+      hasCapacity: (to) => this.#peers.hasCapacity(to),
       send: (to, batch) => this.#metrics.sending(batch, () => this.#peers.send(to, batch)),
       sent: (input) => this.bound().input(input),
       sentLater: (input) => this.input(input),
@@ -303,32 +313,32 @@ export class HaMode
     this.#reads.begin(level, settle);
   }
 
-  order(command: Order, settle: SettleOrder): void {
+  order(command: AdminCommand, settle: SettleAdminCommand): void {
     if (this.beginUpgrade(command, settle)) return;
-    if (command.action === ACCOUNTS) {
+    if (command.action === CLUSTER_DIAGNOSTICS_ACTION) {
       void this.#collectDiagnostics().then(settle);
       return;
     }
     if (command.action !== "front ends") {
-      this.orders.begin(command, settle);
+      this.adminCommands.begin(command, settle);
       return;
     }
     void this.#frontEnds.collect(command.args).then((result) => settle(this.#names.byName(result)));
   }
 
   abdicate(): void {
-    this.ask({ kind: "switchover", target: null, isApplyStalled: true }, () => {});
+    this.submitRequest({ kind: "switchover", target: null, isApplyStalled: true }, () => {});
   }
 
   async #collectDiagnostics(): Promise<JsonValue> {
     const { own, peers } = this.#deps;
-    const command = { action: ACCOUNT, args: {} };
+    const command = { action: DIAGNOSTICS_ACTION, args: {} };
     const ask = async ({ id }: PeerAddress) => ({
       node: id,
-      answer: await this.orders.at(id, command),
+      answer: await this.adminCommands.at(id, command),
     });
     const others = await Promise.all(peers.map(ask));
-    return this.#names.byName(toAccounts(own.id, this.account(), others));
+    return this.#names.byName(toClusterDiagnostics(own.id, this.diagnostics(), others));
   }
 
   stepped(): void {
@@ -361,7 +371,7 @@ export class HaMode
     return replicaPosition(state, this.#deps.core.view(state));
   }
 
-  async beforeCut(upTo: LogIndex): Promise<LogIndex> {
+  async beforeCompaction(upTo: LogIndex): Promise<LogIndex> {
     const { core, log } = this.#deps;
     const { retainFrom } = core.view(this.bound().state());
     const kept = Math.max(retainFrom, log.last.index - RETAINED_ENTRIES_MAX);
@@ -374,7 +384,7 @@ export class HaMode
     await this.waitForSuccessor(() => (this.bound().state().lead?.switchover ?? null) !== null);
   }
 
-  protected override async closeParts(): Promise<void> {
+  protected override async closeComponents(): Promise<void> {
     this.#streamer.close();
     await this.verification.close();
     this.#peers.close();
@@ -383,7 +393,7 @@ export class HaMode
     await this.#snapshots?.close();
   }
 
-  protected override compared() {
+  protected override verifiedMembers() {
     return comparedMembers(this.#deps.own.id, this.#deps.peers, this.leader());
   }
 
@@ -395,27 +405,28 @@ export class HaMode
     return this.#peers.connection(id);
   }
 
-  protected override copies(): HaSnapshots | undefined {
+  protected override snapshots(): HaSnapshots | undefined {
     return this.#snapshots;
   }
 
-  #handlerOf(action: string, args: Order["args"]): (() => Promise<JsonValue>) | undefined {
+  #handlerOf(action: string, args: AdminCommand["args"]): (() => Promise<JsonValue>) | undefined {
     if (action === "verify") return () => this.verification.verify();
     if (action === "reseed") {
-      return async () => this.verification.reseed(this.orders.nodeOf(args.node_id, "node_id"));
+      return async () =>
+        this.verification.reseed(this.adminCommands.nodeOf(args.node_id, "node_id"));
     }
     if (action === READ_LOCAL_ACTION) {
-      return () => this.bound().applyingAtOnce(() => this.#reads.readLocally());
+      return () => this.bound().withImmediateApply(() => this.#reads.readLocally());
     }
     if (action === "failovers") return async () => this.#deps.failovers.list() as never;
-    if (action === ACCOUNT) return async () => ({ ...this.account() }) as never;
+    if (action === DIAGNOSTICS_ACTION) return async () => ({ ...this.diagnostics() }) as never;
     if (action === "front ends") return async () => this.#frontEnds.own;
     if (action === "describe") return async () => ({ ...this.bound().health() }) as never;
     const result = this.upgrade.queryLocal(action);
     return result === undefined ? this.upgrade.work(action) : async () => result;
   }
 
-  protected override follow(): void {
+  protected override onStateChange(): void {
     const { lead } = this.bound().state();
     this.#metrics.follow(lead, this.#deps.core.view(this.bound().state()).lagEntries);
   }

@@ -1,13 +1,13 @@
 import { type JsonValue, type NodeId, parseNodeId, type Term } from "../../base/index.js";
-import type { Order, SettleOrder } from "../driver/mode.js";
+import type { AdminCommand, SettleAdminCommand } from "../driver/mode.js";
 import {
-  answerOrder,
-  type Outcome,
-  orderAt,
-  orderAtLeader,
+  type AdminResult,
+  callAdminCommand,
+  callLeaderCommand,
+  handleAdminCommand,
   toReplicationError,
 } from "../driver/node-orders.js";
-import type { Question, Refusal } from "../driver/tickets.js";
+import type { CoreRequest, Refusal } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
 import type { PeerMessage } from "../ports/index.js";
 import type { HaEffect, HaInput } from "./core/effects.js";
@@ -21,13 +21,13 @@ export interface HaAdminCommandsDeps {
   primary(): NodeId | null;
   term(): Term;
   /** Submits a request to the core. */
-  ask(request: Question<HaInput>, owner: (response: Done | Refusal) => void): void;
+  ask(request: CoreRequest<HaInput>, owner: (response: Done | Refusal) => void): void;
   call(to: NodeId, message: PeerMessage, action: string): Promise<PeerMessage>;
   /** The handler of a command that is not a single core input; undefined for other actions. */
   work(action: string, args: Args): (() => Promise<JsonValue>) | undefined;
 }
 
-type Args = Order["args"];
+type Args = AdminCommand["args"];
 type Done = Extract<HaEffect, { kind: "done" | "read_ready" }>;
 
 /** Admin commands that are forwarded to the primary from any node. */
@@ -47,7 +47,7 @@ export class HaAdminCommands {
     this.#deps = deps;
   }
 
-  begin(command: Order, settle: SettleOrder): void {
+  begin(command: AdminCommand, settle: SettleAdminCommand): void {
     const primary = this.#deps.primary();
     if (!PRIMARY_ACTIONS.has(command.action) || primary === this.#deps.self) {
       this.#execute(command, settle);
@@ -56,23 +56,25 @@ export class HaAdminCommands {
     } else {
       const { nameOf, call } = this.#deps;
       const send = (message: PeerMessage) => call(primary, message, command.action);
-      void orderAtLeader(nameOf(primary), command, send).then(settle);
+      void callLeaderCommand(nameOf(primary), command, send).then(settle);
     }
   }
 
   /** Runs the command on `node`. Resolves with its result or its error. */
-  at(node: NodeId, command: Order): Promise<Outcome> {
+  at(node: NodeId, command: AdminCommand): Promise<AdminResult> {
     const { self, nameOf, call } = this.#deps;
     if (node === self) return new Promise((settle) => this.#execute(command, settle));
-    return orderAt(nameOf(node), command, (message) => call(node, message, command.action));
+    return callAdminCommand(nameOf(node), command, (message) =>
+      call(node, message, command.action),
+    );
   }
 
   /** Handles a command sent by another node. */
   answer(message: PeerMessage): Promise<PeerMessage> {
-    return answerOrder(message, (command) => this.at(this.#deps.self, command));
+    return handleAdminCommand(message, (command) => this.at(this.#deps.self, command));
   }
 
-  #toOutcome(response: Done | Refusal): Outcome {
+  #toOutcome(response: Done | Refusal): AdminResult {
     if ("refused" in response) return response.refused;
     if (response.kind === "read_ready") return { index: response.index, term: this.#deps.term() };
     const { index, term, already, successor } = response;
@@ -83,7 +85,7 @@ export class HaAdminCommands {
     return { index, term, ...details };
   }
 
-  #execute({ action, args }: Order, settle: SettleOrder): void {
+  #execute({ action, args }: AdminCommand, settle: SettleAdminCommand): void {
     try {
       const handler = this.#deps.work(action, args);
       if (handler !== undefined) {
@@ -98,7 +100,7 @@ export class HaAdminCommands {
     }
   }
 
-  #toCoreRequest(action: string, args: Args): Question<HaInput> {
+  #toCoreRequest(action: string, args: Args): CoreRequest<HaInput> {
     if (action === "promote") {
       for (const flag of FLAGS) {
         if (args[flag] !== undefined && typeof args[flag] !== "boolean") {

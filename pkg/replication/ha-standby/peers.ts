@@ -1,7 +1,7 @@
 import type { NodeId, Term } from "../../base/index.js";
 import type { Clock } from "../../runtime/index.js";
-import { OpenQuestions, TAKEN } from "../driver/open-questions.js";
-import { Unanswered } from "../driver/unanswered.js";
+import { EMPTY_ACK, PendingPeerRequests } from "../driver/open-questions.js";
+import { InFlightBytes } from "../driver/unanswered.js";
 import { ReplicationError } from "../errors.js";
 import type { PeerConnection, PeerMessage, Transport } from "../ports/index.js";
 import { MessageType, TransportError } from "../ports/index.js";
@@ -66,9 +66,9 @@ const RESPONSE_KINDS: ReadonlySet<string> = new Set(Object.values(RESPONSE_KIND)
 export class HaPeers {
   readonly #deps: HaPeersDeps;
   readonly #connections = new Map<NodeId, PeerConnection>();
-  readonly #pending: OpenQuestions;
+  readonly #pending: PendingPeerRequests;
   readonly #legacy: LegacyAdapter;
-  readonly #unanswered = new Unanswered();
+  readonly #unanswered = new InFlightBytes();
   /** Peers known to support the protocol extensions. */
   readonly #extendedPeers = new Set<NodeId>();
   readonly #lastHeartbeatIndex = new Map<NodeId, number>();
@@ -81,7 +81,7 @@ export class HaPeers {
 
   constructor(deps: HaPeersDeps) {
     this.#deps = deps;
-    this.#pending = new OpenQuestions(deps.clock, deps.callTimeoutMs);
+    this.#pending = new PendingPeerRequests(deps.clock, deps.callTimeoutMs);
     this.#legacy = new LegacyAdapter(deps);
   }
 
@@ -143,7 +143,7 @@ export class HaPeers {
 
   /** HB-51: flow control. False while the bytes in flight to the peer are at their limit. */
   hasCapacity(to: NodeId): boolean {
-    return this.#unanswered.hasRoom(to);
+    return this.#unanswered.hasCapacity(to);
   }
 
   /**
@@ -285,13 +285,13 @@ export class HaPeers {
     const kind = RESPONSE_KIND[body.kind];
     if (kind === undefined) {
       this.#deps.onMessage(from, body);
-      return TAKEN;
+      return EMPTY_ACK;
     }
-    const pending = this.#pending.ask(from, kind, lastEntry(body));
+    const pending = this.#pending.add(from, kind, lastEntry(body));
     this.#deps.onMessage(from, body);
     if (isExtended) return pending;
     const fallback = () => this.#legacyResponse(message);
-    return pending.then((response) => (response === TAKEN ? fallback() : response), fallback);
+    return pending.then((response) => (response === EMPTY_ACK ? fallback() : response), fallback);
   }
 
   #helloResponse(from: NodeId): PeerMessage {

@@ -6,7 +6,7 @@ import {
   toLogIndex,
 } from "../../base/index.js";
 import type { Timers } from "../../runtime/index.js";
-import type { Order, SettleRead } from "../driver/mode.js";
+import type { AdminCommand, SettleRead } from "../driver/mode.js";
 import type { Refusal } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
 import type { ReadLevel } from "../replicator.js";
@@ -24,7 +24,7 @@ export interface HaReadsDeps {
   /** Requests a read index from the local core. */
   ask(owner: (response: { readonly index: LogIndex } | Refusal) => void): void;
   /** Runs an admin command on `node`. */
-  order(node: NodeId, order: Order): Promise<JsonValue | ReplicationError>;
+  order(node: NodeId, order: AdminCommand): Promise<JsonValue | ReplicationError>;
   /** The error for strong reads while this replica is quarantined; otherwise undefined. */
   quarantine(): ReplicationError | undefined;
 }

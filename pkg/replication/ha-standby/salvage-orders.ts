@@ -1,6 +1,6 @@
 import type { JsonValue, NodeId } from "../../base/index.js";
-import type { Order } from "../driver/mode.js";
-import type { Answer } from "../driver/tickets.js";
+import type { AdminCommand } from "../driver/mode.js";
+import type { WriteResult } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
 import type { ForwardedWrite } from "../forwarding/index.js";
 import type { VersionGuards } from "../ports/index.js";
@@ -13,7 +13,7 @@ export interface SalvageCommandsDeps {
   /** The current primary; null if none is known. */
   primary(): NodeId | null;
   /** Submits the writes to the primary. Rejects if there is no response. */
-  offer(writes: readonly ForwardedWrite[]): Promise<readonly Answer[]>;
+  offer(writes: readonly ForwardedWrite[]): Promise<readonly WriteResult[]>;
 }
 
 /** Maximum writes per page of `salvage show`. */
@@ -21,7 +21,7 @@ const PAGE_WRITES_MAX = 1_000;
 /** A page ends after the write that reaches this size. */
 const PAGE_BYTES_MAX = 4 * 1024 * 1024;
 
-type Args = Order["args"];
+type Args = AdminCommand["args"];
 
 /** The `salvage` admin commands: list, show, replay and discard divergent log tails. */
 export class SalvageCommands {
@@ -104,8 +104,8 @@ export class SalvageCommands {
     }
   }
 
-  async #submit(payloads: readonly Uint8Array[]): Promise<readonly Answer[]> {
-    let responses: readonly Answer[];
+  async #submit(payloads: readonly Uint8Array[]): Promise<readonly WriteResult[]> {
+    let responses: readonly WriteResult[];
     try {
       responses = await this.#deps.offer(payloads.map((payload) => ({ payload })));
     } catch (error) {

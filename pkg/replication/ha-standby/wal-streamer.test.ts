@@ -38,7 +38,7 @@ function open(gatherMs = GATHER_MS) {
     timers: time,
     batchDelayMs: gatherMs,
     state: () => state as unknown as HaState,
-    hasRoom: () => true,
+    hasCapacity: () => true,
     send: (_, batch) => void batches.push(batch),
     sent: (input) => void told.push(input),
     sentLater: (input) => void told.push(input),

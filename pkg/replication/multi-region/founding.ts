@@ -141,7 +141,7 @@ export class Founding {
 
   #refuse(writes: readonly Write[]): void {
     const refused = this.#obstacle;
-    if (refused !== undefined) for (const { onAnswer } of writes) onAnswer({ refused });
+    if (refused !== undefined) for (const { onResult: onAnswer } of writes) onAnswer({ refused });
   }
 
   #flush(): void {

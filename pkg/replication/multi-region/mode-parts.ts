@@ -1,6 +1,6 @@
 import type { JsonValue, RegionId } from "../../base/index.js";
 import type { Logger, Metrics } from "../../runtime/index.js";
-import type { Order } from "../driver/mode.js";
+import type { AdminCommand } from "../driver/mode.js";
 import type { PeerMessage, PeerPayload, RegionLog } from "../ports/index.js";
 import type { RaftMode } from "../raft/index.js";
 import type { FormatLevelCache, LinkedClusters } from "../upgrade/index.js";
@@ -8,7 +8,7 @@ import type { RegionCore } from "./core/index.js";
 import type { RegionLinksParts } from "./links.js";
 import type { EncodeRegionOperation, RegionSettings } from "./operations.js";
 
-export type RegionWork = (order: Order) => (() => Promise<JsonValue>) | undefined;
+export type RegionWork = (order: AdminCommand) => (() => Promise<JsonValue>) | undefined;
 export type RegionMessageHandler = (from: string, payload: PeerPayload) => Promise<PeerMessage>;
 
 export interface MultiRegionParts extends Omit<RegionLinksParts, "remarks" | "formats"> {

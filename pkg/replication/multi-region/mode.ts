@@ -1,6 +1,13 @@
 import type { LogIndex, Position, RegionId } from "../../base/index.js";
 import type { LogLevel } from "../../runtime/index.js";
-import type { Mode, ModeHealth, ModeHost, Order, SettleOrder, SettleRead } from "../driver/mode.js";
+import type {
+  AdminCommand,
+  Mode,
+  ModeHealth,
+  ModeHost,
+  SettleAdminCommand,
+  SettleRead,
+} from "../driver/mode.js";
 import { TickClock } from "../driver/tick-clock.js";
 import type { Write } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
@@ -222,7 +229,7 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
     this.#follow();
   }
 
-  order(order: Order, settle: SettleOrder): void {
+  order(order: AdminCommand, settle: SettleAdminCommand): void {
     this.#raft.order(order, settle);
   }
 
@@ -245,8 +252,8 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
     };
   }
 
-  beforeCut(upTo: LogIndex): Promise<LogIndex> {
-    return this.#raft.beforeCut(upTo);
+  beforeCompaction(upTo: LogIndex): Promise<LogIndex> {
+    return this.#raft.beforeCompaction(upTo);
   }
 
   cut(base: Position): void {

@@ -1,5 +1,5 @@
 import { type JsonValue, parseRegionId, type RegionId } from "../../base/index.js";
-import type { Order } from "../driver/mode.js";
+import type { AdminCommand } from "../driver/mode.js";
 import { ReplicationError } from "../errors.js";
 import type { RegionInfo, Vector } from "../ports/index.js";
 import type { RegionHealth } from "../replicator.js";
@@ -21,7 +21,7 @@ export interface RegionOrdersParts {
   lookAgain(): void;
 }
 
-type Work = (args: Order["args"]) => Promise<JsonValue>;
+type Work = (args: AdminCommand["args"]) => Promise<JsonValue>;
 
 /** Orders of operators about regions, carried out by the region's leader. */
 export class RegionOrders {
@@ -40,7 +40,7 @@ export class RegionOrders {
   }
 
   /** @returns undefined for an action that is none of these */
-  work({ action, args }: Order): (() => Promise<JsonValue>) | undefined {
+  work({ action, args }: AdminCommand): (() => Promise<JsonValue>) | undefined {
     const work = Object.hasOwn(this.#works, action) ? this.#works[action] : undefined;
     if (work === undefined) return undefined;
     return async () => {
@@ -84,7 +84,7 @@ export class RegionOrders {
   }
 
   /** What the others had told that is not here is shown, and no reason to refuse: it may be lost. */
-  async #promote(args: Order["args"]): Promise<JsonValue> {
+  async #promote(args: AdminCommand["args"]): Promise<JsonValue> {
     const { settings, heard, obstacle } = this.#parts;
     const { self } = settings;
     const facts = this.#parts.facts();
@@ -113,14 +113,14 @@ export class RegionOrders {
     };
   }
 
-  async #giveUp(args: Order["args"]): Promise<JsonValue> {
+  async #giveUp(args: AdminCommand["args"]): Promise<JsonValue> {
     const region = toRegion(args.region);
     await this.#write({ op: "give_up", region });
     return { region, given_up: true };
   }
 
   /** The region itself says what it contains: whether that is enough the state decides. */
-  async #readmit(args: Order["args"]): Promise<JsonValue> {
+  async #readmit(args: AdminCommand["args"]): Promise<JsonValue> {
     const region = toRegion(args.region);
     const { facts, ask } = this.#parts;
     if (facts()?.lost.has(region) !== true) {

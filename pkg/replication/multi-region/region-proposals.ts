@@ -1,6 +1,6 @@
 import type { JsonValue, RequestId } from "../../base/index.js";
 import type { Clock } from "../../runtime/index.js";
-import type { Answer, Write } from "../driver/tickets.js";
+import type { Write, WriteResult } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
 import { PayloadPacker, toTimestamp } from "../payload.js";
 import type { EncodeRegionOperation, RegionOperation } from "./operations.js";
@@ -41,11 +41,11 @@ export class RegionProposals {
       done({ ok: false, error });
       return;
     }
-    append({ payload, onAnswer: (answer) => done(outcomeOf(answer)) });
+    append({ payload, onResult: (answer) => done(outcomeOf(answer)) });
   }
 }
 
-function outcomeOf(answer: Answer): OperationOutcome {
+function outcomeOf(answer: WriteResult): OperationOutcome {
   if ("refused" in answer) return { ok: false, error: answer.refused };
   const { result } = answer;
   if (result.ok) return { ok: true, value: result.value };

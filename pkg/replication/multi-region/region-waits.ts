@@ -1,6 +1,6 @@
 import type { LogIndex, RegionId, RequestId } from "../../base/index.js";
 import type { Clock } from "../../runtime/index.js";
-import type { Answer, Applied, Write } from "../driver/tickets.js";
+import type { Applied, Write, WriteResult } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
 
 export interface RegionWaitsParts {
@@ -16,7 +16,7 @@ export interface RegionWaitsParts {
 }
 
 interface Done extends Pick<Applied, "result" | "term"> {
-  readonly onAnswer: Write["onAnswer"];
+  readonly onAnswer: Write["onResult"];
 }
 
 interface Group {
@@ -46,13 +46,13 @@ export class RegionWaits {
 
   /** The same write on its way to the core; if it must wait for another region, its answer comes here. */
   hold(write: Write): Write {
-    const { kind, payload, durability, onAnswer } = write;
+    const { kind, payload, durability, onResult: onAnswer } = write;
     if (kind !== undefined || !(this.#parts.all || durability === "region")) return write;
-    const wait = (answer: Answer) => {
+    const wait = (answer: WriteResult) => {
       if ("refused" in answer || !answer.result.ok) onAnswer(answer);
       else this.#fresh.push({ result: answer.result, term: answer.term, onAnswer });
     };
-    return { payload, durability, onAnswer: wait };
+    return { payload, durability, onResult: wait };
   }
 
   /** @param seq - changes of this region as of that entry, or a later one */

@@ -42,7 +42,7 @@ export class BlockedWrites {
   /** Refuses the writes of blocked keys and returns the others. */
   admit(writes: readonly Write[]): readonly Write[] {
     if (!this.#isOutage) return writes;
-    return writes.filter(({ payload, onAnswer }) => {
+    return writes.filter(({ payload, onResult: onAnswer }) => {
       const key = this.#keys.blocking(payload);
       if (key !== undefined) onAnswer({ refused: this.#blocked(key) });
       return key === undefined;

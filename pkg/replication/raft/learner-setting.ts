@@ -1,6 +1,6 @@
 import type { NodeId } from "../../base/index.js";
 import type { Logger } from "../../runtime/index.js";
-import type { Order, SettleOrder } from "../driver/mode.js";
+import type { AdminCommand, SettleAdminCommand } from "../driver/mode.js";
 import { ReplicationError } from "../errors.js";
 import { findVoter, isJoint, type Membership } from "./core/membership.js";
 
@@ -9,7 +9,7 @@ export interface LearnerSettingDeps {
   readonly logger: Logger;
   membership(): Membership;
   /** Sends an admin command to the leader. */
-  sendCommand(order: Order, settle: SettleOrder): void;
+  sendCommand(order: AdminCommand, settle: SettleAdminCommand): void;
 }
 
 const RETRY_MS = 1_000;

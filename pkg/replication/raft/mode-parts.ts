@@ -1,6 +1,6 @@
 import type { JsonValue, NodeId } from "../../base/index.js";
 import type { Clock, Logger, Timers } from "../../runtime/index.js";
-import type { Order } from "../driver/mode.js";
+import type { AdminCommand } from "../driver/mode.js";
 import type { FailoverLog } from "../failover-log.js";
 import type { LogStore, Transport } from "../ports/index.js";
 import type { FormatLevelCache, LinkedClusters } from "../upgrade/index.js";
@@ -28,7 +28,7 @@ export interface RaftModeDeps {
   /** If undefined, no key is ever blocked. */
   readonly keysOf?: KeysOf | undefined;
   /** Resolves additional admin commands for the leader. Returns undefined for an unknown action. */
-  readonly work?: ((order: Order) => (() => Promise<JsonValue>) | undefined) | undefined;
+  readonly work?: ((order: AdminCommand) => (() => Promise<JsonValue>) | undefined) | undefined;
   /** Clusters that share the format level with this one. */
   readonly neighbours?: LinkedClusters | undefined;
   readonly failovers: FailoverLog;

@@ -1,7 +1,17 @@
 import type { JsonValue, LogIndex, NodeId, Position } from "../../base/index.js";
 import type { LogLevel } from "../../runtime/index.js";
-import { ACCOUNT, ACCOUNTS, toAccounts } from "../accounts.js";
-import type { Mode, ModeHealth, Order, SettleOrder, SettleRead } from "../driver/mode.js";
+import {
+  CLUSTER_DIAGNOSTICS_ACTION,
+  DIAGNOSTICS_ACTION,
+  toClusterDiagnostics,
+} from "../accounts.js";
+import type {
+  AdminCommand,
+  Mode,
+  ModeHealth,
+  SettleAdminCommand,
+  SettleRead,
+} from "../driver/mode.js";
 import { PeerMode } from "../driver/peer-mode.js";
 import { sendEntries } from "../driver/send-entries.js";
 import type { Write } from "../driver/tickets.js";
@@ -66,7 +76,7 @@ export class RaftMode
   readonly #writes: WriteRouter;
   readonly #leaderWrites: LeaderWrites;
   readonly #commitTimes = new CommitTimes();
-  protected readonly orders: RaftAdminCommands;
+  protected readonly adminCommands: RaftAdminCommands;
   readonly #directory: MemberDirectory;
   readonly #learner: LearnerSetting;
   protected readonly verification: Verification;
@@ -92,7 +102,7 @@ export class RaftMode
       leader: () => this.#leader,
       noLeader: () => this.#noLeader(),
     };
-    const command = (node: NodeId, command: Order) => this.orders.at(node, command);
+    const command = (node: NodeId, command: AdminCommand) => this.adminCommands.at(node, command);
     const membership = () => this.#membership();
     this.#leaderWrites = this.#openLeaderWrites();
     this.#writes = new WriteRouter({
@@ -103,7 +113,7 @@ export class RaftMode
     });
     this.#reads = new RaftReads({
       ...routing,
-      requestIndex: (level, callback) => this.ask({ kind: "read", level }, callback),
+      requestIndex: (level, callback) => this.submitRequest({ kind: "read", level }, callback),
       term: () => this.bound().view().term,
       blockedBy: (key) => this.#leaderWrites.blockedBy(key),
       applied: () => this.bound().applied().index,
@@ -116,10 +126,10 @@ export class RaftMode
       quarantine: () => this.verification.quarantine(),
       sendCommand: command,
     });
-    this.orders = new RaftAdminCommands({
+    this.adminCommands = new RaftAdminCommands({
       self: own.id,
       leader: () => this.#leader,
-      submit: (request, callback) => this.ask(request, callback),
+      submit: (request, callback) => this.submitRequest(request, callback),
       isChanging: () => isChanging(this.bound().state()),
       clock: deps.clock,
       waitMs: timing.handOverMs,
@@ -163,7 +173,7 @@ export class RaftMode
       self: this.#deps.own.id,
       logger: this.#deps.logger,
       membership: () => this.#membership(),
-      sendCommand: (command, settle) => this.orders.begin(command, settle),
+      sendCommand: (command, settle) => this.adminCommands.begin(command, settle),
     });
   }
 
@@ -237,32 +247,32 @@ export class RaftMode
     this.#leaderWrites.release();
   }
 
-  order(command: Order, settle: SettleOrder): void {
+  order(command: AdminCommand, settle: SettleAdminCommand): void {
     if (this.beginUpgrade(command, settle)) return;
     if (command.action === "failovers") {
       settle(this.#deps.failovers.list() as never);
       return;
     }
-    if (command.action === ACCOUNTS) {
+    if (command.action === CLUSTER_DIAGNOSTICS_ACTION) {
       const { id } = this.#deps.own;
-      void this.askMembers({ action: ACCOUNT, args: {} }).then((others) =>
-        settle(toAccounts(id, this.account(), others)),
+      void this.askMembers({ action: DIAGNOSTICS_ACTION, args: {} }).then((others) =>
+        settle(toClusterDiagnostics(id, this.diagnostics(), others)),
       );
       return;
     }
     if (command.action !== "front ends") {
-      this.orders.begin(command, settle);
+      this.adminCommands.begin(command, settle);
       return;
     }
     void this.#directory.frontEnds(command.args).then(settle);
   }
 
   abdicate(): void {
-    this.ask({ kind: "step_down" }, () => {});
+    this.submitRequest({ kind: "step_down" }, () => {});
   }
 
   #queryLocal(action: string): JsonValue | undefined {
-    if (action === ACCOUNT) return { ...this.account() } as never;
+    if (action === DIAGNOSTICS_ACTION) return { ...this.diagnostics() } as never;
     return this.#directory.queryLocal(action) ?? this.upgrade.queryLocal(action);
   }
 
@@ -277,13 +287,13 @@ export class RaftMode
   }
 
   /** Runs an admin command on every other member and collects the responses. */
-  askMembers(command: Order) {
-    return this.orders.atOthers(memberIds(this.#membership()), command);
+  askMembers(command: AdminCommand) {
+    return this.adminCommands.atOthers(memberIds(this.#membership()), command);
   }
 
-  #resolveTask(command: Order): (() => Promise<JsonValue>) | undefined {
+  #resolveTask(command: AdminCommand): (() => Promise<JsonValue>) | undefined {
     if (command.action === READ_HERE) {
-      return () => this.bound().applyingAtOnce(() => this.#levels.here());
+      return () => this.bound().withImmediateApply(() => this.#levels.here());
     }
     if (command.action === VERIFY) return () => this.verification.verify();
     if (command.action === RESEED) {
@@ -295,7 +305,9 @@ export class RaftMode
   #commandTimeoutMs(action: string): number {
     const { timing } = this.#deps;
     if (action === VERIFY || action === RESEED) return VERIFY_TIMEOUT_MS;
-    return action === READ_HERE || action === ACCOUNT ? timing.callTimeoutMs : timing.retryMs;
+    return action === READ_HERE || action === DIAGNOSTICS_ACTION
+      ? timing.callTimeoutMs
+      : timing.retryMs;
   }
 
   #noLeader(): ReplicationError {
@@ -342,7 +354,7 @@ export class RaftMode
     return replicaPosition(state, this.core.view(state));
   }
 
-  async beforeCut(upTo: LogIndex): Promise<LogIndex> {
+  async beforeCompaction(upTo: LogIndex): Promise<LogIndex> {
     const compactable = await this.#membershipCheckpoint.beforeCut(upTo, () =>
       this.bound().state(),
     );
@@ -356,14 +368,14 @@ export class RaftMode
     await this.waitForSuccessor(() => isCluster && this.bound().state().role === "leader");
   }
 
-  protected override async closeParts(): Promise<void> {
+  protected override async closeComponents(): Promise<void> {
     await this.verification.close();
     this.#peers.close();
     await this.#deps.transport.close();
     await this.#snapshots?.close();
   }
 
-  protected override compared() {
+  protected override verifiedMembers() {
     return verifiedMembers(this.#membership());
   }
 
@@ -375,11 +387,11 @@ export class RaftMode
     return this.#peers.connection(id);
   }
 
-  protected override copies(): RaftSnapshots | undefined {
+  protected override snapshots(): RaftSnapshots | undefined {
     return this.#snapshots;
   }
 
-  protected override follow(): void {
+  protected override onStateChange(): void {
     const state = this.bound().state();
     if (state.configs !== this.#configs) {
       if (this.#configs === undefined) this.#announced = state.configs.at(-1)?.index;
@@ -401,13 +413,13 @@ export class RaftMode
     if (newest === before || this.isReplayed((log.last + 1) as LogIndex)) return;
     this.#announced = newest;
     if (before === undefined) return;
-    this.bound().tell(membersEvent(this.#membership(), hard.term, this.#deps.clock.wallMs()));
+    this.bound().emit(membersEvent(this.#membership(), hard.term, this.#deps.clock.wallMs()));
   }
 
   protected override onTick(nowMs: number): void {
     this.#writes.retry();
     this.#leaderWrites.tick();
-    this.orders.tick();
+    this.adminCommands.tick();
     this.#reads.retry();
     const { hard, leaderCommit } = this.bound().state();
     this.#commitTimes.record(Math.max(hard.commit, leaderCommit) as LogIndex, nowMs);
@@ -426,7 +438,7 @@ export class RaftMode
     }
     if (message.type === MessageType.forward) return this.#writes.take(message);
     if (message.type === MessageType.verify) return this.verification.handle(message);
-    if (message.type === MessageType.order) return this.orders.response(message);
+    if (message.type === MessageType.order) return this.adminCommands.response(message);
     throw new ReplicationError("INVALID", `unknown Raft message type ${message.type}`);
   }
 }

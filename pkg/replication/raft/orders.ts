@@ -1,14 +1,14 @@
 import { type JsonValue, type NodeId, parseNodeId } from "../../base/index.js";
 import type { Clock } from "../../runtime/index.js";
-import type { Order, SettleOrder } from "../driver/mode.js";
+import type { AdminCommand, SettleAdminCommand } from "../driver/mode.js";
 import {
-  answerOrder,
-  type Outcome,
-  orderAt,
-  orderAtLeader,
+  type AdminResult,
+  callAdminCommand,
+  callLeaderCommand,
+  handleAdminCommand,
   toReplicationError,
 } from "../driver/node-orders.js";
-import type { Question, Refusal } from "../driver/tickets.js";
+import type { CoreRequest, Refusal } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
 import type { PeerMessage } from "../ports/index.js";
 import type { RaftEffect, RaftInput } from "./core/effects.js";
@@ -17,7 +17,7 @@ export interface RaftAdminCommandsDeps {
   readonly self: NodeId;
   leader(): NodeId | null;
   /** Submits a request to the core. */
-  submit(request: Question<RaftInput>, callback: (response: Done | Refusal) => void): void;
+  submit(request: CoreRequest<RaftInput>, callback: (response: Done | Refusal) => void): void;
   /** True while a membership change is in progress. */
   isChanging(): boolean;
   readonly clock: Clock;
@@ -25,26 +25,26 @@ export interface RaftAdminCommandsDeps {
   readonly waitMs: number;
   forward(leader: NodeId, message: PeerMessage, action: string): Promise<PeerMessage>;
   /** Resolves a command that runs outside the core. Returns undefined for other actions. */
-  work(command: Order): (() => Promise<JsonValue>) | undefined;
+  work(command: AdminCommand): (() => Promise<JsonValue>) | undefined;
   /** Answers a query about this node. Returns undefined for other actions. */
   queryLocal(action: string): JsonValue | undefined;
 }
 
 export interface MemberResponse {
   readonly node: NodeId;
-  readonly response: Outcome;
+  readonly response: AdminResult;
 }
 
-type Args = Order["args"];
+type Args = AdminCommand["args"];
 type Done = Omit<Extract<RaftEffect, { kind: "done" }>, "kind">;
 
 interface PendingCommand {
-  readonly request: Question<RaftInput>;
-  readonly settle: SettleOrder;
+  readonly request: CoreRequest<RaftInput>;
+  readonly settle: SettleAdminCommand;
   readonly untilMs: number;
 }
 
-const ACTIONS: Readonly<Record<string, (args: Args) => Question<RaftInput>>> = {
+const ACTIONS: Readonly<Record<string, (args: Args) => CoreRequest<RaftInput>>> = {
   "add member": (args) => ({
     kind: "change_members",
     change: {
@@ -91,25 +91,25 @@ export class RaftAdminCommands {
     this.#deps = deps;
   }
 
-  begin(command: Order, settle: SettleOrder): void {
+  begin(command: AdminCommand, settle: SettleAdminCommand): void {
     const { self, forward } = this.#deps;
     const leader = this.#deps.leader();
     if (leader === null || leader === self) this.#execute(command, settle);
     else {
       const call = (message: PeerMessage) => forward(leader, message, command.action);
-      void orderAtLeader(leader, command, call).then(settle);
+      void callLeaderCommand(leader, command, call).then(settle);
     }
   }
 
   /** Runs the command on `node`. Resolves with the result or the error; never rejects. */
-  at(node: NodeId, command: Order): Promise<Outcome> {
+  at(node: NodeId, command: AdminCommand): Promise<AdminResult> {
     const { self, forward } = this.#deps;
     if (node === self) return new Promise((settle) => this.#execute(command, settle));
-    return orderAt(node, command, (message) => forward(node, message, command.action));
+    return callAdminCommand(node, command, (message) => forward(node, message, command.action));
   }
 
   /** Runs the command on each of `nodes` except this one. */
-  atOthers(nodes: readonly NodeId[], command: Order): Promise<readonly MemberResponse[]> {
+  atOthers(nodes: readonly NodeId[], command: AdminCommand): Promise<readonly MemberResponse[]> {
     const others = nodes.filter((node) => node !== this.#deps.self);
     return Promise.all(
       others.map(async (node) => ({ node, answer: await this.at(node, command) })),
@@ -118,7 +118,7 @@ export class RaftAdminCommands {
 
   /** Handles a command forwarded by another node. */
   response(message: PeerMessage): Promise<PeerMessage> {
-    return answerOrder(message, (command) => this.at(this.#deps.self, command));
+    return handleAdminCommand(message, (command) => this.at(this.#deps.self, command));
   }
 
   #refused(command: PendingCommand, error: ReplicationError): void {
@@ -135,7 +135,7 @@ export class RaftAdminCommands {
     for (const command of waiting) this.#submit(command);
   }
 
-  #execute({ action, args }: Order, settle: SettleOrder): void {
+  #execute({ action, args }: AdminCommand, settle: SettleAdminCommand): void {
     const localResult = this.#deps.queryLocal(action);
     if (localResult !== undefined) {
       settle(localResult);
@@ -151,7 +151,7 @@ export class RaftAdminCommands {
       settle(new ReplicationError("CONFLICT", `mode raft has no "${action}"`));
       return;
     }
-    let request: Question<RaftInput>;
+    let request: CoreRequest<RaftInput>;
     try {
       request = make(args);
     } catch (error) {
@@ -171,7 +171,7 @@ export class RaftAdminCommands {
   }
 }
 
-function toOutcome({ index, term, successor }: Done): Outcome {
+function toOutcome({ index, term, successor }: Done): AdminResult {
   return { index, term, ...(successor === undefined ? {} : { successor }) };
 }
 

@@ -1,5 +1,5 @@
 import type { JsonValue, NodeId } from "../../base/index.js";
-import type { Order } from "../driver/mode.js";
+import type { AdminCommand } from "../driver/mode.js";
 import type { ReplicationError } from "../errors.js";
 import type { Membership } from "./core/membership.js";
 
@@ -7,7 +7,7 @@ export interface AddressAnnouncerDeps {
   readonly self: { readonly id: NodeId; readonly address: string };
   membership(): Membership;
   /** Runs an admin command on `node`. */
-  sendCommand(node: NodeId, sendCommand: Order): Promise<JsonValue | ReplicationError>;
+  sendCommand(node: NodeId, sendCommand: AdminCommand): Promise<JsonValue | ReplicationError>;
 }
 
 const RETRY_MS = 2_000;

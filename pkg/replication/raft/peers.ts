@@ -1,7 +1,7 @@
 import type { NodeId } from "../../base/index.js";
 import type { Clock } from "../../runtime/index.js";
-import { OpenQuestions, TAKEN } from "../driver/open-questions.js";
-import { Unanswered } from "../driver/unanswered.js";
+import { EMPTY_ACK, PendingPeerRequests } from "../driver/open-questions.js";
+import { InFlightBytes } from "../driver/unanswered.js";
 import { ReplicationError } from "../errors.js";
 import type { PeerConnection, PeerMessage, Transport } from "../ports/index.js";
 import type { RaftMessage } from "./messages.js";
@@ -51,8 +51,8 @@ export class RaftPeers {
   readonly #deps: RaftPeersDeps;
   readonly #connections = new Map<NodeId, PeerConnection>();
   readonly #addresses = new Map<NodeId, string>();
-  readonly #pendingRequests: OpenQuestions;
-  readonly #inFlightBytes = new Unanswered();
+  readonly #pendingRequests: PendingPeerRequests;
+  readonly #inFlightBytes = new InFlightBytes();
   /** Connections to removed members, closed after a grace period. */
   #draining: DrainingConnection[] = [];
   #nextAlternateMs: number;
@@ -61,7 +61,7 @@ export class RaftPeers {
   constructor(deps: RaftPeersDeps) {
     this.#deps = deps;
     this.#nextAlternateMs = this.#untilMs();
-    this.#pendingRequests = new OpenQuestions(deps.clock, deps.callTimeoutMs);
+    this.#pendingRequests = new PendingPeerRequests(deps.clock, deps.callTimeoutMs);
   }
 
   async listen(): Promise<void> {
@@ -141,7 +141,7 @@ export class RaftPeers {
 
   /** False while the limit of in-flight entries to the peer is reached. */
   hasRoom(to: NodeId): boolean {
-    return this.#inFlightBytes.hasRoom(to);
+    return this.#inFlightBytes.hasCapacity(to);
   }
 
   send(to: NodeId, body: RaftMessage): void {
@@ -222,8 +222,8 @@ export class RaftPeers {
     const kind = RESPONSE_KIND_OF[body.kind];
     const completed =
       kind === undefined
-        ? Promise.resolve(TAKEN)
-        : this.#pendingRequests.ask(from, kind, lastEntry(body));
+        ? Promise.resolve(EMPTY_ACK)
+        : this.#pendingRequests.add(from, kind, lastEntry(body));
     this.#deps.onMessage(from, body);
     return completed;
   }

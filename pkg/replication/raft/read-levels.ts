@@ -1,5 +1,5 @@
 import type { JsonValue, NodeId, Position } from "../../base/index.js";
-import type { Order, SettleRead } from "../driver/mode.js";
+import type { AdminCommand, SettleRead } from "../driver/mode.js";
 import { ReplicationError } from "../errors.js";
 import type { ReadLevel } from "../replicator.js";
 import type { Membership } from "./core/membership.js";
@@ -16,7 +16,7 @@ export interface ReadLevelsDeps {
   quarantine(): ReplicationError | undefined;
   /** This node's applied position. */
   position(): Position;
-  sendCommand(node: NodeId, sendCommand: Order): Promise<JsonValue | ReplicationError>;
+  sendCommand(node: NodeId, sendCommand: AdminCommand): Promise<JsonValue | ReplicationError>;
 }
 
 /** Dispatches each read according to its consistency level. */

@@ -1,6 +1,6 @@
 import type { JsonValue, NodeId } from "../../base/index.js";
 import { FrontEnds } from "../driver/front-ends.js";
-import type { Order } from "../driver/mode.js";
+import type { AdminCommand } from "../driver/mode.js";
 import type { ReplicationError } from "../errors.js";
 import type { PeerMessage } from "../ports/index.js";
 import type { Health } from "../replicator.js";
@@ -13,7 +13,7 @@ export interface MemberDirectoryDeps {
   health(): Health;
   call(to: NodeId, message: PeerMessage): Promise<PeerMessage>;
   /** Runs an admin command on `node`. */
-  sendCommand(node: NodeId, sendCommand: Order): Promise<JsonValue | ReplicationError>;
+  sendCommand(node: NodeId, sendCommand: AdminCommand): Promise<JsonValue | ReplicationError>;
 }
 
 /** Exchanges member information that is not in the log: addresses, front ends and health. */
@@ -40,7 +40,7 @@ export class MemberDirectory {
   }
 
   /** Collects the front-end addresses of all members. */
-  frontEnds(own: Order["args"]): Promise<JsonValue> {
+  frontEnds(own: AdminCommand["args"]): Promise<JsonValue> {
     return this.#frontEnds.collect(own);
   }
 

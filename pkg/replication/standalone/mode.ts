@@ -1,6 +1,13 @@
 import { type LogIndex, type NodeId, type Position, unreachable } from "../../base/index.js";
-import { ACCOUNTS, toAccounts } from "../accounts.js";
-import type { Mode, ModeHealth, ModeHost, Order, SettleOrder, SettleRead } from "../driver/mode.js";
+import { CLUSTER_DIAGNOSTICS_ACTION, toClusterDiagnostics } from "../accounts.js";
+import type {
+  AdminCommand,
+  Mode,
+  ModeHealth,
+  ModeHost,
+  SettleAdminCommand,
+  SettleRead,
+} from "../driver/mode.js";
 import type { Write } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
 import type { FormatInfo, LogStore } from "../ports/index.js";
@@ -73,11 +80,11 @@ export class StandaloneMode implements Mode<StandaloneState, StandaloneInput, ne
     if (this.#host !== undefined) settle(this.#host.applied());
   }
 
-  order({ action, args }: Order, settle: SettleOrder): void {
-    if (action === ACCOUNTS && this.#host !== undefined) {
-      const { health, pace } = this.#host;
+  order({ action, args }: AdminCommand, settle: SettleAdminCommand): void {
+    if (action === CLUSTER_DIAGNOSTICS_ACTION && this.#host !== undefined) {
+      const { health, latencyHistory: pace } = this.#host;
       const account = { health: health(), failovers: [], pace: pace() };
-      settle(toAccounts(account.health.nodeId, account, []));
+      settle(toClusterDiagnostics(account.health.nodeId, account, []));
       return;
     }
     const work = this.#upgrade.work(action, args);
@@ -98,7 +105,7 @@ export class StandaloneMode implements Mode<StandaloneState, StandaloneInput, ne
     return { address: null, leaderAddr: null, peers: [], lagMs: 0 };
   }
 
-  async beforeCut(upTo: LogIndex): Promise<LogIndex> {
+  async beforeCompaction(upTo: LogIndex): Promise<LogIndex> {
     return upTo;
   }
 

@@ -30,7 +30,7 @@ async function setup(
       level = decodeLevel(write.payload)?.level ?? 0;
       const result = { index: 1, replayed: false, ok: true, value: null } as never;
       void cache.refresh().then(() => {
-        write.onAnswer({ result, term: 1, durability: "quorum" });
+        write.onResult({ result, term: 1, durability: "quorum" });
       });
     },
   });

@@ -1,6 +1,6 @@
 import type { JsonValue, NodeId } from "../../base/index.js";
-import type { Order } from "../driver/mode.js";
-import type { Answer, Write } from "../driver/tickets.js";
+import type { AdminCommand } from "../driver/mode.js";
+import type { Write, WriteResult } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
 import { encodeLevel, FIRST_FORMAT, type FormatInfo, toFormat } from "../ports/index.js";
 import type { FormatLevelCache } from "./level-in-force.js";
@@ -24,7 +24,7 @@ export interface UpgradeDeps {
   /** Undefined if the state machine has no format levels. */
   readonly level: Pick<FormatLevelCache, "facts"> | undefined;
   /** Runs an admin command on every other member and collects the responses. */
-  others(command: Order): Promise<readonly MemberResponse[]>;
+  others(command: AdminCommand): Promise<readonly MemberResponse[]>;
   readonly neighbours?: LinkedClusters | undefined;
   append(write: Write): void;
 }
@@ -70,7 +70,7 @@ export class Upgrade {
   }
 
   /** Resolves an upgrade command on the leader. Returns undefined for other actions. */
-  work(action: string, args?: Order["args"]): (() => Promise<JsonValue>) | undefined {
+  work(action: string, args?: AdminCommand["args"]): (() => Promise<JsonValue>) | undefined {
     return this.begin(action, undefined, args);
   }
 
@@ -84,7 +84,7 @@ export class Upgrade {
   begin(
     action: string,
     toLeader: (() => Promise<JsonValue>) | undefined,
-    args: Order["args"] = {},
+    args: AdminCommand["args"] = {},
   ): (() => Promise<JsonValue>) | undefined {
     const format = this.#deps.level?.facts;
     if (action === "upgrade status" && args.brief === true && format !== undefined) {
@@ -134,8 +134,8 @@ export class Upgrade {
 
   /** UP-1: appends the entry from which all nodes apply at the new level. */
   async raise(level: number): Promise<void> {
-    const answer = await new Promise<Answer>((onAnswer) =>
-      this.#deps.append({ kind: "level", payload: encodeLevel(level), onAnswer }),
+    const answer = await new Promise<WriteResult>((onAnswer) =>
+      this.#deps.append({ kind: "level", payload: encodeLevel(level), onResult: onAnswer }),
     );
     if ("refused" in answer) throw answer.refused;
   }

@@ -5,7 +5,7 @@ import { deferred, type LogIndex, NO_POSITION, type Term } from "../../base/inde
 import { noMetrics, silentLogger } from "../../runtime/index.js";
 import { createMemoryStorage } from "../../storage/index.js";
 import { openSegmentedLog } from "../../wal/index.js";
-import { Driver, type TicketAnswer } from "../driver/driver.js";
+import { Driver, type TicketResult } from "../driver/driver.js";
 import type { Core, CoreView } from "../driver/effects.js";
 import { DEFAULT_LIMITS } from "../limits.js";
 import type { Entry } from "../ports/index.js";
@@ -55,7 +55,7 @@ test("VF-1 pauses apply until a marker is handled, and answers its proposer", as
   const storage = createMemoryStorage();
   const standing = deferred();
   const markers: Entry[] = [];
-  const answers: TicketAnswer[] = [];
+  const answers: TicketResult[] = [];
   const driver = new Driver(
     core,
     {

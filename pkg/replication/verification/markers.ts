@@ -1,6 +1,6 @@
 import { type Deferred, deferred, type LogIndex, type NodeId } from "../../base/index.js";
 import type { Clock, Timers } from "../../runtime/index.js";
-import type { Answer, Write } from "../driver/tickets.js";
+import type { Write, WriteResult } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
 import { VERIFY_LIMITS } from "./core/limits.js";
 import type { Marker } from "./core/messages.js";
@@ -38,7 +38,7 @@ export class Markers {
     const id = `${self}-${clock.wallMs()}-${this.#last}`;
     const marked = deferred<LogIndex>();
     this.#open.set(id, marked);
-    const onAnswer = (answer: Answer) => {
+    const onAnswer = (answer: WriteResult) => {
       if ("refused" in answer) marked.reject(answer.refused);
     };
     const giveUp = timers.after(VERIFY_LIMITS.reachMsMax, () =>
@@ -46,7 +46,7 @@ export class Markers {
     );
     const marker = { id, ...request } as Marker;
     try {
-      this.#deps.append({ kind: "marker", payload: encodeMarker(marker), onAnswer });
+      this.#deps.append({ kind: "marker", payload: encodeMarker(marker), onResult: onAnswer });
       return await marked.promise;
     } finally {
       giveUp();

@@ -7,8 +7,11 @@ import {
   toResponse,
   type WitnessRequest,
 } from "../../../pkg/replication/arbiter/witness/messages.js";
-import { answerOrder, orderAt } from "../../../pkg/replication/driver/node-orders.js";
-import { TAKEN } from "../../../pkg/replication/driver/open-questions.js";
+import {
+  callAdminCommand,
+  handleAdminCommand,
+} from "../../../pkg/replication/driver/node-orders.js";
+import { EMPTY_ACK } from "../../../pkg/replication/driver/open-questions.js";
 import { ReplicationError } from "../../../pkg/replication/errors.js";
 import {
   decodeForwardResponse,
@@ -430,7 +433,7 @@ it("witness messages keep their bytes", () => {
 
 it("admin commands and control messages keep their bytes", async () => {
   const frames: Cases = {
-    acknowledgement: frameBody(TAKEN),
+    acknowledgement: frameBody(EMPTY_ACK),
     "standby hello": frameBody(helloMessage(HA_SENDER, 9)),
   };
   const outcomes = {
@@ -438,8 +441,8 @@ it("admin commands and control messages keep their bytes", async () => {
     error: new ReplicationError("INVALID", "why", { field: "f" }),
   };
   for (const [name, outcome] of Object.entries(outcomes)) {
-    await orderAt("n2", { action: "act", args: { b: 2 } }, async (request) => {
-      const response = await answerOrder(request, async () => outcome);
+    await callAdminCommand("n2", { action: "act", args: { b: 2 } }, async (request) => {
+      const response = await handleAdminCommand(request, async () => outcome);
       frames["admin command"] = frameBody(request);
       frames[`admin ${name}`] = frameBody(response);
       return response;

@@ -3,7 +3,7 @@ import { type SimKind, type SimProcess, TICK } from "./sim-process.js";
 import type { SharedFault } from "./swarm.js";
 import { Violation } from "./violation.js";
 
-interface Asked<Kind extends string> {
+interface ClientRequest<Kind extends string> {
   readonly kind: Kind;
   readonly node: SimProcess<never>["id"];
   readonly payload: Uint8Array | null;
@@ -11,7 +11,10 @@ interface Asked<Kind extends string> {
 
 /** The operations that a run needs from its simulation, in addition to `CoreWorld`. */
 interface RunWorld<Node, Kind extends string> {
-  readonly checker: { readonly answers: number; open(ticket: number, one: Asked<Kind>): void };
+  readonly checker: {
+    readonly answers: number;
+    open(ticket: number, one: ClientRequest<Kind>): void;
+  };
   compact(node: Node): void;
   wipe(node: Node): void;
 }
@@ -20,9 +23,9 @@ interface RunWorld<Node, Kind extends string> {
 export abstract class CoreRun<
   K extends SimKind,
   Node extends SimProcess<K>,
-  World extends CoreWorld<K, Node> & RunWorld<Node, Ask>,
+  World extends CoreWorld<K, Node> & RunWorld<Node, RequestKind>,
   Fault extends string,
-  Ask extends string,
+  RequestKind extends string,
 > {
   #ticket = 0;
 
@@ -35,13 +38,13 @@ export abstract class CoreRun<
 
   protected abstract client(): void;
   protected abstract writeTo(node: Node): void;
-  protected abstract trouble(fault: Fault, node: Node): void;
+  protected abstract injectFault(fault: Fault, node: Node): void;
   protected abstract heal(): void;
 
   /**
    * Runs for `steps` core steps. Faults start after a delay, so that a leader can be elected first.
    */
-  protected run(steps: number, troubleAfter: number): void {
+  protected run(steps: number, faultsAfter: number): void {
     const { world } = this;
     let live = true;
     const client = () => {
@@ -51,12 +54,12 @@ export abstract class CoreRun<
     };
     const trouble = () => {
       if (!live) return;
-      if (this.faults.length > 0) this.#trouble(world.random.pick(this.faults));
+      if (this.faults.length > 0) this.#injectShared(world.random.pick(this.faults));
       world.after(world.random.between(50, 800), trouble);
     };
     client();
     this.begin(() => live);
-    world.after(troubleAfter, trouble);
+    world.after(faultsAfter, trouble);
     while (world.steps < steps && world.turn()) {}
     live = false;
   }
@@ -65,7 +68,7 @@ export abstract class CoreRun<
   protected begin(_isLive: () => boolean): void {}
 
   /** Picks a running node, usually one that believes it is the leader, stale or not. */
-  protected someone(): Node | undefined {
+  protected pickNode(): Node | undefined {
     const { world } = this;
     const up = [...world.nodes.values()].filter((node) => node.up);
     const leaders = up.filter((node) => node.state.lead !== null);
@@ -74,30 +77,30 @@ export abstract class CoreRun<
   }
 
   /** Registers a client request with the checker and returns its ticket. */
-  protected ask(node: Node, kind: Ask, payload: Uint8Array | null): number {
+  protected openTicket(node: Node, kind: RequestKind, payload: Uint8Array | null): number {
     this.#ticket += 1;
     this.world.checker.open(this.#ticket, { kind, node: node.id, payload });
     return this.#ticket;
   }
 
-  #trouble(fault: Fault | SharedFault): void {
+  #injectShared(fault: Fault | SharedFault): void {
     const { world } = this;
     const { random } = world;
     const nodes = [...world.nodes.values()];
     const node = random.pick(nodes);
     const end = world.now + random.between(100, 4 * this.patience);
-    if (fault === "crash") world.crash(random.chance(1, 2) ? (this.someone() ?? node) : node);
+    if (fault === "crash") world.crash(random.chance(1, 2) ? (this.pickNode() ?? node) : node);
     else if (fault === "restart") for (const one of nodes) world.boot(one);
     else if (fault === "cut") this.#cut();
     else if (fault === "heal") this.heal();
-    else if (fault === "pause") (this.someone() ?? node).pausedUntil = end;
+    else if (fault === "pause") (this.pickNode() ?? node).pausedUntil = end;
     else if (fault === "slow_disk") node.slowUntil = end;
     else if (fault === "compact") world.compact(node);
     else if (fault === "flush")
       node.appliedDurable = random.between(node.appliedDurable, node.applied);
     else if (fault === "log_full") this.#full(node, "logFull");
     else if (fault === "storage_full") this.#full(node, "storageFull");
-    else this.trouble(fault as Fault, node);
+    else this.injectFault(fault as Fault, node);
   }
 
   #cut(): void {
@@ -150,7 +153,7 @@ export abstract class CoreRun<
   }
 
   /** Sends writes to the serving leader until one is acknowledged. */
-  protected untilAnswered(limit: () => number): void {
+  protected untilAcknowledged(limit: () => number): void {
     const { world } = this;
     const { answers } = world.checker;
     const client = () => {

@@ -56,7 +56,7 @@ export abstract class CoreWorld<K extends SimKind, Node extends SimProcess<K>> {
   protected abstract carryOut(node: Node, effect: K["effect"]): void;
   protected abstract toMessage(effect: SendEntries, entries: readonly Entry[]): K["message"];
   /** Delivers the `sent` input that results from `send_entries`. */
-  protected abstract tellSent(node: Node, input: InputOf<K>): void;
+  protected abstract reportSent(node: Node, input: InputOf<K>): void;
   /** `node.applied` advanced from `before`. */
   protected abstract onApplied(node: Node, before: number): void;
 
@@ -79,14 +79,14 @@ export abstract class CoreWorld<K extends SimKind, Node extends SimProcess<K>> {
 
   /** Runs `run` after `delay` unless the process has died. A paused process runs it on resuming. */
   later(node: Node, delay: number, run: () => void): void {
-    const { life } = node;
-    this.after(delay, () => this.whenAwake(node, life, run));
+    const { incarnation } = node;
+    this.after(delay, () => this.whenAwake(node, incarnation, run));
   }
 
-  protected whenAwake(node: Node, life: number, run: () => void): void {
-    if (node.life !== life || !node.up) return;
+  protected whenAwake(node: Node, incarnation: number, run: () => void): void {
+    if (node.incarnation !== incarnation || !node.up) return;
     if (node.pausedUntil <= this.now) run();
-    else this.after(node.pausedUntil - this.now, () => this.whenAwake(node, life, run));
+    else this.after(node.pausedUntil - this.now, () => this.whenAwake(node, incarnation, run));
   }
 
   boot(node: Node): void {
@@ -103,7 +103,7 @@ export abstract class CoreWorld<K extends SimKind, Node extends SimProcess<K>> {
   protected onBoot(_: Node): void {}
 
   #tick(node: Node): void {
-    this.noticeGap(node);
+    this.detectStall(node);
     node.lastTickAt = this.now;
     this.input(node, { kind: "tick" });
     this.onTick(node);
@@ -113,7 +113,7 @@ export abstract class CoreWorld<K extends SimKind, Node extends SimProcess<K>> {
   protected onTick(_: Node): void {}
 
   /** Reports a stall before any other input, as the real driver does. */
-  protected noticeGap(node: Node): void {
+  protected detectStall(node: Node): void {
     if (this.now - node.lastTickAt <= DRIVER_STALL) return;
     node.lastTickAt = this.now;
     this.input(node, { kind: "stalled" });
@@ -130,8 +130,8 @@ export abstract class CoreWorld<K extends SimKind, Node extends SimProcess<K>> {
 
   /** Delivers an external input once the process is awake. */
   external(node: Node, input: InputOf<K>): void {
-    this.whenAwake(node, node.life, () => {
-      this.noticeGap(node);
+    this.whenAwake(node, node.incarnation, () => {
+      this.detectStall(node);
       this.input(node, input);
     });
   }
@@ -259,13 +259,13 @@ export abstract class CoreWorld<K extends SimKind, Node extends SimProcess<K>> {
         if (stuck || this.cuts.has(`${from}>${to}`)) return;
         const target = this.node(to);
         if (target.up) this.external(target, { kind: "message", from, body });
-        else this.onNobodyThere(node, to);
+        else this.onHostDown(node, to);
       });
     }
   }
 
   /** Called when a message reaches a host whose process is down. */
-  protected onNobodyThere(_from: Node, _to: NodeId): void {}
+  protected onHostDown(_from: Node, _to: NodeId): void {}
 
   #sendEntries(node: Node, effect: SendEntries): void {
     const { to, term, from } = effect;
@@ -282,7 +282,7 @@ export abstract class CoreWorld<K extends SimKind, Node extends SimProcess<K>> {
     }
     const upTo = (from + entries.length - 1) as LogIndex;
     if (!compacted) this.#send(node, to, this.toMessage(effect, entries));
-    this.tellSent(node, { kind: "sent", to, term, upTo, bytes, compacted });
+    this.reportSent(node, { kind: "sent", to, term, upTo, bytes, compacted });
   }
 
   /** Installs a snapshot at `position` in the state machine and both log images. */
@@ -295,7 +295,7 @@ export abstract class CoreWorld<K extends SimKind, Node extends SimProcess<K>> {
   }
 
   /** Compacts the log of a running node up to `upTo`. */
-  protected cutUpTo(node: Node, upTo: number): void {
+  protected compactUpTo(node: Node, upTo: number): void {
     if (upTo <= node.live.base.index) return;
     this.flushPending(node, Number.POSITIVE_INFINITY);
     node.live.compact(upTo);

@@ -32,8 +32,8 @@ export class LogImage {
       this.entries.length = Math.max(0, op.truncateFrom - this.base.index - 1);
     }
     if (op.hard !== undefined) this.hard = op.hard;
-    const news = op.entries.filter((entry) => entry.index > this.base.index);
-    this.entries.push(...news.slice(0, entriesMax));
+    const newEntries = op.entries.filter((entry) => entry.index > this.base.index);
+    this.entries.push(...newEntries.slice(0, entriesMax));
   }
 
   compact(upTo: number): void {

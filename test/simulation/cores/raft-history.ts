@@ -23,12 +23,12 @@ export class RaftHistory {
   readonly committed: Committed[] = [];
   readonly #leaders = new Map<number, string>();
   readonly #votes = new Map<string, NodeId>();
-  readonly #broken: (text: string) => void;
+  readonly #onViolation: (text: string) => void;
   #members: Membership | undefined;
 
   /** @param onViolation - called for every violation; may throw */
-  constructor(broken: (text: string) => void) {
-    this.#broken = broken;
+  constructor(onViolation: (text: string) => void) {
+    this.#onViolation = onViolation;
   }
 
   /** The candidate that this disk voted for in `term`. */
@@ -41,10 +41,10 @@ export class RaftHistory {
     const isDurable =
       hard !== undefined &&
       (hard.term > term || (hard.term === term && hard.votedFor === candidate));
-    if (!isDurable) this.#broken(`${id} votes in term ${term} before the vote is durable`);
+    if (!isDurable) this.#onViolation(`${id} votes in term ${term} before the vote is durable`);
     const known = this.voteOf(diskId, term);
     if (known !== undefined && known !== candidate) {
-      this.#broken(`${id} votes for ${known} and ${candidate} in term ${term}`);
+      this.#onViolation(`${id} votes for ${known} and ${candidate} in term ${term}`);
     }
     this.#votes.set(`${diskId}@${term}`, candidate);
   }
@@ -54,21 +54,21 @@ export class RaftHistory {
    * @param leader - the node and its incarnation
    * @param holds - whether the entry is in its log or was compacted
    */
-  onLeader(who: string, term: number, holds: (entry: Entry) => boolean): void {
+  onLeader(leader: string, term: number, holds: (entry: Entry) => boolean): void {
     const other = this.#leaders.get(term);
-    if (other !== undefined && other !== who) {
-      this.#broken(`${other} and ${who} both lead term ${term}`);
+    if (other !== undefined && other !== leader) {
+      this.#onViolation(`${other} and ${leader} both lead term ${term}`);
     }
-    this.#leaders.set(term, who);
+    this.#leaders.set(term, leader);
     const newest = this.committed.findLast(({ knownIn }) => knownIn < term);
     if (newest === undefined || holds(newest.entry)) return;
-    this.#broken(`${who} leads term ${term} without committed entry ${newest.entry.index}`);
+    this.#onViolation(`${leader} leads term ${term} without committed entry ${newest.entry.index}`);
   }
 
   /** Records the first commit of an entry, by a node in term `knownIn`. */
   commit(entry: Entry, knownIn: number): void {
     if (entry.index !== this.committed.length + 1) {
-      this.#broken(`commit skips to ${entry.index}`);
+      this.#onViolation(`commit skips to ${entry.index}`);
     }
     this.committed.push({ entry, knownIn });
     if (entry.kind === "config") this.#onMembers(entry);
@@ -79,7 +79,7 @@ export class RaftHistory {
     const next = decodeMembership(entry.payload);
     const now = this.#members;
     if (next === undefined) {
-      this.#broken(`membership ${entry.index} cannot be decoded`);
+      this.#onViolation(`membership ${entry.index} cannot be decoded`);
       return;
     }
     this.#members = next;
@@ -87,6 +87,6 @@ export class RaftHistory {
     const ids = (list: readonly { id: NodeId }[]) => list.map((one) => one.id).join();
     const joins = ids(next.outgoing) === ids(now.voters) && now.outgoing.length === 0;
     const same = ids(next.voters) === ids(now.voters) && next.outgoing.length === 0;
-    if (!same && !joins) this.#broken(`membership jumps at ${entry.index}`);
+    if (!same && !joins) this.#onViolation(`membership jumps at ${entry.index}`);
   }
 }

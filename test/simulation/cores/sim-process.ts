@@ -61,7 +61,7 @@ export abstract class SimProcess<K extends SimKind> {
   applied = 0;
   appliedDurable = 0;
   up = false;
-  life = 0;
+  incarnation = 0;
   wipes = 0;
   pausedUntil = 0;
   lastTickAt = 0;
@@ -99,7 +99,7 @@ export abstract class SimProcess<K extends SimKind> {
    */
   crash(random: SeededRandom): void {
     this.up = false;
-    this.life += 1;
+    this.incarnation += 1;
     const survive = random.below(this.pending.length + 1);
     for (let at = 0; at < survive; at += 1) this.durable.take(this.pending[at] as Persist);
     const torn = this.pending[survive];

@@ -28,9 +28,9 @@ export interface WorldSwarm {
   readonly clientGapMax: number;
 }
 
-type Surroundings = Omit<WorldSwarm, "seed" | "inflightMessagesMax" | "clientGapMax">;
+type Environment = Omit<WorldSwarm, "seed" | "inflightMessagesMax" | "clientGapMax">;
 
-export function drawSurroundings(random: SeededRandom, spikesMax: readonly number[]): Surroundings {
+export function randomEnvironment(random: SeededRandom, spikesMax: readonly number[]): Environment {
   return {
     loss: random.pick<Ratio>([
       [0, 1],
@@ -80,7 +80,7 @@ export function mixFaults<Fault extends string>(
 }
 
 /** Repeats each fault by its weight, for weighted random picks. */
-export function drawnByWeight<Fault extends string>(
+export function expandByWeight<Fault extends string>(
   weights: Readonly<Record<Fault, number>>,
 ): readonly Fault[] {
   return (Object.keys(weights) as Fault[]).flatMap((fault) =>

@@ -161,7 +161,7 @@ export class Checker {
   #onPrimary(node: SimNode, before: HaState, after: HaState): void {
     const epoch = after.hard.term;
     const known = this.#primaries.get(epoch);
-    const key = `${node.id}/${node.life}`;
+    const key = `${node.id}/${node.incarnation}`;
     if (known !== undefined && known !== key)
       throw new Violation(`${known} and ${key} both lead ${epoch}`);
     this.#primaries.set(epoch, key);

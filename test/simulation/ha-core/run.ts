@@ -1,7 +1,7 @@
 import { RULES, type Rules } from "../../../pkg/replication/ha-standby/core/index.js";
 import { CoreRun } from "../cores/core-run.js";
 import { TICK } from "../cores/sim-process.js";
-import { drawnByWeight, type SharedFault } from "../cores/swarm.js";
+import { expandByWeight, type SharedFault } from "../cores/swarm.js";
 import { Violation } from "../cores/violation.js";
 import type { HaKind, SimNode } from "./sim-node.js";
 import { type Fault, type Swarm, swarmOf } from "./swarm.js";
@@ -53,7 +53,7 @@ class Run extends CoreRun<HaKind, SimNode, World, OwnFault, "write" | "read" | "
   #write = 0;
 
   constructor(swarm: Swarm, rules: Rules) {
-    super(new World(swarm, rules), drawnByWeight(swarm.faults), FAILOVER);
+    super(new World(swarm, rules), expandByWeight(swarm.faults), FAILOVER);
   }
 
   chaos(steps: number): void {
@@ -130,10 +130,10 @@ class Run extends CoreRun<HaKind, SimNode, World, OwnFault, "write" | "read" | "
 
   protected override client(): void {
     const { world } = this;
-    const node = this.someone();
+    const node = this.pickNode();
     if (node === undefined || node.state.phase === "starting") return;
     if (world.random.chance(3, 4)) this.writeTo(node);
-    else world.external(node, { kind: "read", ticket: this.ask(node, "read", null) });
+    else world.external(node, { kind: "read", ticket: this.openTicket(node, "read", null) });
   }
 
   protected override writeTo(node: SimNode): void {
@@ -145,7 +145,7 @@ class Run extends CoreRun<HaKind, SimNode, World, OwnFault, "write" | "read" | "
       payload[2] = this.#write >>> 16;
       const wants = world.random.chance(...world.swarm.wants);
       return {
-        ticket: this.ask(node, "write", payload),
+        ticket: this.openTicket(node, "write", payload),
         payload,
         ...(wants ? { durability: world.random.pick(["received", "persisted"] as const) } : {}),
       };
@@ -153,7 +153,7 @@ class Run extends CoreRun<HaKind, SimNode, World, OwnFault, "write" | "read" | "
     world.external(node, { kind: "propose", proposals });
   }
 
-  protected override trouble(fault: OwnFault, node: SimNode): void {
+  protected override injectFault(fault: OwnFault, node: SimNode): void {
     const { world } = this;
     if (fault === "arbiter_cut") this.#cutArbiter();
     else if (fault === "arbiter_restart") world.arbiter.restart();
@@ -178,17 +178,17 @@ class Run extends CoreRun<HaKind, SimNode, World, OwnFault, "write" | "read" | "
 
   #promote(node: SimNode, force: boolean, othersStopped: boolean): void {
     if (!node.up || node.state.phase !== "ready") return;
-    const ticket = this.ask(node, "order", null);
+    const ticket = this.openTicket(node, "order", null);
     this.world.external(node, { kind: "promote", ticket, force, othersStopped });
   }
 
   #switchover(): void {
     const { world } = this;
-    const primary = this.someone();
+    const primary = this.pickNode();
     if (primary === undefined || primary.state.phase !== "ready") return;
     const target = world.random.chance(1, 2) ? null : world.random.pick(world.ids);
     if (target === primary.id) return;
-    const ticket = this.ask(primary, "order", null);
+    const ticket = this.openTicket(primary, "order", null);
     world.external(primary, { kind: "switchover", ticket, target });
   }
 
@@ -202,10 +202,11 @@ class Run extends CoreRun<HaKind, SimNode, World, OwnFault, "write" | "read" | "
     if (!node.up || node.pausedUntil > world.now || node.state.phase !== "ready") return;
     for (const other of world.nodes.values()) if (other !== node) world.crash(other);
     world.noBootUntil = world.now + 40 * TICK;
-    const { life: incarnation } = node;
+    const { incarnation } = node;
     this.#promote(node, true, true);
     world.after(40 * TICK - 1, () => {
-      if (node.life === incarnation && node.state.claim?.othersStopped === true) world.crash(node);
+      if (node.incarnation === incarnation && node.state.claim?.othersStopped === true)
+        world.crash(node);
       if (world.calm) world.boot(node);
     });
   }
@@ -221,10 +222,10 @@ class Run extends CoreRun<HaKind, SimNode, World, OwnFault, "write" | "read" | "
   #stop(node: SimNode): void {
     const { world } = this;
     if (!node.up) return;
-    const { life: incarnation } = node;
+    const { incarnation } = node;
     world.external(node, { kind: "stop" });
     world.after(world.random.between(100, 2500), () => {
-      if (node.life === incarnation) world.crash(node);
+      if (node.incarnation === incarnation) world.crash(node);
       if (world.calm) world.boot(node);
     });
   }
@@ -264,7 +265,7 @@ class Run extends CoreRun<HaKind, SimNode, World, OwnFault, "write" | "read" | "
     this.#operate();
     this.until("a primary that serves", 60 * FAILOVER, () => world.serving() !== undefined);
     const time = () => 20 * FAILOVER + this.#entries() * UNITS_PER_ENTRY;
-    this.untilAnswered(time);
+    this.untilAcknowledged(time);
     this.until("equal nodes and no pending request", time(), () => this.#hasConverged());
     world.checker.checkEnd(world.leader() as SimNode);
   }

@@ -1,6 +1,6 @@
 import type { HaOptions } from "../../../pkg/replication/ha-standby/core/index.js";
 import { type Ratio, type SeededRandom, seededRandom } from "../../support/index.js";
-import { drawSurroundings, mixFaults, type WorldSwarm } from "../cores/swarm.js";
+import { mixFaults, randomEnvironment, type WorldSwarm } from "../cores/swarm.js";
 
 /**
  * The parameters of one run, derived from its seed (swarm testing). Times are in units; one tick is
@@ -89,7 +89,7 @@ export function swarmOf(seed: number): Swarm {
       [1, 5],
     ]),
     clientGapMax: random.pick([60, 60, 300]),
-    ...drawSurroundings(random, [300, 1500, 6000]),
+    ...randomEnvironment(random, [300, 1500, 6000]),
     inflightMessagesMax: random.pick([2, 16, 64]),
     inSyncLagMax: random.pick([4, 40, 1000]),
     arbiterLoss: random.pick<Ratio>([

@@ -93,7 +93,7 @@ export class World extends CoreWorld<HaKind, SimNode> {
   /** A process checks for a stall before it handles any input. */
   protected override whenAwake(node: SimNode, incarnation: number, run: () => void): void {
     super.whenAwake(node, incarnation, () => {
-      this.noticeGap(node);
+      this.detectStall(node);
       run();
     });
   }
@@ -126,13 +126,13 @@ export class World extends CoreWorld<HaKind, SimNode> {
   }
 
   /** Puts the `sent` input at the front of the node's queue. */
-  protected override tellSent(node: SimNode, input: HaInput): void {
+  protected override reportSent(node: SimNode, input: HaInput): void {
     node.queue.unshift(input);
   }
 
   protected override readonly toMessage = toWalBatch;
 
-  protected override onNobodyThere(from: SimNode, to: NodeId): void {
+  protected override onHostDown(from: SimNode, to: NodeId): void {
     if (this.cuts.has(`${to}>${from.id}`) || !this.random.chance(1, 2) || !from.up) return;
     this.external(from, { kind: "gone", peer: to });
   }
@@ -172,7 +172,7 @@ export class World extends CoreWorld<HaKind, SimNode> {
     const answer = (outcome: Extract<HaInput, { kind: "arbiter" }>["answer"]) => {
       this.external(node, { kind: "arbiter", id, answer: outcome });
     };
-    const { life: incarnation } = node;
+    const { incarnation } = node;
     const [often] = swarm.recordStray;
     if (request.op === "record" && often > 0 && !this.calm && random.chance(...swarm.recordStray)) {
       this.after(random.below(40 * TICK), () => void this.arbiter.handle(node.id, request));
@@ -185,7 +185,7 @@ export class World extends CoreWorld<HaKind, SimNode> {
       if (ordered && outcome?.ok === true) this.arbiter.forced = true;
       const back = arrived && !lost() ? outcome : null;
       this.after(delay(), () => {
-        if (node.life === incarnation) answer(back);
+        if (node.incarnation === incarnation) answer(back);
       });
     });
   }
@@ -215,13 +215,13 @@ export class World extends CoreWorld<HaKind, SimNode> {
   }
 
   #fullSync(node: SimNode, { from, epoch }: Of<"full_sync">): void {
-    const { life: incarnation } = node;
+    const { incarnation } = node;
     this.after(this.random.between(50, 600), () => {
       const source = this.node(from);
       const cut = this.cuts.has(`${from}>${node.id}`) || this.cuts.has(`${node.id}>${from}`);
       const leads = source.up && source.state.lead !== null && source.state.hard.term === epoch;
       const fails = cut || !leads || (!this.calm && this.random.chance(1, 5));
-      if (node.life !== incarnation) return;
+      if (node.incarnation !== incarnation) return;
       if (fails) {
         this.external(node, { kind: "copy_failed", from, epoch });
         return;
@@ -247,6 +247,6 @@ export class World extends CoreWorld<HaKind, SimNode> {
     const { retainFrom } = node.core.view(node.state);
     const { index: last } = node.durable.last;
     const kept = Math.max(retainFrom, last - this.swarm.retainedMax);
-    this.cutUpTo(node, Math.min(node.appliedDurable, kept, last));
+    this.compactUpTo(node, Math.min(node.appliedDurable, kept, last));
   }
 }

@@ -31,18 +31,19 @@ export class Checker {
   readonly #refused = new Set<Uint8Array>();
   readonly #hard = new Map<string, { term: number; commit: number; votedFor: NodeId | null }>();
   /** Wiped disks, kept to prove that an entry was durable when it was committed. */
-  readonly graveyard = new Map<string, RaftImage>();
+  readonly wipedDisks = new Map<string, RaftImage>();
   ackedMax = 0;
   answers = 0;
   reads = 0;
 
-  open(ticket: number, one: Omit<Ticket, "floor">): void {
-    this.#tickets.set(ticket, { ...one, floor: this.ackedMax });
+  open(ticket: number, request: Omit<Ticket, "floor">): void {
+    this.#tickets.set(ticket, { ...request, floor: this.ackedMax });
   }
 
   /** Drops the pending requests of a crashed process. */
   forget(node: NodeId): void {
-    for (const [ticket, one] of this.#tickets) if (one.node === node) this.#tickets.delete(ticket);
+    for (const [ticket, request] of this.#tickets)
+      if (request.node === node) this.#tickets.delete(ticket);
   }
 
   /** Number of pending requests on current members. */
@@ -57,7 +58,7 @@ export class Checker {
     if (after.lost) throw new Violation(`${node.id} reports a lost log, but its disk lost nothing`);
     if (after.role === "leader" && before.role !== "leader") {
       this.#checkElection(node, before, nodes);
-      this.#history.onLeader(`${node.id}/${node.life}`, after.hard.term, ({ index, term }) =>
+      this.#history.onLeader(`${node.id}/${node.incarnation}`, after.hard.term, ({ index, term }) =>
         node.live.covers(index, term),
       );
     }
@@ -146,7 +147,7 @@ export class Checker {
     const durable = hasQuorum(membership, (member) => {
       const node = nodes.get(member.id);
       const image =
-        node?.disk === member.disk ? node?.durable : this.graveyard.get(member.disk ?? "");
+        node?.disk === member.disk ? node?.durable : this.wipedDisks.get(member.disk ?? "");
       return image?.covers(index, entry.term) === true;
     });
     if (!durable) throw new Violation(`entry ${index} is committed but not durable on a quorum`);
@@ -222,7 +223,7 @@ export class Checker {
         const { payload } = this.#take(number, node);
         if (payload === null || effect.code === "COMMIT_UNKNOWN") continue;
         this.#refused.add(payload);
-        const happened = this.committed.some((one) => one.entry.payload === payload);
+        const happened = this.committed.some((request) => request.entry.payload === payload);
         if (happened) throw new Violation(`write ${number} is committed but was refused`);
       }
     }

@@ -2,7 +2,7 @@ import type { NodeId } from "../../../pkg/base/index.js";
 import { type MemberChange, RULES, type Rules } from "../../../pkg/replication/raft/index.js";
 import { CoreRun } from "../cores/core-run.js";
 import { TICK } from "../cores/sim-process.js";
-import { drawnByWeight, type SharedFault } from "../cores/swarm.js";
+import { expandByWeight, type SharedFault } from "../cores/swarm.js";
 import type { RaftKind, SimNode } from "./sim-node.js";
 import { type Fault, type Swarm, swarmOf } from "./swarm.js";
 import { ELECTION_TICKS, World } from "./world.js";
@@ -32,7 +32,7 @@ type OwnFault = Exclude<Fault, SharedFault>;
 
 class Run extends CoreRun<RaftKind, SimNode, World, OwnFault, "write" | "read" | "change"> {
   constructor(swarm: Swarm, rules: Rules) {
-    super(new World(swarm, rules), drawnByWeight(swarm.faults), ELECTION);
+    super(new World(swarm, rules), expandByWeight(swarm.faults), ELECTION);
   }
 
   chaos(steps: number): void {
@@ -41,7 +41,7 @@ class Run extends CoreRun<RaftKind, SimNode, World, OwnFault, "write" | "read" |
 
   protected override client(): void {
     const { world } = this;
-    const node = this.someone();
+    const node = this.pickNode();
     if (node === undefined || node.state.phase === "starting") return;
     if (world.random.chance(...world.swarm.writes)) this.writeTo(node);
     else this.#read(node);
@@ -51,14 +51,14 @@ class Run extends CoreRun<RaftKind, SimNode, World, OwnFault, "write" | "read" |
     const { world } = this;
     const proposals = Array.from({ length: world.random.between(1, 3) }, () => {
       const payload = new Uint8Array(world.random.between(1, 12));
-      return { ticket: this.ask(node, "write", payload), payload };
+      return { ticket: this.openTicket(node, "write", payload), payload };
     });
     world.external(node, { kind: "propose", proposals });
   }
 
   #read(node: SimNode): void {
     const level = this.world.random.chance(1, 2) ? "LEADER" : "QUORUM";
-    const ticket = this.ask(node, "read", null);
+    const ticket = this.openTicket(node, "read", null);
     this.world.external(node, { kind: "read", ticket, level });
   }
 
@@ -66,17 +66,17 @@ class Run extends CoreRun<RaftKind, SimNode, World, OwnFault, "write" | "read" |
     this.world.cuts.clear();
   }
 
-  protected override trouble(fault: OwnFault, node: SimNode): void {
+  protected override injectFault(fault: OwnFault, node: SimNode): void {
     if (fault === "duel") this.#duel();
     else if (fault === "members") this.#change();
     else if (fault === "wipe") this.#wipe(node);
-    else this.#handOver(fault === "transfer", this.someone());
+    else this.#transferLeadership(fault === "transfer", this.pickNode());
   }
 
-  #handOver(transfer: boolean, leader: SimNode | undefined): void {
+  #transferLeadership(transfer: boolean, leader: SimNode | undefined): void {
     const { world } = this;
     if (leader === undefined || leader.state.phase !== "ready") return;
-    const ticket = this.ask(leader, "change", null);
+    const ticket = this.openTicket(leader, "change", null);
     const target = world.random.chance(1, 2) ? null : world.random.pick(world.ids);
     if (transfer) world.external(leader, { kind: "transfer", ticket, target });
     else world.external(leader, { kind: "step_down", ticket });
@@ -92,37 +92,39 @@ class Run extends CoreRun<RaftKind, SimNode, World, OwnFault, "write" | "read" |
     const { random } = world;
     const leader = world.leader();
     if (leader === undefined) return;
-    if (random.chance(1, 2)) this.#handOver(true, leader);
+    if (random.chance(1, 2)) this.#transferLeadership(true, leader);
     world.after(random.below(150), () => {
       if (world.calm) return;
       const shape = random.below(6);
-      const rival = random.pick(world.ids);
+      const challenger = random.pick(world.ids);
       if (shape === 5) leader.pausedUntil = world.now + random.between(ELECTION, 4 * ELECTION);
       for (const other of world.ids) {
         // Shapes 3 and 4 separate only the challenger from the leader; the others reach both.
-        if (other === leader.id || shape === 5 || (shape >= 3 && other !== rival)) continue;
+        if (other === leader.id || shape === 5 || (shape >= 3 && other !== challenger)) continue;
         if (shape !== 1) world.cuts.add(`${other}>${leader.id}`);
         if (shape !== 2) world.cuts.add(`${leader.id}>${other}`);
       }
-      if (random.chance(3, 4)) this.#bounce(leader.id, rival, 10);
+      if (random.chance(3, 4)) this.#bounce(leader.id, challenger, 10);
     });
   }
 
   /** Restarts random third nodes a few times. */
-  #bounce(leader: NodeId, rival: NodeId, times: number): void {
+  #bounce(leader: NodeId, challenger: NodeId, times: number): void {
     const { world } = this;
     const { random } = world;
-    const others = world.ids.filter((id) => id !== leader && id !== rival);
+    const others = world.ids.filter((id) => id !== leader && id !== challenger);
     if (world.calm || others.length === 0 || times === 0) return;
     const node = world.node(random.pick(others));
     world.crash(node);
     world.after(random.between(5, 250), () => world.boot(node));
-    world.after(random.between(300, 2 * ELECTION), () => this.#bounce(leader, rival, times - 1));
+    world.after(random.between(300, 2 * ELECTION), () =>
+      this.#bounce(leader, challenger, times - 1),
+    );
   }
 
   #change(): void {
     const { world } = this;
-    const leader = this.someone();
+    const leader = this.pickNode();
     if (leader === undefined || leader.state.phase !== "ready" || this.#isHealing()) return;
     const id: NodeId = world.random.pick(world.ids);
     const kind = world.random.pick([
@@ -141,7 +143,7 @@ class Run extends CoreRun<RaftKind, SimNode, World, OwnFault, "write" | "read" |
       demote: { kind: "demote", id },
       address: { kind: "address", id, address },
     };
-    const ticket = this.ask(leader, "change", null);
+    const ticket = this.openTicket(leader, "change", null);
     world.external(leader, { kind: "change_members", ticket, change: changes[kind] });
   }
 
@@ -185,8 +187,8 @@ class Run extends CoreRun<RaftKind, SimNode, World, OwnFault, "write" | "read" |
     // committed, which may require a majority to catch up.
     const time = () => 10 * ELECTION + this.#furthestBehind() * UNITS_PER_ENTRY;
     this.until("serving leader", time(), () => this.world.serving() !== undefined);
-    this.untilAnswered(() => 10 * ELECTION);
-    this.until("convergence of logs and requests", time(), () => this.#isEven());
+    this.untilAcknowledged(() => 10 * ELECTION);
+    this.until("convergence of logs and requests", time(), () => this.#hasConverged());
   }
 
   /** The lag of the slowest node. The in-flight window bounds how fast it can catch up. */
@@ -195,7 +197,7 @@ class Run extends CoreRun<RaftKind, SimNode, World, OwnFault, "write" | "read" |
     return Math.max(...lasts) - Math.min(...lasts);
   }
 
-  #isEven(): boolean {
+  #hasConverged(): boolean {
     const { world } = this;
     const leader = world.serving();
     if (leader === undefined) return false;

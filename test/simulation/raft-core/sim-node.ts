@@ -61,7 +61,7 @@ export class SimNode extends SimProcess<RaftKind> {
 
   constructor(
     id: NodeId,
-    readonly optionsOf: (disk: string, life: number) => RaftOptions,
+    readonly optionsOf: (disk: string, incarnation: number) => RaftOptions,
     readonly rules: Rules,
     tickUnits: number,
     clock: () => number,
@@ -76,7 +76,7 @@ export class SimNode extends SimProcess<RaftKind> {
   }
 
   protected override newCore(): RaftCore {
-    return createRaftCore(this.optionsOf(this.disk, this.life), this.rules);
+    return createRaftCore(this.optionsOf(this.disk, this.incarnation), this.rules);
   }
 
   override boot(): RaftInput {

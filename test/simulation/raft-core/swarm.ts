@@ -1,12 +1,12 @@
 import { type Ratio, type SeededRandom, seededRandom } from "../../support/index.js";
-import { drawSurroundings, mixFaults, type WorldSwarm } from "../cores/swarm.js";
+import { mixFaults, randomEnvironment, type WorldSwarm } from "../cores/swarm.js";
 
 /** The parameters of one run, derived from its seed. Times are in units; a tick is 100 units. */
 export interface Swarm extends WorldSwarm {
   readonly voters: number;
   readonly spares: number;
   /** Only the first initial voter has `bootstrap`; otherwise all do. */
-  readonly oneFounder: boolean;
+  readonly singleBootstrapper: boolean;
   /** The share of client requests that are writes. The rest are reads. */
   readonly writes: Ratio;
   readonly promoteLagEntries: number;
@@ -44,14 +44,14 @@ export function swarmOf(seed: number): Swarm {
     seed,
     voters: random.pick([1, 2, 3, 3, 3, 3, 4, 5, 5, 7]),
     spares: random.pick([0, 0, 1, 2]),
-    oneFounder: random.chance(1, 4),
+    singleBootstrapper: random.chance(1, 4),
     writes: random.pick<Ratio>([
       [3, 5],
       [3, 5],
       [1, 30],
     ]),
     clientGapMax: random.pick([80, 80, 400]),
-    ...drawSurroundings(random, [300, 1500, 6000, 20_000]),
+    ...randomEnvironment(random, [300, 1500, 6000, 20_000]),
     inflightMessagesMax: random.pick([8, 16, 64]),
     promoteLagEntries: random.pick([0, 4, 16]),
     faults,

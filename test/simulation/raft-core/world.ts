@@ -32,18 +32,20 @@ export class World extends CoreWorld<RaftKind, SimNode> {
   ) {
     super(swarm, seededRandom(`world-${swarm.seed}`), swarm.voters + swarm.spares, shared.time);
     this.#app = shared.app;
-    const founders = this.ids.slice(0, swarm.voters).map((id) => ({ id, address: `${id}:7688` }));
+    const initialVoters = this.ids
+      .slice(0, swarm.voters)
+      .map((id) => ({ id, address: `${id}:7688` }));
     this.ids.forEach((id, at) => {
       const drift = this.random.between(-swarm.driftPercent, swarm.driftPercent);
-      const bootstrap = at < swarm.voters && (at === 0 || !swarm.oneFounder);
-      const optionsOf = (disk: string, life: number) => ({
+      const bootstrap = at < swarm.voters && (at === 0 || !swarm.singleBootstrapper);
+      const optionsOf = (disk: string, incarnation: number) => ({
         id,
         disk,
-        seed: swarm.seed * 1000 + at * 50 + life,
+        seed: swarm.seed * 1000 + at * 50 + incarnation,
         // A sole initial voter has no peer to reject a second bootstrap, so after losing its disk
         // it restarts without `bootstrap`, as the manual tells operators.
         bootstrap: bootstrap && (swarm.voters > 1 || disk === firstDiskOf(id)),
-        founders,
+        founders: initialVoters,
         ticks: {
           heartbeatTicks: 2,
           electionTicks: ELECTION_TICKS,
@@ -91,7 +93,7 @@ export class World extends CoreWorld<RaftKind, SimNode> {
     this.#app?.applied(node);
   }
 
-  protected override tellSent(node: SimNode, input: RaftInput): void {
+  protected override reportSent(node: SimNode, input: RaftInput): void {
     node.queue.push(input);
   }
 
@@ -99,7 +101,7 @@ export class World extends CoreWorld<RaftKind, SimNode> {
 
   wipe(node: SimNode): void {
     this.crash(node);
-    this.checker.graveyard.set(node.disk, node.durable);
+    this.checker.wipedDisks.set(node.disk, node.durable);
     node.wipe();
   }
 
@@ -166,6 +168,6 @@ export class World extends CoreWorld<RaftKind, SimNode> {
   compact(node: SimNode): void {
     if (!node.up || node.state.installing !== null) return;
     const { live, durable, appliedDurable } = node;
-    this.cutUpTo(node, Math.min(appliedDurable, live.last.index, durable.last.index));
+    this.compactUpTo(node, Math.min(appliedDurable, live.last.index, durable.last.index));
   }
 }

@@ -5,9 +5,9 @@ import { Script, stateOf } from "./script.js";
 
 /** Starts a read and tracks its completion. */
 function read(at: Machine, level: "LEADER" | "QUORUM" | "ALL", key?: string) {
-  const asked = at.process?.client.read(level, { key, timeoutMs: 8_000 });
+  const request = at.process?.client.read(level, { key, timeoutMs: 8_000 });
   const open = { done: false, answer: Promise.resolve<unknown>(undefined) };
-  open.answer = (asked as Promise<unknown>).then(
+  open.answer = (request as Promise<unknown>).then(
     (position) => {
       open.done = true;
       return position;
@@ -157,8 +157,8 @@ describe("replication lag and membership", () => {
       });
       return events;
     });
-    const order = leader.process?.client.order("remove member", { node_id: goes.id });
-    await script.ended(order as Promise<unknown>);
+    const command = leader.process?.client.order("remove member", { node_id: goes.id });
+    await script.ended(command as Promise<unknown>);
     await script.elections(2);
     const all = script.nodes.map(({ id }) => id);
     const left = all.filter((id) => id !== goes.id);
@@ -173,15 +173,15 @@ describe("replication lag and membership", () => {
   it("RB-13 a membership change waits for the previous one", async () => {
     const script = new Script();
     const { leader, followers } = await script.start();
-    const orders = [leader, ...followers].map((machine, at) =>
+    const commands = [leader, ...followers].map((machine, at) =>
       machine.process?.client.order("add member", {
         node_id: `new${at}`,
         address: `new${at}:7688`,
         learner: true,
       }),
     );
-    for (const order of orders) {
-      expect(await script.ended(order as Promise<unknown>)).toMatchObject({
+    for (const command of commands) {
+      expect(await script.ended(command as Promise<unknown>)).toMatchObject({
         index: expect.any(Number),
       });
     }
@@ -193,8 +193,8 @@ describe("replication lag and membership", () => {
     const script = new Script();
     const { leader, followers } = await script.start();
     await script.elections(1);
-    const saysSo = (machine: Machine) => machine.process?.client.isLeader();
-    expect([leader, ...followers].map(saysSo)).toEqual([true, false, false]);
+    const reportsLeader = (machine: Machine) => machine.process?.client.isLeader();
+    expect([leader, ...followers].map(reportsLeader)).toEqual([true, false, false]);
     for (const { process } of followers) expect(process?.client.leaderId()).toBe(leader.id);
   });
 });

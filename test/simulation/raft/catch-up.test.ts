@@ -86,7 +86,7 @@ describe("a follower that catches up", () => {
     const read = clientOf(follower).read("ONE", { maxLagEntries: 10 });
     await expect(script.ended(read)).rejects.toMatchObject({ code: "LAGGING" });
     follower.disk.syncDelayMs = 1;
-    await script.until("it has caught up", () => script.isEven(), 100);
+    await script.until("it has caught up", () => script.hasConverged(), 100);
     await script.elections(1);
     expect(await probe(script, follower)).toMatchObject({ ready: true, lagEntries: 0 });
   });
@@ -109,14 +109,14 @@ describe("a follower that catches up", () => {
 describe("replay of the log", () => {
   it("VF-17 an emptied follower does not wait for the snapshot of an old repair", async () => {
     const { script, emptied, target } = await replayAfterReseed("target");
-    await script.until("it has caught up", () => script.isEven(), 5);
+    await script.until("it has caught up", () => script.hasConverged(), 5);
     expect(eventsOf(script, emptied)).not.toContain("replica_not_repaired");
     expect(await script.ended(clientOf(target).read("QUORUM"))).toBeDefined();
   });
 
   it("VF-17 an emptied follower does not send the snapshot of an old repair again", async () => {
     const { script, emptied } = await replayAfterReseed("source");
-    await script.until("it has caught up", () => script.isEven(), 5);
+    await script.until("it has caught up", () => script.hasConverged(), 5);
     await script.elections(5);
     expect(eventsOf(script, emptied).filter((event) => /snapshot|copy/.test(event))).toEqual([]);
   });
@@ -125,13 +125,13 @@ describe("replay of the log", () => {
     const script = new Script({ ...WHOLE_LOG, inflightMessagesMax: 1 });
     const { leader, followers } = await script.start();
     const [emptied, other] = followers as [Machine, Machine];
-    const order = (action: string, args: Record<string, string>) =>
+    const admin = (action: string, args: Record<string, string>) =>
       script.ended(clientOf(leader).order(action, args, { timeoutMs: 60_000 }));
-    const ballast = () => script.ended(script.write(leader, "large", 700_000));
-    await ballast().then(ballast);
-    await order("remove member", { node_id: other.id });
-    await ballast().then(ballast);
-    await order("add member", { node_id: other.id, address: other.address });
+    const writeLarge = () => script.ended(script.write(leader, "large", 700_000));
+    await writeLarge().then(writeLarge);
+    await admin("remove member", { node_id: other.id });
+    await writeLarge().then(writeLarge);
+    await admin("add member", { node_id: other.id, address: other.address });
     await script.elections(10);
     emptied.end("kill");
     emptied.wipe();
@@ -141,7 +141,7 @@ describe("replay of the log", () => {
       if (event.kind === "members") announced.push([...event.voters, ...event.learners]);
     });
     await script.elections(10);
-    expect(script.isEven()).toBe(true);
+    expect(script.hasConverged()).toBe(true);
     expect(announced.filter((members) => !members.includes(other.id))).toEqual([]);
   });
 });

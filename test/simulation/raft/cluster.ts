@@ -15,7 +15,7 @@ const EVENTS_MIN = 100_000;
 const EVENTS_PER_MS = 20;
 
 /** Log events that indicate a bug, since this simulation never corrupts state or messages. */
-const NEVER: ReadonlySet<string> = new Set([
+const FORBIDDEN_EVENTS: ReadonlySet<string> = new Set([
   "message_refused",
   "log_lost",
   "replica_differs",
@@ -36,11 +36,11 @@ export class Cluster {
   readonly machines = new Map<NodeId, Machine>();
   readonly sessions: Sessions;
   /** Number of nodes that failed after an injected disk error. */
-  gaveUp = 0;
+  failedCount = 0;
   /** Log line counts of all nodes, by event. */
   readonly lines = new Map<string, number>();
   #calls: CallFaults;
-  #calm = false;
+  #isRecovering = false;
   readonly #slowed: (readonly [NodeId, NodeId])[] = [];
 
   constructor(swarm: Swarm) {
@@ -56,10 +56,10 @@ export class Cluster {
       { length: swarm.voters + swarm.spares },
       (_, at) => `n${at + 1}` as NodeId,
     );
-    const founders = ids.slice(0, swarm.voters);
+    const initialVoters = ids.slice(0, swarm.voters);
     for (const [at, id] of ids.entries()) {
-      const bootstrap = swarm.oneFounder ? at === 0 : at < swarm.voters;
-      this.machines.set(id, new Machine(id, founders, bootstrap, this.#parts()));
+      const bootstrap = swarm.singleBootstrapper ? at === 0 : at < swarm.voters;
+      this.machines.set(id, new Machine(id, initialVoters, bootstrap, this.#deps()));
     }
     this.core.diskOf = ({ id, disk }) => disk ?? this.machines.get(id)?.diskId ?? "";
     this.sessions = new Sessions({
@@ -72,7 +72,7 @@ export class Cluster {
     });
   }
 
-  #parts() {
+  #deps() {
     const { time, network, random, swarm, callHits } = this;
     return {
       time,
@@ -93,7 +93,7 @@ export class Cluster {
   #onLine(machine: Machine, event: string, message: string, fields: LogFields): void {
     this.lines.set(event, (this.lines.get(event) ?? 0) + 1);
     const cutFailed = event === "compaction_failed" && machine.process?.mayFail === false;
-    if (!cutFailed && !NEVER.has(event)) return;
+    if (!cutFailed && !FORBIDDEN_EVENTS.has(event)) return;
     this.violations.add(`${machine.id} logged ${event}: ${message} ${JSON.stringify(fields)}`);
   }
 
@@ -102,16 +102,16 @@ export class Cluster {
     const { process } = machine;
     if (process === undefined) return;
     if (!process.mayFail) this.violations.add(`${machine.id} failed: ${reason}`);
-    this.gaveUp += 1;
+    this.failedCount += 1;
     this.time.after(this.random.below(50), () => {
       if (machine.process === process) machine.end("kill");
-      if (this.#calm) machine.boot();
+      if (this.#isRecovering) machine.boot();
     });
   }
 
   /** Clients use any node during faults, and only members during recovery. */
   #reachable(): NodeProcess[] {
-    const { voters = [], learners = [] } = (this.#calm && this.membership()) || {};
+    const { voters = [], learners = [] } = (this.#isRecovering && this.membership()) || {};
     const members = new Set([...voters, ...learners].map(({ id }) => id));
     return [...this.machines.values()].flatMap(({ id, process }) => {
       const counts = members.size === 0 || members.has(id);
@@ -158,7 +158,7 @@ export class Cluster {
 
   /** Ends all faults except clock drift. */
   heal(): void {
-    this.#calm = true;
+    this.#isRecovering = true;
     this.#calls = NO_CALL_FAULTS;
     this.healLinks();
     for (const machine of this.machines.values()) {

@@ -56,7 +56,7 @@ export class CoreChecker {
       this.#violations.add(`${machine.id} reports a lost log, but its disk lost nothing`);
     if (after.role === "leader" && before.role !== "leader") {
       const { log, hard } = after;
-      this.#history.onLeader(`${machine.id} (life ${machine.life})`, hard.term, (entry) => {
+      this.#history.onLeader(`${machine.id} (life ${machine.incarnation})`, hard.term, (entry) => {
         return entry.index <= log.base.index || termIn(log, entry.index) === entry.term;
       });
     }
@@ -76,17 +76,19 @@ export class CoreChecker {
   }
 
   #checkMonotone(machine: Machine, before: RaftState, after: RaftState): void {
-    const fell = (what: string) => this.#violations.add(`${machine.id}: ${what}`);
-    if (after.hard.term < before.hard.term) fell(`the term decreased to ${after.hard.term}`);
+    const report = (what: string) => this.#violations.add(`${machine.id}: ${what}`);
+    if (after.hard.term < before.hard.term) report(`the term decreased to ${after.hard.term}`);
     if (after.hard.commit < before.hard.commit)
-      fell(`the commit index decreased to ${after.hard.commit}`);
+      report(`the commit index decreased to ${after.hard.commit}`);
     const sameTerm = after.hard.term === before.hard.term;
     if (sameTerm && before.hard.votedFor !== null) {
       if (after.hard.votedFor !== before.hard.votedFor)
-        fell(`the vote of ${after.hard.term} changed`);
+        report(`the vote of ${after.hard.term} changed`);
     }
     if (after.applied > Math.min(after.hard.commit, after.durable)) {
-      fell(`applied ${after.applied} beyond commit ${after.hard.commit}, durable ${after.durable}`);
+      report(
+        `applied ${after.applied} beyond commit ${after.hard.commit}, durable ${after.durable}`,
+      );
     }
   }
 

@@ -26,7 +26,7 @@ export class DiskImage {
   log: LogTerms = { base: { index: 0 as never, term: 0 as never }, runs: [], last: 0 as never };
   durable = 0;
   hard: HardState | undefined;
-  #asked: Persist[] = [];
+  #pending: Persist[] = [];
 
   /** True if the entry is durable, in the log or in a snapshot. */
   covers(index: number, term: number): boolean {
@@ -36,7 +36,7 @@ export class DiskImage {
 
   onEffect(effect: RaftEffect): void {
     if (effect.kind === "persist") {
-      this.#asked.push(effect);
+      this.#pending.push(effect);
       if (effect.truncateFrom !== undefined) this.#shorten(effect.truncateFrom - 1);
     } else if (effect.kind === "install" && !effect.keepTail) {
       this.#shorten(effect.position.index);
@@ -52,11 +52,11 @@ export class DiskImage {
   }
 
   #onPersisted({ seq, upTo }: InputOf<"persisted">): void {
-    for (const persist of this.#asked) {
+    for (const persist of this.#pending) {
       if (persist.seq <= seq && persist.hard !== undefined) this.hard = persist.hard;
     }
-    this.#asked = this.#asked.filter((persist) => persist.seq > seq);
-    const cuts = this.#asked.map((persist) => persist.truncateFrom ?? Number.POSITIVE_INFINITY);
+    this.#pending = this.#pending.filter((persist) => persist.seq > seq);
+    const cuts = this.#pending.map((persist) => persist.truncateFrom ?? Number.POSITIVE_INFINITY);
     this.durable = Math.max(this.durable, Math.min(upTo, ...cuts.map((cut) => cut - 1)));
   }
 
@@ -66,7 +66,7 @@ export class DiskImage {
 
   /** @returns a description of any durable state that was not recovered */
   onRecovered(found: InputOf<"recovered">): string | undefined {
-    this.#asked = [];
+    this.#pending = [];
     const log = { base: found.base, runs: found.terms, last: found.last.index as LogIndex };
     const before = this.log;
     this.log = log;

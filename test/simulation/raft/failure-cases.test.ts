@@ -10,7 +10,7 @@ import { encodeOperations } from "../../../pkg/storage/index.js";
 import { addressOf, type Machine } from "./machine.js";
 import { Script, stateOf } from "./script.js";
 
-type Told = Extract<RaftInput, { kind: "message" }>;
+type MessageInput = Extract<RaftInput, { kind: "message" }>;
 type Received = Extract<RaftInput, { kind: "snapshot_received" }>;
 
 function isReceived(input: RaftInput): input is Received {
@@ -18,11 +18,11 @@ function isReceived(input: RaftInput): input is Received {
 }
 
 /** The kinds of the messages received from `from` later than `ms`, allowing for those in flight. */
-function saidAfter(script: Script, from: Machine, ms: number): RaftMessage["kind"][] {
-  return script.heard
+function sentAfter(script: Script, from: Machine, ms: number): RaftMessage["kind"][] {
+  return script.inputs
     .filter(({ input, atMs }) => input.kind === "message" && atMs > ms + 5)
-    .map(({ input }) => input as Told)
-    .filter((told) => told.from === from.id)
+    .map(({ input }) => input as MessageInput)
+    .filter((input) => input.from === from.id)
     .map(({ body }) => body.kind);
 }
 
@@ -49,14 +49,14 @@ describe("raft nodes: scripted failures", () => {
       await write(script, leader, 3);
       const broken = role === "leader" ? leader : (followers[0] as Machine);
       broken.disk.failNextSync("EIO");
-      const answer = script.write(leader, "k");
+      const result = script.write(leader, "k");
       await script.until("it gives up", () => script.failures.has(broken.id));
       const { atMs } = script.failures.get(broken.id) as { readonly atMs: number };
       const expected = role === "leader" ? { code: "COMMIT_UNKNOWN" } : { durability: "quorum" };
-      expect(await script.ended(answer)).toMatchObject(expected);
+      expect(await script.ended(result)).toMatchObject(expected);
       await script.elections(5);
-      expect(saidAfter(script, broken, 0)).not.toEqual([]);
-      expect(saidAfter(script, broken, atMs)).toEqual([]);
+      expect(sentAfter(script, broken, 0)).not.toEqual([]);
+      expect(sentAfter(script, broken, atMs)).toEqual([]);
       const now = script.serving() as Machine;
       expect(now.id).not.toBe(broken.id);
       await write(script, now, 1);
@@ -64,7 +64,7 @@ describe("raft nodes: scripted failures", () => {
       now.end("power");
       await script.elections(10);
       expect(script.serving()).toBeUndefined();
-      expect(saidAfter(script, broken, atMs)).toEqual([]);
+      expect(sentAfter(script, broken, atMs)).toEqual([]);
     },
   );
 
@@ -88,7 +88,10 @@ describe("raft nodes: scripted failures", () => {
     expect(shown).toMatchObject({ healthy: false });
     expect(shown?.lag).toBeGreaterThanOrEqual(1_600);
     away.boot();
-    await script.until("it has caught up", () => script.isEven() && stateOf(away) !== undefined);
+    await script.until(
+      "it has caught up",
+      () => script.hasConverged() && stateOf(away) !== undefined,
+    );
     expect(script.lines.map(({ event }) => event)).toContain("snapshot_needed");
     const { storage } = away.process ?? {};
     expect(storage?.memory.recomputeDigest()).toEqual(
@@ -105,14 +108,14 @@ describe("raft nodes: scripted failures", () => {
     await write(script, leader, 40);
     await script.until("the log is cut", () => (stateOf(leader)?.log.base.index ?? 0) > 20);
     hung.hold("hung_disk");
-    const order = leader.process?.client.order("add member", {
+    const command = leader.process?.client.order("add member", {
       node_id: "n4",
       address: addressOf("n4" as never),
       learner: true,
     });
     await script.until("it is in the log", () => stateOf(leader)?.configs.length === 2);
     away.boot();
-    const received = () => script.heard.map(({ input }) => input).find(isReceived);
+    const received = () => script.inputs.map(({ input }) => input).find(isReceived);
     await script.until("a copy arrives", () => received() !== undefined);
     const { configs, hard } = stateOf(leader) ?? expect.fail("it leads");
     expect(configs.at(-1)?.index).toBeGreaterThan(hard.commit);
@@ -120,8 +123,8 @@ describe("raft nodes: scripted failures", () => {
     expect(config.index).toBeLessThanOrEqual(position.index);
     expect(config.membership.learners).toEqual([]);
     hung.release("hung_disk");
-    await script.ended(Promise.resolve(order));
-    await script.until("all have it", () => script.isEven());
+    await script.ended(Promise.resolve(command));
+    await script.until("all have it", () => script.hasConverged());
     for (const machine of script.nodes) {
       const { membership } = stateOf(machine)?.configs.at(-1) ?? {};
       expect(membership?.learners.map(({ id }) => id)).toEqual(["n4"]);
@@ -154,8 +157,8 @@ describe("raft nodes: scripted failures", () => {
     const link = one.process?.transport?.connect(to) ?? expect.fail("it runs");
     const message = forwardMessage([{ payload: packer.take().bytes }]);
     const call = link.call(message, { timeoutMs: 1_000, priority: "normal" });
-    const [answer] = decodeForwardResponse(await script.ended(call));
-    expect(answer).toMatchObject({ refused: { code: "NOT_LEADER" } });
+    const [result] = decodeForwardResponse(await script.ended(call));
+    expect(result).toMatchObject({ refused: { code: "NOT_LEADER" } });
     await script.elections(2);
     expect(stateOf(leader)?.log.last).toBe(last);
   });

@@ -12,11 +12,11 @@ describe("raft nodes: long runs", () => {
     const script = new Script({ timing: TIMING });
     const { leader, followers } = await script.start();
     const before = term(leader);
-    script.heard.length = 0;
+    script.inputs.length = 0;
     await script.time.advance(10 * MINUTE_MS);
     expect([script.serving()?.id, term(leader)]).toEqual([leader.id, before]);
     for (const { id } of followers) {
-      const atMs = script.heard
+      const atMs = script.inputs
         .filter(({ node, input }) => node === id && input.kind === "message")
         .map((heard) => heard.atMs);
       const gaps = atMs.slice(1).map((at, i) => at - (atMs[i] as number));

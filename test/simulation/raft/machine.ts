@@ -41,7 +41,7 @@ const SECRET = new TextEncoder().encode("a secret of the whole cluster");
 export type CoreStep = ReturnType<RaftCore["step"]>;
 
 /** Observes one machine's steps, log lines and failures. */
-export interface Witness {
+export interface Observer {
   onStep(machine: Machine, before: RaftState, input: RaftInput, step: CoreStep): void;
   storageOf(machine: Machine): StorageObserver;
   onLine(machine: Machine, event: string, message: string, fields: LogFields): void;
@@ -49,12 +49,12 @@ export interface Witness {
   onFailure(machine: Machine, reason: string): void;
 }
 
-export interface WorldParts {
+export interface SimulationDeps {
   readonly time: VirtualTime;
   readonly network: SimNetwork;
   readonly random: SeededRandom;
   readonly swarm: Swarm;
-  readonly witness: Witness;
+  readonly witness: Observer;
   readonly calls: () => CallFaults;
   readonly callHits: CallHits;
 }
@@ -80,12 +80,12 @@ export interface NodeProcess {
 export class Machine {
   readonly id: NodeId;
   readonly address: string;
-  readonly #world: WorldParts;
+  readonly #deps: SimulationDeps;
   readonly #random: SeededRandom;
   readonly #settings: RaftSettings;
   readonly #ratePpm: number;
   #skewMs: number;
-  #lives = 0;
+  #incarnations = 0;
   #wipes = 0;
   #ids = 0;
   disk: SimDisk;
@@ -94,19 +94,24 @@ export class Machine {
   readonly #holds = new Set<string>();
   process: NodeProcess | undefined;
 
-  constructor(id: NodeId, founders: readonly NodeId[], bootstrap: boolean, world: WorldParts) {
+  constructor(
+    id: NodeId,
+    initialVoters: readonly NodeId[],
+    bootstrap: boolean,
+    deps: SimulationDeps,
+  ) {
     this.id = id;
     this.address = addressOf(id);
-    this.#world = world;
-    this.#random = world.random.fork(`machine-${id}`);
-    const { swarm } = world;
+    this.#deps = deps;
+    this.#random = deps.random.fork(`machine-${id}`);
+    const { swarm } = deps;
     this.#ratePpm = this.#random.between(-swarm.ratePpmMax, swarm.ratePpmMax);
     this.#skewMs = this.#random.between(-500, 500);
     this.disk = this.#newDisk();
     const { electionMs, heartbeatMs, leaseMs } = swarm.timing;
     this.#settings = {
       bootstrap,
-      initialVoters: founders.map((founder) => ({ id: founder, address: addressOf(founder) })),
+      initialVoters: initialVoters.map((voter) => ({ id: voter, address: addressOf(voter) })),
       address: this.address,
       electionTimeoutMs: electionMs,
       heartbeatMs,
@@ -121,8 +126,8 @@ export class Machine {
     return `${this.id}-disk-${this.#wipes}`;
   }
 
-  get life(): number {
-    return this.#lives;
+  get incarnation(): number {
+    return this.#incarnations;
   }
 
   get up(): boolean {
@@ -130,7 +135,7 @@ export class Machine {
   }
 
   #newDisk(): SimDisk {
-    const { time, swarm } = this.#world;
+    const { time, swarm } = this.#deps;
     const disk = new SimDisk({ time, random: this.#random.fork(`disk-${this.#wipes}`) });
     disk.syncDelayMs = this.#random.below(swarm.syncMsMax + 1);
     return disk;
@@ -139,8 +144,8 @@ export class Machine {
   /** Starts a process if none runs. */
   boot(): void {
     if (this.process !== undefined) return;
-    this.#lives += 1;
-    const { time, witness } = this.#world;
+    this.#incarnations += 1;
+    const { time, witness } = this.#deps;
     const clock = time.clock({ ratePpm: this.#ratePpm, skewMs: this.#skewMs });
     const process: NodeProcess = {
       clock,
@@ -169,7 +174,7 @@ export class Machine {
   }
 
   #newClient(clock: NodeTime, process: () => NodeProcess): ReplicatorClient {
-    const { swarm } = this.#world;
+    const { swarm } = this.#deps;
     const limits = {
       ...DEFAULT_LIMITS,
       trailingEntries: swarm.trailingEntries,
@@ -205,11 +210,11 @@ export class Machine {
 
   async #open(process: NodeProcess, limits: typeof DEFAULT_LIMITS): Promise<OpenChannel> {
     const { clock } = process;
-    const { swarm } = this.#world;
-    const random = this.#random.fork(`life-${this.#lives}`);
+    const { swarm } = this.#deps;
+    const random = this.#random.fork(`life-${this.#incarnations}`);
     const logger: Logger = {
       log: (_level, event, message, fields = {}) => {
-        if (this.process === process) this.#world.witness.onLine(this, event, message, fields);
+        if (this.process === process) this.#deps.witness.onLine(this, event, message, fields);
       },
       child: () => logger,
     };
@@ -230,7 +235,7 @@ export class Machine {
     });
     const storage = await SurvivingStorage.open({
       file: this.#file,
-      witness: this.#world.witness.storageOf(this),
+      witness: this.#deps.witness.storageOf(this),
       timers: clock,
       random: random.fork("storage"),
     });
@@ -248,7 +253,7 @@ export class Machine {
       keysOf: keysOfCommand,
     });
     // The node gets its core from this property, so wrapping it exposes every step.
-    Object.defineProperty(mode, "core", { value: this.#watched(process, mode.core) });
+    Object.defineProperty(mode, "core", { value: this.#observed(process, mode.core) });
     return openDirectChannel({
       ...ports,
       identity: { mode: "raft", nodeId: this.id, clusterId: CLUSTER },
@@ -263,7 +268,7 @@ export class Machine {
   }
 
   #newTransport(process: NodeProcess, random: SeededRandom, logger: Logger): UnreliableTransport {
-    const { network, swarm, calls, callHits } = this.#world;
+    const { network, swarm, calls, callHits } = this.#deps;
     const { electionMs } = swarm.timing;
     this.#network = new ProcessNetwork(network.host(this.id), process.clock);
     process.transport = createTransport({
@@ -292,8 +297,8 @@ export class Machine {
     });
   }
 
-  #watched(process: NodeProcess, core: RaftCore): RaftCore {
-    const { witness } = this.#world;
+  #observed(process: NodeProcess, core: RaftCore): RaftCore {
+    const { witness } = this.#deps;
     return {
       ...core,
       step: (state, input) => {
@@ -310,7 +315,7 @@ export class Machine {
   end(how: "power" | "kill"): void {
     const { process } = this;
     if (process === undefined) return;
-    const { network } = this.#world;
+    const { network } = this.#deps;
     this.process = undefined;
     process.clock.halt();
     process.storage?.end();

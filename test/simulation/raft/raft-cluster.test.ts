@@ -7,7 +7,7 @@ const FIRST_SEED = Number(process.env.SIM_SEED ?? 1);
 const SEEDS = runsOf(20);
 
 /** Regression seeds, as `seed reason` lines. Skipped when `SIM_SEED` is set. */
-const KEPT_SEEDS = readFileSync(new URL("seeds.txt", import.meta.url), "utf8")
+const REGRESSION_SEEDS = readFileSync(new URL("seeds.txt", import.meta.url), "utf8")
   .split("\n")
   .filter((line) => process.env.SIM_SEED === undefined && /^\d/.test(line))
   .map((line) => ({ seed: Number.parseInt(line, 10), reason: line.replace(/^\d+\s*/, "") }));
@@ -58,7 +58,7 @@ describe("a simulated cluster of complete nodes", () => {
     for (const name of expected) expect(totals.get(name) ?? 0, name).toBeGreaterThan(0);
   }, 3_600_000);
 
-  it.each(someOf(KEPT_SEEDS))(
+  it.each(someOf(REGRESSION_SEEDS))(
     "RA-29 seed $seed: $reason",
     async ({ seed }) => {
       expect((await runSeed(seed)).steps).toBeGreaterThan(0);

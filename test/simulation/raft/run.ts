@@ -4,7 +4,7 @@ import { checkLinearizability, checkPresence } from "../../support/linearizabili
 import { Cluster } from "./cluster.js";
 import type { Machine } from "./machine.js";
 import { type Swarm, swarmOf } from "./swarm.js";
-import { Trouble } from "./trouble.js";
+import { FaultInjector } from "./trouble.js";
 import { Violation } from "./violation.js";
 
 export interface Report {
@@ -19,7 +19,7 @@ export interface Report {
 /** Duration of the fault phase, in election timeouts. */
 const CHAOS_ELECTIONS = 40;
 /** Time allowed for recovery, in election timeouts. */
-const CALM_ELECTIONS = 10;
+const RECOVERY_ELECTIONS = 10;
 
 /** @returns the command that replays the seed */
 export const replayOf = (seed: number) =>
@@ -37,12 +37,12 @@ export async function runSeed(seed: number, more: Partial<Swarm> = {}): Promise<
 
 class Run {
   readonly #cluster: Cluster;
-  readonly #trouble: Trouble;
+  readonly #faults: FaultInjector;
   readonly #electionMs: number;
 
   constructor(swarm: Swarm) {
     this.#cluster = new Cluster(swarm);
-    this.#trouble = new Trouble(this.#cluster);
+    this.#faults = new FaultInjector(this.#cluster);
     this.#electionMs = swarm.timing.electionMs;
   }
 
@@ -52,33 +52,33 @@ class Run {
       time.after(random.below(this.#electionMs), () => machine.boot());
     }
     sessions.start();
-    time.after(4 * this.#electionMs, () => this.#trouble.start());
+    time.after(4 * this.#electionMs, () => this.#faults.start());
     await this.#cluster.run(CHAOS_ELECTIONS * this.#electionMs);
-    await this.#calm();
+    await this.#recover();
     await this.#checkEnd();
     await this.#shutDown();
     return this.#report();
   }
 
   /** Ends the faults, and requires a leader and convergence in time while clients still write. */
-  async #calm(): Promise<void> {
+  async #recover(): Promise<void> {
     const cluster = this.#cluster;
-    this.#trouble.stop();
+    this.#faults.stop();
     await this.#within("end of pending shutdowns", () => this.#haveStopped());
     cluster.heal();
     await this.#within("serving leader", () => cluster.serving() !== undefined);
-    let answered = false;
+    let acknowledged = false;
     void this.#probe().then(() => {
-      answered = true;
+      acknowledged = true;
     });
-    await this.#within("acknowledged write", () => answered);
+    await this.#within("acknowledged write", () => acknowledged);
     let idle = false;
     void cluster.sessions.stop().then(() => {
       idle = true;
     });
     // A session may still be retrying its last operation.
-    await this.#within("end of all calls", () => idle, 8 * CALM_ELECTIONS);
-    await this.#within("equal states", () => this.#isEven());
+    await this.#within("end of all calls", () => idle, 8 * RECOVERY_ELECTIONS);
+    await this.#within("equal states", () => this.#hasConverged());
   }
 
   async #probe(): Promise<void> {
@@ -91,10 +91,10 @@ class Run {
     return this.#cluster.processes().every(({ stopping }) => !stopping);
   }
 
-  async #within(what: string, holds: () => boolean, elections = CALM_ELECTIONS): Promise<void> {
+  async #within(what: string, holds: () => boolean, elections = RECOVERY_ELECTIONS): Promise<void> {
     if (await this.#cluster.run(elections * this.#electionMs, holds)) return;
     throw new Violation(
-      `no ${what} within ${elections} election timeouts after the faults\n${this.#picture()}`,
+      `no ${what} within ${elections} election timeouts after the faults\n${this.#describeCluster()}`,
     );
   }
 
@@ -103,7 +103,7 @@ class Run {
     return [...voters, ...learners].flatMap(({ id }) => this.#cluster.machines.get(id) ?? []);
   }
 
-  #isEven(): boolean {
+  #hasConverged(): boolean {
     const leader = this.#cluster.serving();
     if (leader === undefined || !this.#cluster.isSettled()) return false;
     const { last } = leader.state.log;
@@ -148,7 +148,7 @@ class Run {
         done = error;
       },
     );
-    await this.#within("orderly end", () => done !== false, 4 * CALM_ELECTIONS);
+    await this.#within("orderly end", () => done !== false, 4 * RECOVERY_ELECTIONS);
     if ((done as boolean | Error) instanceof Error) throw done;
     for (const { transport } of processes) {
       const calls = transport?.pendingCalls() ?? 0;
@@ -156,7 +156,7 @@ class Run {
     }
   }
 
-  #picture(): string {
+  #describeCluster(): string {
     const lines = [...this.#cluster.machines.values()].map((machine) => {
       const { process, id, diskId } = machine;
       const held = process?.core;
@@ -197,8 +197,8 @@ class Run {
     for (const [event, times] of this.#cluster.lines) counts.set(`line ${event}`, times);
     const add = (name: string, amount: number) =>
       counts.set(name, (counts.get(name) ?? 0) + amount);
-    for (const [name, times] of Object.entries(this.#trouble.hits)) add(`fault ${name}`, times);
-    for (const [name, times] of this.#trouble.orders) add(name, times);
+    for (const [name, times] of Object.entries(this.#faults.hits)) add(`fault ${name}`, times);
+    for (const [name, times] of this.#faults.commandCounts) add(name, times);
     for (const [name, times] of Object.entries(callHits)) add(`call ${name}`, times);
     for (const [name, times] of Object.entries(network.hits)) add(`stream ${name}`, times);
     for (const { disk } of machines.values()) {
@@ -211,7 +211,7 @@ class Run {
     add("bookmark reads", sessions.bookmarkReads);
     add("replayed", state.replayed);
     add("states compared", state.compared);
-    add("gave up", this.#cluster.gaveUp);
+    add("gave up", this.#cluster.failedCount);
     add("entries", core.committed.length);
     add("virtual seconds", Math.round(time.monotonicMs() / 1000));
     return { seed: swarm.seed, steps: core.steps, trace: time.trace.digest(), counts };

@@ -14,11 +14,11 @@ const DELAY_MS_MAX = 2;
 const EVENTS_MAX = 500_000;
 
 /** A configuration without random faults. */
-const CALM: Swarm = {
+const NO_FAULTS: Swarm = {
   ...swarmOf(1),
   voters: 3,
   spares: 0,
-  oneFounder: false,
+  singleBootstrapper: false,
   timing: { electionMs: 300, heartbeatMs: 50, leaseMs: 150 },
   delayMsMax: DELAY_MS_MAX,
   calls: NO_CALL_FAULTS,
@@ -36,7 +36,7 @@ const CALM: Swarm = {
 };
 
 /** A recorded core input and its time. */
-export interface Heard {
+export interface RecordedInput {
   readonly node: NodeId;
   readonly atMs: number;
   readonly input: RaftInput;
@@ -48,7 +48,7 @@ export interface Heard {
 export class Script {
   readonly time = new VirtualTime();
   readonly network: SimNetwork;
-  readonly heard: Heard[] = [];
+  readonly inputs: RecordedInput[] = [];
   /** The failure that each failed node reported. */
   readonly failures = new Map<NodeId, { readonly atMs: number; readonly reason: string }>();
   readonly lines: { readonly node: NodeId; readonly event: string }[] = [];
@@ -58,7 +58,7 @@ export class Script {
   #requests = 0;
 
   constructor(more: Partial<Swarm> = {}) {
-    const swarm = { ...CALM, ...more };
+    const swarm = { ...NO_FAULTS, ...more };
     const random = seededRandom("script");
     const { time } = this;
     this.electionMs = swarm.timing.electionMs;
@@ -71,7 +71,7 @@ export class Script {
     const state = new StateChecker(this.#violations, core);
     core.diskOf = ({ id, disk }) => disk ?? this.node(id).diskId;
     const ids = Array.from({ length: swarm.voters }, (_, at) => `n${at + 1}` as NodeId);
-    const world = {
+    const deps = {
       time,
       network: this.network,
       random,
@@ -81,7 +81,7 @@ export class Script {
       witness: {
         onStep: (...seen: Parameters<CoreChecker["onStep"]>) => {
           core.onStep(...seen);
-          this.heard.push({ node: seen[0].id, atMs: time.monotonicMs(), input: seen[2] });
+          this.inputs.push({ node: seen[0].id, atMs: time.monotonicMs(), input: seen[2] });
         },
         storageOf: (machine: Machine) => state.witness(machine.id),
         onLine: ({ id }: Machine, event: string) => void this.lines.push({ node: id, event }),
@@ -89,7 +89,7 @@ export class Script {
           void this.failures.set(id, { atMs: time.monotonicMs(), reason }),
       },
     };
-    for (const id of ids) this.#machines.set(id, new Machine(id, ids, true, world));
+    for (const id of ids) this.#machines.set(id, new Machine(id, ids, true, deps));
   }
 
   node(id: string): Machine {
@@ -104,12 +104,12 @@ export class Script {
   async start(): Promise<{ readonly leader: Machine; readonly followers: readonly Machine[] }> {
     for (const machine of this.nodes) machine.boot();
     await this.until("a leader", () => this.serving() !== undefined);
-    await this.until("all disk ids are committed", () => this.#isFounded());
+    await this.until("all disk ids are committed", () => this.#isBootstrapped());
     const leader = this.serving() as Machine;
     return { leader, followers: this.nodes.filter((one) => one !== leader) };
   }
 
-  #isFounded(): boolean {
+  #isBootstrapped(): boolean {
     return this.nodes.every((machine) => {
       const state = stateOf(machine);
       const config = state?.configs.at(-1);
@@ -160,8 +160,8 @@ export class Script {
       ...encodeOperations([{ op: "put_node", id, properties }]),
       requestId: `r${this.#requests}` as RequestId,
     };
-    const asked = at.process?.client.apply(command, { timeoutMs: 8 * this.electionMs });
-    return (asked as Promise<Receipt>).catch((error: unknown) => {
+    const request = at.process?.client.apply(command, { timeoutMs: 8 * this.electionMs });
+    return (request as Promise<Receipt>).catch((error: unknown) => {
       if (error instanceof ReplicationError) return error;
       throw error;
     });
@@ -185,7 +185,7 @@ export class Script {
   }
 
   /** True if every running node has applied the leader's whole log. */
-  isEven(): boolean {
+  hasConverged(): boolean {
     const leader = this.serving();
     const last = leader && stateOf(leader)?.log.last;
     return this.nodes.every((one) => !one.up || stateOf(one)?.applied === last);

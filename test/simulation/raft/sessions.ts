@@ -9,7 +9,7 @@ import type { StateChecker } from "./state-checker.js";
 import type { Swarm } from "./swarm.js";
 import type { Violations } from "./violation.js";
 
-export interface SessionParts {
+export interface SessionDeps {
   readonly time: VirtualTime;
   readonly random: SeededRandom;
   readonly swarm: Swarm;
@@ -20,7 +20,7 @@ export interface SessionParts {
 }
 
 /** The final outcome of a request across all its attempts. */
-type Fate =
+type RequestOutcome =
   | { readonly kind: "done"; readonly index: number; readonly value: unknown }
   | { readonly kind: "result"; readonly code: string }
   | { readonly kind: "refused"; readonly reason: string }
@@ -45,19 +45,19 @@ export class Sessions {
   readonly history = new HistoryRecorder();
   readonly acknowledged = new Set<string>();
   readonly unknown = new Set<string>();
-  readonly #parts: SessionParts;
+  readonly #deps: SessionDeps;
   #over = false;
   #requests = 0;
   bookmarkReads = 0;
   retries = 0;
   readonly #running: Promise<void>[] = [];
 
-  constructor(parts: SessionParts) {
-    this.#parts = parts;
+  constructor(deps: SessionDeps) {
+    this.#deps = deps;
   }
 
   start(): void {
-    const { swarm } = this.#parts;
+    const { swarm } = this.#deps;
     for (let number = 1; number <= swarm.sessions; number += 1) {
       this.#running.push(this.#run(number));
     }
@@ -70,8 +70,8 @@ export class Sessions {
   }
 
   async #run(number: number): Promise<void> {
-    const { time, random, swarm } = this.#parts;
-    const session = new Session(this, this.#parts, `c${number}`, random.fork(`session-${number}`));
+    const { time, random, swarm } = this.#deps;
+    const session = new Session(this, this.#deps, `c${number}`, random.fork(`session-${number}`));
     while (!this.#over) {
       await delay(time, random.below(swarm.thinkMsMax + 1));
       await session.operation();
@@ -85,14 +85,14 @@ export class Sessions {
 
   /** A final write that checks liveness. */
   async probe(): Promise<boolean> {
-    const session = new Session(this, this.#parts, "probe", this.#parts.random.fork("probe"));
+    const session = new Session(this, this.#deps, "probe", this.#deps.random.fork("probe"));
     return session.write("probe");
   }
 }
 
 class Session {
   readonly #sessions: Sessions;
-  readonly #parts: SessionParts;
+  readonly #deps: SessionDeps;
   readonly #random: SeededRandom;
   #name: string;
   #renamed = 0;
@@ -100,16 +100,16 @@ class Session {
   /** Versions that this session has seen, by key. */
   readonly #seen = new Map<string, number>();
 
-  constructor(sessions: Sessions, parts: SessionParts, name: string, random: SeededRandom) {
+  constructor(sessions: Sessions, deps: SessionDeps, name: string, random: SeededRandom) {
     this.#sessions = sessions;
-    this.#parts = parts;
+    this.#deps = deps;
     this.#name = name;
     this.#random = random;
   }
 
   async operation(): Promise<void> {
     const random = this.#random;
-    const key = `k${random.below(this.#parts.swarm.keys)}`;
+    const key = `k${random.below(this.#deps.swarm.keys)}`;
     const kind = random.below(20);
     if (kind < 7) await this.write(key);
     else if (kind < 10) await this.#compareAndSet(key);
@@ -122,15 +122,15 @@ class Session {
   async write(key: string): Promise<boolean> {
     const request = this.#sessions.nextRequest();
     const pending = this.#sessions.history.write(this.#name, key, request);
-    const fate = await this.#apply(request, [this.#put(key, request), this.#mark(request)]);
-    if (fate.kind === "done") {
-      pending.end({ kind: "done", version: this.#versionOf(fate.value) });
-    } else if (fate.kind === "result") {
-      this.#parts.violations.add(`write ${request} had the result ${fate.code}`);
-      pending.end({ kind: "unknown", reason: fate.code });
-    } else pending.end(fate);
-    this.#forgetUnknown(fate);
-    return fate.kind === "done";
+    const outcome = await this.#apply(request, [this.#put(key, request), this.#mark(request)]);
+    if (outcome.kind === "done") {
+      pending.end({ kind: "done", version: this.#versionOf(outcome.value) });
+    } else if (outcome.kind === "result") {
+      this.#deps.violations.add(`write ${request} had the result ${outcome.code}`);
+      pending.end({ kind: "unknown", reason: outcome.code });
+    } else pending.end(outcome);
+    this.#renameAfterUnknown(outcome);
+    return outcome.kind === "done";
   }
 
   async #compareAndSet(key: string): Promise<void> {
@@ -139,28 +139,31 @@ class Session {
     const expect = version === undefined ? { exists: this.#random.chance(1, 2) } : { version };
     const pending = this.#sessions.history.cas(this.#name, key, expect, request);
     const put = { ...this.#put(key, request), if: expect };
-    const fate = await this.#apply(request, [put, this.#mark(request)]);
+    const outcome = await this.#apply(request, [put, this.#mark(request)]);
     this.#seen.delete(key);
-    if (fate.kind === "done") {
-      pending.end({ kind: "done", version: this.#versionOf(fate.value) });
-    } else if (fate.kind === "result") pending.end({ kind: "mismatch" });
-    else pending.end(fate);
-    this.#forgetUnknown(fate);
+    if (outcome.kind === "done") {
+      pending.end({ kind: "done", version: this.#versionOf(outcome.value) });
+    } else if (outcome.kind === "result") pending.end({ kind: "mismatch" });
+    else pending.end(outcome);
+    this.#renameAfterUnknown(outcome);
   }
 
   async #delete(key: string): Promise<void> {
     const request = this.#sessions.nextRequest();
     const pending = this.#sessions.history.delete(this.#name, key);
-    const fate = await this.#apply(request, [{ op: "delete_node", id: key }, this.#mark(request)]);
-    if (fate.kind === "done") pending.end({ kind: "done", existed: true });
-    else if (fate.kind === "result") pending.end({ kind: "done", existed: false });
-    else pending.end(fate);
-    this.#forgetUnknown(fate);
+    const outcome = await this.#apply(request, [
+      { op: "delete_node", id: key },
+      this.#mark(request),
+    ]);
+    if (outcome.kind === "done") pending.end({ kind: "done", existed: true });
+    else if (outcome.kind === "result") pending.end({ kind: "done", existed: false });
+    else pending.end(outcome);
+    this.#renameAfterUnknown(outcome);
   }
 
   async #read(key: string, level: "LEADER" | "QUORUM"): Promise<void> {
     const pending = this.#sessions.history.read(this.#name, key);
-    const found = await this.#ask(async (process) => {
+    const found = await this.#query(async (process) => {
       const position = await process.client.read(level);
       return storageOf(process).getNode(key, position);
     });
@@ -178,14 +181,14 @@ class Session {
     const after = this.#bookmark;
     const own = this.#lastOwn;
     if (own === undefined) return;
-    const found = await this.#ask(async (process) => {
+    const found = await this.#query(async (process) => {
       const position = await process.client.read("ONE", { after });
       return { position, node: await storageOf(process).getNode(own, position) };
     });
     if (found.kind === "failed") return;
     this.#sessions.bookmarkReads += 1;
     const { position, node } = found.value;
-    const { violations } = this.#parts;
+    const { violations } = this.#deps;
     if (position.index < after.index) violations.add(`${this.#name} read before its bookmark`);
     if (node === undefined) violations.add(`${this.#name} does not see its own write ${own}`);
     if (position.index > this.#bookmark.index) this.#bookmark = position;
@@ -194,7 +197,7 @@ class Session {
   #lastOwn: string | undefined;
 
   #put(key: string, value: string) {
-    const ballast = "x".repeat(this.#random.below(this.#parts.swarm.ballastBytesMax + 1));
+    const ballast = "x".repeat(this.#random.below(this.#deps.swarm.ballastBytesMax + 1));
     return { op: "put_node", id: key, properties: { value, ballast } } as const;
   }
 
@@ -211,34 +214,34 @@ class Session {
    * After an unknown outcome the client takes a new name, since its operation stays open in the
    * history.
    */
-  #forgetUnknown(fate: Fate): void {
-    if (fate.kind !== "unknown") return;
+  #renameAfterUnknown(outcome: RequestOutcome): void {
+    if (outcome.kind !== "unknown") return;
     this.#renamed += 1;
     this.#name = `${this.#name.split("/")[0]}/${this.#renamed}`;
   }
 
-  async #apply(request: string, operations: readonly Operation[]): Promise<Fate> {
-    const fate = await this.#attempts(request, operations);
+  async #apply(request: string, operations: readonly Operation[]): Promise<RequestOutcome> {
+    const outcome = await this.#attempts(request, operations);
     const { acknowledged, unknown } = this.#sessions;
-    if (fate.kind === "done") {
+    if (outcome.kind === "done") {
       acknowledged.add(request);
       this.#lastOwn = `mark/${request}`;
-      if (this.#parts.state.applied.get(request) === undefined) {
-        this.#parts.violations.add(`${request} was acknowledged but no node applied it`);
+      if (this.#deps.state.applied.get(request) === undefined) {
+        this.#deps.violations.add(`${request} was acknowledged but no node applied it`);
       }
-    } else if (fate.kind === "unknown") unknown.add(request);
-    else if (fate.kind === "refused") {
-      this.#parts.state.refused.set(request, fate.reason);
-      const index = this.#parts.state.applied.get(request);
+    } else if (outcome.kind === "unknown") unknown.add(request);
+    else if (outcome.kind === "refused") {
+      this.#deps.state.refused.set(request, outcome.reason);
+      const index = this.#deps.state.applied.get(request);
       if (index !== undefined) {
-        this.#parts.violations.add(`${request} is at ${index} and was refused: ${fate.reason}`);
+        this.#deps.violations.add(`${request} is at ${index} and was refused: ${outcome.reason}`);
       }
     }
-    return fate;
+    return outcome;
   }
 
-  async #attempts(request: string, operations: readonly Operation[]): Promise<Fate> {
-    const { swarm, time } = this.#parts;
+  async #attempts(request: string, operations: readonly Operation[]): Promise<RequestOutcome> {
+    const { swarm, time } = this.#deps;
     const command = { ...encodeOperations(operations), requestId: request as RequestId };
     const timeoutMs = this.#random.between(1, 4) * swarm.timing.electionMs;
     let maybe = false;
@@ -248,32 +251,32 @@ class Session {
         this.#sessions.retries += 1;
         await delay(time, this.#random.below(swarm.timing.electionMs));
       }
-      const answer = await this.#once(({ client }) => client.apply(command, { timeoutMs }));
-      if ("value" in answer) {
-        const { index, term, result } = answer.value;
+      const response = await this.#once(({ client }) => client.apply(command, { timeoutMs }));
+      if ("value" in response) {
+        const { index, term, result } = response.value;
         if (index > this.#bookmark.index) this.#bookmark = { index, term };
         return { kind: "done", index, value: result };
       }
-      reason = answer.reason;
-      if (RESULTS.has(answer.code)) return { kind: "result", code: answer.code };
-      maybe ||= answer.maybe;
+      reason = response.reason;
+      if (RESULTS.has(response.code)) return { kind: "result", code: response.code };
+      maybe ||= response.maybe;
       if (!maybe && this.#random.chance(1, 3)) break;
       if (maybe && this.#random.chance(1, 10)) break;
     }
     return { kind: maybe ? "unknown" : "refused", reason };
   }
 
-  async #ask<T>(
-    question: (process: NodeProcess) => Promise<T>,
+  async #query<T>(
+    request: (process: NodeProcess) => Promise<T>,
   ): Promise<{ kind: "failed"; reason: string } | { kind: "found"; value: T }> {
-    const answer = await this.#once(question);
-    if ("value" in answer) return { kind: "found", value: answer.value };
-    return { kind: "failed", reason: answer.reason };
+    const response = await this.#once(request);
+    if ("value" in response) return { kind: "found", value: response.value };
+    return { kind: "failed", reason: response.reason };
   }
 
   /** Calls one random node, which may die or hang before it responds. */
-  async #once<T>(question: (process: NodeProcess) => Promise<T>): Promise<{ value: T } | Failure> {
-    const { processes, time, swarm } = this.#parts;
+  async #once<T>(request: (process: NodeProcess) => Promise<T>): Promise<{ value: T } | Failure> {
+    const { processes, time, swarm } = this.#deps;
     const running = processes();
     if (running.length === 0) return { code: "", reason: "no node is running", maybe: false };
     const process = this.#random.pick(running);
@@ -282,13 +285,13 @@ class Session {
     const tooLong = new Promise<typeof lost>((resolve) => {
       cancel = time.after(10 * swarm.timing.electionMs, () => resolve(lost));
     });
-    const asked = question(process).then(
+    const pending = request(process).then(
       (value) => ({ value }),
       (error: unknown) => this.#toFailure(error),
     );
-    const answer = await Promise.race([asked, tooLong, process.ended.promise.then(() => lost)]);
+    const response = await Promise.race([pending, tooLong, process.ended.promise.then(() => lost)]);
     cancel();
-    return answer;
+    return response;
   }
 
   #toFailure(error: unknown): Failure {
@@ -296,7 +299,7 @@ class Session {
       const { code, message, outcome } = error;
       return { code, reason: `${code}: ${message}`, maybe: outcome === "unknown" };
     }
-    this.#parts.violations.add(`a client saw ${String(error)}`);
+    this.#deps.violations.add(`a client saw ${String(error)}`);
     return { code: "", reason: String(error), maybe: true };
   }
 }

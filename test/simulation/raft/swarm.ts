@@ -60,7 +60,7 @@ export interface Swarm {
   /** Number of nodes that are not members initially. */
   readonly spares: number;
   /** Only the first initial voter has `bootstrap`; otherwise all do. */
-  readonly oneFounder: boolean;
+  readonly singleBootstrapper: boolean;
   readonly timing: Timing;
   readonly delayMsMax: number;
   readonly calls: CallFaults;
@@ -103,7 +103,7 @@ export function swarmOf(seed: number): Swarm {
     seed,
     voters,
     spares: Math.min(7 - voters, random.pick([0, 0, 1, 2])),
-    oneFounder: random.chance(1, 4),
+    singleBootstrapper: random.chance(1, 4),
     timing: random.pick<Timing>([
       { electionMs: 300, heartbeatMs: 50, leaseMs: 150 },
       { electionMs: 300, heartbeatMs: 50, leaseMs: 250 },

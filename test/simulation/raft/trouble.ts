@@ -6,11 +6,11 @@ import { addressOf, type Machine } from "./machine.js";
 import { FAULTS, type Fault } from "./swarm.js";
 
 /** Injects faults and admin commands at random times until it is stopped. */
-export class Trouble {
+export class FaultInjector {
   /** Number of injections of each fault. */
   readonly hits: Record<Fault, number>;
   /** Admin command counts by action and outcome. */
-  readonly orders = new Map<string, number>();
+  readonly commandCounts = new Map<string, number>();
   readonly #cluster: Cluster;
   readonly #random: SeededRandom;
   readonly #weighted: readonly Fault[];
@@ -25,27 +25,27 @@ export class Trouble {
   }
 
   start(): void {
-    this.#soon();
+    this.#scheduleNext();
   }
 
   stop(): void {
     this.#over = true;
   }
 
-  #soon(): void {
+  #scheduleNext(): void {
     const { time, swarm } = this.#cluster;
     const { electionMs } = swarm.timing;
     time.after(this.#random.between(electionMs / 4, 2 * electionMs), () => {
       if (this.#over) return;
       const fault = this.#random.pick(this.#weighted);
       this.hits[fault] += 1;
-      this.#do(fault, this.#someone());
-      this.#soon();
+      this.#inject(fault, this.#pickMachine());
+      this.#scheduleNext();
     });
   }
 
   /** Picks a machine, biased toward the leader because its faults matter most. */
-  #someone(): Machine {
+  #pickMachine(): Machine {
     const leader = this.#cluster.leader()?.machine;
     if (leader !== undefined && this.#random.chance(2, 5)) return leader;
     return this.#random.pick([...this.#cluster.machines.values()]);
@@ -61,7 +61,7 @@ export class Trouble {
     });
   }
 
-  #do(fault: Fault, machine: Machine): void {
+  #inject(fault: Fault, machine: Machine): void {
     const { network } = this.#cluster;
     const { disk, process } = machine;
     if (fault === "power_cut") machine.end("power");
@@ -71,7 +71,7 @@ export class Trouble {
     else if (fault === "restart") this.#restart();
     else if (fault === "cut") this.#cut();
     else if (fault === "heal") this.#cluster.healLinks();
-    else if (fault === "reset") network.reset(machine.id, this.#someone().id);
+    else if (fault === "reset") network.reset(machine.id, this.#pickMachine().id);
     else if (fault === "slow_link") this.#slowLink(machine.id);
     else if (fault === "pause") {
       machine.pause();
@@ -90,7 +90,8 @@ export class Trouble {
       machine.stepWall(this.#random.between(-3_600_000, 3_600_000));
     else if (fault === "members") this.#changeMembers();
     else if (fault === "wipe") this.#wipe(machine);
-    else this.#order(fault === "transfer" ? "transfer leadership" : "step down", this.#target());
+    else
+      this.#sendCommand(fault === "transfer" ? "transfer leadership" : "step down", this.#target());
   }
 
   #powerCutOfAll(): void {
@@ -119,7 +120,7 @@ export class Trouble {
   #cut(): void {
     const { network } = this.#cluster;
     const ids = [...this.#cluster.machines.keys()];
-    const one = this.#someone().id;
+    const one = this.#pickMachine().id;
     const other = this.#random.pick(ids);
     const shape = this.#random.below(6);
     const halves = new Map(ids.map((id) => [id, this.#random.chance(1, 2)]));
@@ -154,7 +155,7 @@ export class Trouble {
   }
 
   #target(): { readonly target?: string } {
-    return this.#random.chance(1, 2) ? {} : { target: this.#someone().id };
+    return this.#random.chance(1, 2) ? {} : { target: this.#pickMachine().id };
   }
 
   #changeMembers(): void {
@@ -166,16 +167,16 @@ export class Trouble {
     const action = this.#random.pick(["add member", "remove member", "promote"]);
     const learner = this.#random.chance(1, 4);
     const args = action === "add member" ? { ...node, address: addressOf(id), learner } : node;
-    this.#order(action, args);
+    this.#sendCommand(action, args);
   }
 
-  #order(action: string, args: { readonly [name: string]: string | boolean }): void {
+  #sendCommand(action: string, args: { readonly [name: string]: string | boolean }): void {
     const processes = this.#cluster.processes().filter(({ started }) => started);
     if (processes.length === 0) return;
     const { client } = this.#random.pick(processes);
     const count = (outcome: string) => {
       const key = `${action}: ${outcome}`;
-      this.orders.set(key, (this.orders.get(key) ?? 0) + 1);
+      this.commandCounts.set(key, (this.commandCounts.get(key) ?? 0) + 1);
     };
     client.order(action, args).then(
       () => count("done"),

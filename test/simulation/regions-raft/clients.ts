@@ -181,7 +181,7 @@ export class Clients {
   #wait(node: RegionNode, reached: () => void, unheard: () => void): void {
     const { cluster } = node;
     const seq = node.region?.meta.have.get(cluster.id) ?? 0;
-    const { life } = node.node;
+    const { incarnation: life } = node.node;
     const request = node.wait((isReached) => {
       this.link.count(isReached ? "reached" : "not reached");
       if (!isReached) {
@@ -196,7 +196,7 @@ export class Clients {
       reached();
     });
     this.link.time.after(WAIT_MS, () => {
-      if (node.node.life === life && node.node.up) node.forsake(request);
+      if (node.node.incarnation === life && node.node.up) node.forsake(request);
     });
   }
 }

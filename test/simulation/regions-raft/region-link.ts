@@ -54,11 +54,11 @@ export class RegionLink {
     },
   ): void {
     const { region, ticket } = effect;
-    const { life } = from.node;
+    const { incarnation: life } = from.node;
     const self = from.cluster.id;
     let isOver = false;
     const end = (input: RegionInput) => {
-      if (isOver || from.node.life !== life) return;
+      if (isOver || from.node.incarnation !== life) return;
       isOver = true;
       from.cluster.world.later(from.node, 0, () => from.input(input));
     };

@@ -2,7 +2,7 @@ import { parseRegionId, type RegionId } from "../../../pkg/base/index.js";
 import { canonicalText } from "../../../pkg/storage/canonical.js";
 import { type SeededRandom, seededRandom } from "../../support/index.js";
 import { TICK } from "../cores/sim-process.js";
-import { drawnByWeight } from "../cores/swarm.js";
+import { expandByWeight } from "../cores/swarm.js";
 import { Violation } from "../cores/violation.js";
 import { Timeline } from "../support/timeline.js";
 import { SIM_RULES, type SimRules } from "./binding.js";
@@ -59,7 +59,7 @@ class Run {
     this.#link.clusters.push(...this.#clusters);
     const random = this.#random.fork("clients");
     this.#clients = new Clients(swarm, this.#link, random, rules.binding);
-    this.#weights = drawnByWeight(swarm.troubles);
+    this.#weights = expandByWeight(swarm.troubles);
   }
 
   get #left(): readonly RegionCluster[] {

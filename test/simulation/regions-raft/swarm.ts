@@ -109,7 +109,7 @@ export function raftSwarmOf({ seed }: RegionSwarm, region: number): Swarm {
     seed: seed * 10 + region,
     voters: 3,
     spares: 0,
-    oneFounder: false,
+    singleBootstrapper: false,
     writes: [1, 1],
     clientGapMax: 100,
     loss: random.pick<Ratio>([

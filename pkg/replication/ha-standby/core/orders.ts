@@ -1,6 +1,6 @@
 import { formatList, type NodeId } from "../../../base/index.js";
 import { leadershipOf, note, refuse, send, setLead } from "../../core/turn.js";
-import { obstacleOf } from "../../driver/obstacles.js";
+import { diskPressureReason } from "../../driver/obstacles.js";
 import { lastPosition } from "../../progress/index.js";
 import type { Promote } from "../messages.js";
 import type { HaInput } from "./effects.js";
@@ -166,7 +166,7 @@ export function startAutomaticSwitchover(turn: Turn): void {
  */
 export function switchOverIfDiskFull(turn: Turn): void {
   const { s, options } = turn;
-  if (s.lead === null || s.phase !== "ready" || obstacleOf(s.obstacles) === null) return;
+  if (s.lead === null || s.phase !== "ready" || diskPressureReason(s.obstacles) === null) return;
   if (s.lead.switchover !== null || s.now - s.lead.since < options.ticks.failoverTicks) return;
   const target = bestStandby(turn);
   if (target === null || s.lead.peers.get(target)?.full !== false || isArbiterUnreachable(turn))

@@ -1,7 +1,7 @@
 import type { LogIndex, NodeId, Term } from "../../../base/index.js";
 import { appendEntries } from "../../core/log.js";
 import { note, send } from "../../core/turn.js";
-import { obstacleOf } from "../../driver/obstacles.js";
+import { diskPressureReason } from "../../driver/obstacles.js";
 import type { Entry } from "../../ports/index.js";
 import { termAt } from "../../progress/index.js";
 import type { HaHeartbeat, WalBatch } from "../messages.js";
@@ -77,7 +77,7 @@ export function onHeartbeat(turn: Turn, from: NodeId, message: HaHeartbeat): voi
     ...reportedPositions(turn, from),
     applied: s.applied,
     promise,
-    ...(obstacleOf(s.obstacles) === null ? {} : { full: true as const }),
+    ...(diskPressureReason(s.obstacles) === null ? {} : { full: true as const }),
   });
 }
 

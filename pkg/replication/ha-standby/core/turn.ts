@@ -17,7 +17,7 @@ export interface HaCoreTypes {
   readonly rules: Rules;
 }
 
-export type CoreDeps = core.CoreParts<HaCoreTypes>;
+export type CoreDeps = core.SharedCoreDeps<HaCoreTypes>;
 export type Turn = core.Turn<HaCoreTypes>;
 
 export function nextRequestId(turn: Turn): number {

@@ -1,7 +1,7 @@
 import type { LogIndex, NodeId, Term } from "../../../base/index.js";
 import { beginTurn } from "../../core/turn.js";
 import type { CoreView } from "../../driver/effects.js";
-import { obstacleOf } from "../../driver/obstacles.js";
+import { diskPressureReason } from "../../driver/obstacles.js";
 import { hasAuthority } from "./failover/authority.js";
 import { type Stage, stageOf } from "./stage.js";
 import type { HaState } from "./state.js";
@@ -57,7 +57,7 @@ export function viewOf(deps: CoreDeps, s: HaState): HaView {
   const authority = hasAuthority(turn);
   const serves = s.lead !== null && s.phase === "ready" && s.applied >= s.lead.readyIndex;
   const refusal = refusalOf(turn) ?? null;
-  const obstacle = s.lead !== null ? (refusal?.reason ?? null) : obstacleOf(s.obstacles);
+  const obstacle = s.lead !== null ? (refusal?.reason ?? null) : diskPressureReason(s.obstacles);
   const failed = s.lost && s.rejoin === null;
   return {
     role: s.lead !== null ? "primary" : s.fenced ? "fenced" : "standby",

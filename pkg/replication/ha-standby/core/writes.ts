@@ -1,8 +1,8 @@
-import { setObstacles } from "../../core/applying.js";
+import { setDiskConditions } from "../../core/applying.js";
 import { logWrites } from "../../core/log.js";
 import { note, refuse } from "../../core/turn.js";
 import type { Proposal } from "../../driver/effects.js";
-import { afterDiskCheck, fullnessOf } from "../../driver/obstacles.js";
+import { afterDiskCheck, diskFullReason } from "../../driver/obstacles.js";
 import { advanceCommit, releaseReadyReads } from "./commit.js";
 import type { HaEffect, HaInput } from "./effects.js";
 import { hasAuthority, peersOf, possiblyInSync } from "./failover/authority.js";
@@ -84,7 +84,7 @@ function notPrimaryRefusal(turn: Turn): Refusal {
 }
 
 function diskFullRefusal(turn: Turn): Refusal | undefined {
-  const reason = fullnessOf(turn.s.obstacles);
+  const reason = diskFullReason(turn.s.obstacles);
   return reason === null ? undefined : { code: "OVERLOADED", reason };
 }
 
@@ -142,5 +142,5 @@ export function onStop(turn: Turn): void {
 }
 
 export function onDisk(turn: Turn, input: Of<"disk">): void {
-  setObstacles(turn, afterDiskCheck(turn.s.obstacles, input.low));
+  setDiskConditions(turn, afterDiskCheck(turn.s.obstacles, input.low));
 }

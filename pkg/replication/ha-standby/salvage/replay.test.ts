@@ -3,7 +3,7 @@ import { Entries } from "../../../../test/contract/entries.js";
 import { SimDisk, seededRandom, VirtualTime } from "../../../../test/support/index.js";
 import { toLogIndex, toTerm } from "../../../base/index.js";
 import { createMemoryStorage, type Operation, VERSION_GUARDS } from "../../../storage/index.js";
-import type { Answer } from "../../driver/tickets.js";
+import type { WriteResult } from "../../driver/tickets.js";
 import type { Entry } from "../../ports/index.js";
 import { Replay } from "./replay.js";
 import { ReplayJournal } from "./replay-journal.js";
@@ -27,7 +27,7 @@ async function survivor(common: readonly Entry[]) {
       if (++messages > messagesMax) throw new Error("the primary is gone");
       const answers = [];
       for (const payload of payloads) answers.push({ result: await apply("command", payload) });
-      return answers as Answer[];
+      return answers as WriteResult[];
     };
     const journal = new ReplayJournal(disk, "/journal");
     return new Replay({ journal, guards: VERSION_GUARDS, offer }).run(entries);

@@ -1,4 +1,4 @@
-import type { Answer } from "../../driver/tickets.js";
+import type { WriteResult } from "../../driver/tickets.js";
 import type { VersionGuard, VersionGuards } from "../../ports/index.js";
 import type { Relocation, ReplayJournal } from "./replay-journal.js";
 import type { SalvagedEntry } from "./salvage-files.js";
@@ -8,7 +8,7 @@ export interface ReplayDeps {
   /** Without it, commands are sent unchanged. */
   readonly guards?: VersionGuards | undefined;
   /** Resolves with one final response per payload. */
-  offer(payloads: readonly Uint8Array[]): Promise<readonly Answer[]>;
+  offer(payloads: readonly Uint8Array[]): Promise<readonly WriteResult[]>;
 }
 
 /** Writes sent in one message. */
@@ -84,7 +84,7 @@ export class Replay {
     const answers = await offer(batch.map(({ payload }) => payload));
     const fresh: Relocation[] = [];
     for (const [at, { index }] of batch.entries()) {
-      const answer = answers[at] as Answer;
+      const answer = answers[at] as WriteResult;
       if ("refused" in answer) this.#refuse(index, answer.refused);
       else if (!answer.result.ok) this.#refuse(index, answer.result);
       // A cached result. Unless the journal has the entry, a client retried the request, perhaps

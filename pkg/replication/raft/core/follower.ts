@@ -1,7 +1,7 @@
 import type { LogIndex, NodeId } from "../../../base/index.js";
 import { truncateLog } from "../../core/log.js";
 import { note, send } from "../../core/turn.js";
-import { obstacleOf } from "../../driver/obstacles.js";
+import { diskPressureReason } from "../../driver/obstacles.js";
 import type { Entry } from "../../ports/index.js";
 import { firstOfTerm, termAt } from "../../progress/index.js";
 import type { Append, Heartbeat } from "../messages.js";
@@ -150,7 +150,7 @@ export function onHeartbeat(turn: Turn, from: NodeId, message: Heartbeat): void 
     verified: s.verified,
     intact: !s.lost,
     disk: options.disk,
-    ...(obstacleOf(s.obstacles) === null ? {} : { full: true as const }),
+    ...(diskPressureReason(s.obstacles) === null ? {} : { full: true as const }),
   });
 }
 

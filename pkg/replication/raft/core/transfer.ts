@@ -1,6 +1,6 @@
 import type { NodeId } from "../../../base/index.js";
 import { leadershipOf, note, refuse, send, setLead } from "../../core/turn.js";
-import { obstacleOf } from "../../driver/obstacles.js";
+import { diskPressureReason } from "../../driver/obstacles.js";
 import type { RaftInput } from "./effects.js";
 import { isActive } from "./leader-quorum.js";
 import { becomeFollower } from "./roles.js";
@@ -82,7 +82,8 @@ function isBetter(candidate: Peer, other: Peer): boolean {
 export function transferIfDiskFull(turn: Turn): void {
   const { s, options } = turn;
   const lead = leadershipOf(turn);
-  if (s.phase !== "ready" || lead.transfer !== null || obstacleOf(s.obstacles) === null) return;
+  if (s.phase !== "ready" || lead.transfer !== null || diskPressureReason(s.obstacles) === null)
+    return;
   if (s.now - lead.since < options.ticks.electionTicks) return;
   const target = bestSuccessor(turn);
   if (target === undefined || lead.peers.get(target)?.full !== false) return;

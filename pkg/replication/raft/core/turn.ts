@@ -19,7 +19,7 @@ export interface Raft {
   readonly rules: Rules;
 }
 
-export type CoreDeps = core.CoreParts<Raft>;
+export type CoreDeps = core.SharedCoreDeps<Raft>;
 export type Turn = core.Turn<Raft>;
 
 /** The current configuration: the newest in the log, committed or not. */

@@ -1,7 +1,7 @@
 import type { LogIndex, NodeId, Term } from "../../../base/index.js";
 import { beginTurn } from "../../core/turn.js";
 import type { CoreView } from "../../driver/effects.js";
-import { obstacleOf } from "../../driver/obstacles.js";
+import { diskPressureReason } from "../../driver/obstacles.js";
 import { hearsQuorum, holdsLease, quorumSilence } from "./leader-quorum.js";
 import { findVoter, isJoint, type Member, type Membership } from "./membership.js";
 import type { RaftState } from "./state.js";
@@ -73,7 +73,7 @@ class StateView implements RaftView {
   readonly #s: RaftState;
 
   constructor(deps: CoreDeps, s: RaftState) {
-    const obstacle = obstacleOf(s.obstacles);
+    const obstacle = diskPressureReason(s.obstacles);
     this.role = roleOf(deps, s);
     this.state = s.phase === "ready" && obstacle !== null ? "read_only" : s.phase;
     this.reason = obstacle ?? (s.quiet ? (isBootstrapLog(s) ? NOT_ADDED : REMOVED) : null);

@@ -1,7 +1,7 @@
-import { setObstacles } from "../../core/applying.js";
+import { setDiskConditions } from "../../core/applying.js";
 import { logWrites } from "../../core/log.js";
 import { note, refuse } from "../../core/turn.js";
-import { afterDiskCheck, fullnessOf } from "../../driver/obstacles.js";
+import { afterDiskCheck, diskFullReason } from "../../driver/obstacles.js";
 import { advanceCommit } from "./commit.js";
 import type { RaftEffect, RaftInput } from "./effects.js";
 import { replicateAll } from "./leadership.js";
@@ -43,7 +43,7 @@ function refusalOf(turn: Turn): Refusal | undefined {
       reason: `leadership is being transferred to ${s.lead.transfer.target}`,
     };
   }
-  const reason = fullnessOf(s.obstacles);
+  const reason = diskFullReason(s.obstacles);
   return reason === null ? undefined : { code: "OVERLOADED", reason };
 }
 
@@ -56,5 +56,5 @@ export function onStop(turn: Turn): void {
 }
 
 export function onDisk(turn: Turn, input: Of<"disk">): void {
-  setObstacles(turn, afterDiskCheck(turn.s.obstacles, input.low));
+  setDiskConditions(turn, afterDiskCheck(turn.s.obstacles, input.low));
 }

@@ -1,5 +1,5 @@
 import { invariant, type LogIndex, type Term } from "../../../base/index.js";
-import { NO_OBSTACLES, type Obstacles } from "../../driver/obstacles.js";
+import { DISK_OK, type DiskConditions } from "../../driver/obstacles.js";
 
 /** A batch of pending writes. `tickets[i]` waits for entry `first + i`. */
 export interface PendingBatch {
@@ -19,7 +19,7 @@ export interface StandaloneState {
   /** The highest index ever applied. Writes up to it have been acknowledged. */
   readonly answered: LogIndex;
   readonly waiting: readonly PendingBatch[];
-  readonly obstacles: Obstacles;
+  readonly obstacles: DiskConditions;
   /** The format level at which a new log starts; undefined if the state machine has no levels. */
   readonly newest?: number | undefined;
 }
@@ -35,7 +35,7 @@ export const INITIAL_STATE: StandaloneState = {
   applied: ZERO,
   answered: ZERO,
   waiting: [],
-  obstacles: NO_OBSTACLES,
+  obstacles: DISK_OK,
 };
 
 export function assertStandaloneInvariants(state: StandaloneState): void {

@@ -2,10 +2,10 @@ import { invariant, type LogIndex, type Term, unreachable } from "../../../base/
 import type { Core, CoreView, Effect, Input, Proposal, Step } from "../../driver/effects.js";
 import {
   afterDiskCheck,
+  type DiskConditions,
+  diskFullReason,
+  diskPressureReason,
   FULL,
-  fullnessOf,
-  type Obstacles,
-  obstacleOf,
 } from "../../driver/obstacles.js";
 import { type Entry, encodeLevel } from "../../ports/index.js";
 import type { StandaloneInput } from "./inputs.js";
@@ -69,7 +69,7 @@ function refusalOf(
 ): Pick<Extract<Effect, { kind: "refuse" }>, "code" | "reason"> | undefined {
   if (state.phase === "starting") return { code: "NO_LEADER", reason: "the node is starting" };
   if (state.phase === "stopping") return { code: "SHUTTING_DOWN", reason: "the node is stopping" };
-  const reason = fullnessOf(state.obstacles);
+  const reason = diskFullReason(state.obstacles);
   return reason === null ? undefined : { code: "OVERLOADED", reason };
 }
 
@@ -91,10 +91,10 @@ function toEntries(state: StandaloneState, proposals: readonly Proposal[]): Entr
 function onPersisted(state: StandaloneState, input: Of<"persisted">): StandaloneStep {
   // A sync may cover entries that were rolled back because the disk was full.
   const durable = Math.min(state.last, Math.max(state.durable, input.upTo)) as LogIndex;
-  return applyMore({ ...state, durable });
+  return applyDurable({ ...state, durable });
 }
 
-function applyMore(state: StandaloneState): StandaloneStep {
+function applyDurable(state: StandaloneState): StandaloneStep {
   if (state.obstacles.storageFull) return { state, effects: [] };
   if (state.durable > state.applying) {
     return {
@@ -122,7 +122,7 @@ function onPersistRefused(state: StandaloneState, input: Of<"persist_refused">):
     reason: FULL,
   };
   const last = (input.from - 1) as LogIndex;
-  const next = withObstacles({ ...state, last, waiting: kept }, obstacles);
+  const next = withDiskConditions({ ...state, last, waiting: kept }, obstacles);
   return { state: next.state, effects: [refusal, ...next.effects] };
 }
 
@@ -154,18 +154,18 @@ function onApplied(state: StandaloneState, input: Of<"applied">): StandaloneStep
       });
     }
   }
-  const caughtUp = withObstacles(
+  const caughtUp = withDiskConditions(
     { ...state, applied, answered, waiting },
     { ...state.obstacles, storageFull: false },
   );
-  const more = applyMore(caughtUp.state);
+  const more = applyDurable(caughtUp.state);
   return { state: more.state, effects: [...effects, ...caughtUp.effects, ...more.effects] };
 }
 
 /** SA-8: the state machine rolled back. The log is replayed once there is free space. */
 function onApplyRefused(state: StandaloneState, input: Of<"apply_refused">): StandaloneStep {
   const applied = input.position.index;
-  return withObstacles(
+  return withDiskConditions(
     { ...state, applied, applying: applied },
     { ...state.obstacles, storageFull: true },
   );
@@ -182,12 +182,12 @@ function onApplyRetry(state: StandaloneState): StandaloneStep {
 }
 
 function onDisk(state: StandaloneState, input: Of<"disk">): StandaloneStep {
-  return withObstacles(state, afterDiskCheck(state.obstacles, input.low));
+  return withDiskConditions(state, afterDiskCheck(state.obstacles, input.low));
 }
 
-function withObstacles(state: StandaloneState, obstacles: Obstacles): StandaloneStep {
-  const before = obstacleOf(state.obstacles);
-  const after = obstacleOf(obstacles);
+function withDiskConditions(state: StandaloneState, obstacles: DiskConditions): StandaloneStep {
+  const before = diskPressureReason(state.obstacles);
+  const after = diskPressureReason(obstacles);
   const effects: Effect[] = [];
   if (before === null && after !== null) {
     effects.push({ kind: "note", event: "writes_refused", reason: after });
@@ -232,7 +232,7 @@ function step(state: StandaloneState, input: Input | StandaloneInput): Standalon
 }
 
 function view(state: StandaloneState): CoreView {
-  const obstacle = obstacleOf(state.obstacles);
+  const obstacle = diskPressureReason(state.obstacles);
   return {
     role: "standalone",
     state: state.phase === "ready" && obstacle !== null ? "read_only" : state.phase,

@@ -6,7 +6,7 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import { Entries } from "../../../../test/contract/entries.js";
 import { VirtualTime } from "../../../../test/support/index.js";
 import { NO_POSITION } from "../../../base/index.js";
-import { Scrubbing } from "../../../replication/driver/scrubbing.js";
+import { Scrubber } from "../../../replication/driver/scrubbing.js";
 import { type ContentCheck, isValidContent } from "../../../replication/ports/index.js";
 import { noMetrics } from "../../../runtime/index.js";
 import { openSqliteStorage } from "../../open-sqlite-storage.js";
@@ -230,7 +230,7 @@ test("DR-10 detects corruption soon after startup, and reports it until it is re
   const told: (ContentCheck | undefined)[] = [];
   const lines: string[] = [];
   const logger = { log: (_: string, event: string) => void lines.push(event), child: () => logger };
-  const scrubbing = new Scrubbing({
+  const scrubbing = new Scrubber({
     stateMachine: storage,
     clock: time,
     timers: time,
