@@ -186,7 +186,7 @@ export class PostgresConnection {
         return effect.challenge.prove(effect.message, effect.proof, remote);
       case "nonce":
         return Buffer.from(random.bytes(NONCE_BYTES)).toString("base64");
-      case authenticated:
+      case "authenticated":
         return this.#completeStartup(effect.client);
       case "timeout":
         return this.#setStatementTimeout(effect.ms);

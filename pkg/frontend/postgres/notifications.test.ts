@@ -18,7 +18,7 @@ function textOf({ type, content }: DecodedMessage): string {
   return type === "Z" ? `Z${text}` : type;
 }
 
-async function signedIn(node: { leads?: boolean; hasTables?: boolean } = {}) {
+async function signedIn(node: { isLeader?: boolean; hasTables?: boolean } = {}) {
   const peer = await openAuthenticated(fixture, {}, { kind: "none" }, node);
   const received = () => peer.received.splice(0).map(textOf).join(" ");
   const say = async (...texts: readonly string[]) => {

@@ -17,7 +17,7 @@ beforeEach(() => {
   fixture.run("insert into acc values (1, 10), (2, 20)");
 });
 
-async function signedIn(node: { leads?: boolean; hasTables?: boolean } = {}) {
+async function signedIn(node: { isLeader?: boolean; hasTables?: boolean } = {}) {
   const peer = await openAuthenticated(fixture, {}, { kind: "none" }, node);
   const say = async (...messages: readonly (Buffer | string)[]) => {
     await peer.send(...messages);
