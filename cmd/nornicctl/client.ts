@@ -43,7 +43,7 @@ export interface CallOptions {
   readonly body?: Json;
   /** Statuses besides 2xx whose body is a result, not an error. */
   readonly alsoOk?: readonly number[];
-  readonly answerMsMax?: number;
+  readonly timeoutMs?: number;
 }
 
 /** HTTP API client that tries the endpoints in order until one responds. */
@@ -111,7 +111,7 @@ export class Client {
     read: Read<T>,
   ): Promise<T> {
     const abort = new AbortController();
-    const limitMs = options.answerMsMax ?? REQUEST_TIMEOUT_MS;
+    const limitMs = options.timeoutMs ?? REQUEST_TIMEOUT_MS;
     const timer = setTimeout(() => abort.abort(), limitMs);
     const at = endpoint.href.replace(/\/$/, "");
     try {

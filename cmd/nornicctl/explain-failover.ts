@@ -9,7 +9,7 @@ const READY_EVENTS: readonly string[] = ["leader_ready", "primary_ready"];
 /** One node's tenure as leader, reconstructed from the members' histories. */
 interface Tenure {
   readonly began: HistoryEvent;
-  readonly before: PreviousLeader | undefined;
+  readonly previous: PreviousLeader | undefined;
   readonly kind: "first" | "planned" | "restart" | "failover";
 }
 
@@ -124,7 +124,7 @@ const handover = ({ began }: Tenure) =>
 /** The previous leader's own record: only it can tell a crash from a partition. */
 function oldLeader(
   { events, members }: ClusterDiagnostics,
-  { began, before: previous }: Tenure,
+  { began, previous }: Tenure,
 ): readonly string[] {
   if (previous === undefined) return [];
   const { node } = previous;
@@ -167,10 +167,7 @@ function loss({ mode, events }: ClusterDiagnostics, began: HistoryEvent): readon
     );
 }
 
-function nextOf(
-  cluster: ClusterDiagnostics,
-  { began, before: previous }: Tenure,
-): string | undefined {
+function nextOf(cluster: ClusterDiagnostics, { began, previous }: Tenure): string | undefined {
   const { events, members } = cluster;
   const salvaged = events.find(({ event, epoch }) => event === "salvaged" && epoch === began.epoch);
   const holder = members.find(({ id }) => id === salvaged?.node);

@@ -136,7 +136,7 @@ const ADMIN_TIMEOUT_MS = 15_000;
 
 async function post(client: Client, path: string, body: Json): Promise<Json> {
   try {
-    return await client.json(path, { method: "POST", body, answerMsMax: ADMIN_TIMEOUT_MS });
+    return await client.json(path, { method: "POST", body, timeoutMs: ADMIN_TIMEOUT_MS });
   } catch (error) {
     if (!(error instanceof Failure) || error.code !== "COMMIT_UNKNOWN") throw error;
     const next = "check whether it took effect before you retry: nornicctl member list";

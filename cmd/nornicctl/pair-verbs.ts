@@ -40,7 +40,7 @@ export async function switchOver(
 }
 
 function post(client: Client, path: string, body: Json): Promise<Json> {
-  return client.json(path, { method: "POST", body, answerMsMax: PAIR_TIMEOUT_MS });
+  return client.json(path, { method: "POST", body, timeoutMs: PAIR_TIMEOUT_MS });
 }
 
 function done(client: Client, result: Json, text: string): CommandResult {

@@ -280,7 +280,7 @@ describe("online subcommands", () => {
     });
     for (const endpoint of [silent, endless]) {
       const client = new Client({ endpoint }, {});
-      const asked = client.json("/admin/verify", { method: "POST", answerMsMax: 50 });
+      const asked = client.json("/admin/verify", { method: "POST", timeoutMs: 50 });
       await expect(asked).rejects.toMatchObject({
         exit: 3,
         message: `${endpoint}: no answer within 0.05 s`,

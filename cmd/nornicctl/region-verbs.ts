@@ -81,7 +81,7 @@ export async function regionAdopt(client: Client): Promise<CommandResult> {
 
 function post(client: Client, action: string, body: Json): Promise<Json> {
   const timeoutMs = REGION_TIMEOUT_MS;
-  return client.json(`/admin/region/${action}`, { method: "POST", body, answerMsMax: timeoutMs });
+  return client.json(`/admin/region/${action}`, { method: "POST", body, timeoutMs });
 }
 
 function done(client: Client, result: Json, text: string): CommandResult {

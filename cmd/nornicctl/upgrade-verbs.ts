@@ -9,7 +9,7 @@ const UPGRADE_TIMEOUT_MS = 15_000;
 /** Shows the format level and what each member supports; exit 2 if one is not ready. */
 export async function upgradeStatus(client: Client): Promise<CommandResult> {
   const timeoutMs = UPGRADE_TIMEOUT_MS;
-  return toResult(client, await client.json("/admin/upgrade", { answerMsMax: timeoutMs }));
+  return toResult(client, await client.json("/admin/upgrade", { timeoutMs }));
 }
 
 /** Raises the format level to the newest that all members support. */

@@ -14,7 +14,7 @@ import { nameText, valueText } from "./values.js";
 const OUTPUT_BUFFER_CHARS = 65_536;
 
 export interface CypherSessionDeps {
-  readonly link: BoltConnection;
+  readonly connection: BoltConnection;
   readonly format: Format;
   readonly out: (text: string) => void;
   /** The terminal's current width; undefined if the output is not a terminal. */
@@ -46,7 +46,7 @@ export class CypherSession {
   }
 
   get isInTransaction(): boolean {
-    return this.#deps.link.isInTransaction;
+    return this.#deps.connection.isInTransaction;
   }
 
   /** @throws Failure; a failed statement also rolls back the open transaction */
@@ -56,7 +56,7 @@ export class CypherSession {
       if (kind === "statement") await this.#runStatement(text);
       else this.#deps.out(await this.#runCommand(text));
     } catch (error) {
-      const failure = this.#deps.link.toFailure(error);
+      const failure = this.#deps.connection.toFailure(error);
       if (!wasOpen || this.isInTransaction) throw failure;
       const message = `${failure.message}\nthe transaction is rolled back`;
       throw new Failure(failure.exit, failure.code, message, failure.next, { cause: failure });
@@ -71,13 +71,16 @@ export class CypherSession {
       return;
     }
     const { name, expression } = parameter;
-    const { records } = await this.#deps.link.run(`RETURN ${expression} AS value`, this.#values());
+    const { records } = await this.#deps.connection.run(
+      `RETURN ${expression} AS value`,
+      this.#values(),
+    );
     this.#parameters.set(name, records[0]?.get("value"));
   }
 
   /** Fetches the names for tab completion. */
   async names(): Promise<Names> {
-    const { link: connection } = this.#deps;
+    const { connection } = this.#deps;
     const [labels, types, properties] = await Promise.all(
       ["labels", "relationshipTypes", "propertyKeys"].map(
         async (name) => (await connection.readColumn(`CALL db.${name}()`)) as readonly string[],
@@ -96,7 +99,7 @@ export class CypherSession {
   }
 
   async #runStatement(text: string): Promise<void> {
-    const { link: connection, width } = this.#deps;
+    const { connection, width } = this.#deps;
     const result = connection.run(text, this.#values());
     const columns = await result.keys();
     let buffered = "";
@@ -137,7 +140,7 @@ export class CypherSession {
       run: async () => {
         if (this.isInTransaction)
           throw usageError("a transaction is already open", ":commit or :rollback");
-        await this.#deps.link.begin();
+        await this.#deps.connection.begin();
         return "";
       },
     },
@@ -146,7 +149,7 @@ export class CypherSession {
       help: "commits the open transaction",
       run: async () => {
         this.#requireTransaction();
-        await this.#deps.link.commit();
+        await this.#deps.connection.commit();
         return "";
       },
     },
@@ -155,7 +158,7 @@ export class CypherSession {
       help: "rolls back the open transaction",
       run: async () => {
         this.#requireTransaction();
-        await this.#deps.link.rollback();
+        await this.#deps.connection.rollback();
         return "";
       },
     },

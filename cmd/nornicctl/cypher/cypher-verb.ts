@@ -34,7 +34,7 @@ export async function cypher(
     caFile: options.caFile ?? io.env.NORNICDB_CA_FILE,
   });
   const session = new CypherSession({
-    link: connection,
+    connection,
     format: options.format,
     out: (output) => io.out(output),
     width: () => io.columns?.(),
@@ -44,7 +44,7 @@ export async function cypher(
     if (text === undefined && io.terminal !== undefined) {
       const { terminal, env } = io;
       const history = new History(path.join(env.HOME ?? homedir(), ".nornicctl_history"));
-      await runShell({ session, link: connection, terminal, history, onError });
+      await runShell({ session, connection, terminal, history, onError });
     } else {
       await runAll(text === undefined ? inputLines(io) : text.split("\n"), session);
     }

@@ -10,7 +10,7 @@ import { CypherStatementSplitter, type ShellInput } from "./statement-reader.js"
 
 export interface ShellDeps {
   readonly session: CypherSession;
-  readonly link: BoltConnection;
+  readonly connection: BoltConnection;
   readonly terminal: Terminal;
   readonly history: History;
   readonly onError: (failure: Failure) => void;
@@ -69,7 +69,7 @@ class Shell {
    * Installs the history and Ctrl-C handlers. Ctrl-C cancels the running query or clears the input.
    */
   attach(lines: Interface): void {
-    const { link: connection } = this.#deps;
+    const { connection } = this.#deps;
     lines.on("history", (entries) => {
       this.#readlineHistory = entries;
       this.#syncHistory();
@@ -92,7 +92,7 @@ class Shell {
   }
 
   async run(statement: ShellInput): Promise<void> {
-    const { session, history, link: connection, onError } = this.#deps;
+    const { session, history, connection, onError } = this.#deps;
     history.add(statement.kind === "statement" ? `${statement.oneLine};` : statement.oneLine);
     this.#syncHistory();
     this.#isRunning = true;

@@ -53,7 +53,7 @@ export async function sql(
   try {
     if (text === undefined && io.terminal !== undefined) {
       const history = new History(path.join(io.env.HOME ?? homedir(), ".nornicctl_sql_history"));
-      await runShell({ link: connection, run, history, onError, terminal: io.terminal });
+      await runShell({ connection, run, history, onError, terminal: io.terminal });
     } else {
       await runAll(text === undefined ? inputLines(io) : text.split("\n"), run);
     }
@@ -138,7 +138,7 @@ async function runOne(statement: SqlStatement, run: Run): Promise<void> {
 }
 
 interface ShellDeps {
-  readonly link: SqlConnection;
+  readonly connection: SqlConnection;
   readonly run: Run;
   readonly history: History;
   readonly onError: (failure: Failure) => void;
@@ -146,13 +146,7 @@ interface ShellDeps {
 }
 
 /** The read-eval-print loop. Errors are printed and do not end it. */
-async function runShell({
-  link: connection,
-  run,
-  history,
-  onError,
-  terminal,
-}: ShellDeps): Promise<void> {
+async function runShell({ connection, run, history, onError, terminal }: ShellDeps): Promise<void> {
   const splitter = new SqlStatementSplitter();
   const checkEncoding = watchEncoding(terminal.input);
   const lines = createInterface({ ...terminal, terminal: true, history: [...history.entries] });

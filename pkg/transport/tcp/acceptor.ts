@@ -86,7 +86,7 @@ export class Acceptor {
       if ("legacy" in session) {
         new Inbound(this.#context, link, this.#handler).serve(undefined, session.legacy);
       } else {
-        new Inbound(this.#context, link, this.#handler, session).serve(session.seals);
+        new Inbound(this.#context, link, this.#handler, session).serve(session.macs);
       }
     } catch (error) {
       const { details } = error as TransportError;

@@ -27,7 +27,7 @@ export interface Session {
   readonly lane: LaneName;
   /** Distinguishes processes with the same node id, and their separate connections to one node. */
   readonly instance: string;
-  readonly seals: RecordMacs | undefined;
+  readonly macs: RecordMacs | undefined;
 }
 
 class Refusal extends Error {

@@ -165,7 +165,7 @@ export class Lane {
         link.send(encodeForLink({ type: MessageType.ping, payload: null }));
     };
     link.whenClosed((reason) => this.#lost(new TransportError("DISCONNECTED", this.#text(reason))));
-    link.open({ onBody: (json) => this.#onBody(link, json), onInterval }, session?.seals);
+    link.open({ onBody: (json) => this.#onBody(link, json), onInterval }, session?.macs);
     this.#pump();
   }
 

@@ -87,7 +87,7 @@ function record(peer: RecordMac, content: Uint8Array): Buffer {
   const bytes = Buffer.alloc(4 + content.length + TAG_BYTES);
   writeFrameHeader(bytes, bytes.length - 4);
   bytes.set(content, 4);
-  peer.close(bytes.subarray(4));
+  peer.sign(bytes.subarray(4));
   return bytes;
 }
 
@@ -101,7 +101,7 @@ describe("link", () => {
     expect(pipe.written).toHaveLength(1);
     const [only] = pipe.frames();
     const ids: unknown[] = [];
-    const text = new RecordMac(Buffer.alloc(32, 1)).open(only as Buffer) as Uint8Array;
+    const text = new RecordMac(Buffer.alloc(32, 1)).verify(only as Buffer) as Uint8Array;
     new FrameParser().push(text, (json) => ids.push(idOf(json)));
     expect(ids).toEqual(Array.from({ length: 100 }, (_, i) => i + 1));
   });
@@ -133,7 +133,7 @@ describe("link", () => {
       for (const body of pipe.frames()) {
         if (opening === undefined) ids.push(idOf(body));
         else {
-          const text = opening.open(body) as Uint8Array;
+          const text = opening.verify(body) as Uint8Array;
           new FrameParser().push(text, (json) => ids.push(idOf(json)));
         }
       }
@@ -153,7 +153,7 @@ describe("link", () => {
     pipe.handlers?.onDrain();
     const [first, second, third] = pipe.frames() as [Buffer, Buffer, Buffer];
     expect([idOf(first), idOf(second)]).toEqual([1, 2]);
-    const text = new RecordMac(Buffer.alloc(32, 1)).open(third) as Uint8Array;
+    const text = new RecordMac(Buffer.alloc(32, 1)).verify(third) as Uint8Array;
     expect(idOf(text.subarray(4))).toBe(3);
   });
 

@@ -220,7 +220,7 @@ export class Link {
         this.reject("protocol", "too many frames before the handshake");
       this.#wake?.();
     } else if (this.#macs === undefined) this.#handlers.onBody(body);
-    else this.#deliverRecord(this.#macs.inbound.open(body), this.#handlers);
+    else this.#deliverRecord(this.#macs.inbound.verify(body), this.#handlers);
   }
 
   #deliverRecord(frames: Uint8Array | undefined, handlers: LinkHandlers): void {
@@ -283,7 +283,7 @@ export class Link {
     const record = count === 1 ? (frames[0] as Buffer) : joined(frames, bytes);
     if (this.#macs === undefined) return plain(record);
     writeFrameHeader(record, bytes + TAG_BYTES);
-    this.#macs.outbound.close(record.subarray(FRAME_HEADER_BYTES));
+    this.#macs.outbound.sign(record.subarray(FRAME_HEADER_BYTES));
     return record;
   }
 

@@ -9,12 +9,12 @@ function record(text: string): Buffer {
 
 function sealed(seal: RecordMac, text: string): Buffer {
   const bytes = record(text);
-  seal.close(bytes);
+  seal.sign(bytes);
   return bytes;
 }
 
 const opened = (seal: RecordMac, bytes: Uint8Array) => {
-  const text = seal.open(bytes);
+  const text = seal.verify(bytes);
   return text === undefined ? undefined : Buffer.from(text).toString();
 };
 

@@ -52,7 +52,7 @@ export class RecordMac {
   }
 
   /** Writes the tag of the record's contents into its last bytes. */
-  close(record: Uint8Array): void {
+  sign(record: Uint8Array): void {
     const end = record.length - TAG_BYTES;
     record.set(this.#tag(record.subarray(0, end)), end);
   }
@@ -61,7 +61,7 @@ export class RecordMac {
    * @returns the contents; undefined if the record is forged, replayed, out of order or follows a
    * gap
    */
-  open(record: Uint8Array): Uint8Array | undefined {
+  verify(record: Uint8Array): Uint8Array | undefined {
     const end = record.length - TAG_BYTES;
     if (end <= 0) return undefined;
     const text = record.subarray(0, end);
