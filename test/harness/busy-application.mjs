@@ -9,7 +9,7 @@ const [dataDir, what, milliseconds, threads = "worker"] = process.argv.slice(2);
 const { config } = loadConfig({ overrides: { data_dir: dataDir, "cluster.threads": threads } });
 // As the server does: one thread for log and state.
 const writerProgram =
-  threads === "worker" ? new URL("../../../dist/lib/node-worker.js", import.meta.url) : undefined;
+  threads === "worker" ? new URL("../../dist/lib/node-worker.js", import.meta.url) : undefined;
 const path = `${dataDir}/graph.db`;
 const storage = await openSqliteStorage({ path, threads: "worker", writerProgram });
 const replicator = createReplicator(config, storage);

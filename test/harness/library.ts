@@ -1,6 +1,5 @@
 /** The package as it is built: from sources there is no file that a thread could run. */
-const built = (name: string) =>
-  import(new URL(`../../../dist/lib/${name}.js`, import.meta.url).href);
+const built = (name: string) => import(new URL(`../../dist/lib/${name}.js`, import.meta.url).href);
 
 export const {
   createReplicator,
