@@ -1,5 +1,5 @@
 import type { Value } from "../values/index.js";
-import { CsvError, type CsvRecord } from "./records.js";
+import { CsvError, type CsvRecord } from "./decoder.js";
 
 /** Records as LOAD CSV gives them: lists or, WITH HEADERS, maps under the names of the first one. */
 export function* csvRows(records: Iterable<CsvRecord>, headers: boolean): Generator<Value> {

@@ -1,6 +1,5 @@
 import { hash } from "node:crypto";
 import { invariant } from "../base/index.js";
-import { csvReader } from "../csv/folder.js";
 import {
   CypherEngine,
   CypherError,
@@ -16,6 +15,7 @@ import { catalogOf } from "./catalog.js";
 import { surveyConstraint } from "./constraint-builds.js";
 import { IndexWait } from "./index-wait.js";
 import { QUERY_LIMITS } from "./limits.js";
+import { csvReader } from "./load-csv.js";
 import { operationsOfDraft } from "./operations-of-draft.js";
 import { PROCEDURES } from "./procedures.js";
 import type {

@@ -1,9 +1,9 @@
 import type { JsonObject } from "../base/index.js";
 import { ReplicationError } from "../replication/index.js";
+import type { CachedTransaction } from "./cached-results.js";
 import { KeyLocks } from "./key-locks.js";
 import { QUERY_LIMITS } from "./limits.js";
 import type { RowFormat } from "./protocol.js";
-import type { CachedTransaction } from "./retelling.js";
 import {
   type CommittedResult,
   OpenTransaction,

@@ -2,6 +2,17 @@ import type { JsonObject, Position } from "../base/index.js";
 import { type ReadLevel, type Receipt, ReplicationError } from "../replication/index.js";
 import type { Cancel, Clock, Random, Timers } from "../runtime/index.js";
 import type { Operation } from "../storage/index.js";
+import {
+  type CachedResult,
+  type CachedTransaction,
+  checkFingerprint,
+  decodeNote,
+  encodeNote,
+  findNote,
+  statementFingerprint,
+  toBatch,
+  toCachedResult,
+} from "./cached-results.js";
 import { ConstraintBuilds } from "./constraint-builds.js";
 import { QueryError } from "./error.js";
 import type { KeyLocks, LockOutcome } from "./key-locks.js";
@@ -33,17 +44,6 @@ import {
   tookTooLong,
   wasIdle,
 } from "./refusals.js";
-import {
-  type CachedResult,
-  type CachedTransaction,
-  checkFingerprint,
-  decodeNote,
-  encodeNote,
-  findNote,
-  statementFingerprint,
-  toBatch,
-  toCachedResult,
-} from "./retelling.js";
 import { ClientRows } from "./row-batches.js";
 import { newSeed } from "./seeded.js";
 import { settled } from "./settled.js";

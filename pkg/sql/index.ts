@@ -3,6 +3,7 @@ export { parseSearchPath } from "./catalog/search-path.js";
 export { COLUMNS_MAX as CATALOG_COLUMNS_MAX } from "./catalog/tables.js";
 export { UnknownColumn } from "./compile/scope.js";
 export type { Column } from "./compile/typed.js";
+export { insertOfCopy, readCopied } from "./dml/copy-from.js";
 export { SqlError, type SqlErrorDetails } from "./errors.js";
 export { AGGREGATE_FUNCTIONS } from "./functions/aggregates.js";
 export type { FunctionContext } from "./functions/function.js";
@@ -37,7 +38,6 @@ export {
   type Format,
   type RowEncoder,
 } from "./row-encoder.js";
-export { insertOfCopy, readCopied } from "./tables/copied-rows.js";
 export {
   isSchema,
   type KnownTable,

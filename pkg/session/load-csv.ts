@@ -8,11 +8,11 @@ import {
   statSync,
 } from "node:fs";
 import { isAbsolute, join, relative, sep } from "node:path";
+import { CsvError, csvRecords } from "../csv/decoder.js";
+import { decodedText } from "../csv/file-encoding.js";
+import { csvRows } from "../csv/rows.js";
 import { CypherError, type QueryContext } from "../cypher/index.js";
 import type { Value } from "../values/index.js";
-import { CsvError, csvRecords } from "./records.js";
-import { csvRows } from "./rows.js";
-import { decodedText } from "./text.js";
 
 const CHUNK_BYTES = 256 * 1024;
 

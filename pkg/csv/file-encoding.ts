@@ -1,5 +1,5 @@
 import { TextDecoder } from "node:util";
-import { lineEnds, UnreadableText } from "./records.js";
+import { lineEnds, UnreadableText } from "./decoder.js";
 
 const SAVE_AS = 'save the file as UTF-8 (in a spreadsheet: "CSV UTF-8")';
 

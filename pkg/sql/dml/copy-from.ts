@@ -1,9 +1,9 @@
 import type { Relation, Relations } from "../compile/relations.js";
 import { SqlError } from "../errors.js";
 import type { CopyIn, CopyOptions, Expression, WriteCommand } from "../parser/tree.js";
+import { writable } from "../tables/prepare-write.js";
 import { decodeByteEscapes, type Encoding } from "../types/encodings.js";
 import { elementOf, isArray } from "../types/types.js";
-import { writable } from "./prepare-write.js";
 
 /** Fields of a line; null is null. */
 type Line = readonly (string | null)[];
