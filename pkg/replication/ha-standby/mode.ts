@@ -21,21 +21,21 @@ import { MessageType, type PeerConnection, type PeerMessage } from "../ports/ind
 import type { ReadLevel } from "../replicator.js";
 import { Upgrade } from "../upgrade/index.js";
 import { VERIFY_LIMITS, type Verification } from "../verification/index.js";
-import type { HaSnapshots } from "./copies.js";
+import { HaAdminCommands } from "./admin-commands.js";
 import type { HaInput } from "./core/effects.js";
 import type { HaState } from "./core/state.js";
 import { HaWrites } from "./ha-writes.js";
 import { haHealth, primaryOf, replicaPosition } from "./health.js";
 import { LeaseKeeper } from "./lease-keeper.js";
-import { HaMetrics } from "./meters.js";
-import type { HaModeDeps, HaOwnEffect } from "./mode-parts.js";
-import { NodeNames } from "./names.js";
+import { HaMetrics } from "./metrics.js";
+import type { HaModeDeps, HaOwnEffect } from "./mode-deps.js";
+import { NodeNames } from "./node-names.js";
 import { NOTES } from "./notes.js";
-import { HaAdminCommands } from "./orders.js";
 import { HaPeers, type PeerAddress } from "./peers.js";
 import { HaReads, READ_LOCAL_ACTION } from "./reads.js";
+import { SalvageCommands } from "./salvage/salvage-commands.js";
 import { SALVAGE_READ_BYTES } from "./salvage/salvage-files.js";
-import { SalvageCommands } from "./salvage-orders.js";
+import type { HaSnapshots } from "./snapshots.js";
 import { WalStreamer } from "./wal-streamer.js";
 
 /**

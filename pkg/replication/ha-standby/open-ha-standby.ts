@@ -13,16 +13,16 @@ import { FailoverLog } from "../failover-log.js";
 import type { Arbiter, LogStore, StateMachine, Transport, VersionGuards } from "../ports/index.js";
 import type { FormatLevelCache } from "../upgrade/index.js";
 import { Verification } from "../verification/index.js";
-import { HaSnapshots } from "./copies.js";
 import { DEFAULT_HA_LIMITS, type HaTicks, type SyncMode } from "./core/options.js";
 import { createHaCore } from "./core/step.js";
 import { FailoverPause } from "./failover-pause.js";
-import { InstallMarker } from "./installing-file.js";
+import { InstallMarker } from "./install-marker.js";
 import { HaMode } from "./mode.js";
-import type { HaTiming } from "./mode-parts.js";
+import type { HaTiming } from "./mode-deps.js";
 import type { PeerAddress } from "./peers.js";
 import { SalvageFiles } from "./salvage/salvage-files.js";
-import { SalvageSnapshots } from "./salvage/state-copies.js";
+import { SalvageSnapshots } from "./salvage/salvage-snapshots.js";
+import { HaSnapshots } from "./snapshots.js";
 
 /** Operator settings; durations are in milliseconds. */
 export interface HaSettings {

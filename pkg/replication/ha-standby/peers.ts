@@ -5,7 +5,7 @@ import { InFlightBytes } from "../driver/unanswered.js";
 import { ReplicationError } from "../errors.js";
 import type { PeerConnection, PeerMessage, Transport } from "../ports/index.js";
 import { MessageType, TransportError } from "../ports/index.js";
-import { LegacyAdapter, type LegacyAdapterDeps } from "./legacy.js";
+import { LegacyAdapter, type LegacyAdapterDeps } from "./legacy-adapter.js";
 import type { HaMessage, PositionQuery } from "./messages.js";
 import {
   type HaSender,

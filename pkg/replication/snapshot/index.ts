@@ -23,15 +23,9 @@ export {
   encodeSnapshot,
   type SnapshotManifest,
 } from "./container.js";
-export {
-  openReceiver,
-  SnapshotTransfers,
-  type SnapshotTransfersDeps,
-  type SnapshotTransfersHost,
-} from "./copies.js";
 export { SNAPSHOT_LIMITS, type SnapshotLimits } from "./core/limits.js";
 export type { SnapshotOffer } from "./core/messages.js";
-export { removeIncrementally } from "./remove-gently.js";
+export { removeIncrementally } from "./remove-incrementally.js";
 export {
   type ReceivedSnapshot,
   type ReceiverProgress,
@@ -44,3 +38,9 @@ export {
   type SnapshotSenderDeps,
   type TransferOutcome,
 } from "./snapshot-sender.js";
+export {
+  openReceiver,
+  SnapshotTransfers,
+  type SnapshotTransfersDeps,
+  type SnapshotTransfersHost,
+} from "./transfers.js";

@@ -29,7 +29,7 @@ import {
   type ReceiverInput,
   type ReceiverState,
 } from "./core/receiver-state.js";
-import { removeIncrementally } from "./remove-gently.js";
+import { removeIncrementally } from "./remove-incrementally.js";
 import { StagedFile } from "./staged-file.js";
 import { replyToPeer, requestFromPeer } from "./wire.js";
 

@@ -3,7 +3,7 @@ import { type NodeId, toLogIndex, toTerm } from "../../../pkg/base/index.js";
 import { RecordFiles } from "../../../pkg/replication/arbiter/witness/record-files.js";
 import { FailoverLog } from "../../../pkg/replication/failover-log.js";
 import { FailoverPause } from "../../../pkg/replication/ha-standby/failover-pause.js";
-import { InstallMarker } from "../../../pkg/replication/ha-standby/installing-file.js";
+import { InstallMarker } from "../../../pkg/replication/ha-standby/install-marker.js";
 import { SalvageFiles } from "../../../pkg/replication/ha-standby/salvage/salvage-files.js";
 import { type Entry, encodeLevel } from "../../../pkg/replication/ports/index.js";
 import {

@@ -5,8 +5,8 @@ import { onTruncated } from "../../progress/index.js";
 import { advanceCommit, applyCommitted } from "./commit.js";
 import type { HaInput } from "./effects.js";
 import { advancePromotion } from "./failover/promotion.js";
-import { stepDown } from "./roles.js";
-import { acknowledge, followCommit } from "./standing.js";
+import { stepDown } from "./failover/roles.js";
+import { acknowledge, followCommit } from "./standby/reported-positions.js";
 import type { Turn } from "./turn.js";
 
 type Of<Kind extends HaInput["kind"]> = Extract<HaInput, { kind: Kind }>;

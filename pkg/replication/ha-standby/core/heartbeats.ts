@@ -7,9 +7,9 @@ import {
   onHeartbeatAcknowledged,
 } from "../../progress/index.js";
 import type { HaHeartbeatResponse, WalAck } from "../messages.js";
+import { epochTableOf } from "./epoch-table.js";
 import { definitelyInSync, hasAuthority } from "./failover/authority.js";
-import { newStandbyProgress } from "./peer.js";
-import { epochTableOf } from "./positions.js";
+import { newStandbyProgress } from "./standby-progress.js";
 import type { StandbyProgress } from "./state.js";
 import type { Turn } from "./turn.js";
 import { replicateTo } from "./wal-streamer.js";

@@ -17,7 +17,7 @@ export {
   type SyncMode,
 } from "./options.js";
 export { RULES, type Rules } from "./rules.js";
-export { STAGES, type Stage } from "./stage.js";
+export { STAGES, type Stage } from "./standby/stage.js";
 export type { HaState } from "./state.js";
 export { createHaCore, type HaCore } from "./step.js";
 export type { HaView, StandbyView } from "./view.js";

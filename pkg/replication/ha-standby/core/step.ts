@@ -6,20 +6,27 @@ import type { HaMessage } from "../messages.js";
 import { advanceCommit, onApplied, onApplyRetry, releaseDeferredAcks } from "./commit.js";
 import { onPersisted, onPersistRefused, onRecovered } from "./durability.js";
 import type { ArbiterOutcome, HaInput, HaStep } from "./effects.js";
+import {
+  advanceSwitchover,
+  onPromote,
+  onPromoteCommand,
+  onSwitchover,
+} from "./failover/admin-commands.js";
 import { holdsLease } from "./failover/authority.js";
 import { onFence, onPositionQuery } from "./failover/fencing.js";
+import { updateInSyncSet } from "./failover/in-sync.js";
+import { onLeaseResponse } from "./failover/lease.js";
 import {
   advancePromotion,
   onFenceResponse,
   onPositionResponse,
   onPromotionArbiterResponse,
 } from "./failover/promotion.js";
+import { stepDown, stepDownToReclaim } from "./failover/roles.js";
 import { onHeartbeatResponse, onWalAck } from "./heartbeats.js";
-import { updateInSyncSet } from "./in-sync.js";
 import { assertHaInvariants } from "./invariants.js";
-import { onLeaseResponse } from "./lease.js";
 import { checkHaOptions, type HaOptions } from "./options.js";
-import { advanceSwitchover, onPromote, onPromoteCommand, onSwitchover } from "./orders.js";
+import { RULES, type Rules } from "./rules.js";
 import {
   onCompacted,
   onInstalled,
@@ -27,11 +34,9 @@ import {
   onSnapshotFailed,
   onSnapshotReceived,
   startInstall,
-} from "./rejoin.js";
-import { stepDown, stepDownToReclaim } from "./roles.js";
-import { RULES, type Rules } from "./rules.js";
-import { stageOf } from "./stage.js";
-import { onEchoed, onHeartbeat, onWalBatch } from "./standby.js";
+} from "./standby/rejoin.js";
+import { stageOf } from "./standby/stage.js";
+import { onEchoed, onHeartbeat, onWalBatch } from "./standby/wal-receiver.js";
 import { copyState, type HaState, INITIAL_HA_STATE } from "./state.js";
 import { onStalled, onTick } from "./tick.js";
 import { type HaCoreTypes, setEpoch, type Turn } from "./turn.js";

@@ -1,7 +1,7 @@
 import type { LogIndex, NodeId, Term } from "../../../base/index.js";
 import type { LeaseRecord } from "../../ports/index.js";
 import type { ArbiterRequest, HaInput } from "./effects.js";
-import { isSameSet } from "./lease.js";
+import { isSameSet } from "./failover/lease.js";
 import type { HaTicks } from "./options.js";
 
 export const at = (index: number) => index as LogIndex;

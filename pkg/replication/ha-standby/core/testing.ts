@@ -5,7 +5,7 @@ import { type HaMessage, toWalBatch } from "../messages.js";
 import type { HaEffect, HaInput } from "./effects.js";
 import { DEFAULT_HA_LIMITS, type HaOptions } from "./options.js";
 import { RULES, type Rules } from "./rules.js";
-import type { Stage } from "./stage.js";
+import type { Stage } from "./standby/stage.js";
 import type { HaState } from "./state.js";
 import { createHaCore, type HaCore } from "./step.js";
 import { at, inEpoch, name, TestArbiter, TICKS } from "./testing-arbiter.js";

@@ -1,12 +1,12 @@
 import { leadershipOf, note, refuse, setLead } from "../../core/turn.js";
 import { advanceCommit, releaseDeferredAcks, releaseReadyReads } from "./commit.js";
+import { advanceSwitchover, switchOverIfDiskFull } from "./failover/admin-commands.js";
 import { noteAuthority } from "./failover/authority.js";
+import { updateInSyncSet } from "./failover/in-sync.js";
+import { maintainLease, renewLease } from "./failover/lease.js";
 import { AUTOMATIC, advancePromotion, sendFences, startPromotion } from "./failover/promotion.js";
+import { describeSilence } from "./failover/roles.js";
 import { broadcastHeartbeat } from "./heartbeats.js";
-import { updateInSyncSet } from "./in-sync.js";
-import { maintainLease, renewLease } from "./lease.js";
-import { advanceSwitchover, switchOverIfDiskFull } from "./orders.js";
-import { describeSilence } from "./roles.js";
 import type { Turn } from "./turn.js";
 
 export function onTick(turn: Turn): void {

@@ -3,7 +3,7 @@ import { beginTurn } from "../../core/turn.js";
 import type { CoreView } from "../../driver/effects.js";
 import { diskPressureReason } from "../../driver/obstacles.js";
 import { hasAuthority } from "./failover/authority.js";
-import { type Stage, stageOf } from "./stage.js";
+import { type Stage, stageOf } from "./standby/stage.js";
 import type { HaState } from "./state.js";
 import type { CoreDeps, HaCoreTypes } from "./turn.js";
 import { type Refusal, refusalOf } from "./writes.js";

@@ -2,13 +2,6 @@ import { formatList, type NodeId } from "../../../../base/index.js";
 import { note, send } from "../../../core/turn.js";
 import { lastPosition } from "../../../progress/index.js";
 import type { Fence, PositionQuery } from "../../messages.js";
-import {
-  abortPromotion,
-  promoteWithoutDelay,
-  releaseLease,
-  stepDown,
-  stepDownToReclaim,
-} from "../roles.js";
 import type { PromotionAttempt, PromotionReason } from "../state.js";
 import { durablePosition, setEpoch, type Turn } from "../turn.js";
 import { holdsLease, possiblyInSync } from "./authority.js";
@@ -22,6 +15,13 @@ import {
   proceed,
   WAIT,
 } from "./promotion-reason.js";
+import {
+  abortPromotion,
+  promoteWithoutDelay,
+  releaseLease,
+  stepDown,
+  stepDownToReclaim,
+} from "./roles.js";
 
 /**
  * HA-3: persists the candidate's epoch before responding. A fence with a lower or equal epoch is

@@ -3,12 +3,12 @@ import { note, send } from "../../../core/turn.js";
 import type { LeaseResponse } from "../../../ports/index.js";
 import type { FenceResponse, PositionAnswer } from "../../messages.js";
 import type { ArbiterOutcome } from "../effects.js";
-import { isSameSet } from "../lease.js";
-import { abortPromotion, becomePrimary, releaseLease } from "../roles.js";
 import type { PromotionAttempt, PromotionReason } from "../state.js";
 import { nextRequestId, requestArbiter, setEpoch, type Turn } from "../turn.js";
 import { decideAfterFencing } from "./fencing.js";
+import { isSameSet } from "./lease.js";
 import { ARBITER_UNREACHABLE, basisOf, decidePromotion } from "./promotion-reason.js";
+import { abortPromotion, becomePrimary, releaseLease } from "./roles.js";
 
 type PromotionOptions = Pick<PromotionAttempt, "ticket" | "force" | "othersStopped">;
 export const AUTOMATIC: PromotionOptions = { ticket: null, force: false, othersStopped: false };

@@ -1,13 +1,13 @@
-import type { LogIndex, Position } from "../../../base/index.js";
-import { truncateLog } from "../../core/log.js";
-import { note } from "../../core/turn.js";
-import { compacted, type LogTerms, lastPosition, termAt } from "../../progress/index.js";
-import type { EpochTable } from "../messages.js";
-import { applyCommitted, setCommit } from "./commit.js";
-import type { HaInput } from "./effects.js";
-import { commonIndex } from "./positions.js";
-import { acknowledge, followCommit } from "./standing.js";
-import { nextRequestId, type Turn } from "./turn.js";
+import type { LogIndex, Position } from "../../../../base/index.js";
+import { truncateLog } from "../../../core/log.js";
+import { note } from "../../../core/turn.js";
+import { compacted, type LogTerms, lastPosition, termAt } from "../../../progress/index.js";
+import type { EpochTable } from "../../messages.js";
+import { applyCommitted, setCommit } from "../commit.js";
+import type { HaInput } from "../effects.js";
+import { commonIndex } from "../epoch-table.js";
+import { nextRequestId, type Turn } from "../turn.js";
+import { acknowledge, followCommit } from "./reported-positions.js";
 
 type Of<Kind extends HaInput["kind"]> = Extract<HaInput, { kind: Kind }>;
 

@@ -12,7 +12,7 @@ import {
 import type { IncomingSnapshot } from "../verification/index.js";
 import { PayloadFields } from "../wire/index.js";
 import type { HaInput } from "./core/effects.js";
-import type { InstallMarker } from "./installing-file.js";
+import type { InstallMarker } from "./install-marker.js";
 
 export interface HaSnapshotsDeps extends SnapshotTransfersDeps {
   readonly log: LogStore;

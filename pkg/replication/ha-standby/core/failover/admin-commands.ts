@@ -1,20 +1,20 @@
-import { formatList, type NodeId } from "../../../base/index.js";
-import { leadershipOf, note, refuse, send, setLead } from "../../core/turn.js";
-import { diskPressureReason } from "../../driver/obstacles.js";
-import { lastPosition } from "../../progress/index.js";
-import type { Promote } from "../messages.js";
-import type { HaInput } from "./effects.js";
+import { formatList, type NodeId } from "../../../../base/index.js";
+import { leadershipOf, note, refuse, send, setLead } from "../../../core/turn.js";
+import { diskPressureReason } from "../../../driver/obstacles.js";
+import { lastPosition } from "../../../progress/index.js";
+import type { Promote } from "../../messages.js";
+import type { HaInput } from "../effects.js";
+import type { Turn } from "../turn.js";
 import {
   definitelyInSync,
   hasArbiter,
   hasAuthority,
   isArbiterUnreachable,
   possiblyInSync,
-} from "./failover/authority.js";
-import { AUTOMATIC, startPromotion } from "./failover/promotion.js";
-import { ARBITER_UNREACHABLE, isReady } from "./failover/promotion-reason.js";
+} from "./authority.js";
+import { AUTOMATIC, startPromotion } from "./promotion.js";
+import { ARBITER_UNREACHABLE, isReady } from "./promotion-reason.js";
 import { releaseLease, stepDown } from "./roles.js";
-import type { Turn } from "./turn.js";
 
 type Of<Kind extends HaInput["kind"]> = Extract<HaInput, { kind: Kind }>;
 

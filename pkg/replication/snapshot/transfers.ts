@@ -1,7 +1,7 @@
 import type { JsonValue, LogIndex, NodeId, Position, Term } from "../../base/index.js";
 import type { FileSystem, Logger, Random, Timers } from "../../runtime/index.js";
 import type { PeerConnection, PeerMessage, SnapshotReader, StateMachine } from "../ports/index.js";
-import { CatchUpRetention } from "./catch-up.js";
+import { CatchUpRetention } from "./catch-up-retention.js";
 import { SNAPSHOT_LIMITS } from "./core/limits.js";
 import { type ReceivedSnapshot, SnapshotReceiver } from "./snapshot-receiver.js";
 import { SnapshotSender, type TransferOutcome } from "./snapshot-sender.js";

@@ -4,13 +4,13 @@ import type { FailoverLog } from "../failover-log.js";
 import type { Arbiter, LogStore, Transport, VersionGuards } from "../ports/index.js";
 import type { FormatLevelCache } from "../upgrade/index.js";
 import type { Verification, VerificationHost } from "../verification/index.js";
-import type { HaSnapshots, HaSnapshotsHost } from "./copies.js";
 import type { HaEffect } from "./core/effects.js";
 import type { HaCore } from "./core/step.js";
 import type { FailoverPause } from "./failover-pause.js";
 import type { PeerAddress } from "./peers.js";
 import type { SalvageFiles } from "./salvage/salvage-files.js";
-import type { SalvageSnapshots } from "./salvage/state-copies.js";
+import type { SalvageSnapshots } from "./salvage/salvage-snapshots.js";
+import type { HaSnapshots, HaSnapshotsHost } from "./snapshots.js";
 
 type SharedKind = "persist" | "apply" | "answer" | "hold" | "settle" | "refuse" | "note";
 /** The effects that the mode executes itself, rather than the shared driver. */

@@ -1,10 +1,10 @@
-import type { NodeId } from "../../../base/index.js";
-import { leadershipOf, note, setLead } from "../../core/turn.js";
-import { advanceCommit } from "./commit.js";
-import { sendHeartbeat } from "./heartbeats.js";
+import type { NodeId } from "../../../../base/index.js";
+import { leadershipOf, note, setLead } from "../../../core/turn.js";
+import { advanceCommit } from "../commit.js";
+import { sendHeartbeat } from "../heartbeats.js";
+import type { StandbyProgress } from "../state.js";
+import { requestArbiter, type Turn } from "../turn.js";
 import { stepDown } from "./roles.js";
-import type { StandbyProgress } from "./state.js";
-import { requestArbiter, type Turn } from "./turn.js";
 
 /**
  * Limit on in-sync set updates with an unknown outcome. Beyond it, a new epoch invalidates them

@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
-import type { HaMessage } from "../messages.js";
-import type { HaInput } from "./effects.js";
+import type { HaMessage } from "../../messages.js";
+import type { HaInput } from "../effects.js";
+import { at, inEpoch, name, TestCluster, TICKS } from "../testing.js";
 import { STAGES, type Stage } from "./stage.js";
-import { at, inEpoch, name, TestCluster, TICKS } from "./testing.js";
 
 /** For each stage, builds a pair whose node `b` is in that stage. */
 const REACHED: Record<Stage, () => TestCluster> = {

@@ -1,15 +1,15 @@
-import type { LogIndex, NodeId, Term } from "../../../base/index.js";
-import { appendEntries } from "../../core/log.js";
-import { note, send } from "../../core/turn.js";
-import { diskPressureReason } from "../../driver/obstacles.js";
-import type { Entry } from "../../ports/index.js";
-import { termAt } from "../../progress/index.js";
-import type { HaHeartbeat, WalBatch } from "../messages.js";
+import type { LogIndex, NodeId, Term } from "../../../../base/index.js";
+import { appendEntries } from "../../../core/log.js";
+import { note, send } from "../../../core/turn.js";
+import { diskPressureReason } from "../../../driver/obstacles.js";
+import type { Entry } from "../../../ports/index.js";
+import { termAt } from "../../../progress/index.js";
+import type { HaHeartbeat, WalBatch } from "../../messages.js";
+import { abortPromotion, followPrimary } from "../failover/roles.js";
+import type { FollowedPrimary } from "../state.js";
+import { setEpoch, type Turn } from "../turn.js";
 import { onEpochTable } from "./rejoin.js";
-import { abortPromotion, followPrimary } from "./roles.js";
-import { acknowledge, followCommit, reportedPositions } from "./standing.js";
-import type { FollowedPrimary } from "./state.js";
-import { setEpoch, type Turn } from "./turn.js";
+import { acknowledge, followCommit, reportedPositions } from "./reported-positions.js";
 
 /**
  * HA-3: accepts the sender as primary if its epoch is newer, or if the current epoch is assigned to

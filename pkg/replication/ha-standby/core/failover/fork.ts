@@ -1,6 +1,6 @@
-import type { EntryKind } from "../../ports/index.js";
-import type { PromotionAttempt } from "./state.js";
-import type { Turn } from "./turn.js";
+import type { EntryKind } from "../../../ports/index.js";
+import type { PromotionAttempt } from "../state.js";
+import type { Turn } from "../turn.js";
 
 interface OwnEntry {
   readonly kind: EntryKind;

@@ -1,7 +1,7 @@
-import type { LogIndex, NodeId } from "../../../base/index.js";
-import { send } from "../../core/turn.js";
-import { setCommit } from "./commit.js";
-import type { Turn } from "./turn.js";
+import type { LogIndex, NodeId } from "../../../../base/index.js";
+import { send } from "../../../core/turn.js";
+import { setCommit } from "../commit.js";
+import type { Turn } from "../turn.js";
 
 /**
  * HA-12: the received and durable indexes to report to `to`. Responses carry this node's newest

@@ -5,7 +5,7 @@ import { createMemoryStorage } from "../../../storage/index.js";
 import type { Entry } from "../../ports/index.js";
 import { decodeSnapshot } from "../../snapshot/index.js";
 import { SalvageFiles } from "./salvage-files.js";
-import { SalvageSnapshots } from "./state-copies.js";
+import { SalvageSnapshots } from "./salvage-snapshots.js";
 
 const DIRECTORY = "/data/salvage";
 const noop = (index: number): Entry => ({

@@ -2,10 +2,10 @@ import type { NodeId } from "../../base/index.js";
 import type { Clock, Counter, Gauge, Metrics } from "../../runtime/index.js";
 import type { LogStore } from "../ports/index.js";
 import { lagBytes } from "../progress/index.js";
-import { SendLatency } from "./append-to-sent.js";
 import type { HaState } from "./core/state.js";
 import type { HaCore } from "./core/step.js";
 import type { WalBatch } from "./messages.js";
+import { SendLatency } from "./send-latency.js";
 
 export interface HaMetricsDeps {
   readonly core: HaCore;

@@ -1,13 +1,13 @@
-import type { LogIndex, NodeId, Term } from "../../../base/index.js";
-import { appendOwn } from "../../core/log.js";
-import { inSeconds, leadershipOf, note, refuse } from "../../core/turn.js";
-import type { LeaseRecord } from "../../ports/index.js";
-import { advanceCommit, applyCommitted, failPendingRequests } from "./commit.js";
+import type { LogIndex, NodeId, Term } from "../../../../base/index.js";
+import { appendOwn } from "../../../core/log.js";
+import { inSeconds, leadershipOf, note, refuse } from "../../../core/turn.js";
+import type { LeaseRecord } from "../../../ports/index.js";
+import { advanceCommit, applyCommitted, failPendingRequests } from "../commit.js";
+import { broadcastHeartbeat } from "../heartbeats.js";
+import { newStandbyProgress } from "../standby-progress.js";
+import type { FollowedPrimary, PrimaryState, PromotionAttempt } from "../state.js";
+import { requestArbiter, setEpoch, type Turn } from "../turn.js";
 import { openingEntries } from "./fork.js";
-import { broadcastHeartbeat } from "./heartbeats.js";
-import { newStandbyProgress } from "./peer.js";
-import type { FollowedPrimary, PrimaryState, PromotionAttempt } from "./state.js";
-import { requestArbiter, setEpoch, type Turn } from "./turn.js";
 
 const DAMPING_STEPS_MAX = 4;
 

@@ -1,11 +1,11 @@
-import type { JsonValue, NodeId } from "../../base/index.js";
-import type { AdminCommand } from "../driver/mode.js";
-import type { WriteResult } from "../driver/tickets.js";
-import { ReplicationError } from "../errors.js";
-import type { ForwardedWrite } from "../forwarding/index.js";
-import type { VersionGuards } from "../ports/index.js";
-import { Replay } from "./salvage/replay.js";
-import type { SalvagedEntry, SalvageFiles, SalvageSummary } from "./salvage/salvage-files.js";
+import type { JsonValue, NodeId } from "../../../base/index.js";
+import type { AdminCommand } from "../../driver/mode.js";
+import type { WriteResult } from "../../driver/tickets.js";
+import { ReplicationError } from "../../errors.js";
+import type { ForwardedWrite } from "../../forwarding/index.js";
+import type { VersionGuards } from "../../ports/index.js";
+import { Replay } from "./replay.js";
+import type { SalvagedEntry, SalvageFiles, SalvageSummary } from "./salvage-files.js";
 
 export interface SalvageCommandsDeps {
   readonly files: SalvageFiles;

@@ -1,12 +1,12 @@
-import type { NodeId, Term } from "../../../base/index.js";
-import { leadershipOf, note, setLead } from "../../core/turn.js";
-import type { LeaseRecord } from "../../ports/index.js";
-import { advanceCommit, releaseDeferredAcks } from "./commit.js";
-import type { ArbiterOutcome } from "./effects.js";
-import { hasAuthority } from "./failover/authority.js";
+import type { NodeId, Term } from "../../../../base/index.js";
+import { leadershipOf, note, setLead } from "../../../core/turn.js";
+import type { LeaseRecord } from "../../../ports/index.js";
+import { advanceCommit, releaseDeferredAcks } from "../commit.js";
+import type { ArbiterOutcome } from "../effects.js";
+import { requestArbiter, type Turn } from "../turn.js";
+import { hasAuthority } from "./authority.js";
 import { adoptInSyncSet } from "./in-sync.js";
 import { stepDown } from "./roles.js";
-import { requestArbiter, type Turn } from "./turn.js";
 
 /** HA-4: renews the lease well before it expires, and times out pending arbiter requests. */
 export function maintainLease(turn: Turn): void {
