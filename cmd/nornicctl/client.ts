@@ -3,8 +3,8 @@ import { connectionReason } from "../../pkg/runtime/node/index.js";
 import { readText } from "../../pkg/wiring/index.js";
 import { EXIT } from "../exit-codes.js";
 import { causeText, Failure } from "./failure.js";
+import { request } from "./http-request.js";
 import { printable } from "./printable.js";
-import { request } from "./request.js";
 
 /** Default request timeout; after it the node counts as unreachable. */
 const REQUEST_TIMEOUT_MS = 10_000;

@@ -10,7 +10,6 @@ import { Argument, Command, CommanderError, InvalidArgumentError, Option } from 
 import { stringifyJson } from "../../pkg/base/index.js";
 import { VERSION } from "../../pkg/base/version.js";
 import { EXIT, type ExitCode } from "../exit-codes.js";
-import type { CommandResult } from "./answer.js";
 import { Client, type ClientOptions } from "./client.js";
 import {
   conflictList,
@@ -18,12 +17,8 @@ import {
   conflictShow,
   type ListOptions,
   type ResolveOptions,
-} from "./conflict-verbs.js";
-import type { CypherOptions } from "./cypher/cypher-verb.js";
-import { FORMATS } from "./cypher/printers.js";
-import { TOPICS, type Topic } from "./explanation.js";
-import { Failure, toFailure } from "./failure.js";
-import type { Io } from "./io.js";
+} from "./commands/conflicts.js";
+import { TOPICS, type Topic } from "./commands/explain/explanation.js";
 import {
   memberAdd,
   memberList,
@@ -32,27 +27,32 @@ import {
   reseed,
   stepDown,
   transferLeader,
-} from "./member-verbs.js";
-import { failoverPause, failoverResume, promote, switchOver } from "./pair-verbs.js";
-import { printableLines } from "./printable.js";
+} from "./commands/member.js";
 import {
   regionAdopt,
   regionGiveUp,
   regionPromote,
   regionReadmit,
   regionStatus,
-} from "./region-verbs.js";
+} from "./commands/region.js";
 import {
   type PageOptions,
   salvageDiscard,
   salvageList,
   salvageReplay,
   salvageShow,
-} from "./salvage-verbs.js";
+} from "./commands/salvage.js";
+import { failoverPause, failoverResume, promote, switchOver } from "./commands/standby.js";
+import { history, lag, status, verify } from "./commands/status.js";
+import { upgradeFinish, upgradeStatus } from "./commands/upgrade.js";
+import { Failure, toFailure } from "./failure.js";
+import type { Io } from "./io.js";
+import type { CommandResult } from "./output.js";
+import { printableLines } from "./printable.js";
 import type { SettingsOptions } from "./settings.js";
-import type { SqlOptions } from "./sql/sql-verb.js";
-import { upgradeFinish, upgradeStatus } from "./upgrade-verbs.js";
-import { history, lag, status, verify } from "./verbs.js";
+import type { CypherOptions } from "./shell/cypher/command.js";
+import { FORMATS } from "./shell/printers.js";
+import type { SqlOptions } from "./shell/sql/command.js";
 
 type Globals = ClientOptions & { readonly json?: boolean };
 type Print = (result: CommandResult) => void;
@@ -148,7 +148,7 @@ function buildProgram(io: Io, print: Print): Command {
 }
 
 /** Loaded on demand: online subcommands should not pay for importing storage and configuration. */
-const offlineCommands = () => import("./file-verbs.js");
+const offlineCommands = () => import("./commands/offline.js");
 
 const clientOf = (command: Command, io: Io) =>
   new Client(command.optsWithGlobals<Globals>(), io.env);
@@ -191,7 +191,7 @@ function addNodeCommands(program: Command, io: Io, print: Print): void {
     .description("explains why the leader changed, a node lags or writes are slow")
     .addArgument(new Argument("[topic]", "explain only this topic").choices(TOPICS))
     .action(async (topic: Topic | undefined, _options, command: Command) => {
-      const { explain } = await import("./explain.js");
+      const { explain } = await import("./commands/explain/explain.js");
       print(await explain(clientOf(command, io), topic, Date.now()));
     });
   program
@@ -217,7 +217,7 @@ function addCypher(program: Command, io: Io): void {
       const { json, ...given } = command.optsWithGlobals<CypherOptions & Globals>();
       const options = { ...given, format: given.format ?? (json ? "json" : "table") };
       // Loaded on demand: only this subcommand needs the Neo4j driver.
-      const { cypher } = await import("./cypher/cypher-verb.js");
+      const { cypher } = await import("./shell/cypher/command.js");
       await cypher(statement, options, io, (failure) => io.err(failureText(failure)));
     });
 }
@@ -231,7 +231,7 @@ function addSql(program: Command, io: Io): void {
     .action(async (statement: string | undefined, _options, command: Command) => {
       const { json, ...given } = command.optsWithGlobals<SqlOptions & Globals>();
       const options = { ...given, format: given.format ?? (json ? "json" : "table") };
-      const { sql } = await import("./sql/sql-verb.js");
+      const { sql } = await import("./shell/sql/command.js");
       await sql(statement, options, io, (failure) => io.err(failureText(failure)));
     });
 }

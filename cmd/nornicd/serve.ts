@@ -4,8 +4,8 @@ import type { Logger } from "../../pkg/runtime/index.js";
 import { pinoLogger, prettyFormat, tuneGarbageCollector } from "../../pkg/runtime/node/index.js";
 import type { RunningServer } from "../../pkg/server/index.js";
 import { EXIT, type ExitCode } from "../exit-codes.js";
+import { ConfigReloader } from "./config-reloader.js";
 import { describeError } from "./describe-error.js";
-import { ConfigReloader } from "./reloading.js";
 
 /** Timeout for a graceful shutdown. A supervisor would kill the process soon after. */
 const SHUTDOWN_TIMEOUT_MS = 10_000;

@@ -36,8 +36,8 @@ export async function serveNode(options: NodeOptions, network?: Network): Promis
 /** @returns the name of the cluster that the snapshot is of, which the node belongs to from now on */
 async function restore(sources: LoadOptions, file: string): Promise<string> {
   // Few tests begin with a snapshot: the others need not load this.
-  const { recover } = await import("../nornicctl/recover.js");
-  const { snapshotRestore } = await import("../nornicctl/snapshot-restore.js");
+  const { recover } = await import("../nornicctl/commands/recover.js");
+  const { snapshotRestore } = await import("../nornicctl/commands/snapshot/restore.js");
   const io = { env: {}, out: () => {}, err: () => {}, progress: () => {} };
   const loaded = loadConfig(sources);
   const { json } = await snapshotRestore({ file, loaded, force: false }, io);

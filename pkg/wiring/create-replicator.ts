@@ -36,12 +36,12 @@ import {
   encodeRegionOperation,
   type WriterPortSource,
 } from "../storage/index.js";
-import { toHaSetup } from "./ha-setup.js";
+import { toHaSetup } from "./modes/ha-setup.js";
+import { toNodeSetup } from "./modes/node-setup.js";
+import { toWritePolicy } from "./modes/write-policy.js";
 import { loadOrCreateIdentity, type StoredIdentity } from "./node-identity.js";
-import { toNodeSetup } from "./node-setup.js";
 import { type NodeSystem, nodeSystem } from "./node-system.js";
 import { openWorkerChannel } from "./worker-channel.js";
-import { toWritePolicy } from "./write-policy.js";
 
 export interface CreateReplicatorOptions {
   /** Defaults to no logging. */

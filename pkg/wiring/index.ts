@@ -9,12 +9,6 @@
  * thread in production and in one thread in simulations.
  */
 
-export { arbiterSettings } from "./arbiter-settings.js";
-export { authenticationOf } from "./authentication.js";
-export { expiryOf, toCertificates } from "./certificates.js";
-export { hasRegionHistory } from "./check-store-mode.js";
-export { clientTlsOf } from "./client-tls.js";
-export { type ConfigSources, loadSources, warn } from "./config-sources.js";
 export { type CreateReplicatorOptions, createReplicator } from "./create-replicator.js";
 export {
   type DataDirectories,
@@ -22,11 +16,15 @@ export {
   openDirectories,
   walDirectory,
 } from "./data-layout.js";
-export { type BoltDeps, type ListeningBolt, listenBolt } from "./listen-bolt.js";
-export { type ListeningSql, listenSql, type SqlListenerDeps } from "./listen-sql.js";
-export { loadSettings } from "./load-settings.js";
+export { authenticationOf } from "./listeners/authentication.js";
+export { clientTlsOf } from "./listeners/client-tls.js";
+export { type BoltDeps, type ListeningBolt, listenBolt } from "./listeners/listen-bolt.js";
+export { type ListeningSql, listenSql, type SqlListenerDeps } from "./listeners/listen-sql.js";
+export { originPolicyOf } from "./listeners/origin-policy.js";
+export { arbiterSettings } from "./modes/arbiter-settings.js";
+export { hasRegionHistory } from "./modes/check-store-mode.js";
+export { toPeerCredentials } from "./modes/node-setup.js";
 export { loadOrCreateIdentity, type StoredIdentity } from "./node-identity.js";
-export { toPeerCredentials } from "./node-setup.js";
 export {
   openReplicator,
   type PreparedNode,
@@ -35,5 +33,7 @@ export {
 } from "./open-replicator.js";
 export { openStorage, setAside } from "./open-storage.js";
 export { openWitness, type RunningWitness } from "./open-witness.js";
-export { originPolicyOf } from "./origin-policy.js";
-export { readText } from "./read-text.js";
+export { expiryOf, toCertificates } from "./settings/certificates.js";
+export { type ConfigSources, loadSources, warn } from "./settings/config-sources.js";
+export { loadSettings } from "./settings/load-settings.js";
+export { readText } from "./settings/read-text.js";

@@ -14,9 +14,9 @@ import { ReplaceableState } from "../replication/verification/index.js";
 import type { Logger, Metrics } from "../runtime/index.js";
 import { decodeCommand } from "../storage/index.js";
 import { openSegmentedLog } from "../wal/index.js";
-import { ClusterTransports } from "./cluster-links.js";
-import { checkModeChange } from "./mode-change.js";
-import type { NodeSetup } from "./node-setup.js";
+import { ClusterTransports } from "./modes/cluster-transports.js";
+import { checkModeChange } from "./modes/mode-change.js";
+import type { NodeSetup } from "./modes/node-setup.js";
 import type { NodeSystem } from "./node-system.js";
 
 export interface OpenHostDeps {
@@ -36,8 +36,8 @@ export interface Host {
   onMessage(message: ToNode): void;
 }
 
-export const loadHaMode = once(() => import("./open-ha-mode.js"));
-export const loadRaftMode = once(() => import("./open-raft-mode.js"));
+export const loadHaMode = once(() => import("./modes/open-ha-mode.js"));
+export const loadRaftMode = once(() => import("./modes/open-raft-mode.js"));
 
 /** Deletes are accepted while the disk is nearly full, because they free space. */
 export function onlyDeletes(payload: Uint8Array): boolean {

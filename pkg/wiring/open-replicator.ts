@@ -4,11 +4,11 @@ import { ReplicationError } from "../replication/index.js";
 import { type Logger, silentLogger } from "../runtime/index.js";
 import { nodeFileSystem } from "../runtime/node/index.js";
 import type { SqliteStorage } from "../storage/index.js";
-import { type ConfigSources, toConfig } from "./config-sources.js";
 import { type CreateReplicatorOptions, createReplicator } from "./create-replicator.js";
 import { openDirectories } from "./data-layout.js";
 import { openStorage } from "./open-storage.js";
 import { checkThreadPrograms, type PreflightOptions, preflight } from "./preflight.js";
+import { type ConfigSources, toConfig } from "./settings/config-sources.js";
 
 /** One node of the replicated graph, without front ends. */
 export interface ReplicatorNode extends AsyncDisposable {

@@ -10,10 +10,10 @@ import {
   type StateMachineDefinition,
   StateMachineNode,
 } from "../state-machine/index.js";
-import { type ConfigSources, toConfig } from "./config-sources.js";
 import { type CreateReplicatorOptions, createReplicatorOn } from "./create-replicator.js";
 import { databaseFile, openDirectories } from "./data-layout.js";
 import { type NodeSystem, nodeSystem } from "./node-system.js";
+import { type ConfigSources, toConfig } from "./settings/config-sources.js";
 
 /** An application without a logger must still learn that its replicas diverge. */
 const errorsAsWarnings: Logger = {

@@ -12,7 +12,7 @@ import {
 } from "../runtime/node/index.js";
 import { createTransport } from "../transport/index.js";
 import { openDirectories } from "./data-layout.js";
-import { toPeerCredentials, toPort } from "./node-setup.js";
+import { toPeerCredentials, toPort } from "./modes/node-setup.js";
 
 export interface RunningWitness {
   readonly nodeId: NodeId;

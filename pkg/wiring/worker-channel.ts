@@ -14,7 +14,7 @@ import {
   WIDE_THREAD_LIMITS,
 } from "../runtime/node/index.js";
 import { optionalMembersOf, serveStateMachine, type WriterPortSource } from "../storage/index.js";
-import type { NodeSetup } from "./node-setup.js";
+import type { NodeSetup } from "./modes/node-setup.js";
 import type { FromWorker, ReplicationWorkerData } from "./worker-messages.js";
 
 /**

@@ -2,7 +2,7 @@ import type { MessagePort } from "node:worker_threads";
 import type { FromNode, ReplicationLimits } from "../replication/index.js";
 import type { LogFields, LogLevel } from "../runtime/index.js";
 import type { OptionalMembers } from "../storage/index.js";
-import type { NodeSetup } from "./node-setup.js";
+import type { NodeSetup } from "./modes/node-setup.js";
 
 /** The data needed to build a node in another thread. */
 export interface ReplicationSetup {

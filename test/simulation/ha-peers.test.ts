@@ -3,7 +3,7 @@ import { NO_POSITION, toTerm } from "../../pkg/base/index.js";
 import { HaPeers } from "../../pkg/replication/ha-standby/peers.js";
 import { helloMessage } from "../../pkg/replication/ha-standby/wire/index.js";
 import type { LogStore } from "../../pkg/replication/ports/index.js";
-import { id, TransportSimulation } from "./transport-world.js";
+import { id, TransportSimulation } from "./transport-simulation.js";
 
 const BACKOFF_MS = 4_000;
 

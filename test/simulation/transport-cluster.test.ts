@@ -6,7 +6,7 @@ import {
   type TransportOptions,
   writeFrameHeader,
 } from "../../pkg/transport/index.js";
-import { codeOf, echo, frame, id, request, TransportSimulation } from "./transport-world.js";
+import { codeOf, echo, frame, id, request, TransportSimulation } from "./transport-simulation.js";
 
 let world = new TransportSimulation();
 afterEach(async () => {

@@ -9,7 +9,7 @@ import {
   request,
   SECRET,
   TransportSimulation,
-} from "./transport-world.js";
+} from "./transport-simulation.js";
 
 let world = new TransportSimulation();
 afterEach(async () => {

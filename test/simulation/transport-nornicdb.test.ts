@@ -9,7 +9,7 @@ import {
   sendRaftVote,
   sendWALBatch,
 } from "../../pkg/transport/index.js";
-import { codeOf, frame, TransportSimulation } from "./transport-world.js";
+import { codeOf, frame, TransportSimulation } from "./transport-simulation.js";
 
 const legacy = { secret: undefined, insecure: true, legacyPeers: true };
 let world = new TransportSimulation();

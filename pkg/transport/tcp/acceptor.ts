@@ -1,11 +1,11 @@
 import { type RequestHandler, TransportError } from "../../replication/ports/index.js";
 import type { Cancel, Listener, Stream } from "../../runtime/index.js";
 import { hostOf } from "./address.js";
+import { ConnectionSlots } from "./connection-slots.js";
 import type { RejectReason, TransportContext } from "./context.js";
 import { acceptHandshake } from "./handshake.js";
 import { Inbound } from "./inbound.js";
 import { Link } from "./link.js";
-import { ConnectionSlots } from "./places.js";
 
 /** Accepts and authenticates inbound connections, and keeps the newest one per peer and lane. */
 export class Acceptor {

@@ -1,7 +1,7 @@
 import type { TlsOptions } from "../../runtime/index.js";
 import { DEFAULT_LIMITS, type TransportLimits, type TransportOptions } from "./options.js";
+import { sameBytes } from "./record-mac.js";
 import { RejectionLog } from "./rejection-log.js";
-import { sameBytes } from "./seal.js";
 
 const INSTANCE_BYTES = 8;
 

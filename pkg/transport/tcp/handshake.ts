@@ -4,7 +4,7 @@ import { MessageType, NORNICDB_TYPE_MAX } from "../codec/codes.js";
 import { decodeEnvelope, type Envelope } from "../codec/envelope.js";
 import { type RejectReason, type TransportContext, toRejectReason } from "./context.js";
 import { bodyOf, encodeForLink, type Link, type RecordMacs } from "./link.js";
-import { derive, RecordMac, sameBytes, transcriptOf } from "./seal.js";
+import { derive, RecordMac, sameBytes, transcriptOf } from "./record-mac.js";
 
 export const PROTOCOL_VERSION_MIN = 1;
 export const PROTOCOL_VERSION_MAX = 1;

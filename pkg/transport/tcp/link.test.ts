@@ -11,7 +11,7 @@ import { decodeEnvelope } from "../codec/envelope.js";
 import { FrameParser, writeFrameHeader } from "../frame/frame-parser.js";
 import { TransportContext } from "./context.js";
 import { bodyOf, encodeForLink, Link, type RecordMacs } from "./link.js";
-import { RecordMac, TAG_BYTES } from "./seal.js";
+import { RecordMac, TAG_BYTES } from "./record-mac.js";
 
 /**
  * A fake stream that records writes, can signal backpressure, and delivers what the test pushes.

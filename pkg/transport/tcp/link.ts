@@ -8,7 +8,7 @@ import {
   writeFrameHeader,
 } from "../frame/frame-parser.js";
 import type { RejectReason, TransportContext } from "./context.js";
-import { type RecordMac, TAG_BYTES } from "./seal.js";
+import { type RecordMac, TAG_BYTES } from "./record-mac.js";
 import { isTlsFailure } from "./tls-failure.js";
 
 /** Small frames are coalesced up to this size, and larger ones are written in chunks of it. */

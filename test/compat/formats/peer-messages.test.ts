@@ -67,7 +67,7 @@ import {
 import type { Network, Stream } from "../../../pkg/runtime/index.js";
 import { FRAME_HEADER_BYTES } from "../../../pkg/transport/frame/frame-parser.js";
 import { decodeEnvelope, encodeFrame } from "../../../pkg/transport/index.js";
-import { SECRET, TransportSimulation } from "../../simulation/transport-world.js";
+import { SECRET, TransportSimulation } from "../../simulation/transport-simulation.js";
 import { type Cases, expectFixture, readFixture } from "./fixture.js";
 
 const [N1, N2] = ["n1", "n2"] as [NodeId, NodeId];

@@ -12,8 +12,8 @@ const SEED = 1;
 beforeAll(async () => {
   await import("../../../pkg/session/local-host.js");
   await import("../../../pkg/wiring/open-host.js");
-  await import("../../../pkg/wiring/open-ha-mode.js");
-  await import("../../../pkg/wiring/open-raft-mode.js");
+  await import("../../../pkg/wiring/modes/open-ha-mode.js");
+  await import("../../../pkg/wiring/modes/open-raft-mode.js");
 });
 
 it.each(["ha_standby", "multi_region"] as const)(

@@ -15,8 +15,8 @@ const COUNT = runsOf(3);
 beforeAll(async () => {
   await import("../../../pkg/session/local-host.js");
   await import("../../../pkg/wiring/open-host.js");
-  await import("../../../pkg/wiring/open-ha-mode.js");
-  await import("../../../pkg/wiring/open-raft-mode.js");
+  await import("../../../pkg/wiring/modes/open-ha-mode.js");
+  await import("../../../pkg/wiring/modes/open-raft-mode.js");
 });
 
 describe("concurrent transactions under crashes and partitions", () => {

@@ -1,0 +1,144 @@
+import { findRoundedInteger, stringifyJson } from "../../../pkg/base/index.js";
+import { EXIT } from "../../exit-codes.js";
+import type { Client, Json } from "../client.js";
+import { Failure } from "../failure.js";
+import { type CommandResult, table } from "../output.js";
+import { list, object, show, unexpected } from "../response-fields.js";
+
+const HEAD = ["id", "thing", "place", "kind", "counts", "instead of"];
+
+export interface ListOptions {
+  readonly ended?: boolean | undefined;
+  readonly after?: string | undefined;
+  readonly limit?: number | undefined;
+}
+
+/** Lists conflicts between concurrent writes of different regions, as seen by this node. */
+export async function conflictList(client: Client, options: ListOptions): Promise<CommandResult> {
+  const { ended, after, limit } = options;
+  const query = new URLSearchParams({
+    state: ended ? "ended" : "open",
+    ...(after === undefined ? {} : { after }),
+    ...(limit === undefined ? {} : { limit: String(limit) }),
+  });
+  const body = await client.json(`/admin/conflicts?${query}`);
+  if (!Array.isArray(body.conflicts)) throw unexpected(client, "/admin/conflicts");
+  const conflicts = list(body.conflicts);
+  const more = body.after === undefined ? "" : `next page: --after ${quoted(body.after)}\n`;
+  const nothing = ended ? "no recently resolved conflicts\n" : "no conflicts\n";
+  return {
+    exit: EXIT.ok,
+    json: { endpoint: client.endpoint, ...body },
+    text: (conflicts.length === 0 ? nothing : table([HEAD, ...conflicts.map(row)])) + more,
+  };
+}
+
+function row(conflict: Json): readonly string[] {
+  const { id, key, field, kind, winner, losers } = conflict;
+  const others = list(losers).map((loser) => versionSummary(loser));
+  return [
+    show(id),
+    show(key),
+    show(field),
+    show(kind),
+    versionSummary(object(winner)),
+    others.join(", "),
+  ];
+}
+
+/** Formats a region and its value. Long values do not fit in a table row. */
+function versionSummary({ origin, value }: Json): string {
+  if (value === undefined) return `${show(origin)} (gone)`;
+  const text = stringifyJson(value);
+  return `${show(origin)} ${text.length > 40 ? "(see show)" : text}`;
+}
+
+export async function conflictShow(client: Client, id: string): Promise<CommandResult> {
+  const body = await client.json(conflictPath(id));
+  const { how, endedBy } = body;
+  const fields = [
+    ["id", show(body.id)],
+    ["thing", show(body.key)],
+    ["place", show(body.field)],
+    ["kind", show(body.kind)],
+    ["state", how === undefined ? "open" : `${show(how)} by ${writeId(object(endedBy))}`],
+  ];
+  const versions = [
+    ["", "by", "clock", "value"],
+    ["winner", ...version(object(body.winner))],
+    ...list(body.losers).map((loser) => ["loser", ...version(loser)]),
+  ];
+  return {
+    exit: EXIT.ok,
+    json: { endpoint: client.endpoint, ...body },
+    text: `${table(fields)}\n${table(versions)}`,
+  };
+}
+
+function version(one: Json): readonly string[] {
+  const value = one.value === undefined ? "gone" : stringifyJson(one.value);
+  return [writeId(one), show(one.clock), value];
+}
+
+/** Formats a write's id in the syntax of `--loser`. */
+function writeId({ origin, seq }: Json): string {
+  return `${show(origin)}:${show(seq)}`;
+}
+
+export interface ResolveOptions {
+  readonly keep?: string | undefined;
+  readonly loser?: string | undefined;
+  readonly value?: string | undefined;
+}
+
+/** The resolution causally follows all conflicting writes, so it wins in every region. */
+export async function conflictResolve(
+  client: Client,
+  id: string,
+  options: ResolveOptions,
+): Promise<CommandResult> {
+  const body = await client.json(`${conflictPath(id)}/resolve`, {
+    method: "POST",
+    body: choiceOf(options),
+  });
+  return {
+    exit: EXIT.ok,
+    json: { endpoint: client.endpoint, ...body },
+    text: `resolved at index ${show(object(body.receipt).index)}\n`,
+  };
+}
+
+function choiceOf({ keep, loser, value }: ResolveOptions): Json {
+  const given = [keep, loser, value].filter((one) => one !== undefined).length;
+  if (given !== 1)
+    throw usageError("specify exactly one of --keep winner, --loser REGION:NUMBER or --value JSON");
+  if (loser !== undefined) {
+    const [, origin, seq] = /^(.+):(\d{1,15})$/.exec(loser) ?? [];
+    if (origin === undefined)
+      throw usageError(`--loser ${loser}: expected REGION:NUMBER, such as eu:2`);
+    return { keep: "loser", origin, seq: Number(seq) };
+  }
+  if (keep !== undefined) {
+    if (keep !== "winner")
+      throw usageError(
+        `--keep ${keep}: only "winner" is allowed; to choose another version use --loser REGION:NUMBER`,
+      );
+    return { keep };
+  }
+  const rounded = findRoundedInteger(value as string);
+  if (rounded !== undefined)
+    throw usageError(`--value: the number ${rounded} would be rounded; write it as a string`);
+  try {
+    return { value: JSON.parse(value as string) as unknown };
+  } catch (cause) {
+    throw usageError(`--value ${value}: not JSON; write 12 or '"text"'`, cause);
+  }
+}
+
+function usageError(message: string, cause?: unknown): Failure {
+  const next = "nornicctl conflicts show ID lists the conflicting versions";
+  return new Failure(EXIT.usage, "USAGE", message, next, { cause });
+}
+
+const conflictPath = (id: string) => `/admin/conflicts/${encodeURIComponent(id)}`;
+const quoted = (value: unknown) => `'${show(value)}'`;

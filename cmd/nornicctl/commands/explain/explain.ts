@@ -1,0 +1,35 @@
+import { EXIT } from "../../../exit-codes.js";
+import type { Client } from "../../client.js";
+import type { CommandResult } from "../../output.js";
+import { type ClusterDiagnostics, fetchDiagnostics } from "./diagnostics.js";
+import { type Explanation, TOPICS, type Topic } from "./explanation.js";
+import { explainFailover, explainLeader } from "./failover.js";
+import { explainLag, explainWrites } from "./latency.js";
+
+const EXPLAIN = {
+  leader: explainLeader,
+  failover: explainFailover,
+  lag: explainLag,
+  writes: explainWrites,
+} satisfies Readonly<Record<Topic, (cluster: ClusterDiagnostics) => Explanation>>;
+
+/** @param topic - undefined explains all topics */
+export async function explain(
+  client: Client,
+  topic: Topic | undefined,
+  nowMs: number,
+): Promise<CommandResult> {
+  const cluster = await fetchDiagnostics(client, nowMs);
+  const answers = (topic === undefined ? TOPICS : [topic]).map((one) => EXPLAIN[one](cluster));
+  return {
+    exit: EXIT.ok,
+    json: { endpoint: client.endpoint, answers },
+    text: answers.map(textOf).join("\n"),
+  };
+}
+
+function textOf({ question, lines, next }: Explanation): string {
+  const all = [question, ...lines.map((line) => `  ${line}`)];
+  if (next !== undefined) all.push(`  next: ${next}`);
+  return `${all.join("\n")}\n`;
+}

@@ -1,0 +1,145 @@
+import { setTimeout as pause } from "node:timers/promises";
+import { EXIT } from "../../exit-codes.js";
+import { type Client, type Json, SLOW_REQUEST_TIMEOUT_MS } from "../client.js";
+import { Failure } from "../failure.js";
+import { type CommandResult, table } from "../output.js";
+import { list, object, show, unexpected } from "../response-fields.js";
+
+const MEMBERS_HEAD = ["member", "address", "role", "healthy", "has", "lag"];
+
+/** Formats the members as a table; empty if there are fewer than `min`. */
+export function membersText(members: readonly Json[], min = 1): string {
+  if (members.length < min) return "";
+  const rows = members
+    .toSorted((a, b) => (show(a.id) < show(b.id) ? -1 : 1))
+    .map((one) => [one.id, one.address, one.role, one.healthy, one.match_index, one.lag].map(show));
+  return table([MEMBERS_HEAD, ...rows]);
+}
+
+/** Lists the members as the leader sees them. */
+export async function memberList(client: Client): Promise<CommandResult> {
+  const cluster = await client.json("/cluster/status");
+  if (!Array.isArray(cluster.members)) throw unexpected(client, "/cluster/status");
+  const members = list(cluster.members);
+  const outage = cluster.leader === null ? "no leader: writes are blocked\n" : "";
+  return {
+    exit: EXIT.ok,
+    json: { endpoint: client.endpoint, ...cluster },
+    text: `${membersText(members)}${outage}`,
+  };
+}
+
+/** @param learner - stay a non-voting member instead of becoming a voter after catch-up */
+export function memberAdd(
+  client: Client,
+  id: string,
+  address: string,
+  learner: boolean,
+): Promise<CommandResult> {
+  const body = { node_id: id, address, ...(learner ? { learner } : {}) };
+  const then = learner ? "a learner" : "a learner until it has caught up, then a voter";
+  return runAdminCommand(client, "/admin/cluster/add", body, `${id} is a member: ${then}`);
+}
+
+export function memberRemove(client: Client, id: string): Promise<CommandResult> {
+  const text = `${id} is removed; its process can be stopped`;
+  return runAdminCommand(client, "/admin/cluster/remove", { node_id: id }, text);
+}
+
+export function memberPromote(client: Client, id: string): Promise<CommandResult> {
+  const text = `${id} becomes a voter once it has caught up`;
+  return runAdminCommand(client, "/admin/cluster/promote", { node_id: id }, text);
+}
+
+/** Replaces a running node's data with another node's snapshot. Its log and vote are kept. */
+export async function reseed(client: Client, id: string): Promise<CommandResult> {
+  const options = {
+    method: "POST",
+    body: { node_id: id },
+    answerMsMax: SLOW_REQUEST_TIMEOUT_MS,
+  } as const;
+  const result = await client.json("/admin/reseed", options);
+  return {
+    exit: EXIT.ok,
+    json: { endpoint: client.endpoint, ...result },
+    text: `${id} was reseeded from a snapshot at index ${show(result.index)}\n`,
+  };
+}
+
+/** @param target - defaults to the most up-to-date member */
+export async function transferLeader(
+  client: Client,
+  target: string | undefined,
+): Promise<CommandResult> {
+  const body = target === undefined ? {} : { target };
+  const response = post(client, "/admin/cluster/transfer-leadership", body);
+  const result = await response.catch(async (error: unknown) => {
+    if (!(error instanceof Failure) || error.code !== "CONFLICT") throw error;
+    const { leader } = await client.json("/cluster/status");
+    if (target === undefined || object(leader).id !== target) throw error;
+    return { successor: target };
+  });
+  return withLeader(client, result);
+}
+
+export async function stepDown(client: Client): Promise<CommandResult> {
+  return withLeader(client, await post(client, "/admin/raft/step-down", {}));
+}
+
+async function runAdminCommand(
+  client: Client,
+  path: string,
+  body: Json,
+  done: string,
+): Promise<CommandResult> {
+  const result = await post(client, path, body);
+  return {
+    exit: EXIT.ok,
+    json: { endpoint: client.endpoint, ...result },
+    text: `${done} (index ${show(result.index)}, term ${show(result.term)})\n`,
+  };
+}
+
+/** Polling for the new leader, which is normally elected within about 1 s. */
+const POLLS_MAX = 25;
+const POLL_INTERVAL_MS = 200;
+
+async function withLeader(client: Client, result: Json): Promise<CommandResult> {
+  const leader = await leaderOf(client, result.successor);
+  const text =
+    leader === undefined
+      ? "the leader stepped down, and no successor is known yet: nornicctl status"
+      : `${show(leader.id)} is leader now`;
+  return {
+    exit: EXIT.ok,
+    json: { endpoint: client.endpoint, ...result, leader: leader ?? null },
+    text: `${text}\n`,
+  };
+}
+
+/**
+ * Polls until this node knows the new leader; a follower may still report the previous one.
+ * @param successor - the intended leader; another member may win the election
+ */
+export async function leaderOf(client: Client, successor: unknown): Promise<Json | undefined> {
+  for (let polls = 1; ; polls += 1) {
+    const { leader } = await client.json("/cluster/status");
+    const { id } = object(leader);
+    const isNew = id !== undefined && (successor === undefined || id === successor);
+    if (isNew || polls >= POLLS_MAX) return id === undefined ? undefined : object(leader);
+    await pause(POLL_INTERVAL_MS);
+  }
+}
+
+/** Longer than the node's own timeout for forwarding an admin command to the leader. */
+const ADMIN_TIMEOUT_MS = 15_000;
+
+async function post(client: Client, path: string, body: Json): Promise<Json> {
+  try {
+    return await client.json(path, { method: "POST", body, timeoutMs: ADMIN_TIMEOUT_MS });
+  } catch (error) {
+    if (!(error instanceof Failure) || error.code !== "COMMIT_UNKNOWN") throw error;
+    const next = "check whether it took effect before you retry: nornicctl member list";
+    throw new Failure(error.exit, error.code, error.message, next, { cause: error });
+  }
+}

@@ -1,0 +1,125 @@
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { formatHostPort, type LoadedConfig } from "../../../pkg/config/index.js";
+import {
+  forceSingleVoter,
+  type RecoveryInfo,
+  readRecoveryInfo,
+} from "../../../pkg/replication/raft/index.js";
+import { noMetrics, silentLogger } from "../../../pkg/runtime/index.js";
+import { nodeFileSystem, systemClock, systemRandom } from "../../../pkg/runtime/node/index.js";
+import { openSegmentedLog } from "../../../pkg/wal/index.js";
+import {
+  loadOrCreateIdentity,
+  type StoredIdentity,
+  walDirectory,
+} from "../../../pkg/wiring/index.js";
+import { EXIT } from "../../exit-codes.js";
+import { Failure } from "../failure.js";
+import { type CommandResult, rangeText, table } from "../output.js";
+import { directoriesOf } from "../settings.js";
+import { RestoreTarget } from "./snapshot/restore-target.js";
+import { requireLog } from "./wal.js";
+
+/**
+ * Recovers from permanent quorum loss by making the stopped node the only voter, with its whole
+ * log. Without `yes` this is a dry run.
+ * @throws Failure, LogError `LOG_DAMAGED`, or an error with code `ELOCKED` while the node is
+ * running
+ */
+export async function recover(loaded: LoadedConfig, yes: boolean): Promise<CommandResult> {
+  const { config } = loaded;
+  if (config.mode !== "raft") throw notRaft(config.mode);
+  const folders = directoriesOf(loaded);
+  requireLog(walDirectory(folders));
+  if (!existsSync(join(folders.replicationDir, "node.json"))) throw noIdentity(folders);
+  const fileSystem = nodeFileSystem();
+  const lock = await new RestoreTarget(folders, fileSystem).lock();
+  try {
+    const wanted = { nodeId: config.nodeId, clusterId: config.cluster.clusterId };
+    const ports = { fileSystem, random: systemRandom };
+    const identity = await loadOrCreateIdentity(wanted, folders.replicationDir, ports);
+    const log = await openSegmentedLog({
+      directory: walDirectory(folders),
+      fileSystem,
+      clock: systemClock,
+      logger: silentLogger,
+      metrics: noMetrics,
+      clusterId: identity.clusterId,
+    });
+    try {
+      const standing = readRecoveryInfo({ log, directory: folders.replicationDir, fileSystem });
+      const address = formatHostPort(config.cluster.advertise);
+      const self = { id: identity.nodeId, address, disk: identity.diskId };
+      const written = yes ? await forceSingleVoter(log, self, systemClock.wallMs()) : null;
+      return toResult(identity, address, standing, written);
+    } finally {
+      await log.close();
+    }
+  } finally {
+    lock.release();
+  }
+}
+
+type Written = Awaited<ReturnType<typeof forceSingleVoter>> | null;
+
+function toResult(
+  { nodeId, clusterId }: StoredIdentity,
+  address: string,
+  { last, term, commit, members }: RecoveryInfo,
+  written: Written,
+): CommandResult {
+  const voters = members?.membership.voters.map(({ id }) => id) ?? [];
+  const lost = voters.filter((id) => id !== nodeId);
+  const undecided =
+    last.index > commit ? `${rangeText(commit + 1, last.index)}; they will be committed` : "none";
+  const mayBeLost =
+    lost.length === 0
+      ? "nothing known"
+      : `writes after index ${last.index} that ${lost.join(", ")} acknowledged without this node`;
+  const rows = [
+    ["node", `${nodeId} at ${address}`],
+    ["cluster", clusterId],
+    ["voters", voters.join(", ") || "none: it was not in a cluster"],
+    ["last entry", `index ${last.index} of term ${last.term}`],
+    ["term", String(term)],
+    ["committed", `up to index ${commit}, as far as this node knows`],
+    ["undecided", undecided],
+    ["may be lost", mayBeLost],
+  ];
+  return {
+    exit: EXIT.ok,
+    json: { nodeId, clusterId, address, last, term, commit, members, lost, written },
+    text: table(rows) + (written === null ? dryRunText(nodeId) : done(nodeId, written, lost)),
+  };
+}
+
+function dryRunText(nodeId: string): string {
+  return `nothing was changed; ${nodeId} would become the only voter\nnext: run nornicctl wal info on every readable disk and compare "last term", then "entries";\non the most up-to-date one: nornicctl recover --yes\n`;
+}
+
+function done(nodeId: string, { index, term }: NonNullable<Written>, lost: readonly string[]) {
+  const others = lost.map(
+    (id) => `  ${id}: empty its data directory, set \
+NORNICDB_CLUSTER_RAFT_BOOTSTRAP=false, start it, nornicctl member add ${id} HOST:PORT\n`,
+  );
+  return `${nodeId} is the only voter as of index ${index}, term ${term}\nnext: start ${nodeId}; never start another member on its old data\n${others.join("")}`;
+}
+
+function notRaft(mode: string): Failure {
+  return new Failure(
+    EXIT.usage,
+    "USAGE",
+    `recover requires mode raft; the configured mode is ${mode}`,
+    "pass the node's own settings: --config FILE, or its environment with NORNICDB_CLUSTER_MODE=raft",
+  );
+}
+
+function noIdentity({ replicationDir }: { readonly replicationDir: string }): Failure {
+  return new Failure(
+    EXIT.failed,
+    "NO_DATA",
+    `there is no node.json in ${replicationDir}`,
+    "pass the node's data directory with --data-dir, or its configuration file with --config",
+  );
+}

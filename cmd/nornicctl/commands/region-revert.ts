@@ -1,0 +1,190 @@
+import { existsSync, mkdirSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import type { LoadedConfig } from "../../../pkg/config/index.js";
+import { readRecoveryInfo } from "../../../pkg/replication/raft/index.js";
+import { nodeFileSystem } from "../../../pkg/runtime/node/index.js";
+import {
+  copyRegionAsGraph,
+  dropRegionTables,
+  inspectStore,
+  type StoreInfo,
+} from "../../../pkg/storage/index.js";
+import { type LogView, readLog } from "../../../pkg/wal/index.js";
+import {
+  type DataDirectories,
+  databaseFile,
+  hasRegionHistory,
+  walDirectory,
+} from "../../../pkg/wiring/index.js";
+import { EXIT } from "../../exit-codes.js";
+import { Failure } from "../failure.js";
+import type { Io } from "../io.js";
+import { type CommandResult, table } from "../output.js";
+import { directoriesOf } from "../settings.js";
+import { restoreLocked } from "./snapshot/restore.js";
+import { RestoreTarget } from "./snapshot/restore-target.js";
+import { saveStorage } from "./snapshot/save.js";
+
+/** Holds the converted copy of a bootstrapped region until it has replaced the old data. */
+const workDirectory = ({ dataDir }: DataDirectories) => join(dataDir, "reverting.tmp");
+const snapshotFile = (folders: DataDirectories) => join(workDirectory(folders), "graph.snapshot");
+
+/**
+ * Converts the directory of a stopped node from a region's format back to a graph's.
+ *
+ * If no region was bootstrapped, one SQLite transaction does it and the log stays as it is. Otherwise
+ * `force` is needed: a converted copy is saved as a snapshot and restored, which also leaves the
+ * region's log and membership behind. After a kill the same command starts over, or resumes the restore.
+ */
+export async function regionRevert(
+  loaded: LoadedConfig,
+  force: boolean,
+  io: Io,
+): Promise<CommandResult> {
+  const folders = directoriesOf(loaded);
+  const path = databaseFile(folders);
+  const fileSystem = nodeFileSystem();
+  const target = new RestoreTarget(folders, fileSystem);
+  if (!existsSync(path) && !existsSync(snapshotFile(folders))) {
+    const next = "pass the node's data directory with --data-dir";
+    throw new Failure(EXIT.failed, "NO_DATA", `${path} does not exist`, next);
+  }
+  const lock = await target.lock();
+  try {
+    if (target.isInterrupted()) {
+      if (existsSync(snapshotFile(folders))) return await install(loaded, target, io);
+      const next = "run the same nornicctl snapshot restore again, with --force";
+      throw new Failure(
+        EXIT.failed,
+        "CONFLICT",
+        "the data directory has an interrupted restore",
+        next,
+      );
+    }
+    rmSync(workDirectory(folders), { recursive: true, force: true });
+    const store = inspectStore(path);
+    if (store?.model !== "region") {
+      const text = `${path} is not in the format of a region; nothing was changed\n`;
+      return { exit: EXIT.ok, json: { ...folders, reverted: false, kept: [] }, text };
+    }
+    const log = readLog({ directory: walDirectory(folders), fileSystem });
+    if (!hasRegionHistory(store, log)) {
+      await dropRegionTables(path);
+      return reverted(folders, [], "start the node in its previous mode");
+    }
+    await saveAsGraph({ loaded, target, store, log, force }, io);
+    return await install(loaded, target, io);
+  } finally {
+    lock.release();
+  }
+}
+
+interface Conversion {
+  readonly loaded: LoadedConfig;
+  readonly target: RestoreTarget;
+  readonly store: StoreInfo;
+  readonly log: LogView;
+  readonly force: boolean;
+}
+
+/**
+ * Checks for other regions and members first, so that `--force` is only requested when it would
+ * help.
+ */
+async function saveAsGraph(
+  { loaded, target, store, log, force }: Conversion,
+  io: Io,
+): Promise<void> {
+  const folders = directoriesOf(loaded);
+  const work = workDirectory(folders);
+  if (store.position.index < log.base.index) throw behindLog(store, log);
+  mkdirSync(work, { mode: 0o700 });
+  try {
+    const unapplied = log.batchesAfter(store.position.index);
+    const graph = await copyRegionAsGraph(databaseFile(folders), join(work, "graph.db"), unapplied);
+    try {
+      assertOnlyMember(folders, log, target.nodeId());
+      if (!force) throw needsForce(folders);
+      const origin = {
+        clusterId: store.clusterId ?? loaded.config.cluster.clusterId,
+        nodeId: target.nodeId() ?? "unknown",
+      };
+      await saveStorage(graph, origin, snapshotFile(folders), io);
+    } finally {
+      await graph.close();
+    }
+    await nodeFileSystem().syncDirectory(folders.dataDir);
+  } catch (error) {
+    rmSync(work, { recursive: true, force: true });
+    throw error;
+  }
+}
+
+async function install(
+  loaded: LoadedConfig,
+  target: RestoreTarget,
+  io: Io,
+): Promise<CommandResult> {
+  const folders = directoriesOf(loaded);
+  // In mode multi_region the restore would convert the snapshot again.
+  const standalone = { ...loaded, config: { ...loaded.config, mode: "standalone" as const } };
+  const options = { file: snapshotFile(folders), loaded: standalone, force: true };
+  const { kept } = await restoreLocked(options, target, io);
+  rmSync(workDirectory(folders), { recursive: true });
+  return reverted(
+    folders,
+    kept,
+    "start the node as standalone, or as the first node of a new cluster or pair",
+  );
+}
+
+/** With other members, this log may lack committed entries or hold uncommitted ones. */
+function assertOnlyMember(
+  folders: DataDirectories,
+  log: LogView,
+  nodeId: string | undefined,
+): void {
+  const { members } = readRecoveryInfo({
+    log,
+    directory: folders.replicationDir,
+    fileSystem: nodeFileSystem(),
+  });
+  const { voters = [], outgoing = [], learners = [] } = members?.membership ?? {};
+  const others = new Set(
+    [...voters, ...outgoing, ...learners].map(({ id }) => id).filter((id) => id !== nodeId),
+  );
+  if (others.size === 0) return;
+  throw new Failure(
+    EXIT.failed,
+    "CONFLICT",
+    `the node is a member of a region together with ${[...others].join(", ")}; nothing was changed`,
+    "run nornicctl snapshot save on the running leader, restore the snapshot into an empty directory, and revert that",
+  );
+}
+
+function needsForce({ dataDir }: DataDirectories): Failure {
+  return new Failure(
+    EXIT.failed,
+    "CONFLICT",
+    `${dataDir} has run in mode multi_region, as the only region; nothing was changed`,
+    "add --force to convert it with all its writes; it then stops being a region",
+  );
+}
+
+function behindLog({ position }: StoreInfo, { base }: LogView): Failure {
+  return new Failure(
+    EXIT.failed,
+    "CONFLICT",
+    `the store ends at entry ${position.index} and the log starts after entry ${base.index}; nothing was changed`,
+    "start the node in mode multi_region, let it catch up, stop it, and run the command again",
+  );
+}
+
+function reverted(folders: DataDirectories, kept: readonly string[], next: string): CommandResult {
+  const rows = [["reverted", folders.dataDir], ...kept.map((path) => ["old data", path])];
+  return {
+    exit: EXIT.ok,
+    json: { ...folders, reverted: true, kept },
+    text: `${table(rows)}next: ${next}\n`,
+  };
+}

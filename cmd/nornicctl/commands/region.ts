@@ -1,0 +1,89 @@
+import { EXIT } from "../../exit-codes.js";
+import type { Client, Json } from "../client.js";
+import { bytesText, type CommandResult, table } from "../output.js";
+import { list, show, unexpected } from "../response-fields.js";
+
+/** Allows for a round trip to another region. */
+const REGION_TIMEOUT_MS = 15_000;
+
+/** States in which a region receives this region's writes, or was deliberately given up. */
+const HEALTHY_STATES: ReadonlySet<unknown> = new Set(["streaming", "waiting", "given_up"]);
+
+/** Shows replication to each remote region; exit 2 if one does not receive this region's writes. */
+export async function regionStatus(client: Client): Promise<CommandResult> {
+  const body = await client.json("/admin/region");
+  if (!Array.isArray(body.regions)) throw unexpected(client, "/admin/region");
+  const regions = list(body.regions);
+  const summary = [
+    ["region", show(body.region)],
+    ["promoted", show(body.promoted)],
+    ["strategy", show(body.strategy)],
+    ...(body.obstacle === null ? [] : [["obstacle", show(body.obstacle)]]),
+  ];
+  const rows = [
+    ["region", "state", "behind", "bytes", "ms", "from it", "missing", "clock", "address"],
+    ...regions.map((region) => [
+      show(region.region),
+      show(region.state),
+      show(region.lag_entries),
+      typeof region.lag_bytes === "number" ? bytesText(region.lag_bytes) : "-",
+      show(region.lag_ms),
+      show(region.received),
+      show(region.missing),
+      region.clock_ahead_ms === 0 ? "ok" : `${Number(region.clock_ahead_ms) / 1_000} s ahead`,
+      show(region.address),
+    ]),
+  ];
+  const reasons = regions
+    .filter(({ reason }) => typeof reason === "string")
+    .map(({ region, reason }) => `${show(region)}: ${show(reason)}\n`);
+  const isHealthy =
+    body.obstacle === null && regions.every(({ state }) => HEALTHY_STATES.has(state));
+  return {
+    exit: isHealthy ? EXIT.ok : EXIT.problemFound,
+    json: { endpoint: client.endpoint, ...body },
+    text: `${table(summary)}\n${table(rows)}${reasons.join("")}`,
+  };
+}
+
+/** Promotes the region of the contacted node. */
+export async function regionPromote(client: Client): Promise<CommandResult> {
+  const result = await post(client, "promote", {});
+  const missing = list(result.missing).map(
+    ({ region, missing: count }) => `${show(region)}: ${show(count)} changes are missing here\n`,
+  );
+  const text = `region ${show(result.promoted)} is promoted, in epoch ${show(result.epoch)}\n`;
+  return done(client, result, `${text}${missing.join("")}`);
+}
+
+/** Stops retaining changes for the region and rejects the changes that it sends. */
+export async function regionGiveUp(client: Client, region: string): Promise<CommandResult> {
+  const result = await post(client, "give-up", { region });
+  return done(client, result, `region ${region} was given up\n`);
+}
+
+/** Resumes streaming to a given-up region, provided its missing changes are still retained. */
+export async function regionReadmit(client: Client, region: string): Promise<CommandResult> {
+  const result = await post(client, "readmit", { region });
+  return done(
+    client,
+    result,
+    `region ${region} is readmitted and will receive the changes it missed\n`,
+  );
+}
+
+/** Turns the node's copy of another region into its own region. */
+export async function regionAdopt(client: Client): Promise<CommandResult> {
+  const result = await post(client, "adopt", {});
+  const text = `this copy of region ${show(result.was)} is region ${show(result.region)} now\n`;
+  return done(client, result, text);
+}
+
+function post(client: Client, action: string, body: Json): Promise<Json> {
+  const timeoutMs = REGION_TIMEOUT_MS;
+  return client.json(`/admin/region/${action}`, { method: "POST", body, timeoutMs });
+}
+
+function done(client: Client, result: Json, text: string): CommandResult {
+  return { exit: EXIT.ok, json: { endpoint: client.endpoint, ...result }, text };
+}

@@ -1,0 +1,107 @@
+import { stringifyJson } from "../../../pkg/base/index.js";
+import { EXIT } from "../../exit-codes.js";
+import { type Client, type Json, SLOW_REQUEST_TIMEOUT_MS } from "../client.js";
+import { bytesText, type CommandResult, rangeText, table, timeText } from "../output.js";
+import { list, object, show, unexpected } from "../response-fields.js";
+
+const HEAD = ["id", "entries", "writes", "size", "set aside", "new primary", "replayed"];
+
+/** Lists the log tails truncated on the contacted node; exit 2 if one has not been replayed. */
+export async function salvageList(client: Client): Promise<CommandResult> {
+  const body = await client.json("/admin/salvage");
+  if (!Array.isArray(body.files)) throw unexpected(client, "/admin/salvage");
+  const files = list(body.files);
+  const open = files.some(({ replayed_at }) => replayed_at === null);
+  return {
+    exit: open ? EXIT.problemFound : EXIT.ok,
+    json: { endpoint: client.endpoint, files: body.files },
+    text:
+      files.length === 0
+        ? "no salvage files\n"
+        : table([HEAD, ...files.map(row)]) + files.map(stateText).join(""),
+  };
+}
+
+/** If the first writes were already compacted out of the log, a full snapshot was salvaged too. */
+function stateText({ id, state }: Json): string {
+  if (typeof state !== "string") return "";
+  const command = `nornicctl snapshot restore ${state} --data-dir EMPTY_FOLDER`;
+  return `${show(id)} lacks the earliest of these writes; this node's salvaged snapshot has them: ${command}\n`;
+}
+
+function row(file: Json): readonly string[] {
+  return [
+    show(file.id),
+    rangeText(file.first, file.last),
+    show(file.commands),
+    typeof file.size_bytes === "number" ? bytesText(file.size_bytes) : "-",
+    when(file.at),
+    `${show(file.primary)}, epoch ${show(file.epoch)}`,
+    when(file.replayed_at),
+  ];
+}
+
+const when = (at: unknown) => (typeof at === "number" ? timeText(at) : "-");
+
+export interface PageOptions {
+  readonly after?: number;
+  readonly limit?: number;
+}
+
+export async function salvageShow(
+  client: Client,
+  id: string,
+  page: PageOptions,
+): Promise<CommandResult> {
+  const query = new URLSearchParams();
+  if (page.after !== undefined) query.set("after", String(page.after));
+  if (page.limit !== undefined) query.set("limit", String(page.limit));
+  const body = await client.json(
+    query.size === 0 ? salvagePath(id) : `${salvagePath(id)}?${query}`,
+  );
+  const rows = list(body.entries).map(({ index, term, request_id, at, operations }) => [
+    show(index),
+    show(term),
+    show(request_id),
+    show(at),
+    operations === undefined ? "-" : stringifyJson(operations),
+  ]);
+  return {
+    exit: EXIT.ok,
+    json: { endpoint: client.endpoint, ...body },
+    text: table([["index", "term", "request", "at", "operations"], ...rows]) + moreText(id, body),
+  };
+}
+
+/** A node of an earlier release has no paging, and sends no `after`. */
+function moreText(id: string, { more, after }: Json): string {
+  if (more !== true) return "";
+  if (typeof after !== "number")
+    return "the list is truncated; the salvage file on the node has all writes\n";
+  return `next page: nornicctl salvage show ${id} --after ${after}\n`;
+}
+
+/** Exit 2 if the state machine refused any of the writes. */
+export async function salvageReplay(client: Client, id: string): Promise<CommandResult> {
+  const options = { method: "POST", body: {}, answerMsMax: SLOW_REQUEST_TIMEOUT_MS } as const;
+  const body = await client.json(`${salvagePath(id)}/replay`, options);
+  const refused = list(body.refused);
+  const counts = `${show(body.applied)} applied, ${show(body.known)} already there, ${refused.length} refused`;
+  const rows = refused.map(({ index, code, message }) => [index, code, message].map(show));
+  return {
+    exit: refused.length === 0 ? EXIT.ok : EXIT.problemFound,
+    json: { endpoint: client.endpoint, ...body },
+    text: `${counts}\n${table(rows)}`,
+  };
+}
+
+export async function salvageDiscard(client: Client, id: string): Promise<CommandResult> {
+  const body = await client.json(`${salvagePath(id)}/discard`, { method: "POST", body: {} });
+  return {
+    exit: EXIT.ok,
+    json: { endpoint: client.endpoint, ...object(body) },
+    text: `${id} is deleted\n`,
+  };
+}
+
+const salvagePath = (id: string) => `/admin/salvage/${encodeURIComponent(id)}`;

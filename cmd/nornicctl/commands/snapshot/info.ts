@@ -1,0 +1,66 @@
+import { createReadStream, statSync } from "node:fs";
+import {
+  decodeSnapshot,
+  type SnapshotManifest,
+} from "../../../../pkg/replication/snapshot/index.js";
+import { EXIT } from "../../../exit-codes.js";
+import type { Io } from "../../io.js";
+import { bytesText, type CommandResult, table, timeText } from "../../output.js";
+
+const READ_BYTES = 1024 * 1024;
+
+export function readSnapshotFile(file: string): AsyncIterable<Uint8Array> {
+  return createReadStream(file, { highWaterMark: READ_BYTES });
+}
+
+export interface SnapshotInfo {
+  readonly manifest: SnapshotManifest;
+  readonly fileBytes: number;
+  readonly bodyBytes: number;
+}
+
+/**
+ * Reads a snapshot file to its end and verifies its checksums.
+ * @throws StateMachineError `SNAPSHOT_INVALID` if it is corrupt or truncated
+ */
+export async function verifySnapshotFile(file: string, io: Io): Promise<SnapshotInfo> {
+  const fileBytes = statSync(file).size;
+  const onProgress = (bytes: number) =>
+    io.progress(`verifying ${file}: ${bytesText(bytes)} of ${bytesText(fileBytes)}`);
+  return { fileBytes, ...(await verifySnapshotStream(readSnapshotFile(file), onProgress)) };
+}
+
+/** Like `verifySnapshotFile`, for a stream. */
+export async function verifySnapshotStream(
+  source: AsyncIterable<Uint8Array>,
+  onBytes: (bytes: number) => void,
+): Promise<Omit<SnapshotInfo, "fileBytes">> {
+  const { manifest, chunks } = await decodeSnapshot(source);
+  let bodyBytes = 0;
+  for await (const chunk of chunks()) {
+    bodyBytes += chunk.length;
+    onBytes(bodyBytes);
+  }
+  return { manifest, bodyBytes };
+}
+
+/** Verifies a snapshot and shows its origin. */
+export async function snapshotInfo(file: string, io: Io): Promise<CommandResult> {
+  return snapshotResult(file, await verifySnapshotFile(file, io));
+}
+
+export function snapshotResult(file: string, info: SnapshotInfo): CommandResult {
+  const { manifest, fileBytes } = info;
+  const text = table([
+    ["file", file],
+    ["cluster", manifest.clusterId],
+    ["node", manifest.nodeId],
+    ["index", String(manifest.position.index)],
+    ["term", String(manifest.position.term)],
+    ["made", timeText(manifest.createdAt)],
+    ["format", manifest.storage],
+    ["size", bytesText(fileBytes)],
+    ["whole", "yes"],
+  ]);
+  return { exit: EXIT.ok, json: { file, ...info }, text };
+}

@@ -1,0 +1,163 @@
+import { existsSync, renameSync, rmSync } from "node:fs";
+import { open } from "node:fs/promises";
+import { dirname } from "node:path";
+import type { LoadedConfig } from "../../../../pkg/config/index.js";
+import { encodeSnapshot } from "../../../../pkg/replication/snapshot/index.js";
+import { nodeFileSystem, systemClock } from "../../../../pkg/runtime/node/index.js";
+import {
+  isRegionFileError,
+  openRegionStorage,
+  openSqliteStorage,
+  type SqliteStorage,
+} from "../../../../pkg/storage/index.js";
+import { databaseFile } from "../../../../pkg/wiring/index.js";
+import { EXIT } from "../../../exit-codes.js";
+import type { Client } from "../../client.js";
+import { Failure } from "../../failure.js";
+import type { Io } from "../../io.js";
+import { bytesText, type CommandResult } from "../../output.js";
+import { directoriesOf } from "../../settings.js";
+import { snapshotResult, verifySnapshotFile, verifySnapshotStream } from "./info.js";
+import { RestoreTarget } from "./restore-target.js";
+
+/**
+ * Downloads a snapshot from the running node. `file` is created or replaced atomically, after the
+ * download is durable and verified.
+ */
+export function snapshotSave(client: Client, file: string, io: Io): Promise<CommandResult> {
+  return save(() => client.bytes("/admin/snapshot"), file, io);
+}
+
+/** Saves a snapshot from the store of a stopped node. The WAL is not read, so it may be corrupt. */
+export async function snapshotSaveOffline(
+  loaded: LoadedConfig,
+  file: string,
+  io: Io,
+): Promise<CommandResult> {
+  const folders = directoriesOf(loaded);
+  const fileSystem = nodeFileSystem();
+  const path = databaseFile(folders);
+  if (!fileSystem.exists(path)) {
+    const next = "pass the node's data directory with --data-dir";
+    throw new Failure(EXIT.failed, "NO_DATA", `${path} does not exist`, next);
+  }
+  const target = new RestoreTarget(folders, fileSystem);
+  const lock = await target.lock();
+  try {
+    const { clusterId } = loaded.config.cluster;
+    const storage = await openStored(path, clusterId);
+    try {
+      const nodeId = target.nodeId() ?? loaded.config.nodeId ?? "unknown";
+      return await saveStorage(storage, { clusterId, nodeId }, file, io);
+    } finally {
+      await storage.close();
+    }
+  } finally {
+    lock.release();
+  }
+}
+
+/** Saves a snapshot of a storage that this process has open. */
+export async function saveStorage(
+  storage: SqliteStorage,
+  origin: { readonly clusterId: string; readonly nodeId: string },
+  file: string,
+  io: Io,
+): Promise<CommandResult> {
+  const reader = await storage.snapshot();
+  const manifest = {
+    ...origin,
+    position: reader.position,
+    createdAt: systemClock.wallMs(),
+    storage: "sqlite",
+  };
+  try {
+    return await save(async () => encodeSnapshot(manifest, reader.chunks()), file, io);
+  } finally {
+    await reader.close();
+  }
+}
+
+/** Opens a store in its own format: opening a graph's store as a region's would convert it. */
+export async function openStored(path: string, clusterId: string): Promise<SqliteStorage> {
+  const options = { path, threads: "single", clusterId } as const;
+  try {
+    return await openSqliteStorage(options);
+  } catch (error) {
+    if (!isRegionFileError(error)) throw error;
+    return openRegionStorage(options);
+  }
+}
+
+async function save(
+  open: () => Promise<AsyncIterable<Uint8Array>>,
+  file: string,
+  io: Io,
+): Promise<CommandResult> {
+  if (file === "-") return writeToStdout(open, io);
+  if (!existsSync(dirname(file))) {
+    const message = `the directory ${dirname(file)} does not exist`;
+    throw new Failure(
+      EXIT.failed,
+      "ENOENT",
+      message,
+      "create the directory, or choose another path",
+    );
+  }
+  const partial = `${file}.partial-${process.pid}`;
+  try {
+    const source = await open();
+    await write(source, partial, (bytes) => io.progress(`received ${bytesText(bytes)}`));
+    const info = await verifySnapshotFile(partial, io);
+    renameSync(partial, file);
+    await nodeFileSystem().syncDirectory(dirname(file));
+    return snapshotResult(file, info);
+  } finally {
+    rmSync(partial, { force: true });
+  }
+}
+
+/**
+ * Streams to standard output. Verification finishes last, so only the exit code reports its result.
+ */
+async function writeToStdout(
+  open: () => Promise<AsyncIterable<Uint8Array>>,
+  io: Io,
+): Promise<CommandResult> {
+  const { outBytes } = io;
+  if (outBytes === undefined) {
+    const next = "specify a file, or pipe the output into a program";
+    throw new Failure(EXIT.usage, "USAGE", "refusing to write a snapshot to a terminal", next);
+  }
+  let fileBytes = 0;
+  const source = await open();
+  async function* passed() {
+    for await (const part of source) {
+      await outBytes?.(part);
+      fileBytes += part.length;
+      yield part;
+    }
+  }
+  const onProgress = (bytes: number) => io.progress(`sent ${bytesText(bytes)}`);
+  const info = await verifySnapshotStream(passed(), onProgress);
+  return { ...snapshotResult("-", { ...info, fileBytes }), toStderr: true };
+}
+
+async function write(
+  source: AsyncIterable<Uint8Array>,
+  file: string,
+  onBytes: (bytes: number) => void,
+): Promise<void> {
+  const handle = await open(file, "wx", 0o600);
+  try {
+    let bytes = 0;
+    for await (const part of source) {
+      await handle.writeFile(part);
+      bytes += part.length;
+      onBytes(bytes);
+    }
+    await handle.sync();
+  } finally {
+    await handle.close();
+  }
+}

@@ -1,0 +1,78 @@
+import { EXIT } from "../../exit-codes.js";
+import type { Client, Json } from "../client.js";
+import { type CommandResult, timeText } from "../output.js";
+import { list, show } from "../response-fields.js";
+import { leaderOf } from "./member.js";
+
+/** Longer than the node's own wait for lease expiry and in-flight writes. */
+const PAIR_TIMEOUT_MS = 15_000;
+
+export interface PromoteOptions {
+  /** Promote even if acknowledged writes may be lost. */
+  readonly force?: boolean;
+  /** The operator asserts that all other nodes of the pair are stopped. */
+  readonly othersStopped?: boolean;
+}
+
+/** Promotes the contacted node to primary. */
+export async function promote(client: Client, options: PromoteOptions): Promise<CommandResult> {
+  const body = {
+    ...(options.force === true ? { force: true } : {}),
+    ...(options.othersStopped === true ? { others_stopped: true } : {}),
+  };
+  const result = await post(client, "/admin/promote", body);
+  const already = result.already === true ? "already " : "";
+  return done(client, result, `this node is ${already}primary, in epoch ${show(result.term)}`);
+}
+
+/** @param target - defaults to the most up-to-date standby */
+export async function switchOver(
+  client: Client,
+  target: string | undefined,
+): Promise<CommandResult> {
+  const result = await post(client, "/admin/switchover", target === undefined ? {} : { target });
+  const primary = await leaderOf(client, result.successor);
+  const text =
+    primary === undefined
+      ? "the role was handed over, and no primary is known yet: nornicctl status"
+      : `${show(primary.id)} is primary now`;
+  return done(client, { ...result, primary: primary?.id ?? null }, text);
+}
+
+function post(client: Client, path: string, body: Json): Promise<Json> {
+  return client.json(path, { method: "POST", body, timeoutMs: PAIR_TIMEOUT_MS });
+}
+
+function done(client: Client, result: Json, text: string): CommandResult {
+  return { exit: EXIT.ok, json: { endpoint: client.endpoint, ...result }, text: `${text}\n` };
+}
+
+/** Pauses automatic failover for a duration; exit 2 unless every node acknowledged it. */
+export async function failoverPause(client: Client, forMs: number): Promise<CommandResult> {
+  const result = await post(client, "/admin/failover/pause", { for_ms: forMs });
+  const until = typeof result.until === "number" ? timeText(result.until) : show(result.until);
+  return broadcastResult(client, result, `automatic failover is paused until ${until}`, "pause");
+}
+
+export async function failoverResume(client: Client): Promise<CommandResult> {
+  const result = await post(client, "/admin/failover/resume", {});
+  return broadcastResult(client, result, "automatic failover is resumed", "resume");
+}
+
+function broadcastResult(
+  client: Client,
+  result: Json,
+  text: string,
+  subcommand: string,
+): CommandResult {
+  const failed = list(result.failed);
+  const lines = failed.map(
+    ({ node, reason }) =>
+      `failed on ${show(node)}: ${show(reason)}\nnext: nornicctl failover ${subcommand}, once it is reachable\n`,
+  );
+  return {
+    exit: failed.length === 0 ? EXIT.ok : EXIT.problemFound,
+    json: { endpoint: client.endpoint, ...result },
+    text: `${text}\n${lines.join("")}`,
+  };
+}

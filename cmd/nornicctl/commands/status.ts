@@ -1,0 +1,216 @@
+import { setTimeout as pause } from "node:timers/promises";
+import { EXIT } from "../../exit-codes.js";
+import { type Client, type Json, SLOW_REQUEST_TIMEOUT_MS } from "../client.js";
+import type { Io } from "../io.js";
+import { bytesText, type CommandResult, rangeText, table, timeText } from "../output.js";
+import { list, object, show, unexpected } from "../response-fields.js";
+import { membersText } from "./member.js";
+
+/** Shows the role, log and known members of the contacted node; exit 2 if it is unhealthy. */
+export async function status(client: Client): Promise<CommandResult> {
+  const health = await client.json("/health", { alsoOk: [503] });
+  if (typeof health.status !== "string") throw unexpected(client, "/health");
+  const cluster = await client.json("/cluster/status");
+  const log = await client.json("/admin/raft/state");
+  const storage = await client.json("/admin/wal/position");
+  const isHealthy = health.status === "ok";
+  const own = object(health.replication);
+  const rows = [
+    ["node", show(own.node_id)],
+    ["cluster", show(cluster.cluster_id)],
+    ["mode", show(own.mode)],
+    ["role", show(own.role)],
+    ...pauseRow(own.failover_paused_until),
+    ["state", own.reason ? `${show(own.state)}: ${show(own.reason)}` : show(own.state)],
+    ["healthy", show(isHealthy)],
+    ["leader", leaderText(object(cluster.leader))],
+    ["term", show(own.term)],
+    ["log", `${rangeText(log.first_index, log.last_index)}, ${sizeText(log.log_bytes)}`],
+    ["durable", show(log.durable_index)],
+    ["committed", show(log.commit_index)],
+    ["applied", show(object(storage.applied).index)],
+    ["stored", show(object(storage.storage_durable).index)],
+    ["pending", show(log.pending_proposals)],
+    ["lag", `${show(own.lag_entries)} entries, ${show(own.lag_ms)} ms`],
+  ];
+  const members = membersText(list(cluster.members), 2);
+  const next = isHealthy ? "" : "next: nornicctl explain\n";
+  return {
+    exit: isHealthy ? EXIT.ok : EXIT.problemFound,
+    json: { endpoint: client.endpoint, healthy: isHealthy, health: own, cluster, log, storage },
+    text: `${table(rows)}${members && `\n${members}`}${next}`,
+  };
+}
+
+function pauseRow(until: unknown): readonly (readonly string[])[] {
+  return typeof until === "number" ? [["failover", `paused until ${timeText(until)}`]] : [];
+}
+
+function leaderText({ id, address }: Json): string {
+  if (id === undefined) return "none";
+  return address ? `${show(id)} at ${show(address)}` : show(id);
+}
+
+function sizeText(bytes: unknown): string {
+  return typeof bytes === "number" ? bytesText(bytes) : show(bytes);
+}
+
+/** Shows the replication lag of this node and its peers; exit 2 if one exceeds `max`. */
+export async function lag(client: Client, max: number | undefined): Promise<CommandResult> {
+  const body = await client.json("/admin/replication/lag");
+  if (typeof body.lag_entries !== "number") throw unexpected(client, "/admin/replication/lag");
+  const peers = list(body.peers);
+  const rows = [
+    ["node", "entries", "ms", "bytes"],
+    ["this node", show(body.lag_entries), show(body.lag_ms), show(body.lag_bytes)],
+    ...peers.map(({ id, lag_entries, lag_ms, lag_bytes }) => [
+      show(id),
+      show(lag_entries),
+      show(lag_ms),
+      show(lag_bytes),
+    ]),
+  ];
+  const worst = Math.max(
+    body.lag_entries,
+    ...peers.map(({ lag_entries }) => (typeof lag_entries === "number" ? lag_entries : Infinity)),
+  );
+  const behind = max !== undefined && worst > max;
+  return {
+    exit: behind ? EXIT.problemFound : EXIT.ok,
+    json: { endpoint: client.endpoint, ...body },
+    text:
+      table(rows) +
+      (behind ? `a node is more than ${max} entries behind; next: nornicctl explain lag\n` : ""),
+  };
+}
+
+/** Lists the persisted role changes and the events since startup, oldest first. */
+export async function history(client: Client, limit: number | undefined): Promise<CommandResult> {
+  const body = await client.json("/admin/history");
+  if (!Array.isArray(body.events)) throw unexpected(client, "/admin/history");
+  const last = (all: readonly Json[]) =>
+    limit === undefined ? all : all.slice(Math.max(0, all.length - limit));
+  const events = last(list(body.events));
+  const failovers = last(list(body.failovers));
+  const at = (event: Json) => (typeof event.at === "number" ? timeText(event.at) : "-");
+  const rows = events.map((event) => [
+    show(event.sequence),
+    at(event),
+    show(event.kind),
+    eventText(event),
+  ]);
+  const kept = failovers.map((event) => [at(event), eventLabel(event.event), causeText(event)]);
+  const since = rows.length === 0 ? "no events yet\n" : table(rows);
+  return {
+    exit: EXIT.ok,
+    json: { endpoint: client.endpoint, failovers, events },
+    text: kept.length === 0 ? since : `${table(kept)}\nsince the start\n${since}`,
+  };
+}
+
+const EVENTS: Readonly<Record<string, string>> = {
+  founded: "founded",
+  became_primary: "became primary",
+  primary_ready: "accepts writes",
+  became_standby: "became standby",
+  became_leader: "became leader",
+  leader_ready: "accepts writes",
+  became_follower: "became follower",
+  leader_changed: "leader changed",
+  primary_lost: "primary lost",
+  switchover_started: "handing over",
+  switchover_failed: "handover failed",
+  transfer_started: "handing over",
+  transfer_failed: "handover failed",
+  salvaged: "writes salvaged",
+  node_failed: "failed",
+  fenced: "refuses writes",
+};
+
+function eventLabel(event: unknown): string {
+  return EVENTS[String(event)] ?? show(event).replaceAll("_", " ");
+}
+
+function causeText({ cause, epoch, entries, salvage }: Json): string {
+  const more = [
+    ...(entries === undefined ? [] : [`${show(entries)} entries`]),
+    ...(salvage === undefined ? [] : [`nornicctl salvage show ${show(salvage)}`]),
+  ];
+  return `${[show(cause), ...more].join("; ")} (epoch ${show(epoch)})`;
+}
+
+function eventText(event: Json): string {
+  const { kind, term, role, leaderId, state, reason, voters, learners } = event;
+  const names = (value: unknown) => (Array.isArray(value) ? value.map(show).join(", ") : "");
+  if (kind === "leader") {
+    return `${leaderId ? `${show(leaderId)} is leader` : "no leader is known"} (epoch ${show(term)})`;
+  }
+  if (kind === "role") return `this node is ${show(role)}`;
+  if (kind === "state") return reason ? `${show(state)}: ${show(reason)}` : show(state);
+  const more = names(learners) && `; learners ${names(learners)}`;
+  return `voters ${names(voters)}${more}`;
+}
+
+/** Verifies the stored data against its checksums and across replicas; exit 2 on a mismatch. */
+export async function verify(client: Client, io: Io): Promise<CommandResult> {
+  const body = await verified(client, io);
+  if (typeof body.equal !== "boolean") throw unexpected(client, "/admin/verify");
+  const at = `at index ${show(object(body.position).index)}`;
+  const differing = Array.isArray(body.differing) ? body.differing.length : 0;
+  const replicas = body.replicas === undefined ? "" : replicasText(object(body.replicas));
+  const text =
+    differing === 0
+      ? `equal ${at}: all stored data matches its checksums\n`
+      : `different ${at}: ${differing} of ${show(body.shards)} shards of the stored data do not match their checksums\n` +
+        "next: in a cluster or pair, nornicctl reseed ID copies the data of another node;\n" +
+        "  on a standalone node, stop it, keep a copy of its data directory, and restore a snapshot\n";
+  return {
+    exit: body.equal ? EXIT.ok : EXIT.problemFound,
+    json: { endpoint: client.endpoint, ...body },
+    text: text + replicas,
+  };
+}
+
+/** Interval between progress polls. */
+const POLL_INTERVAL_MS = 5_000;
+
+/** Waits beyond the request timeout for as long as the node reports progress. */
+async function verified(client: Client, io: Io): Promise<Json> {
+  const options = { method: "POST", answerMsMax: SLOW_REQUEST_TIMEOUT_MS } as const;
+  let isOpen = true;
+  let wasReading = false;
+  const request = client.json("/admin/verify", options).finally(() => {
+    isOpen = false;
+  });
+  const settled = request.catch((error: unknown) => error);
+  for (;;) {
+    const early = await Promise.race([settled, pause(POLL_INTERVAL_MS, undefined, { ref: false })]);
+    if (early !== undefined && !(early instanceof Error)) return early as Json;
+    if (early !== undefined && !wasReading) throw early;
+    // Older versions do not report progress.
+    const state = await client.json("/admin/verify").catch(() => undefined);
+    if (state?.running === true) {
+      wasReading = true;
+      const { read, of } = state;
+      io.progress(`${show(read)} of ${show(of)} nodes and edges read`);
+      if (!isOpen) await pause(POLL_INTERVAL_MS);
+    } else if (!isOpen) {
+      return state?.report === undefined ? request : object(state.report);
+    }
+  }
+}
+
+/** The first round shows what was found, the last round the outcome after repairs. */
+function replicasText({ equal, result, rounds, reason: cause }: Json): string {
+  if (cause !== undefined) return `replicas: not compared: ${show(cause)}\n`;
+  const [first, ...more] = list(rounds);
+  const nodes = list(first?.nodes).map(({ id, status, reason, action }) => [
+    show(id),
+    show(status),
+    action === "none" ? "" : show(action),
+    reason ? show(reason) : "",
+  ]);
+  const unequal = result === "different" ? "different" : "not all could be compared,";
+  const end = equal ? (more.length > 0 ? "equal after repairs" : "equal") : unequal;
+  return `replicas: ${end} at index ${show((more.at(-1) ?? first)?.index)}\n${table(nodes)}`;
+}

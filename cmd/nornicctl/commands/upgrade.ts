@@ -1,0 +1,46 @@
+import { EXIT } from "../../exit-codes.js";
+import type { Client, Json } from "../client.js";
+import { type CommandResult, table } from "../output.js";
+import { list, show, unexpected } from "../response-fields.js";
+
+/** Longer than the node's own timeout for polling every member. */
+const UPGRADE_TIMEOUT_MS = 15_000;
+
+/** Shows the format level and what each member supports; exit 2 if one is not ready. */
+export async function upgradeStatus(client: Client): Promise<CommandResult> {
+  const timeoutMs = UPGRADE_TIMEOUT_MS;
+  return toResult(client, await client.json("/admin/upgrade", { timeoutMs }));
+}
+
+/** Raises the format level to the newest that all members support. */
+export async function upgradeFinish(client: Client): Promise<CommandResult> {
+  const options = { method: "POST", body: {}, answerMsMax: UPGRADE_TIMEOUT_MS } as const;
+  const result = await client.json("/admin/upgrade/finish", options);
+  const status = toResult(client, result);
+  const did = result.raised === true ? "raised" : "unchanged: already raised";
+  return { ...status, text: `${did}\n${status.text}` };
+}
+
+function toResult(client: Client, result: Json): CommandResult {
+  const { level, newest } = result;
+  if (typeof level !== "number" || typeof newest !== "number") {
+    throw unexpected(client, "/admin/upgrade");
+  }
+  const members = list(result.members);
+  const rows = members.map((one) => [one.node, one.newest, one.state].map(show));
+  const reasons = members.flatMap(({ node, reason }) =>
+    typeof reason === "string" ? [`${show(node)} ${reason}\n`] : [],
+  );
+  const isReady = members.every(({ state }) => state === "ready");
+  const next =
+    level === newest
+      ? "finished: older versions are refused\n"
+      : isReady
+        ? "next: nornicctl upgrade finish; members cannot be downgraded afterwards\n"
+        : "next: start the new version on every member; a downgrade is possible until the upgrade is finished\n";
+  return {
+    exit: isReady ? EXIT.ok : EXIT.problemFound,
+    json: { endpoint: client.endpoint, ...result },
+    text: `${table([["format level", show(level)]])}\n${table([["member", "applies up to", "state"], ...rows])}${reasons.join("")}${next}`,
+  };
+}

@@ -1,0 +1,144 @@
+import { accessSync, constants, existsSync } from "node:fs";
+import { dirname, join, resolve } from "node:path";
+import { ConfigError, type LoadedConfig, renderProblems } from "../../../pkg/config/index.js";
+import { LogError } from "../../../pkg/replication/ports/index.js";
+import type { FileSystem } from "../../../pkg/runtime/index.js";
+import { nodeFileSystem, systemClock } from "../../../pkg/runtime/node/index.js";
+import { verifyLog } from "../../../pkg/wal/index.js";
+import { type DataDirectories, walDirectory } from "../../../pkg/wiring/index.js";
+import { causeText } from "../failure.js";
+import { bytesText } from "../output.js";
+import type { Finding } from "./finding.js";
+
+const SPACE_WARN_BYTES = 1024 * 1024 * 1024;
+const SYNC_COUNT = 50;
+const SYNC_BYTES = 4096;
+/** Above this fsync latency a single client notices every write. */
+const SYNC_WARN_MS = 100;
+/** No disk is this fast: the file system is probably in memory. */
+const SYNC_SUSPECT_MS = 0.01;
+
+export function checkConfiguration(load: () => LoadedConfig): {
+  readonly finding: Finding;
+  readonly loaded?: LoadedConfig;
+} {
+  const name = "configuration";
+  try {
+    const loaded = load();
+    const { warnings, config } = loaded;
+    if (warnings.length === 0) {
+      return { finding: { name, status: "ok", detail: `mode ${config.mode}` }, loaded };
+    }
+    const detail = renderProblems(warnings).replaceAll("\n", "; ");
+    const next = "nornicctl config show --origin";
+    return { finding: { name, status: "warn", detail, next }, loaded };
+  } catch (error) {
+    if (!(error instanceof ConfigError)) throw error;
+    const detail = renderProblems(error.problems).replaceAll("\n", "; ");
+    const next = "fix these settings; the remaining checks depend on them";
+    return { finding: { name, status: "fail", detail, next } };
+  }
+}
+
+/** The directory itself, or its nearest existing ancestor. */
+function nearestExistingDirectory(directory: string): string {
+  let path = resolve(directory);
+  while (!existsSync(path) && path !== dirname(path)) path = dirname(path);
+  return path;
+}
+
+/** @param reserveBytes - free space below which the node refuses writes */
+export function checkDirectories(folders: DataDirectories, reserveBytes: number): Finding[] {
+  const { dataDir, replicationDir } = folders;
+  const paths = new Set([dataDir, replicationDir].map(nearestExistingDirectory));
+  return [...paths].map((directory) => checkDirectory(directory, reserveBytes));
+}
+
+function checkDirectory(directory: string, reserveBytes: number): Finding {
+  const name = "folder";
+  try {
+    accessSync(directory, constants.R_OK | constants.W_OK | constants.X_OK);
+  } catch (error) {
+    const next = "grant the node's user read and write permission on the directory";
+    return { name, status: "fail", detail: causeText(error), next };
+  }
+  const free = nodeFileSystem().freeBytes(directory);
+  const detail = `${directory} is writable, ${bytesText(free)} free`;
+  const next = "free disk space, or move the data directory";
+  if (free <= reserveBytes) {
+    return { name, status: "fail", detail: `${detail}: writes are refused`, next };
+  }
+  if (free < SPACE_WARN_BYTES) return { name, status: "warn", detail, next };
+  return { name, status: "ok", detail };
+}
+
+/** Measures the fsync latency of small writes on the WAL's file system. */
+export async function checkSync({ replicationDir }: DataDirectories): Promise<Finding> {
+  const directory = nearestExistingDirectory(replicationDir);
+  const name = "sync";
+  let times: number[];
+  try {
+    times = await measureSyncs(nodeFileSystem(), directory);
+  } catch (error) {
+    const next = "grant the node's user write permission on the directory";
+    return { name, status: "fail", detail: `${directory}: ${causeText(error)}`, next };
+  }
+  const at = (share: number) =>
+    times[Math.min(times.length - 1, Math.floor(times.length * share))]!;
+  const [p50, p99] = [at(0.5), at(0.99)];
+  const detail = `p50 ${p50.toFixed(2)} ms, p99 ${p99.toFixed(2)} ms over ${times.length} fsyncs in ${directory}`;
+  if (p50 < SYNC_SUSPECT_MS) {
+    const next = "use durable storage; this file system appears to be in memory";
+    return { name, status: "warn", detail, next };
+  }
+  if (p99 > SYNC_WARN_MS) {
+    const next = "use a faster or dedicated disk";
+    return { name, status: "warn", detail, next };
+  }
+  return { name, status: "ok", detail };
+}
+
+/** @returns latencies in milliseconds, ascending */
+async function measureSyncs(fileSystem: FileSystem, directory: string): Promise<number[]> {
+  const path = join(directory, `.doctor-${process.pid}.tmp`);
+  const file = fileSystem.open(path, "create");
+  const bytes = Buffer.alloc(SYNC_BYTES, 1);
+  const times: number[] = [];
+  try {
+    for (let turn = 0; turn < SYNC_COUNT; turn += 1) {
+      const start = systemClock.monotonicMs();
+      file.write(bytes, turn * SYNC_BYTES);
+      await file.sync();
+      times.push(systemClock.monotonicMs() - start);
+    }
+  } finally {
+    file.close();
+    fileSystem.remove(path);
+  }
+  return times.sort((a, b) => a - b);
+}
+
+export function checkLog(folders: DataDirectories): Finding {
+  const name = "log";
+  const directory = walDirectory(folders);
+  if (!existsSync(directory)) return { name, status: "ok", detail: "none yet" };
+  try {
+    const { state, last, sizeBytes, problems } = verifyLog({
+      directory,
+      fileSystem: nodeFileSystem(),
+    });
+    const detail = `${state}, up to index ${last.index}, ${bytesText(sizeBytes)}`;
+    if (state === "damaged") {
+      const reason = problems.map((one) => `${one.segment}: ${one.reason}`).join("; ");
+      return { name, status: "fail", detail: `${detail}: ${reason}`, next: "nornicctl wal verify" };
+    }
+    if (state !== "torn") return { name, status: "ok", detail };
+    return { name, status: "warn", detail, next: "start the node; it truncates the torn tail" };
+  } catch (error) {
+    if (error instanceof LogError && error.code === "LOG_LOCKED") {
+      return { name, status: "ok", detail: "in use by a running node" };
+    }
+    const next = (error instanceof LogError && error.details.hint) || "nornicctl wal verify";
+    return { name, status: "fail", detail: causeText(error), next };
+  }
+}

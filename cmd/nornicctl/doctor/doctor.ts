@@ -1,0 +1,84 @@
+import type { LoadedConfig } from "../../../pkg/config/index.js";
+import { withFilesChecked } from "../../check-files.js";
+import { EXIT } from "../../exit-codes.js";
+import { Client } from "../client.js";
+import { causeText } from "../failure.js";
+import type { Io } from "../io.js";
+import { type CommandResult, table } from "../output.js";
+import { directoriesOf, type SettingsOptions, settingsFrom } from "../settings.js";
+import { checkClocks, ownEndpoint } from "./clocks.js";
+import { checkConfiguration, checkDirectories, checkLog, checkSync } from "./data.js";
+import type { Finding } from "./finding.js";
+import {
+  checkClock,
+  checkMemory,
+  checkNodeVersion,
+  checkOpenFiles,
+  checkSqlite,
+} from "./machine.js";
+import { checkPorts, nodeAt } from "./ports.js";
+
+type Check = () => Finding | readonly Finding[] | Promise<Finding | readonly Finding[]>;
+
+/** Checks that this machine can run a node with these settings; exit 2 if a check fails. */
+export async function doctor(options: SettingsOptions, io: Io): Promise<CommandResult> {
+  const { finding, loaded } = checkConfiguration(() => withFilesChecked(settingsFrom(options, io)));
+  const findings: Finding[] = [finding];
+  const checks: Readonly<Record<string, Check>> = {
+    node: checkNodeVersion,
+    sqlite: checkSqlite,
+    memory: checkMemory,
+    files: checkOpenFiles,
+    ...(loaded === undefined ? {} : checksOf(loaded, io)),
+  };
+  for (const [name, check] of Object.entries(checks)) {
+    io.progress(`checking ${name}`);
+    findings.push(...(await run(name, check)));
+  }
+  const worst = (status: Finding["status"]) => findings.some((one) => one.status === status);
+  const rows = findings.flatMap(({ status, name, detail, next }) => [
+    [status, name, detail],
+    ...(next === undefined ? [] : [["", "", `next: ${next}`]]),
+  ]);
+  return {
+    exit: worst("fail") ? EXIT.problemFound : EXIT.ok,
+    json: { ok: !worst("fail"), findings },
+    text: table(rows),
+  };
+}
+
+function checksOf(loaded: LoadedConfig, io: Io): Readonly<Record<string, Check>> {
+  const folders = directoriesOf(loaded);
+  return {
+    clock: () => checkClock(folders),
+    folders: () => checkDirectories(folders, loaded.config.diskReserveBytes),
+    sync: () => checkSync(folders),
+    log: () => checkLog(folders),
+    ports: () => checkPorts(loaded.config),
+    clocks: () => clocksOf(loaded, io),
+  };
+}
+
+/** Needs a running local node, which queries the other members. */
+async function clocksOf({ config }: LoadedConfig, io: Io): Promise<readonly Finding[]> {
+  if (config.mode === "standalone" || config.witness || !config.http.enabled) return [];
+  if ((await nodeAt(config.http.address, config.clientTls.enabled)) === undefined) return [];
+  return checkClocks(new Client({ endpoint: ownEndpoint(config) }, io.env));
+}
+
+/** A check that throws is reported as a failed finding. */
+async function run(name: string, check: Check): Promise<readonly Finding[]> {
+  try {
+    return [await check()].flat();
+  } catch (error) {
+    const detail = `could not be checked: ${causeText(error)}`;
+    return [
+      {
+        name,
+        status: "fail",
+        detail,
+        next: "run it as the node's user, with the node's --config FILE or --data-dir FOLDER",
+      },
+    ];
+  }
+}

@@ -1,0 +1,81 @@
+import { once } from "node:events";
+import { createServer } from "node:net";
+import {
+  type Config,
+  formatHostPort,
+  type HostPort,
+  isWildcard,
+} from "../../../pkg/config/index.js";
+import { request } from "../http-request.js";
+import type { Finding } from "./finding.js";
+
+const PROBE_TIMEOUT_MS = 2_000;
+
+/** Checks that each configured port is free, or is held by a running node. */
+export async function checkPorts(config: Config): Promise<Finding[]> {
+  const { http, bolt, sql, cluster, mode, clientTls } = config;
+  const wanted: readonly (readonly [string, HostPort])[] = [
+    ...(http.enabled ? [["http port", http.address] as const] : []),
+    ...(bolt.enabled ? [["bolt port", bolt.address] as const] : []),
+    ...(sql.enabled ? [["sql port", sql.address] as const] : []),
+    ...(mode === "standalone" ? [] : [["cluster port", cluster.bind] as const]),
+  ];
+  const running = http.enabled ? await nodeAt(http.address, clientTls.enabled) : undefined;
+  const findings: Finding[] = [];
+  for (const [name, address] of wanted) findings.push(await checkPort(name, address, running));
+  return findings;
+}
+
+async function checkPort(
+  name: string,
+  address: HostPort,
+  running: string | undefined,
+): Promise<Finding> {
+  const at = formatHostPort(address);
+  if (address.port === 0) return { name, status: "ok", detail: `${at}: any free port` };
+  const code = await listenError(address);
+  if (code === undefined) return { name, status: "ok", detail: `${at} is free` };
+  if (code !== "EADDRINUSE") {
+    const next = code === "EACCES" ? "use a port above 1023" : "use an address of this machine";
+    return { name, status: "fail", detail: `cannot listen on ${at}: ${code}`, next };
+  }
+  if (running !== undefined) {
+    const detail =
+      name === "http port"
+        ? `${at}: node ${running} is listening`
+        : `${at} is in use, and node ${running} is running`;
+    return { name, status: "ok", detail };
+  }
+  const next = "stop the program that uses the port, or choose another port";
+  return { name, status: "fail", detail: `${at} is in use by another program`, next };
+}
+
+async function listenError({ host, port }: HostPort): Promise<string | undefined> {
+  const server = createServer();
+  try {
+    server.listen({ host, port, exclusive: true });
+    await once(server, "listening");
+    return undefined;
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code ?? "unknown";
+  } finally {
+    await new Promise((resolve) => server.close(resolve));
+  }
+}
+
+/** @returns the id of the nornicd node at this address, if one responds */
+export async function nodeAt({ host, port }: HostPort, tls: boolean): Promise<string | undefined> {
+  if (port === 0) return undefined;
+  const reached = isWildcard(host) ? "127.0.0.1" : host;
+  try {
+    const at = formatHostPort({ host: reached, port });
+    const url = new URL(`http${tls ? "s" : ""}://${at}/health`);
+    const signal = AbortSignal.timeout(PROBE_TIMEOUT_MS);
+    const response = await request(url, { signal, trust: "anyone" });
+    const { replication } = Object(await response.json());
+    const { node_id } = Object(replication);
+    return typeof node_id === "string" ? node_id : undefined;
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,268 @@
+import type { Plan, ProfiledPlan, ResultSummary } from "neo4j-driver";
+import { EXIT } from "../../../exit-codes.js";
+import { Failure } from "../../failure.js";
+import { table } from "../../output.js";
+import { FORMATS, type Format, printerOf } from "../printers.js";
+import { TableRenderer } from "../table.js";
+import { nameText, valueText } from "../values.js";
+import type { BoltConnection } from "./bolt-connection.js";
+import type { Names } from "./completion.js";
+import { parseParameter } from "./parameters.js";
+import type { ShellInput } from "./statement-splitter.js";
+
+/** Output is buffered up to this size. */
+const OUTPUT_BUFFER_CHARS = 65_536;
+
+export interface CypherSessionDeps {
+  readonly connection: BoltConnection;
+  readonly format: Format;
+  readonly out: (text: string) => void;
+  /** The terminal's current width; undefined if the output is not a terminal. */
+  readonly width: () => number | undefined;
+}
+
+interface ShellCommand {
+  readonly usage: string;
+  readonly help: string;
+  /** @returns the text to print */
+  readonly run: (argument: string) => Promise<string> | string;
+}
+
+/** Executes statements and shell commands in order and prints their results. */
+export class CypherSession {
+  readonly #deps: CypherSessionDeps;
+  readonly #parameters = new Map<string, unknown>();
+  #format: Format;
+  #hasExited = false;
+
+  constructor(deps: CypherSessionDeps) {
+    this.#deps = deps;
+    this.#format = deps.format;
+  }
+
+  /** True after `:exit`. */
+  get hasExited(): boolean {
+    return this.#hasExited;
+  }
+
+  get isInTransaction(): boolean {
+    return this.#deps.connection.isInTransaction;
+  }
+
+  /** @throws Failure; a failed statement also rolls back the open transaction */
+  async run({ kind, text }: ShellInput): Promise<void> {
+    const wasOpen = this.isInTransaction;
+    try {
+      if (kind === "statement") await this.#runStatement(text);
+      else this.#deps.out(await this.#runCommand(text));
+    } catch (error) {
+      const failure = this.#deps.connection.toFailure(error);
+      if (!wasOpen || this.isInTransaction) throw failure;
+      const message = `${failure.message}\nthe transaction is rolled back`;
+      throw new Failure(failure.exit, failure.code, message, failure.next, { cause: failure });
+    }
+  }
+
+  /** @param given - in the syntax of `parseParameter` */
+  async setParameter(given: string): Promise<void> {
+    const parameter = parseParameter(given);
+    if ("value" in parameter) {
+      this.#parameters.set(parameter.name, parameter.value);
+      return;
+    }
+    const { name, expression } = parameter;
+    const { records } = await this.#deps.connection.run(
+      `RETURN ${expression} AS value`,
+      this.#values(),
+    );
+    this.#parameters.set(name, records[0]?.get("value"));
+  }
+
+  /** Fetches the names for tab completion. */
+  async names(): Promise<Names> {
+    const { connection } = this.#deps;
+    const [labels, types, properties] = await Promise.all(
+      ["labels", "relationshipTypes", "propertyKeys"].map(
+        async (name) => (await connection.readColumn(`CALL db.${name}()`)) as readonly string[],
+      ),
+    );
+    const parameters = [...this.#parameters.keys()];
+    return { labels: labels ?? [], types: types ?? [], properties: properties ?? [], parameters };
+  }
+
+  get commands(): readonly string[] {
+    return Object.keys(this.#commands);
+  }
+
+  #values() {
+    return Object.fromEntries(this.#parameters);
+  }
+
+  async #runStatement(text: string): Promise<void> {
+    const { connection, width } = this.#deps;
+    const result = connection.run(text, this.#values());
+    const columns = await result.keys();
+    let buffered = "";
+    const flush = () => {
+      this.#deps.out(buffered);
+      buffered = "";
+    };
+    const out = (more: string) => {
+      buffered += more;
+      if (buffered.length > OUTPUT_BUFFER_CHARS) flush();
+    };
+    const printer = printerOf(this.#format, { columns, out, width: width() });
+    let rows = 0;
+    try {
+      for await (const record of result) {
+        printer.row([...record.values()]);
+        rows += 1;
+      }
+      printer.end();
+    } finally {
+      flush();
+    }
+    if (this.#format === "table")
+      this.#deps.out(footer(await result.summary(), columns, rows, width()));
+  }
+
+  async #runCommand(text: string): Promise<string> {
+    const [name = "", ...rest] = text.replace(/;\s*$/, "").split(/(?<=^\S+)\s+/);
+    const command = Object.hasOwn(this.#commands, name) ? this.#commands[name] : undefined;
+    if (command !== undefined) return command.run(rest.join(""));
+    throw usageError(`unknown command ${name}`, ":help lists the commands");
+  }
+
+  readonly #commands: Readonly<Record<string, ShellCommand>> = {
+    ":begin": {
+      usage: "",
+      help: "begins a transaction; its writes take effect at :commit",
+      run: async () => {
+        if (this.isInTransaction)
+          throw usageError("a transaction is already open", ":commit or :rollback");
+        await this.#deps.connection.begin();
+        return "";
+      },
+    },
+    ":commit": {
+      usage: "",
+      help: "commits the open transaction",
+      run: async () => {
+        this.#requireTransaction();
+        await this.#deps.connection.commit();
+        return "";
+      },
+    },
+    ":rollback": {
+      usage: "",
+      help: "rolls back the open transaction",
+      run: async () => {
+        this.#requireTransaction();
+        await this.#deps.connection.rollback();
+        return "";
+      },
+    },
+    ":param": {
+      usage: "[name=value | name => expression | clear]",
+      help: "sets a parameter; without an argument, lists the parameters",
+      run: async (argument) => {
+        if (argument === "clear") this.#parameters.clear();
+        else if (argument !== "") await this.setParameter(argument);
+        else
+          return table(
+            [...this.#parameters].map(([name, value]) => [`$${nameText(name)}`, valueText(value)]),
+          );
+        return "";
+      },
+    },
+    ":format": {
+      usage: FORMATS.join("|"),
+      help: "sets the output format",
+      run: (argument) => {
+        const format = FORMATS.find((one) => one === argument);
+        if (format === undefined)
+          throw usageError(`unknown format ${argument}`, `use one of ${FORMATS.join(", ")}`);
+        this.#format = format;
+        return "";
+      },
+    },
+    ":help": {
+      usage: "",
+      help: "prints this help",
+      run: () => {
+        const rows = Object.entries(this.#commands).map(([name, { usage, help }]) => [
+          `${name} ${usage}`.trim(),
+          help,
+        ]);
+        return `A statement ends with ; and may span several lines. Tab completes names, Ctrl-C cancels a query.\n${table(rows)}`;
+      },
+    },
+    ":exit": {
+      usage: "",
+      help: "exits the shell, like Ctrl-D",
+      run: () => {
+        this.#hasExited = true;
+        return "";
+      },
+    },
+  };
+
+  #requireTransaction(): void {
+    if (!this.isInTransaction) throw usageError("no transaction is open", "start one with :begin");
+  }
+}
+
+function usageError(message: string, next: string): Failure {
+  return new Failure(EXIT.usage, "USAGE", message, next);
+}
+
+/** The footer of a result table: query plan, row count and update counters. */
+function footer(
+  summary: ResultSummary,
+  columns: readonly string[],
+  rows: number,
+  width: number | undefined,
+): string {
+  const plan = summary.profile || summary.plan;
+  const shownPlan = plan ? planText(plan, width) : "";
+  const count = columns.length === 0 ? [] : [`${rows} ${rows === 1 ? "row" : "rows"}`];
+  const items = [...count, ...changes(summary)];
+  const nothing = plan ? "" : "no changes\n";
+  return shownPlan + (items.length === 0 ? nothing : `${items.join(", ")}\n`);
+}
+
+const CHANGES: Readonly<Record<string, readonly [done: string, one: string, many: string]>> = {
+  nodesCreated: ["created", "node", "nodes"],
+  nodesDeleted: ["deleted", "node", "nodes"],
+  relationshipsCreated: ["created", "relationship", "relationships"],
+  relationshipsDeleted: ["deleted", "relationship", "relationships"],
+  propertiesSet: ["set", "property", "properties"],
+  labelsAdded: ["added", "label", "labels"],
+  labelsRemoved: ["removed", "label", "labels"],
+  indexesAdded: ["added", "index", "indexes"],
+  indexesRemoved: ["removed", "index", "indexes"],
+  constraintsAdded: ["added", "constraint", "constraints"],
+  constraintsRemoved: ["removed", "constraint", "constraints"],
+};
+
+function changes({ counters }: ResultSummary): readonly string[] {
+  return Object.entries(counters.updates()).flatMap(([name, value]) => {
+    const [done, one, many] = CHANGES[name] ?? [];
+    return value > 0 && done !== undefined ? [`${done} ${value} ${value === 1 ? one : many}`] : [];
+  });
+}
+
+/** Lists the operators in execution order; the driver's tree has the last one at its root. */
+function planText(plan: Plan | ProfiledPlan, width: number | undefined): string {
+  const steps: (readonly string[])[] = [];
+  const visit = (step: Plan | ProfiledPlan) => {
+    for (const child of step.children) visit(child);
+    const { Details: details = "" } = step.arguments as { readonly Details?: unknown };
+    const rows = "rows" in step ? [String(step.rows)] : [];
+    steps.push([step.operatorType, String(details), ...rows]);
+  };
+  visit(plan);
+  const columns = ["Operator", "Details", "Rows"].slice(0, steps[0]?.length);
+  const renderer = new TableRenderer(columns, steps, width);
+  return renderer.head() + steps.map((step) => renderer.row(step)).join("") + renderer.line();
+}

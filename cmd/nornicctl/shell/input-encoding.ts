@@ -1,0 +1,62 @@
+import { isUtf8 } from "node:buffer";
+import { readFileSync } from "node:fs";
+import { createInterface } from "node:readline";
+import { EXIT } from "../../exit-codes.js";
+import { Failure } from "../failure.js";
+
+/** Node.js decodes invalid bytes to this character, which valid input may also contain. */
+const REPLACEMENT = "\ufffd";
+
+const invalidEncoding = (message: string, next: string): Failure =>
+  new Failure(EXIT.failed, "INVALID_ENCODING", message, next);
+
+/** The lines of a script. @throws Failure at the first line that is not valid UTF-8, instead of that line */
+export async function* scriptLines(input: NodeJS.ReadableStream): AsyncIterable<string> {
+  // Latin-1 maps each byte to one character, so the bytes of a line can be recovered.
+  input.setEncoding("latin1");
+  const lines = createInterface({ input, crlfDelay: Infinity });
+  let number = 0;
+  for await (const line of lines) {
+    number += 1;
+    const bytes = Buffer.from(line, "latin1");
+    if (!isUtf8(bytes))
+      throw invalidEncoding(
+        `line ${number} is not valid UTF-8: statements that end on this line or later were not run`,
+        "convert the rest of the script, for example with iconv -f WINDOWS-1252 -t UTF-8",
+      );
+    yield bytes.toString();
+  }
+}
+
+/** @throws Failure if a command-line argument was not valid UTF-8. Only Linux exposes the original bytes. */
+export function checkArguments(texts: readonly (string | undefined)[]): void {
+  if (process.platform !== "linux" || !texts.some((text) => text?.includes(REPLACEMENT))) return;
+  if (isUtf8(readFileSync("/proc/self/cmdline"))) return;
+  throw invalidEncoding(
+    "a command-line argument is not valid UTF-8: nothing was run",
+    "convert it, for example with iconv -f WINDOWS-1252 -t UTF-8",
+  );
+}
+
+/**
+ * Watches the bytes that a terminal sends; call it before readline attaches.
+ * @returns a check that throws Failure for a statement with replacement characters, once invalid bytes were seen
+ */
+export function watchEncoding(input: NodeJS.ReadableStream): (statement: string) => void {
+  const decoder = new TextDecoder("utf-8", { fatal: true });
+  let hasSeenInvalid = false;
+  input.on("data", (chunk: Buffer | string) => {
+    try {
+      if (typeof chunk !== "string") decoder.decode(chunk, { stream: true });
+    } catch {
+      hasSeenInvalid = true;
+    }
+  });
+  return (statement) => {
+    if (!hasSeenInvalid || !statement.includes(REPLACEMENT)) return;
+    throw invalidEncoding(
+      "the terminal sent bytes that are not valid UTF-8: the statement was not run",
+      "set the terminal's encoding to UTF-8",
+    );
+  };
+}

@@ -1,0 +1,189 @@
+import { homedir } from "node:os";
+import path from "node:path";
+import { createInterface } from "node:readline";
+import { readText } from "../../../../pkg/wiring/index.js";
+import { EXIT } from "../../../exit-codes.js";
+import { Client, type ClientOptions } from "../../client.js";
+import { Failure } from "../../failure.js";
+import type { Io, Terminal } from "../../io.js";
+import { History } from "../history.js";
+import { checkArguments, scriptLines, watchEncoding } from "../input-encoding.js";
+import type { Format } from "../printers.js";
+import { ResultPrinter } from "./result-printer.js";
+import { type SqlAddress, SqlConnection } from "./sql-connection.js";
+import { type SqlStatement, SqlStatementSplitter } from "./statement-splitter.js";
+
+export interface SqlOptions extends ClientOptions {
+  readonly format: Format;
+}
+
+/**
+ * Runs the given statements, or those on standard input, or an interactive shell on a terminal.
+ * @param onError - reports an error after which the shell continues
+ * @throws Failure of the first failing statement; later statements are not run
+ */
+export async function sql(
+  text: string | undefined,
+  options: SqlOptions,
+  io: Io,
+  onError: (failure: Failure) => void,
+): Promise<void> {
+  checkArguments([text]);
+  const { addresses, isSecure } = await addressOf(options, io);
+  const caFile = options.caFile ?? io.env.NORNICDB_CA_FILE;
+  const connection = await SqlConnection.open({
+    addresses,
+    token: options.token ?? io.env.NORNICDB_TOKEN,
+    trust: caFile ? readText(caFile, "--ca-file") : isSecure || undefined,
+    onNotice: (notice) => io.err(notice),
+  });
+  const run: Run = async (statement) => {
+    const printer = new ResultPrinter({
+      format: options.format,
+      out: (output) => io.out(output),
+      width: io.columns?.(),
+    });
+    try {
+      printer.end(await connection.run(statement.text, printer));
+    } catch (error) {
+      printer.flush();
+      throw error;
+    }
+  };
+  try {
+    if (text === undefined && io.terminal !== undefined) {
+      const history = new History(path.join(io.env.HOME ?? homedir(), ".nornicctl_sql_history"));
+      await runShell({ connection, run, history, onError, terminal: io.terminal });
+    } else {
+      await runAll(text === undefined ? inputLines(io) : text.split("\n"), run);
+    }
+    if (connection.isInTransaction) throw openTransactionError();
+  } finally {
+    await connection.close();
+  }
+}
+
+type Run = (statement: SqlStatement) => Promise<void>;
+
+const POSTGRES = /^postgres(ql)?:\/\//;
+
+/** `--endpoint` may be a PostgreSQL URL; otherwise the SQL port is discovered over HTTP. */
+async function addressOf(
+  options: ClientOptions,
+  io: Io,
+): Promise<{ readonly addresses: readonly SqlAddress[]; readonly isSecure: boolean }> {
+  const given = options.endpoint ?? io.env.NORNICDB_ENDPOINT;
+  if (given !== undefined && POSTGRES.test(given)) return parsePostgresUrl(given);
+  const client = new Client(options, io.env);
+  const { sql: url } = await client.json("/");
+  if (typeof url === "string" && URL.canParse(url)) {
+    // Keep the caller's host name: the advertised one may not be reachable from here.
+    const { hostname, protocol } = new URL(client.endpoint);
+    const port = Number(new URL(url).port);
+    return { addresses: [{ host: bare(hostname), port }], isSecure: protocol === "https:" };
+  }
+  throw new Failure(
+    EXIT.failed,
+    "NO_SQL",
+    `${client.endpoint} has no SQL listener, which this command needs`,
+    "start the node with NORNICDB_SQL_ENABLED=true, or use another node: --endpoint postgresql://HOST:PORT",
+  );
+}
+
+const bare = (hostname: string) => hostname.replace(/^\[|\]$/g, "");
+
+/** Parses a libpq-style URL such as `postgresql://a:5432,b:5432?sslmode=require`. */
+function parsePostgresUrl(given: string) {
+  const [, list = "", rest = ""] = /^\w+:\/\/([^/?]*)(.*)$/.exec(given) ?? [];
+  const addresses = list.split(",").map((text) => {
+    const url = `http://${text}`;
+    if (text === "" || text.includes("@") || !URL.canParse(url))
+      throw new Failure(
+        EXIT.usage,
+        "USAGE",
+        `endpoint ${JSON.stringify(text)}: not an address`,
+        "set --endpoint to postgresql://HOST:PORT[,HOST:PORT], and pass the user with --token",
+      );
+    const { hostname, port } = new URL(url);
+    return { host: bare(hostname), port: Number(port || DEFAULT_PORT) };
+  });
+  return {
+    places: addresses,
+    isSecure: /[?&]sslmode=(require|verify-ca|verify-full)\b/.test(rest),
+  };
+}
+
+const DEFAULT_PORT = 5432;
+
+function inputLines({ input }: Io): AsyncIterable<string> {
+  if (input !== undefined) return scriptLines(input);
+  throw new Failure(EXIT.usage, "USAGE", "no statement was given", `nornicctl sql "SELECT 1"`);
+}
+
+async function runAll(lines: Iterable<string> | AsyncIterable<string>, run: Run): Promise<void> {
+  const splitter = new SqlStatementSplitter();
+  for await (const line of lines)
+    for (const statement of splitter.push(line)) await runOne(statement, run);
+  for (const statement of splitter.end()) await runOne(statement, run);
+}
+
+async function runOne(statement: SqlStatement, run: Run): Promise<void> {
+  try {
+    await run(statement);
+  } catch (error) {
+    if (!(error instanceof Failure) || statement.line === 1) throw error;
+    const message = `${error.message}\nin the statement that begins on line ${statement.line}`;
+    throw new Failure(error.exit, error.code, message, error.next, { cause: error });
+  }
+}
+
+interface ShellDeps {
+  readonly connection: SqlConnection;
+  readonly run: Run;
+  readonly history: History;
+  readonly onError: (failure: Failure) => void;
+  readonly terminal: Terminal;
+}
+
+/** The read-eval-print loop. Errors are printed and do not end it. */
+async function runShell({ connection, run, history, onError, terminal }: ShellDeps): Promise<void> {
+  const splitter = new SqlStatementSplitter();
+  const checkEncoding = watchEncoding(terminal.input);
+  const lines = createInterface({ ...terminal, terminal: true, history: [...history.entries] });
+  let isRunning = false;
+  const prompt = () => {
+    lines.setPrompt(splitter.isOpen ? "   -> " : connection.isInTransaction ? "sql*> " : "sql> ");
+    lines.prompt();
+  };
+  lines.on("SIGINT", () => {
+    if (isRunning) return connection.cancel();
+    splitter.clear();
+    lines.write(null, { ctrl: true, name: "e" });
+    lines.write(null, { ctrl: true, name: "u" });
+    prompt();
+  });
+  prompt();
+  for await (const line of lines) {
+    if (!splitter.isOpen && /^\s*(exit|quit|\\q)\s*;?\s*$/i.test(line)) break;
+    for (const statement of splitter.push(line)) {
+      history.add(`${statement.text.trim().replaceAll("\n", " ")};`);
+      isRunning = true;
+      try {
+        checkEncoding(statement.text);
+        await run(statement);
+      } catch (error) {
+        if (!(error instanceof Failure)) throw error;
+        onError(error);
+      }
+      isRunning = false;
+    }
+    prompt();
+  }
+  lines.close();
+  terminal.output.write("\n");
+}
+
+function openTransactionError(): Failure {
+  const message = "the input ended in an open transaction: it is rolled back";
+  return new Failure(EXIT.failed, "ROLLED_BACK", message, "end the input with COMMIT");
+}

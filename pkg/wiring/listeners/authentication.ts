@@ -1,0 +1,23 @@
+import type { Config } from "../../config/index.js";
+import { systemRandom } from "../../runtime/node/index.js";
+import {
+  type AuthenticationPolicy,
+  parsePasswordPolicy,
+  parseTokens,
+  ScramSalts,
+} from "../../service/index.js";
+import { readText } from "../settings/read-text.js";
+
+const SALT_KEY_BYTES = 32;
+
+/** Builds the authentication policy. A tokens file takes precedence over a password. */
+export function authenticationOf({ auth, authTokensFile, sql }: Config): AuthenticationPolicy {
+  // Deriving SCRAM keys takes about 1 ms per secret, and only SQL needs them.
+  const salts = sql.enabled ? new ScramSalts(systemRandom.bytes(SALT_KEY_BYTES)) : undefined;
+  if (authTokensFile !== null) {
+    return parseTokens(readText(authTokensFile, "NORNICDB_AUTH_TOKENS_FILE"), salts);
+  }
+  return auth.kind === "none"
+    ? { kind: "none" }
+    : parsePasswordPolicy(`${auth.user}:${auth.password.reveal()}`, salts);
+}

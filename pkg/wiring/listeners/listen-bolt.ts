@@ -1,0 +1,72 @@
+import { type Config, formatHostPort } from "../../config/index.js";
+import type { BoltServer, RoutingTable } from "../../frontend/bolt/index.js";
+import type { ServerTls } from "../../frontend/socket/index.js";
+import { ReplicationError } from "../../replication/index.js";
+import type { Logger } from "../../runtime/index.js";
+import { systemClock, systemTimers } from "../../runtime/node/index.js";
+import type { Service } from "../../service/index.js";
+import type { Queries } from "../../session/index.js";
+import { originPolicyOf } from "./origin-policy.js";
+
+/** Lifetime of a driver's routing table; short because leaders change. */
+const ROUTES_TTL_SECONDS = 10;
+
+export interface BoltDeps {
+  readonly service: Service;
+  readonly queries: Queries;
+  /** Without a routing table, drivers stay on this node, which forwards writes to the leader. */
+  readonly routes?: (() => Promise<Omit<RoutingTable, "ttlSeconds">>) | undefined;
+  readonly tls: ServerTls | undefined;
+}
+
+export interface ListeningBolt extends Pick<BoltServer, "reloadTls" | "close"> {
+  readonly port: number;
+  /** `bolt://host:port`, or `bolt+s://` */
+  readonly url: string;
+}
+
+const NO_ROUTES = { writer: null, readers: [] };
+
+/**
+ * @throws ReplicationError `INVALID` if the address cannot be bound, with the system error as its
+ * cause
+ */
+export async function listenBolt(
+  config: Config,
+  { service, queries, routes = async () => NO_ROUTES, tls }: BoltDeps,
+  logger: Logger,
+): Promise<ListeningBolt> {
+  // Loaded on demand: an embedded graph without Bolt does not need it.
+  const { BoltServer, QuerySessions } = await import("../../frontend/bolt/index.js");
+  const server = new BoltServer({
+    runner: new QuerySessions({
+      queries,
+      routes: async () => ({ ...(await routes()), ttlSeconds: ROUTES_TTL_SECONDS }),
+    }),
+    authenticator: service.authenticator,
+    ...originPolicyOf(config),
+    address: config.bolt.address,
+    clock: systemClock,
+    timers: systemTimers,
+    logger,
+    tls,
+    tlsLevel: config.bolt.tlsLevel,
+  });
+  try {
+    const address = await server.listen();
+    return {
+      port: address.port,
+      url: `bolt${tls ? "+s" : ""}://${formatHostPort(address)}`,
+      reloadTls: (renewed) => server.reloadTls(renewed),
+      close: () => server.close(),
+    };
+  } catch (cause) {
+    const { code, message } = cause as NodeJS.ErrnoException;
+    if (code !== "EADDRINUSE" && code !== "EACCES" && code !== "EADDRNOTAVAIL") throw cause;
+    const details = {
+      field: "NORNICDB_BOLT_ADDR",
+      hint: "choose another address, or port 0 for a free one",
+    };
+    throw new ReplicationError("INVALID", `Bolt cannot listen: ${message}`, details, { cause });
+  }
+}

@@ -1,0 +1,64 @@
+import { type Config, formatHostPort } from "../../config/index.js";
+import type { PostgresServer } from "../../frontend/postgres/index.js";
+import type { ServerTls } from "../../frontend/socket/index.js";
+import { ReplicationError } from "../../replication/index.js";
+import { systemRandom } from "../../runtime/node/index.js";
+import type { Service } from "../../service/index.js";
+import type { OpenSqlParts } from "../../session/index.js";
+
+export interface SqlListenerDeps extends OpenSqlParts {
+  readonly service: Service;
+  readonly tls: ServerTls | undefined;
+}
+
+export interface ListeningSql extends Pick<PostgresServer, "reloadTls" | "close"> {
+  /** `postgresql://host:port` */
+  readonly url: string;
+}
+
+/**
+ * @throws ReplicationError `INVALID` if the address cannot be bound, with the system error as its
+ * cause
+ */
+export async function listenSql(config: Config, deps: SqlListenerDeps): Promise<ListeningSql> {
+  // Loaded on demand: most nodes do not serve SQL.
+  const [{ PostgresServer }, { openSql }, { POSTGRES_VERSION }] = await Promise.all([
+    import("../../frontend/postgres/index.js"),
+    import("../../session/index.js"),
+    import("../../sql/index.js"),
+  ]);
+  const { service, tls, clock, timers, logger } = deps;
+  const sql = openSql(deps);
+  const server = new PostgresServer({
+    sql,
+    authenticator: service.authenticator,
+    isReplica: async () => !(await service.health()).isLeader,
+    isLeader: () => deps.replicator.isLeader(),
+    version: POSTGRES_VERSION,
+    address: config.sql.address,
+    clock,
+    timers,
+    random: systemRandom,
+    logger,
+    tls,
+  });
+  try {
+    const address = await server.listen();
+    return {
+      url: `postgresql://${formatHostPort(address)}`,
+      reloadTls: (renewed) => server.reloadTls(renewed),
+      close: async () => {
+        await server.close();
+        await sql.close();
+      },
+    };
+  } catch (cause) {
+    const { code, message } = cause as NodeJS.ErrnoException;
+    if (code !== "EADDRINUSE" && code !== "EACCES" && code !== "EADDRNOTAVAIL") throw cause;
+    const details = {
+      field: "NORNICDB_SQL_ADDR",
+      hint: "choose another address, or port 0 for a free one",
+    };
+    throw new ReplicationError("INVALID", `SQL cannot listen: ${message}`, details, { cause });
+  }
+}

@@ -1,0 +1,23 @@
+import { type Config, formatHostPort } from "../../config/index.js";
+import type { ArbiterSettings } from "../../replication/arbiter/index.js";
+import { toPort } from "./node-setup.js";
+
+/**
+ * Builds the arbiter settings of a standby pair's node, as plain data that can cross threads.
+ * @throws ReplicationError `INVALID` if a configured file is unreadable
+ */
+export function arbiterSettings(config: Config, clusterId: string): ArbiterSettings {
+  const { arbiter, arbiterAddresses, arbiterAuth, leaseTtlMs } = config.ha;
+  const login =
+    arbiterAuth.kind === "none"
+      ? undefined
+      : { user: arbiterAuth.user, password: arbiterAuth.password.reveal() };
+  return {
+    kind: arbiter,
+    clusterId,
+    addresses: arbiterAddresses.map(formatHostPort),
+    leaseTtlMs,
+    login,
+    tls: toPort(config).tls,
+  };
+}

@@ -1,0 +1,76 @@
+import type { Config } from "../../config/index.js";
+import { CommandType, ReplicationError } from "../../replication/index.js";
+import { StateMachineError } from "../../replication/ports/index.js";
+import {
+  containsCommand,
+  inspectStore,
+  REGION_COMMAND,
+  type StoreInfo,
+  storeProblem,
+} from "../../storage/index.js";
+import type { LogView } from "../../wal/index.js";
+import { databaseFile } from "../data-layout.js";
+
+/** Whether a region was bootstrapped in a region's store, or will be when its log is replayed. */
+export function hasRegionHistory(store: StoreInfo, log: LogView): boolean {
+  return (
+    store.isBootstrapped || containsCommand(log.batchesAfter(store.position.index), REGION_COMMAND)
+  );
+}
+
+/**
+ * Checks that the configured mode can open the store, and writes nothing.
+ * @throws ReplicationError `INVALID` for the wrong mode; StateMachineError for a store of another
+ * cluster or a newer format
+ */
+export function checkStoreMode(config: Config, log: LogView): void {
+  const path = databaseFile(config);
+  const store = ifReadable(() => inspectStore(path));
+  if (store === undefined) return;
+  const model = config.mode === "multi_region" ? "region" : "graph";
+  if (model === "graph" && store.model === "region") {
+    throw hasRegionHistory(store, log) ? ofRegion(path, config) : converted(path, config);
+  }
+  const problem = ifReadable(() => storeProblem(path, model, config.cluster.clusterId));
+  if (problem !== undefined) throw new StateMachineError("STORAGE_FAILED", problem);
+  if (store.model === model) return;
+  // Opening refuses SQL tables that are in the store; those only in the log would be dropped.
+  if (!containsCommand(log.batchesAfter(store.position.index), CommandType.rows)) return;
+  throw new ReplicationError(
+    "INVALID",
+    `the log has SQL writes that are not yet applied to ${path}, and a region cannot apply them`,
+    {
+      field: "NORNICDB_CLUSTER_MODE",
+      hint: "start the node in its previous mode, drop its SQL tables, and stop it cleanly",
+    },
+  );
+}
+
+/**
+ * Ignores read errors: opening the storage later repairs a corrupt file or reports it with a hint.
+ */
+function ifReadable<T>(read: () => T): T | undefined {
+  try {
+    return read();
+  } catch {
+    return undefined;
+  }
+}
+
+function ofRegion(path: string, { mode }: Config): ReplicationError {
+  return new ReplicationError(
+    "INVALID",
+    `${path} belongs to one of several regions; in mode ${mode} its writes would not reach the others`,
+    {
+      field: "NORNICDB_CLUSTER_MODE",
+      hint: "set it to multi_region; if there never was another region, nornicctl region revert --force converts the directory back",
+    },
+  );
+}
+
+function converted(path: string, { dataDir }: Config): ReplicationError {
+  return new ReplicationError(
+    "INVALID",
+    `an earlier start that did not complete left ${path} in the format of a region; its data is intact. Convert it back with: nornicctl region revert --data-dir ${dataDir}`,
+  );
+}

@@ -1,0 +1,112 @@
+import { ReplicationError } from "../../replication/index.js";
+import { MembersFile } from "../../replication/raft/index.js";
+import type { FileSystem } from "../../runtime/index.js";
+import type { LogView } from "../../wal/index.js";
+import type { StoredIdentity } from "../node-identity.js";
+import { addressAsName } from "./ha-setup.js";
+import type { NodeSetup } from "./node-setup.js";
+
+type LogSummary = Pick<LogView, "base" | "last" | "hardState" | "outline">;
+
+/**
+ * WI-5: checks that the configured mode can safely use a directory written in another mode.
+ * @throws ReplicationError `INVALID` if the configured mode would misinterpret its data (FC-161)
+ */
+export function checkModeChange(
+  { raft, ha, directory, identity }: NodeSetup,
+  log: LogSummary,
+  fileSystem: FileSystem,
+): void {
+  const kept = new MembersFile(fileSystem, directory).read();
+  const isMember = log.outline().configs.length > 0 || kept.configs.length > 0;
+  if (raft === undefined) {
+    if (isMember) {
+      throw wrongMode(
+        `${directory} belongs to ${identity.nodeId}, a member of cluster ${identity.clusterId}; it cannot be used outside the cluster, which would miss its writes`,
+        "raft; to continue without the cluster, run nornicctl snapshot save FILE on a running member",
+      );
+    }
+    const role = pairRole(ha?.settings.own.address ?? "", identity, log);
+    if (ha !== undefined) checkPair(ha.settings.startsAsPrimary || role !== "none", directory, log);
+    else if (role !== "none") {
+      throw wrongMode(
+        `${directory} belongs to ${identity.nodeId}, a node of a standby pair; it cannot be used standalone, because the other nodes would miss its writes`,
+        "ha_standby, or to raft to convert it to a cluster; to continue standalone, run nornicctl snapshot save FILE on the primary",
+      );
+    }
+    return;
+  }
+  const { bootstrap, initialVoters: founders } = raft.settings;
+  const { last, base } = log;
+  if (isMember || last.index === 0) return;
+  const what = `${directory} has data up to entry ${last.index} that belongs to no cluster`;
+  if (bootstrap && founders.length > 1) {
+    throw new ReplicationError(
+      "INVALID",
+      `${what}; the other listed members start without it, so it would be lost`,
+      {
+        field: "NORNICDB_CLUSTER_RAFT_PEERS",
+        hint: "leave it empty and start this node to bootstrap the cluster with its data; start the others with NORNICDB_CLUSTER_RAFT_BOOTSTRAP=false and add them with nornicctl member add",
+      },
+    );
+  }
+  const role = pairRole(raft.settings.address, identity, log);
+  if (bootstrap && (role === "standby" || role === "unclear")) {
+    const { votedFor, term } = log.hardState;
+    throw new ReplicationError(
+      "INVALID",
+      `${directory} does not belong to the last primary, which was ${votedFor ?? "another node"} in epoch ${term}; a cluster bootstrapped here could miss its newest writes`,
+      {
+        field: "NORNICDB_CLUSTER_RAFT_BOOTSTRAP",
+        hint: "bootstrap the cluster on the last primary: stop the standbys first, then the primary, so that no standby is promoted; if the primary is lost, start this node as ha_standby, promote it and stop it",
+      },
+    );
+  }
+  // A new member may start from a restored snapshot, which has no entries of its own, or from a
+  // standby's log, which is a prefix of its primary's.
+  if (bootstrap || last.index === base.index || role === "standby") return;
+  throw new ReplicationError("INVALID", `${what}; joining a cluster would delete it`, {
+    field: "NORNICDB_CLUSTER_RAFT_BOOTSTRAP",
+    hint: "set it to true to bootstrap a cluster with this data, or use an empty data directory",
+  });
+}
+
+/**
+ * A standby may only hold its primary's entries: entries of another history would be
+ * indistinguishable.
+ */
+function checkPair(mayHaveEntries: boolean, directory: string, { last, base }: LogSummary): void {
+  if (mayHaveEntries || last.index === base.index) return;
+  throw new ReplicationError(
+    "INVALID",
+    `${directory} has data up to entry ${last.index} that belongs to no pair; a standby would delete it`,
+    {
+      field: "NORNICDB_CLUSTER_HA_ROLE",
+      hint: "set it to primary on the node whose data you want to keep, or give the standby an empty data directory",
+    },
+  );
+}
+
+function wrongMode(message: string, right: string): ReplicationError {
+  return new ReplicationError("INVALID", message, {
+    field: "NORNICDB_CLUSTER_MODE",
+    hint: `set it to ${right} and nornicctl snapshot restore FILE into an empty directory`,
+  });
+}
+
+/**
+ * The node's role in the last epoch it knows.
+ * - `none`: it never was part of a pair.
+ * - `standby`: it has entries of that epoch, so its log is a prefix of that primary's.
+ * - `unclear`: it has no entry of that epoch.
+ */
+function pairRole(
+  address: string,
+  { nodeId }: StoredIdentity,
+  { hardState: { votedFor, term, epoch }, last }: LogSummary,
+): "none" | "primary" | "standby" | "unclear" {
+  if (epoch === 0 || (votedFor === null && last.term === term)) return "none";
+  if (votedFor === null || last.term !== term) return "unclear";
+  // In a pair configured with `peer_addr`, a node's id is derived from its address.
+  return votedFor === nodeId || votedFor === addressAsName(address) ? "primary" : "standby";
+}

@@ -1,0 +1,199 @@
+import { readFileSync } from "node:fs";
+import { type NodeId, parseNodeId, parseRegionId, type RegionId } from "../../base/index.js";
+import type { Config, Secret } from "../../config/index.js";
+import { formatHostPort } from "../../config/index.js";
+import type { ArbiterSettings } from "../../replication/arbiter/index.js";
+import type { HaSettings } from "../../replication/ha-standby/index.js";
+import { type PeerCredentials, ReplicationError } from "../../replication/index.js";
+import type { MultiRegionSettings } from "../../replication/multi-region/index.js";
+import type { RaftSettings } from "../../replication/raft/index.js";
+import type { Address, TlsOptions } from "../../runtime/index.js";
+import { walDirectory } from "../data-layout.js";
+import type { StoredIdentity } from "../node-identity.js";
+
+/** The cluster listen address and the credentials that authenticate peers. */
+export interface ClusterPort extends PeerCredentials {
+  readonly listen: Address;
+  readonly insecure: boolean;
+}
+
+/** The setup of a node in a standby pair. */
+export interface HaSetup {
+  readonly settings: HaSettings;
+  readonly port: ClusterPort;
+  readonly arbiter: ArbiterSettings;
+  /** Initial and maximum reconnect backoff. */
+  readonly dial: { readonly minMs: number; readonly maxMs: number };
+}
+
+/** The setup of a Raft member. */
+export interface RaftSetup {
+  readonly settings: RaftSettings;
+  readonly port: ClusterPort;
+  /** Set in mode `multi_region`. */
+  readonly region?: MultiRegionSettings | undefined;
+}
+
+/** Everything needed to build a node, as plain data that can be sent to a worker thread. */
+export interface NodeSetup {
+  readonly identity: StoredIdentity;
+  /** Directory of the log and the mode's metadata files. */
+  readonly directory: string;
+  readonly logDirectory: string;
+  /** Directory of the state machine's files. */
+  readonly dataDirectory: string;
+  /** A standalone node has neither `raft` nor `ha`. */
+  readonly raft?: RaftSetup | undefined;
+  /** Set in mode `ha_standby`. */
+  readonly ha?: HaSetup | undefined;
+}
+
+/**
+ * @param resolves - the storage has an application-defined conflict resolver
+ * @throws ReplicationError `INVALID` if a configured file is unreadable
+ */
+export function toNodeSetup(config: Config, identity: StoredIdentity, resolves = false): NodeSetup {
+  const directory = config.cluster.dataDir;
+  const common = {
+    identity,
+    directory,
+    logDirectory: walDirectory({ replicationDir: directory }),
+    dataDirectory: config.dataDir,
+  };
+  if (config.mode === "standalone") return common;
+  const raft = { settings: raftSettings(config, identity), port: toPort(config) };
+  if (config.mode !== "multi_region") return { ...common, raft };
+  const region = regionSettings(config);
+  if (!resolves) return { ...common, raft: { ...raft, region } };
+  return { ...common, raft: { ...raft, region: { ...region, strategy: "resolver" } } };
+}
+
+function regionSettings({ region }: Config): MultiRegionSettings {
+  const remotes = region.remotes.map((remote) => ({
+    region: toRegion(remote.id, "NORNICDB_CLUSTER_REMOTE_REGIONS"),
+    address: formatHostPort(remote),
+  }));
+  return {
+    self: toRegion(region.id ?? "", "NORNICDB_CLUSTER_REGION_ID"),
+    remotes,
+    mode: region.mode,
+    batchChanges: region.batchSize,
+    batchMs: region.batchTimeoutMs,
+    strategy: region.conflictStrategy,
+    driftMsMax: region.clockDriftMs,
+    tombstoneMs: region.tombstoneMs,
+    keptChangesMax: region.keptChangesMax,
+  };
+}
+
+/**
+ * WI-7: qualifies the node id with its region. Nodes of different regions may share an id, and
+ * their connections must not displace each other.
+ * @throws ReplicationError `INVALID` if the result is too long for a node id
+ */
+export function crossRegionNodeId(
+  { self }: Pick<MultiRegionSettings, "self">,
+  nodeId: NodeId,
+): NodeId {
+  const name = parseNodeId(`${self}.${nodeId}`);
+  if (name !== undefined) return name;
+  throw new ReplicationError("INVALID", `${self}.${nodeId} is too long for a node id`, {
+    field: "NORNICDB_CLUSTER_REGION_ID",
+  });
+}
+
+function toRegion(name: string, field: string): RegionId {
+  const region = parseRegionId(name);
+  if (region !== undefined) return region;
+  throw new ReplicationError("INVALID", `${JSON.stringify(name)} is not a valid region name`, {
+    field,
+  });
+}
+
+function raftSettings({ raft, cluster, logKeeping }: Config, identity: StoredIdentity) {
+  const address = formatHostPort(cluster.advertise);
+  const others = raft.peers.filter((peer) => peer.id !== identity.nodeId);
+  const founders = [
+    { id: identity.nodeId, address },
+    ...others.map((peer) => {
+      const id = parseNodeId(peer.id);
+      if (id !== undefined) return { id, address: formatHostPort(peer) };
+      throw new ReplicationError("INVALID", `${peer.id} is not a valid node id`, {
+        field: "NORNICDB_CLUSTER_RAFT_PEERS",
+      });
+    }),
+  ];
+  return {
+    bootstrap: raft.bootstrap,
+    founders,
+    address,
+    electionTimeoutMs: raft.electionTimeoutMs,
+    heartbeatMs: raft.heartbeatMs,
+    leaderLeaseMs: raft.leaderLeaseMs,
+    inflightMessagesMax: raft.maxInflight,
+    appendEntriesMax: Number.isFinite(raft.maxAppendEntries) ? raft.maxAppendEntries : undefined,
+    learner: raft.learner,
+    retryMs: logKeeping.commitTimeoutMs,
+    verifyIntervalMs: cluster.verifyIntervalMs,
+    verifySampleRatio: cluster.verifySampleRatio,
+  };
+}
+
+/** @throws ReplicationError `INVALID` if a configured file is unreadable */
+export function toPort({ cluster, tls }: Config): ClusterPort {
+  const credentials = toPeerCredentials({ cluster, tls });
+  const isAuthenticated = credentials.secret !== undefined || tls.enabled;
+  // Validation has already rejected an unauthenticated port on a non-loopback address.
+  return { ...credentials, listen: cluster.bind, insecure: cluster.insecure || !isAuthenticated };
+}
+
+/**
+ * Reads the current cluster secrets and certificates.
+ * @throws ReplicationError `INVALID` if a configured file is unreadable
+ */
+export function toPeerCredentials({
+  cluster,
+  tls,
+}: Pick<Config, "cluster" | "tls">): PeerCredentials {
+  const { secret, secretFile, previousSecret, previousSecretFile } = cluster;
+  return {
+    secret: toSecret(secret, secretFile, "NORNICDB_CLUSTER_SECRET_FILE"),
+    previousSecret: toSecret(
+      previousSecret,
+      previousSecretFile,
+      "NORNICDB_CLUSTER_PREVIOUS_SECRET_FILE",
+    ),
+    tls: tls.enabled ? toTls(tls) : undefined,
+  };
+}
+
+function toSecret(given: Secret | null, file: string | null, field: string) {
+  const text = file === null ? given?.reveal() : read(file, field).trim();
+  return text === undefined ? undefined : new Uint8Array(Buffer.from(text, "utf8"));
+}
+
+function toTls(tls: Config["tls"]): TlsOptions {
+  return {
+    certificate: read(tls.certFile ?? "", "NORNICDB_CLUSTER_TLS_CERT_FILE"),
+    key: read(tls.keyFile ?? "", "NORNICDB_CLUSTER_TLS_KEY_FILE"),
+    authority: tls.caFile === null ? "" : read(tls.caFile, "NORNICDB_CLUSTER_TLS_CA_FILE"),
+    verifyPeer: tls.verifyClient && !tls.insecureSkipVerify,
+    serverName: tls.serverName ?? undefined,
+    minVersion: tls.minVersion === "1.3" ? "TLSv1.3" : "TLSv1.2",
+    cipherSuites: tls.cipherSuites.length === 0 ? undefined : tls.cipherSuites.join(":"),
+  };
+}
+
+function read(path: string, field: string): string {
+  try {
+    return readFileSync(path, "utf8");
+  } catch (cause) {
+    const reason = cause instanceof Error ? cause.message : String(cause);
+    throw new ReplicationError(
+      "INVALID",
+      `${field} cannot be read: ${reason}`,
+      { field },
+      { cause },
+    );
+  }
+}

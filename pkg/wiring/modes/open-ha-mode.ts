@@ -1,0 +1,73 @@
+import { openArbiter } from "../../replication/arbiter/index.js";
+import { openHaStandby } from "../../replication/ha-standby/index.js";
+import type { LogStore, StateMachine } from "../../replication/ports/index.js";
+import type { FormatLevelCache } from "../../replication/upgrade/index.js";
+import type { HttpClient, HttpRequest, Logger, Metrics } from "../../runtime/index.js";
+import { nodeHttpClient } from "../../runtime/node/index.js";
+import { VERSION_GUARDS } from "../../storage/index.js";
+import type { NodeSystem } from "../node-system.js";
+import type { ClusterTransports } from "./cluster-transports.js";
+import type { HaSetup, NodeSetup } from "./node-setup.js";
+
+const HANDSHAKE_MS_MIN = 1_000;
+
+/** The mode takes ownership of the transport and the arbiter. */
+export function openHaMode(
+  deps: {
+    readonly setup: NodeSetup;
+    readonly stateMachine: StateMachine;
+    readonly level: FormatLevelCache;
+    readonly links: ClusterTransports;
+    readonly logger: Logger;
+    readonly metrics: Metrics;
+    readonly system: NodeSystem;
+  },
+  { settings, port, arbiter, dial }: HaSetup,
+  log: LogStore,
+) {
+  const { setup, stateMachine, level, logger, metrics } = deps;
+  const { nodeId, clusterId, diskId } = setup.identity;
+  const ports = { ...deps.system, logger, metrics };
+  const transport = deps.links.open({
+    nodeId,
+    clusterId,
+    ...port,
+    format: level,
+    legacyPeers: settings.open === true,
+    limits: {
+      backoffMinMs: Math.min(dial.minMs, dial.maxMs),
+      backoffMaxMs: dial.maxMs,
+      handshakeTimeoutMs: Math.max(HANDSHAKE_MS_MIN, settings.failoverTimeoutMs),
+    },
+    ...ports,
+  });
+  return openHaStandby({
+    nodeId,
+    clusterId,
+    diskId,
+    settings,
+    directory: setup.directory,
+    log,
+    stateMachine,
+    level,
+    guards: VERSION_GUARDS,
+    transport,
+    arbiter: openArbiter(arbiter, {
+      transport,
+      http: withNewestTls(nodeHttpClient(), deps.links),
+      timers: ports.timers,
+    }),
+    ...ports,
+  });
+}
+
+/** Makes etcd requests use the certificates of the last reload. */
+function withNewestTls(http: HttpClient, links: ClusterTransports): HttpClient {
+  const renewed = (request: HttpRequest) =>
+    request.tls === undefined ? request : { ...request, tls: links.renewedTls ?? request.tls };
+  return {
+    send: (request) => http.send(renewed(request)),
+    follow: (request, onLine) => http.follow(renewed(request), onLine),
+    close: () => http.close(),
+  };
+}

@@ -1,0 +1,122 @@
+import { type MultiRegionSettings, openMultiRegion } from "../../replication/multi-region/index.js";
+import type { LogStore, StateMachine } from "../../replication/ports/index.js";
+import { openRaft } from "../../replication/raft/index.js";
+import type { FormatLevelCache } from "../../replication/upgrade/index.js";
+import type { Logger, Metrics } from "../../runtime/index.js";
+import { encodeRegionOperation, keysOfCommand } from "../../storage/index.js";
+import type { NodeSystem } from "../node-system.js";
+import type { ClusterTransports } from "./cluster-transports.js";
+import { crossRegionNodeId, type NodeSetup, type RaftSetup } from "./node-setup.js";
+
+export interface OpenRaftModeDeps {
+  readonly setup: NodeSetup;
+  readonly stateMachine: StateMachine;
+  readonly level: FormatLevelCache;
+  readonly links: ClusterTransports;
+  readonly logger: Logger;
+  readonly metrics: Metrics;
+  readonly system: NodeSystem;
+}
+
+/** The mode takes ownership of the transport. */
+export function openRaftMode(deps: OpenRaftModeDeps, setup: RaftSetup, log: LogStore) {
+  return openRaft(memberDeps(deps, setup, log, {}));
+}
+
+/**
+ * Opens a member of a region. The mode takes ownership of the local and the cross-region transport.
+ */
+export function openRegionMode(
+  deps: OpenRaftModeDeps,
+  setup: RaftSetup,
+  region: MultiRegionSettings,
+  log: LogStore,
+) {
+  const { nodeId, clusterId } = deps.setup.identity;
+  const links = deps.links.open({
+    ...portsOf(deps),
+    nodeId: crossRegionNodeId(region, nodeId),
+    clusterId,
+    ...setup.port,
+    format: deps.level,
+    limits: REGION_DIAL_LIMITS,
+  });
+  return openMultiRegion({
+    ...memberDeps(deps, setup, log, REGION_ACCEPT_LIMITS),
+    region,
+    links,
+    encode: encodeRegionOperation,
+  });
+}
+
+function portsOf({ logger, metrics, system }: OpenRaftModeDeps) {
+  return { ...system, logger, metrics };
+}
+
+function memberDeps(
+  deps: OpenRaftModeDeps,
+  { settings, port }: RaftSetup,
+  log: LogStore,
+  accept: Partial<typeof REGION_ACCEPT_LIMITS>,
+) {
+  const { nodeId, clusterId, diskId } = deps.setup.identity;
+  const ports = portsOf(deps);
+  const transport = deps.links.open({
+    ...ports,
+    nodeId,
+    clusterId,
+    ...port,
+    format: deps.level,
+    limits: { ...dialLimits(settings.electionTimeoutMs), ...accept },
+  });
+  return {
+    ...ports,
+    nodeId,
+    diskId,
+    settings,
+    directory: deps.setup.directory,
+    log,
+    stateMachine: deps.stateMachine,
+    level: deps.level,
+    transport,
+    keysOf: keysOfCommand,
+  };
+}
+
+const REDIAL_MS_MIN = 50;
+const HANDSHAKE_MS_MIN = 1_000;
+
+/**
+ * A restarted member must be reconnected well within an election timeout: if another member is
+ * down, the leader would otherwise lose its quorum and step down.
+ */
+function dialLimits(electionTimeoutMs: number) {
+  return {
+    backoffMinMs: REDIAL_MS_MIN,
+    backoffMaxMs: Math.max(REDIAL_MS_MIN, Math.floor(electionTimeoutMs / 4)),
+    handshakeTimeoutMs: Math.max(HANDSHAKE_MS_MIN, 2 * electionTimeoutMs),
+  };
+}
+
+/** Cross-region latency may be 2.5 s each way. The handshake needs two round trips, a ping one. */
+const REGION_HANDSHAKE_MS = 15_000;
+const REGION_PING_MS = 5_000;
+/**
+ * One round trip plus margin. TCP retransmits a lost SYN with growing delays, so a new attempt is
+ * faster.
+ */
+const REGION_CONNECT_MS = 6_000;
+const REGION_REDIAL_MS_MAX = 500;
+
+const REGION_DIAL_LIMITS = {
+  backoffMinMs: REDIAL_MS_MIN,
+  backoffMaxMs: REGION_REDIAL_MS_MAX,
+  connectTimeoutMs: REGION_CONNECT_MS,
+  handshakeTimeoutMs: REGION_HANDSHAKE_MS,
+  pingIntervalMs: REGION_PING_MS,
+};
+
+const REGION_ACCEPT_LIMITS = {
+  acceptTimeoutMs: REGION_HANDSHAKE_MS,
+  acceptPingIntervalMs: REGION_PING_MS,
+};

@@ -1,0 +1,18 @@
+import type { Config } from "../../config/index.js";
+import type { WritePolicy } from "../../replication/client/write-consistency.js";
+
+/** @returns undefined where the mode alone satisfies `cluster.write_consistency` */
+export function toWritePolicy(config: Config): WritePolicy | undefined {
+  const { mode, ha, region, nodeId } = config;
+  const level = config.cluster.writeConsistency;
+  if (mode === "standalone" || level === "ONE" || level === "LOCAL_ONE") return undefined;
+  if (mode === "ha_standby") {
+    const standbys = ha.peer === null ? ha.peers.filter(({ id }) => id !== nodeId).length : 1;
+    const replicas = level === "ALL" ? standbys : Math.floor((standbys + 1) / 2);
+    // `persisted` already means one standby's disk.
+    return { level, durability: "persisted", replicas: replicas > 1 ? replicas : undefined };
+  }
+  if (level !== "ALL") return undefined;
+  const hasRegions = mode === "multi_region" && region.remotes.length > 0;
+  return { level, durability: hasRegions ? "region" : "quorum", replicas: "all" };
+}

@@ -1,0 +1,21 @@
+import { readFileSync } from "node:fs";
+import { ConfigError, decodeText } from "../../config/index.js";
+
+/**
+ * Reads a configured text file, in UTF-8 or UTF-16.
+ * @param setting - the setting's name as the user spelled it
+ * @throws ConfigError naming the setting and the file
+ */
+export function readText(path: string, setting: string): string {
+  try {
+    return decodeText(readFileSync(path));
+  } catch (error) {
+    const cause = error instanceof Error ? error.message : String(error);
+    const sentence = error instanceof RangeError ? `${path} ${cause}` : cannotRead(path, cause);
+    throw new ConfigError([
+      { setting, given: path, allowed: "a readable file", nearest: null, sentence },
+    ]);
+  }
+}
+
+const cannotRead = (path: string, cause: string) => `${path} cannot be read: ${cause}`;
