@@ -2,12 +2,12 @@ export interface Answer {
   readonly status: number;
   readonly headers: Headers;
   readonly text: string;
-  /** The text as JSON; undefined when it is none. */
+  /** The parsed body, or undefined if the response is not JSON. */
   // biome-ignore lint/suspicious/noExplicitAny: what a server answers is looked at field by field
   readonly body: any;
 }
 
-/** One request; a body that is no string is sent as JSON. */
+/** Sends one HTTP request. A body that is not a string is sent as JSON. */
 export async function ask(
   url: string,
   method = "GET",
@@ -30,7 +30,7 @@ export async function ask(
   };
 }
 
-/** The `data:` documents, or the lines, of a stream of changes, until `enough` says so. */
+/** Reads a change stream, as server-sent events or JSON lines, until `onChange` returns true. */
 export async function readChanges<T>(
   url: string,
   headers: Readonly<Record<string, string>>,
@@ -39,7 +39,7 @@ export async function readChanges<T>(
   const stop = new AbortController();
   const response = await fetch(url, { headers, signal: stop.signal });
   if (!response.ok || response.body === null)
-    throw new Error(`the stream answers ${response.status}`);
+    throw new Error(`the change stream returned status ${response.status}`);
   const decoder = new TextDecoder();
   let rest = "";
   try {

@@ -1,5 +1,6 @@
-// An application with the library in it, whose own thread or whose SQLite writer is kept busy.
-// usage: busy-application.mjs DATA_DIR main|writer MILLISECONDS [THREADS]; prints one JSON document.
+// An application that embeds the library and blocks either its main thread or the SQLite writer.
+// usage: busy-application.mjs DATA_DIR main|writer MILLISECONDS [THREADS]; prints one JSON
+// document.
 import { monitorEventLoopDelay } from "node:perf_hooks";
 import { createReplicator, loadConfig } from "../../dist/lib/index.js";
 import { encodeOperations, openSqliteStorage } from "../../dist/lib/storage.js";
@@ -7,7 +8,7 @@ import { encodeOperations, openSqliteStorage } from "../../dist/lib/storage.js";
 const NODES = 40_000;
 const [dataDir, what, milliseconds, threads = "worker"] = process.argv.slice(2);
 const { config } = loadConfig({ overrides: { data_dir: dataDir, "cluster.threads": threads } });
-// As the server does: one thread for log and state.
+// As in the server, the WAL and the state machine share one worker thread.
 const writerProgram =
   threads === "worker" ? new URL("../../dist/lib/node-worker.js", import.meta.url) : undefined;
 const path = `${dataDir}/graph.db`;
@@ -34,7 +35,7 @@ if (what === "main") {
       ids.map((n) => ({ op: "put_node", id: `n${n}`, labels: ["L"], properties: properties(n) })),
     );
   }
-  // One command that reads every node once for each constraint keeps the writer's thread as long as asked.
+  // Each constraint scans every node, so their number sets how long one command blocks the writer.
   let made = 0;
   const constrain = async (count) => {
     const start = performance.now();
@@ -45,7 +46,7 @@ if (what === "main") {
   const oneMs = Math.min(await constrain(1), await constrain(1), await constrain(1));
   longestMs = await constrain(Math.ceil((2 * Number(milliseconds)) / oneMs));
 }
-// Without a thread of its own, replication is as late as this one.
+// Without a worker thread, replication has the event loop delay of the main thread.
 const { loopDelay = { maxMs: ownDelay.max / 1e6 } } = await replicator.metrics();
 await replicator.shutdown();
 process.stdout.write(JSON.stringify({ longestMs, loopDelay }));

@@ -18,7 +18,7 @@ export async function makeAuthority(name: string): Promise<Authority> {
   return { cert, key };
 }
 
-/** A certificate for 127.0.0.1 with these names, the first of which is its subject's, signed by the authority. */
+/** Issues a certificate for 127.0.0.1 and the given DNS names. The first name is the subject. */
 export async function certify(
   authority: Authority,
   name: string | readonly string[],

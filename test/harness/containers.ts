@@ -5,15 +5,17 @@ import { checkPairs, PairWriters, verifyDigest } from "./pair-writers.js";
 
 const OWN_PROCESS_IDS = ["unshare", "--pid", "--fork", "--mount-proc", "--kill-child"];
 
-/** As `read_only`, `cap_drop` and `no-new-privileges` of a container; `$0` is the only folder to write to. */
+/**
+ * Imitates a container's `read_only`, `cap_drop` and `no-new-privileges`. Only `$0` is writable.
+ */
 const LOCKED_UP = `mount --bind "$0" "$0"
 mount -o remount,bind,ro /
 exec setpriv --reuid="$1" --regid="$1" --clear-groups --no-new-privs --bounding-set=-all --inh-caps=-all env HOME=/ "\${@:2}"`;
 
 /**
- * A server with process ids of its own, as in a container. Needs Linux and root. Signals go to the
- * server itself, so that it is dead when `kill` resolves.
- * @param user - runs it without rights, where it can write to nothing but its data
+ * Starts a server in its own PID namespace, as in a container. Needs Linux and root. `kill` signals
+ * the server itself instead of `unshare`, so the server has exited when it resolves.
+ * @param user - runs the server unprivileged, with write access to its data directory only
  */
 export async function startContained(options: NornicdOptions, user?: string): Promise<Nornicd> {
   const lock = ["bash", "-ec", LOCKED_UP, options.dataDir, user as string];
@@ -30,20 +32,20 @@ export async function startContained(options: NornicdOptions, user?: string): Pr
   };
 }
 
-/** In each round at least. */
+/** Minimum number of acknowledged writes per round. */
 const WRITES_MIN = 10;
 
 export interface OwnersReport {
   readonly acknowledged: number;
   readonly lost: readonly number[];
-  /** Rounds in which not exactly one of the two served, and what the others said. */
+  /** Rounds in which not exactly one server started, and unexpected start errors. */
   readonly wrong: readonly string[];
 }
 
 /**
- * Each round starts two containers on one volume within a moment of each other. One must serve and
- * the other must be refused as locked; the owner is written to and killed or stopped, which has to
- * leave the volume free and whole at once.
+ * Each round starts two containers on one volume almost simultaneously. One must start and the
+ * other must fail on the directory lock. The owner takes writes and is then killed or stopped,
+ * which must leave the volume unlocked and consistent.
  */
 export async function twoContainersLoop(options: {
   readonly dataDir: string;

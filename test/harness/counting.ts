@@ -5,8 +5,8 @@ import { until } from "./until.js";
 const PAUSE_MS = 20;
 
 /**
- * Writers that each count a property of one node up, by one, again and again. A step whose outcome
- * is not known is repeated under its own key, so that each takes effect once.
+ * Concurrent writers that increment one property of one node. An increment with an unknown outcome
+ * is retried with its idempotency key, so each is applied exactly once.
  */
 export class Counting {
   readonly #urls: () => readonly string[];
@@ -15,7 +15,7 @@ export class Counting {
   readonly #steps: number[];
   #goesOn = true;
 
-  /** @param urls - of the nodes that may be asked at the moment */
+  /** @param urls - returns the servers that are currently available */
   constructor(urls: () => readonly string[], node: string, writers: number) {
     this.#urls = urls;
     this.#node = node;
@@ -29,10 +29,10 @@ export class Counting {
 
   reach(more: number): Promise<unknown> {
     const count = this.total() + more;
-    return until("counting goes on", async () => this.total() >= count);
+    return until("more increments are acknowledged", async () => this.total() >= count);
   }
 
-  /** @returns what was counted, each step of which is certain */
+  /** @returns the number of increments, all of which are acknowledged */
   async stop(): Promise<number> {
     this.#goesOn = false;
     await Promise.all(this.#writing);

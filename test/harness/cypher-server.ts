@@ -34,7 +34,7 @@ export function useCypherServer(environment: Record<string, string> = {}) {
   beforeAll(async () => {
     const bolt = { NORNICDB_BOLT_ENABLED: "true", NORNICDB_BOLT_ADDR: "127.0.0.1:0" };
     node = await startNornicd({ dataDir, environment: { ...bolt, ...environment } });
-    const url = await until("Bolt is served", async () =>
+    const url = await until("Bolt is listening", async () =>
       /Bolt at (bolt:\/\/127\.0\.0\.1:\d+)/.exec(node.log())?.at(1),
     );
     driver = neo4j.driver(url, undefined, { disableLosslessIntegers: true });

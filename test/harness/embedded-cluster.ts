@@ -20,7 +20,7 @@ export const FAST_RECONNECT = {
   NORNICDB_CLUSTER_HA_MAX_RECONNECT_BACKOFF: "200ms",
 };
 
-/** The environment of each node of a cluster on loopback. Its data is removed after the test. */
+/** The environment of each node of a loopback cluster. The data is deleted after the test. */
 export async function clusterEnvironments(
   mode: EmbeddedMode,
   settings: Environment = {},

@@ -8,7 +8,7 @@ export interface Ended {
   readonly err: string;
 }
 
-/** Runs the server program to its end; for command lines that do not serve. */
+/** Runs `nornicd` until it exits, for command lines that do not start a server. */
 export async function runNornicd(
   args: readonly string[],
   environment: Readonly<Record<string, string>> = {},

@@ -16,7 +16,7 @@ interface Member {
   process: ChildProcess | undefined;
 }
 
-/** etcd with one member or more, on loopback, with data that outlives its processes. */
+/** An etcd cluster on loopback. Its data survives restarts of the members. */
 export class EtcdProcess {
   readonly #folder = mkdtempSync(path.join(tmpdir(), "etcd-"));
   readonly #members: readonly Member[];
@@ -42,7 +42,7 @@ export class EtcdProcess {
     }
   }
 
-  /** With `tls` clients come over https and show a certificate of its authority. */
+  /** With `tls`, clients use HTTPS and must present a certificate from the same CA. */
   static async start(
     members = 1,
     tls?: TlsOptions,
@@ -64,7 +64,7 @@ export class EtcdProcess {
     return this.#members.map(({ clientPort }) => `127.0.0.1:${clientPort}`);
   }
 
-  /** Those that do not run; returns when etcd answers. */
+  /** Starts the members that are not running, and waits until etcd responds. */
   async startAll(): Promise<void> {
     for (const at of this.#members.keys()) this.startMember(at);
     await this.#ready();
@@ -102,7 +102,7 @@ export class EtcdProcess {
     member.process = spawn("etcd", args, { stdio: "ignore" });
   }
 
-  /** Some member answers a linearizable read. */
+  /** Waits until any member serves a linearizable read. */
   async #ready(): Promise<void> {
     await realTime.until(async () => {
       for (const address of this.addresses) {
@@ -115,7 +115,7 @@ export class EtcdProcess {
           answerBytesMax: 100_000,
         };
         const answer = await this.#http.send(request).catch(() => undefined);
-        // 400: etcd is there and asks for a login.
+        // Status 400 means that etcd is up and requires authentication.
         if (answer?.status === 200 || answer?.status === 400) return true;
       }
       return false;

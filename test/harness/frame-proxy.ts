@@ -20,25 +20,25 @@ const DELAY_MS_MAX = 10;
 const REMEMBERED_FRAMES_MAX = 32;
 const TRICKLED_BYTES_MAX = 2_000;
 
-/** How often a frame of 1,000 meets each fault. */
+/** The probability of each fault, per 1,000 frames. */
 export type FaultRates = { readonly [K in Fault]?: number };
 
 /**
- * Stands between two nodes on real sockets and spoils whole frames. It knows nothing of what is in
- * them; the first `graceFrames` of each direction pass untouched.
+ * A TCP proxy between two nodes that injects faults into whole frames, without parsing their
+ * payload. The first `graceFrames` in each direction pass unchanged.
  */
 export class FrameProxy {
   rates: FaultRates = {};
-  /** Meets the next frame that is past the grace, and then none. */
+  /** A fault to inject once, into the next frame after the grace frames. */
   once: Fault | undefined;
   graceFrames = 2;
-  /** Overwrites one byte of a frame that is to be corrupted. */
+  /** Returns the replacement for one byte of a corrupted frame. */
   corruptByte: (byte: number, random: SeededRandom) => number = (byte, random) =>
     byte ^ (1 << random.below(8));
   readonly hits = Object.fromEntries(FAULTS.map((name) => [name, 0])) as Record<Fault, number>;
   frames = 0;
   readonly random: SeededRandom;
-  /** Frames of this and earlier connections, by direction. */
+  /** Recent frames of all connections, by direction, for the `replay` fault. */
   readonly remembered: readonly [Buffer[], Buffer[]] = [[], []];
   readonly #server: Server;
   readonly #sockets = new Set<Socket>();
@@ -79,7 +79,7 @@ export class FrameProxy {
     far.on("data", (bytes) => back.push(bytes));
   }
 
-  /** Ends every connection; new ones are served. */
+  /** Resets every open connection. New connections are still accepted. */
   cutAll(): void {
     for (const socket of this.#sockets) socket.resetAndDestroy();
   }
@@ -90,7 +90,7 @@ export class FrameProxy {
   }
 }
 
-/** One direction of one connection; what it lets through keeps its order unless told otherwise. */
+/** One direction of one connection. It preserves frame order except for the `reorder` fault. */
 class Pipe {
   readonly #proxy: FrameProxy;
   readonly #direction: 0 | 1;

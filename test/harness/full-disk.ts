@@ -12,10 +12,10 @@ import { memoryVolume, type Volume } from "./volumes.js";
 const MIB = 1024 * 1024;
 const TEXT = "x".repeat(MIB / 4);
 const WRITERS = 4;
-/** Refused writes after which the disk counts as full. */
+/** The disk counts as full after this many refused writes. */
 const REFUSALS = 8;
 
-/** Writes until the disk is full, and goes on until the server is gone. */
+/** Writers that fill the disk and keep writing until the server exits. */
 class Filling {
   readonly acknowledged: string[] = [];
   refused = 0;
@@ -47,15 +47,15 @@ class Filling {
 
 export interface FullDiskReport {
   readonly acknowledged: number;
-  /** What did not go as it should, each with its round. */
+  /** Failed checks, each with its round. */
   readonly wrong: readonly string[];
-  /** Why writes were refused. */
+  /** The distinct errors of refused writes. */
   readonly reasons: readonly string[];
 }
 
 /**
- * Each round fills one small volume by writing, stops or kills the server in the middle of that,
- * starts it, and reads, deletes and writes. Space must come back by the deletes alone.
+ * Each round fills a small volume with writes, stops or kills the server under that load, restarts
+ * it, and then reads, deletes and writes. The deletes alone must free enough space.
  */
 export async function fullDiskLoop(options: {
   readonly rounds: number;
@@ -76,7 +76,7 @@ export async function fullDiskLoop(options: {
       await until("the disk is full", async () => filling.refused >= REFUSALS);
       const signal = round % 2 === 0 ? "SIGKILL" : "SIGTERM";
       const { code } = await server.kill(signal);
-      check(`the stop ended with ${code}`, signal === "SIGKILL" || code === 0);
+      check(`the server exited with ${code}`, signal === "SIGKILL" || code === 0);
       await running;
       for (const reason of filling.reasons) reasons.add(reason);
       acknowledged += filling.acknowledged.length;
@@ -84,7 +84,7 @@ export async function fullDiskLoop(options: {
       server = await startNornicd({ dataDir });
       const { url } = server;
       for (const id of filling.acknowledged) {
-        check(`${id} is gone`, (await ask(`${url}/nodes/${id}`)).status === 200);
+        check(`${id} is lost`, (await ask(`${url}/nodes/${id}`)).status === 200);
       }
       for (const id of filling.acknowledged) {
         const { status, text } = await ask(`${url}/nodes/${id}`, "DELETE");
@@ -92,9 +92,9 @@ export async function fullDiskLoop(options: {
       }
       const body = { properties: { text: TEXT } };
       const write = async () => (await ask(`${url}/nodes/after`, "PUT", body)).status < 300;
-      await until("a write is taken after the deletes", write);
+      await until("a write succeeds after the deletes", write);
       await verifyDigest(url);
-      check("the second stop was not clean", (await server.kill("SIGTERM")).code === 0);
+      check("the second shutdown was not clean", (await server.kill("SIGTERM")).code === 0);
       if (round % 5 === 0)
         options.log?.(`${round} rounds, ${acknowledged} writes, ${wrong.length} wrong`);
     }
@@ -105,7 +105,7 @@ export async function fullDiskLoop(options: {
   return { acknowledged, wrong, reasons: [...reasons] };
 }
 
-/** Small volumes in the places of nodes' folders, so that the disk of one can fill up. */
+/** Puts each node's data directory on a small volume, so that one node's disk can fill up. */
 export class NodeVolumes {
   readonly #volumes = new Map<string, Volume>();
 
@@ -115,7 +115,7 @@ export class NodeVolumes {
     this.#volumes.set(folder, volume);
   }
 
-  /** @param leftBytes - fewer than a node keeps in reserve */
+  /** @param leftBytes - free space to leave; less than a node's reserve */
   async fill(folder: string, leftBytes = 12 * MIB): Promise<void> {
     const { directory } = this.#volumes.get(folder) as Volume;
     const { bavail, bsize } = statfsSync(directory);
@@ -128,7 +128,7 @@ export class NodeVolumes {
   }
 }
 
-/** The longest time in which no write was taken, in milliseconds, while `event` happens. */
+/** The longest interval without an acknowledged write while `event` runs, in milliseconds. */
 export async function longestPause(
   urls: readonly string[],
   event: () => Promise<unknown>,

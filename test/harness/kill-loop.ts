@@ -6,16 +6,16 @@ export interface KillLoopReport {
   readonly kills: number;
   readonly acknowledged: number;
   readonly unknown: number;
-  /** Writes without an answer that turned out to be there, whole. */
+  /** Writes without a response that turned out to be fully applied. */
   readonly unknownWhole: number;
   readonly lost: readonly number[];
   readonly half: number;
 }
 
 /**
- * Starts the server, writes, kills it at a random moment, starts it again, and looks: every
- * acknowledged write of that round must be there, every other one whole or absent, and the digest
- * equal to one computed from the rows. At the end all rounds are looked at once more.
+ * Repeatedly starts the server, writes, kills it at a random moment and restarts it. Every
+ * acknowledged write must be present, every other write fully applied or absent, and the stored
+ * digest must match the rows. The writes of all rounds are checked again at the end.
  */
 export async function killLoop(options: {
   readonly dataDir: string;

@@ -1,4 +1,4 @@
-/** The package as it is built: from sources there is no file that a thread could run. */
+/** Loads the built package, because worker threads cannot run the TypeScript sources. */
 const built = (name: string) => import(new URL(`../../dist/lib/${name}.js`, import.meta.url).href);
 
 export const {

@@ -23,12 +23,12 @@ const OLD_SECRET = "the secret of last year";
 
 type Environment = Readonly<Record<string, string>>;
 
-/** Nodes that run together in one of the modes. */
+/** A running deployment in one replication mode. */
 interface Fleet {
   start(id: string): Promise<Nornicd>;
-  /** Resolves once writes are taken, and all that belongs together is in touch. */
+  /** Waits until the deployment accepts writes and can fail over. */
   ready(): Promise<unknown>;
-  /** Kills the node that takes writes, and does what this mode asks an operator to do then. */
+  /** Kills the leader, then performs the operator's failover steps if the mode has any. */
   failOver(token: string): Promise<unknown>;
   close(): Promise<unknown>;
 }
@@ -36,16 +36,16 @@ interface Fleet {
 export interface Kind {
   readonly name: string;
   readonly ids: readonly string[];
-  /** The nodes that clients write to, by those that hold the same data. */
+  /** The nodes that clients write to, by replication group. */
   readonly clients: readonly (readonly string[])[];
-  /** Commands with these words are not for such nodes. */
+  /** Matches the runbook commands that do not apply to this deployment. */
   readonly without: RegExp;
   make(folder: string, settings: (id: string) => Environment): Promise<Fleet>;
 }
 
-/** It has no others, so certificates are those that its clients see. */
+/** A standalone node has no peers, so only its client-facing certificate is rotated. */
 const ALONE: Kind = {
-  name: "a node alone",
+  name: "a standalone node",
   ids: ["n1"],
   clients: [["n1"]],
   without: /secret|ca\.pem|journalctl|failover/,
@@ -65,7 +65,7 @@ const ALONE: Kind = {
   },
 };
 
-/** What an operator has who sets nothing: shorter times make failovers of a busy machine's pauses. */
+/** The default timeouts. With shorter ones, a pause on a loaded machine causes a failover. */
 const DEFAULT_PAIR = {
   NORNICDB_CLUSTER_HA_HEARTBEAT_MS: "1000",
   NORNICDB_CLUSTER_HA_FAILOVER_TIMEOUT: "5s",
@@ -97,7 +97,7 @@ function pairOf(witness: boolean): Kind {
       return {
         start: (id) => (boot[id] as () => Promise<Nornicd>)(),
         ready: () =>
-          until("b may be promoted", async () => {
+          until("b can be promoted", async () => {
             return (await ask(`${pair.node("b").url}/sync`)).status === 200;
           }),
         failOver: async (token) => {
@@ -139,7 +139,7 @@ const REGIONS: Kind = {
   clients: [EUROPE, ["us1"]],
   without: /failover/,
   make: async (folder, more) => {
-    // So that each write waits for the link between them.
+    // With `semi_sync` every write depends on the cross-region connection.
     const environment = { ...DEFAULT_REGIONS, NORNICDB_CLUSTER_CROSS_REGION_MODE: "semi_sync" };
     const regions = await RegionsCluster.make(folder, { nodes: { eu: 3, us: 1 }, environment });
     return {
@@ -153,11 +153,11 @@ const REGIONS: Kind = {
 
 export const KINDS = [ALONE, CLUSTER, pairOf(true), pairOf(false), REGIONS];
 
-/** Settings of a node that has no others. */
+/** TLS settings of a standalone node. */
 const FOR_CLIENTS =
   "tls: {enabled: true, cert_file: /etc/nornic/node.pem, key_file: /etc/nornic/node.key}";
 
-/** Nodes on which the changes of the page are made, as often as wanted, while clients write. */
+/** Runs the runbook's rotation of secrets, certificates and tokens while clients write. */
 export class LiveChanges {
   readonly steps: readonly (readonly [number, CodeBlock])[];
   writers: readonly Writer[] = [];
@@ -168,7 +168,7 @@ export class LiveChanges {
   #fleet: Fleet | undefined;
   #first: Authority = NOBODY;
   #authority: Authority = NOBODY;
-  /** What alice signs in with is changed so often. */
+  /** How many times alice's token has been rotated. */
   #tokens = 0;
   #connections = new Agent();
 
@@ -210,7 +210,7 @@ export class LiveChanges {
     }));
   }
 
-  /** @param writers - how many clients write to each group of nodes that hold the same data */
+  /** @param writers - the number of clients per replication group */
   async open(writers: number): Promise<void> {
     const { ids, clients, make } = this.#kind;
     const start = (id: string) => (this.#fleet as Fleet).start(id);
@@ -222,7 +222,7 @@ export class LiveChanges {
     const ports = await freePorts(ids.length);
     this.#fleet = await make(this.#folder, (id) => ({
       NORNICDB_CONFIG: this.#file(id, "nornicd.yaml"),
-      // A node that is started again serves where its clients know it.
+      // A fixed port lets clients find a node after its restart.
       NORNICDB_HTTP_ADDR: `127.0.0.1:${ports[ids.indexOf(id)]}`,
     }));
     await Promise.all(ids.map((id) => this.#running.start(id)));
@@ -248,7 +248,7 @@ export class LiveChanges {
     writeFileSync(this.#file(id, "tokens"), `admin alice ${this.#token(this.#tokens)}\n`);
   }
 
-  /** Certificates of that authority lie on each machine as `node.pem` or `node.pem.new`. */
+  /** Writes a certificate from this CA to each machine, as `node.pem` or `node.pem.new`. */
   async #issue(by: Authority, more: "" | ".new"): Promise<void> {
     for (const id of this.#kind.ids) {
       const issued = await certify(by, [id === "w" ? "witness" : id, `${id.slice(0, 2)}.${id}`]);
@@ -258,13 +258,15 @@ export class LiveChanges {
     }
   }
 
-  /** Types the commands, with what the page says beside them; resolves when all clients wrote since. */
+  /**
+   * Runs one runbook step with its manual actions, then waits until every client has written again.
+   */
   async follow(step: CodeBlock): Promise<void> {
     for (const [text, work] of this.#before) if (step.text.includes(text)) await work();
     const reloads = this.#reloads();
     await this.#page.follow(step);
     if (step.text.includes("systemctl reload")) {
-      await until("all have read their files again", async () =>
+      await until("every node has reloaded its files", async () =>
         this.#reloads().every((count, at) => count > (reloads[at] as number)),
       );
     }
@@ -272,12 +274,12 @@ export class LiveChanges {
     await this.#written();
   }
 
-  /** How often each node has said that it took its files. */
+  /** The number of `reloaded` events in each node's log. */
   #reloads(): readonly number[] {
     return this.#running.running().map((node) => node.log().split('"event":"reloaded"').length);
   }
 
-  /** What the page tells the reader to do before a command. */
+  /** Manual actions that the runbook requires before a command. */
   readonly #before: readonly (readonly [string, () => Promise<unknown>])[] = [
     ["cat /etc/nornic/node.pem.new >", () => this.#issue(this.#authority, ".new")],
     [
@@ -290,7 +292,7 @@ export class LiveChanges {
     ["cat /etc/nornic/ca.pem.new > ", () => this.#page.follow(this.#renewal())],
   ];
 
-  /** And after one. */
+  /** Manual actions that the runbook requires after a command. */
   readonly #after: readonly (readonly [string, () => unknown])[] = [
     [
       "openssl rand",
@@ -312,26 +314,28 @@ export class LiveChanges {
     return this.#page.of("sh").find(({ text }) => text.includes("node.pem.new >")) as CodeBlock;
   }
 
-  /** Resolves when each client has written some more. */
+  /** Waits until every client has had more writes acknowledged. */
   async #written(): Promise<void> {
     await Promise.all(this.writers.map((writer) => writer.more()));
   }
 
-  /** @returns how long the client that waited longest waited since the last call */
+  /** @returns the longest write latency of any client since the previous call */
   longestMs(): number {
     const longest = Math.max(...this.writers.map((writer) => writer.longestMs));
     for (const writer of this.writers) writer.longestMs = 0;
     return longest;
   }
 
-  /** Kills the node that takes writes; resolves when all clients wrote since. */
+  /** Kills the leader and waits until every client has written again. */
   async failOver(): Promise<void> {
     await this.#fleet?.ready();
     await this.#fleet?.failOver(this.#token(this.#tokens));
     await this.#written();
   }
 
-  /** What was valid at the beginning opens nothing any more; the nodes are well afterwards. */
+  /**
+   * Asserts that the original token, secret and certificate are rejected, then restores the node.
+   */
   async expectOldRefused(): Promise<void> {
     const id = this.#kind.ids.at(-1) as string;
     const { statusCode, body } = await request(`${this.#running.node(id).url}/metrics`, {
@@ -347,7 +351,7 @@ export class LiveChanges {
     await this.#expectRefused(id, old, /unable to verify the first certificate/);
   }
 
-  /** @param sign - what a log says then, and did not say before */
+  /** @param sign - the log message that proves the rejection; it must not have appeared before */
   async #expectRefused(id: string, old: Readonly<Record<string, string>>, sign: RegExp) {
     const isSaid = () => this.#running.running().some((node) => sign.test(node.log()));
     expect(isSaid()).toBe(false);
@@ -359,7 +363,10 @@ export class LiveChanges {
     for (const [name, content] of now) writeFileSync(this.#file(id, name), content);
     const node = this.#running.node(id);
     node.process.kill("SIGHUP");
-    await until(`${id} is let in`, async () => (await ask(`${node.url}/readyz`)).status === 200);
+    await until(
+      `${id} is accepted again`,
+      async () => (await ask(`${node.url}/readyz`)).status === 200,
+    );
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

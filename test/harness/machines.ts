@@ -7,21 +7,24 @@ import type { CodeBlock } from "./markdown.js";
 import { type Nornicd, startNornicd } from "./nornicd.js";
 import { installPrograms, type Place } from "./runbook.js";
 
-/** The first line of commands that are typed on machines of nodes; `each node` is all of them. */
+/** The comment that says on which machines a runbook step runs. `each node` means all of them. */
 const WHERE = /^# on (.+)$/m;
 
 type Boot = (id: string) => Promise<Nornicd>;
 
 /**
- * Machines with a node each, as runbooks speak of them: with folders of their own for settings and
- * data, where `systemctl` starts, stops and reloads the node and `journalctl` shows its log.
+ * Simulates the machines of a runbook, with one node each. A machine has its own configuration and
+ * data directories, and stand-ins for `systemctl` and `journalctl`.
  */
 export class Machines {
   readonly #folder: string;
   readonly #ids: readonly string[];
   readonly #boot: Boot;
   readonly #nodes = new Map<string, Nornicd>();
-  /** Machine `a` has `a.db.example:7688` and `:7474`, and may move to `a-new.db.example:7688`. */
+  /**
+   * Maps the runbook's addresses to loopback ports: `a.db.example:7688`, `a.db.example:7474`, and
+   * `a-new.db.example:7688` for a node that moves.
+   */
   readonly #addresses = new Map<string, string>();
   readonly #manager: Server;
 
@@ -37,11 +40,11 @@ export class Machines {
     });
   }
 
-  /** @param boot - starts the node of a machine; without it `configure` says how it runs */
+  /** @param boot - starts a machine's node; by default it uses the file written by `configure` */
   static async open(folder: string, ids: readonly string[], boot?: Boot): Promise<Machines> {
     const machines = new Machines(folder, ids, boot);
     const shown = [
-      // First: the end of such a name may be that of another machine.
+      // Substituted first, because such a name may end with the name of another machine.
       ...ids.map((id) => `${id}-new.db.example:7688`),
       ...ids.flatMap((id) => [`${id}.db.example:7688`, `${id}.db.example:7474`]),
     ];
@@ -70,7 +73,9 @@ export class Machines {
     return path.join(this.#folder, id, "data");
   }
 
-  /** Gives the machine settings as a page shows them, and a secret. */
+  /**
+   * Writes the runbook's YAML, with local paths and addresses, and a cluster secret to the machine.
+   */
   configure(id: string, yaml: string): void {
     const here = this.#swapsOf(id).reduce(
       (text, [shown, real]) => text.replaceAll(shown, real),
@@ -105,7 +110,7 @@ export class Machines {
 
   node(id: string): Nornicd {
     const node = this.#nodes.get(id);
-    if (node === undefined) throw new Error(`nothing runs on ${id}`);
+    if (node === undefined) throw new Error(`no node is running on ${id}`);
     return node;
   }
 
@@ -122,10 +127,10 @@ export class Machines {
     this.#nodes.delete(id);
   }
 
-  /** The machines on which these commands are typed; commands that name none may be typed anywhere. */
+  /** The machines on which a step runs. A step that names no machine runs once. */
   places(step: CodeBlock): readonly Place[] {
     const where = WHERE.exec(step.text)?.[1];
-    // For commands that look at this machine, too.
+    // Keeps commands such as `doctor` from using the default ports of the test host.
     const environment = { NORNICDB_HTTP_ADDR: "127.0.0.1:0", NORNICDB_BOLT_ENABLED: "false" };
     if (where === undefined) {
       return [{ environment, swaps: [["/var/backups", this.#backups], ...this.#addresses] }];
@@ -152,7 +157,7 @@ export class Machines {
     else if (verb === "stop") await this.stop(id);
     else if (verb === "start") await this.start(id);
     else if (verb === "restart") await this.stop(id).then(() => this.start(id));
-    else throw new Error(`systemctl has no ${verb} here`);
+    else throw new Error(`the systemctl stand-in does not support ${verb}`);
     return "";
   }
 }

@@ -1,7 +1,7 @@
 export interface CodeBlock {
   readonly language: string;
   readonly text: string;
-  /** The line of its opening fence, from 1. */
+  /** The line number of the opening fence, starting at 1. */
   readonly line: number;
 }
 
@@ -20,11 +20,11 @@ export function codeBlocks(markdown: string): readonly CodeBlock[] {
       open.text.push(line.startsWith(open.indent) ? line.slice(open.indent.length) : line);
     }
   }
-  if (open !== undefined) throw new Error(`the block of line ${open.line} is not closed`);
+  if (open !== undefined) throw new Error(`the code block at line ${open.line} is not closed`);
   return blocks;
 }
 
-/** Inline code and the blocks that are commands. */
+/** The inline code spans and shell blocks of a page. */
 export function commandTexts(markdown: string): readonly string[] {
   const shell = codeBlocks(markdown).filter(({ language }) => ["", "sh"].includes(language));
   const prose = markdown.replace(/^ *```[\s\S]*?^ *```/gm, "");

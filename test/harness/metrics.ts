@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import path from "node:path";
 import { ROOT } from "./nornicd.js";
 
-/** Names of the metrics that a section of the page for operators tells of. */
+/** The metric names in one section of docs/operations/monitoring.md. */
 export function documentedMetrics(section: string): readonly string[] {
   const page = readFileSync(path.join(ROOT, "docs/operations/monitoring.md"), "utf8");
   const [, own = ""] = page.split(new RegExp(`^#+ ${section}$`, "m"));
@@ -11,7 +11,7 @@ export function documentedMetrics(section: string): readonly string[] {
   return rows.flatMap(([, cell = ""]) => cell.replaceAll("`", "").split(", "));
 }
 
-/** Names of the metrics in what a node tells Prometheus. */
+/** The metric names in a `/metrics` response. */
 export function shownMetrics(text: string): readonly string[] {
   return [...text.matchAll(/^# TYPE (nornicdb_\w+) /gm)].map(([, name]) => name as string);
 }

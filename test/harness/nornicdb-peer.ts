@@ -1,6 +1,6 @@
 import { connect, createServer, type Server, type Socket } from "node:net";
 
-/** One entry as it arrived; `term` is missing where the sender says none. */
+/** A WAL entry as the peer received it. */
 export interface TakenEntry {
   readonly position: number;
   readonly requestId: string | null;
@@ -13,9 +13,9 @@ const ANSWERS: Readonly<Record<number, number>> = { 5: 6, 7: 8, 9: 10, 11: 12 };
 type Fields = Readonly<Record<string, unknown>>;
 
 /**
- * A NornicDB node as its documents and captured frames describe it, and no more: codes 5 to 12, no
- * greeting, no correlation ids, requests handled one after the other and answered in order. What a
- * frame of the other side lacks or has of another type is kept as a complaint.
+ * A mock NornicDB node, limited to its documentation and captured frames: message types 5 to 12, no
+ * handshake, no correlation ids, and responses in request order. Missing or mistyped fields in
+ * received frames are recorded as protocol violations.
  */
 export class NornicdbPeer {
   readonly complaints: string[] = [];
@@ -37,7 +37,7 @@ export class NornicdbPeer {
     return this.entries.at(-1)?.position ?? 0;
   }
 
-  /** Serves as a standby. */
+  /** Acts as a standby. */
   listen(port: number): Promise<void> {
     const server = createServer((socket) => {
       this.#sockets.add(socket);
@@ -51,7 +51,7 @@ export class NornicdbPeer {
     return new Promise((resolve) => server.listen(port, "127.0.0.1", resolve));
   }
 
-  /** Dials as a primary. */
+  /** Connects as a primary. */
   dial(port: number): Promise<void> {
     const socket = connect(port, "127.0.0.1");
     this.#sockets.add(socket);
@@ -63,17 +63,25 @@ export class NornicdbPeer {
     });
   }
 
-  /** Sends one request and resolves with the payload of its answer; one is under way at a time. */
+  /**
+   * Sends a request and returns the payload of its response. Only one request is in flight at a
+   * time.
+   */
   ask(type: number, payload: unknown, text = JSON.stringify(payload)): Promise<Fields> {
     const asked = this.#asked.then(
       () =>
         new Promise<Fields>((resolve, reject) => {
-          const cancel = setTimeout(() => reject(new Error(`no answer to ${type}`)), 10_000);
+          const cancel = setTimeout(
+            () => reject(new Error(`no response to message type ${type}`)),
+            10_000,
+          );
           this.#onAnswer = (body) => {
             clearTimeout(cancel);
             const answer = JSON.parse(body) as { t: number; p: Fields };
             if (answer.t !== ANSWERS[type]) {
-              reject(new Error(`${type} was answered by ${body.slice(0, 200)}`));
+              reject(
+                new Error(`unexpected response to message type ${type}: ${body.slice(0, 200)}`),
+              );
             } else resolve(answer.p);
           };
           this.#socket?.write(frame(`{"t":${type},"p":${text}}`));
@@ -118,7 +126,10 @@ export class NornicdbPeer {
     return '{"t":12,"p":{"Ready":true}}';
   }
 
-  /** Takes what is beyond its position, gaps and all; answers with the last it took, or 0. */
+  /**
+   * Accepts every entry after the current position, even across gaps. Acknowledges the last
+   * accepted position, or 0.
+   */
   #takeBatch(payload: unknown, body: string): string {
     const batch = payload === null ? [] : payload;
     if (!Array.isArray(batch)) this.complaints.push(`5: ${body.slice(0, 200)}`);

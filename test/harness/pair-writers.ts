@@ -2,12 +2,12 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Pool } from "undici";
 
 /**
- * Writers whose every write is one batch: nodes `N/a` and `N/b` and the edge `N/e` between them,
- * all with the same value. A reader can tell a whole write from half of one.
+ * Writers that test atomicity. Each write is one batch of nodes `N/a` and `N/b` and the edge `N/e`
+ * between them, so a reader can detect a partially applied write.
  */
 export class PairWriters {
   readonly acknowledged: number[] = [];
-  /** Sent, and the answer never came. */
+  /** Writes that were sent and got no definite response. */
   readonly unknown: number[] = [];
   refused = 0;
   #next: number;
@@ -21,7 +21,7 @@ export class PairWriters {
     return this.#next;
   }
 
-  /** Runs until `stop`, or until the server is gone. */
+  /** Runs until `stop` is called or the server exits. */
   async run(url: string, writers: number): Promise<void> {
     this.#stopping = false;
     const pool = new Pool(url, { connections: writers, pipelining: 1 });
@@ -73,7 +73,7 @@ export function pairCommands(number: number) {
   ];
 }
 
-/** How much of a write is there: all three parts, none, or (never!) some. */
+/** Reads the three parts of a write. `half` is an atomicity violation. */
 export async function readPair(pool: Pool, number: number): Promise<"whole" | "absent" | "half"> {
   const paths = [`/nodes/${number}%2Fa`, `/nodes/${number}%2Fb`, `/edges/${number}%2Fe`];
   const found = await Promise.all(
@@ -91,7 +91,7 @@ export async function readPair(pool: Pool, number: number): Promise<"whole" | "a
   return parts === 3 ? "whole" : parts === 0 ? "absent" : "half";
 }
 
-/** Looks every number up and counts what it finds. */
+/** Reads each write back and counts the outcomes. */
 export async function checkPairs(url: string, numbers: readonly number[]) {
   const pool = new Pool(url, { connections: 16, pipelining: 1 });
   const counts = { whole: 0, absent: 0, half: 0 };
@@ -109,11 +109,11 @@ export async function checkPairs(url: string, numbers: readonly number[]) {
   return { ...counts, missing };
 }
 
-/** Asks the server to recompute its digest from the rows; throws when it differs. */
+/** Makes the server recompute its digest from the rows. @throws Error on a mismatch */
 export async function verifyDigest(url: string): Promise<void> {
   const answer = await fetch(`${url}/admin/verify`, { method: "POST" });
   const body = (await answer.json()) as { equal?: boolean };
   if (answer.status !== 200 || body.equal !== true) {
-    throw new Error(`verification said ${answer.status} ${JSON.stringify(body)}`);
+    throw new Error(`verification failed: ${answer.status} ${JSON.stringify(body)}`);
   }
 }

@@ -6,7 +6,7 @@ import { freePorts } from "../../cmd/testing/launcher/free-ports.js";
 import { ROOT } from "./nornicd.js";
 import { until } from "./until.js";
 
-/** Each program with the file of `examples/proxies` that it reads, and how it is started with one. */
+/** For each proxy, its configuration file in `examples/proxies` and its command line. */
 const PROXIES = {
   nginx: { file: "nginx.conf", args: (file: string) => ["-p", path.dirname(file), "-c", file] },
   haproxy: { file: "haproxy.cfg", args: (file: string) => ["-db", "-f", file] },
@@ -20,7 +20,7 @@ export interface RunningProxy {
   close(): Promise<void>;
 }
 
-/** Starts it with the project's example, in which only the addresses are others. */
+/** Starts a proxy with the example configuration, changing only the addresses. */
 export async function startProxy(
   name: ProxyName,
   folder: string,
@@ -33,7 +33,8 @@ export async function startProxy(
     .replace(/127\.0\.0\.1:747(\d)/g, (_, at: string) => new URL(nodes[Number(at) - 4] ?? "").host);
   const own = path.join(folder, name);
   mkdirSync(own);
-  // Started by root, nginx works as another user, who has to reach its folder.
+  // When started by root, nginx runs its workers as another user, which needs access to the
+  // directory.
   for (const open of [folder, own]) chmodSync(open, 0o755);
   const config = path.join(own, file);
   writeFileSync(config, text);
@@ -47,7 +48,7 @@ export async function startProxy(
   await Promise.race([
     until(`${name} answers`, async () => (await fetch(`${url}/readyz`)).ok),
     ended.then(() => {
-      throw new Error(`${name} ended before it served:\n${said}`);
+      throw new Error(`${name} exited before it was listening:\n${said}`);
     }),
   ]);
   return {

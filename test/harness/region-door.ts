@@ -3,12 +3,12 @@ import { connect, createServer, type Server, type Socket } from "node:net";
 const HOST = "127.0.0.1";
 
 /**
- * Where other regions reach a node: bytes go on to its cluster port after a delay, each way, and
- * while the door is shut they wait, as on a network that drops and resends.
+ * A TCP proxy through which other regions reach a node. It delays traffic in both directions.
+ * During a partition it buffers the bytes, as TCP retransmission would.
  */
 export class RegionDoor {
   delayMs = 0;
-  /** Passed since the start, each way. */
+  /** Total bytes forwarded, in both directions. */
   bytes = 0;
   #isShut = false;
   readonly #server: Server;
@@ -73,7 +73,7 @@ export class RegionDoor {
   }
 }
 
-/** One direction of one connection; keeps the order of its bytes. */
+/** One direction of one connection. It preserves byte order. */
 class Pipe {
   readonly #door: RegionDoor;
   readonly #target: Socket;

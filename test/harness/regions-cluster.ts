@@ -17,7 +17,7 @@ import { until } from "./until.js";
 const SKEWED_CLOCK = new URL("skewed-clock.mjs", import.meta.url);
 const PAGE = 1_000;
 
-/** As fast as a busy machine of few cores allows. */
+/** The shortest timeouts that are stable on a loaded machine with two cores. */
 const TIMING = {
   NORNICDB_CLUSTER_RAFT_ELECTION_TIMEOUT: "400ms",
   NORNICDB_CLUSTER_RAFT_HEARTBEAT_TIMEOUT: "60ms",
@@ -26,7 +26,7 @@ const TIMING = {
 };
 
 export interface RegionsOptions {
-  /** How many nodes each region has. */
+  /** The number of nodes in each region. */
   readonly nodes: Readonly<Record<string, number>>;
   readonly environment?: Environment;
   /** Nodes whose wall clock `skew` can set. */
@@ -41,7 +41,7 @@ const membersByRegion = ({ nodes }: RegionsOptions): Record<string, readonly str
     Object.entries(nodes).map(([region, count]) => [region, numberedIds(count, region)]),
   );
 
-/** Regions of one or more nodes, each its own process; node `eu2` is the second of region `eu`. */
+/** A `multi_region` deployment. Node `eu2` is the second node of region `eu`. */
 export class RegionsCluster extends LocalCluster {
   readonly #options: RegionsOptions;
   /** Traffic from other regions reaches each node through its own proxy. */
@@ -83,19 +83,19 @@ export class RegionsCluster extends LocalCluster {
     return this.launch(id, { topology: this.#topology(id, others), environment });
   }
 
-  /** Starts regions, all unless named; resolves when each has a leader that is in touch. */
+  /** Starts the regions, all by default, and waits until each leader is streaming to the others. */
   async startAll(regions: readonly string[] = this.regions()): Promise<void> {
     const ids = regions.flatMap((region) => this.members(region));
     await Promise.all(ids.map((id) => this.start(id)));
     for (const region of regions) await this.streams(region);
   }
 
-  /** From now on the node's wall clock is that much ahead. */
+  /** Sets the offset of the node's wall clock. */
   skew(id: string, ms: number): void {
     writeFileSync(this.#skewFile(id), String(ms));
   }
 
-  /** Nothing passes between regions any more, either way. */
+  /** Partitions the regions from each other, in both directions. */
   cut(): void {
     for (const door of this.#doors.values()) door.shut();
   }
@@ -104,12 +104,12 @@ export class RegionsCluster extends LocalCluster {
     for (const door of this.#doors.values()) door.open();
   }
 
-  /** Of everything between regions, each way. */
+  /** Sets the one-way latency between regions. */
   delay(ms: number): void {
     for (const door of this.#doors.values()) door.delayMs = ms;
   }
 
-  /** What has passed between the regions. */
+  /** Total cross-region traffic, in bytes. */
   bytesBetween(): number {
     return [...this.#doors.values()].reduce((sum, { bytes }) => sum + bytes, 0);
   }
@@ -128,12 +128,10 @@ export class RegionsCluster extends LocalCluster {
     return runNode([NORNICCTL, "--endpoint", this.node(id).url, ...args]);
   }
 
-  /** The running node of the region that takes writes. */
   leader(region: string): Promise<string> {
     return until(`${region} has a leader`, () => this.findLeader(this.members(region)));
   }
 
-  /** @returns the node's version */
   async put(id: string, thing: string, properties: Json = {}, query = ""): Promise<Answer> {
     return this.ask(id, `/nodes/${thing}${query}`, "PUT", { labels: ["X"], properties });
   }
@@ -154,13 +152,13 @@ export class RegionsCluster extends LocalCluster {
     return (await this.ask(id, "/health")).body.replication;
   }
 
-  /** What a node's health says of another region. */
+  /** The entry for a remote region in a node's health report. */
   async regionOf(id: string, region: string): Promise<Json> {
     const { regions } = await this.health(id);
     return regions.find((one: { readonly region: string }) => one.region === region);
   }
 
-  /** The region's leader is in touch with all others. */
+  /** Waits until the region's leader is streaming to all other regions. */
   async streams(region: string): Promise<void> {
     await until(`${region} streams`, async () => {
       const { regions } = await this.health(await this.leader(region));
@@ -175,12 +173,14 @@ export class RegionsCluster extends LocalCluster {
   }
 
   conflict(id: string, thing: string): Promise<Json> {
-    return until(`${id} lists a conflict of ${thing}`, async () =>
+    return until(`${id} lists a conflict on ${thing}`, async () =>
       (await this.conflicts(id)).find(({ key }) => key === `n:${thing}`),
     );
   }
 
-  /** All that a node shows, but for versions, which are positions in its region's log. */
+  /**
+   * A node's graph and conflicts, without versions, which are indexes in the log of its own region.
+   */
   async content(id: string): Promise<string> {
     const nodes: Json[] = [];
     let cursor: string | undefined;
@@ -194,9 +194,9 @@ export class RegionsCluster extends LocalCluster {
     return JSON.stringify({ nodes, edges, conflicts: await this.conflicts(id) });
   }
 
-  /** All running nodes come to show the same, and list the same conflicts. */
+  /** Waits until all running nodes return the same graph and the same conflicts. */
   async converged(): Promise<void> {
-    await until("all regions are equal", async () => {
+    await until("all regions have converged", async () => {
       const contents = await Promise.all(this.running().map((id) => this.content(id)));
       return new Set(contents).size === 1;
     });

@@ -4,7 +4,7 @@ import path from "node:path";
 import { build } from "esbuild";
 import { ROOT } from "./nornicd.js";
 
-/** What these commits stored and sent must go on working; they apply format levels 1 and 2. */
+/** Releases whose stored and wire formats stay supported. They apply format levels 1 and 2. */
 type Release = "cd62eb7" | "12f5ee3";
 
 /**

@@ -19,7 +19,7 @@ export const commands = Array.from({ length: THINGS }, (_, i) => ({
   properties: { i, text: `text ${i} `.repeat(i % 9) },
 }));
 
-/** @returns what the node answers otherwise than it was written; refusals are no other answers */
+/** @returns the reads that returned wrong data; a 503 response is not counted as wrong */
 async function wrongAnswers(url: string): Promise<readonly string[]> {
   const wrong: string[] = [];
   for (const { id, properties } of commands) {
@@ -46,7 +46,10 @@ function damage(file: string, seed: number): string {
   return done;
 }
 
-/** The data of a node alone, stopped in order; with `isCut` its log no longer holds everything. */
+/**
+ * Creates the data directory of a cleanly stopped standalone node. With `isCut`, its WAL is
+ * truncated and cannot rebuild the data.
+ */
 export async function makeStore(folder: string, isCut: boolean): Promise<void> {
   const node = await startNornicd({ dataDir: folder });
   for (const command of commands) {
@@ -54,7 +57,7 @@ export async function makeStore(folder: string, isCut: boolean): Promise<void> {
   }
   await node.kill("SIGTERM");
   if (!isCut) return;
-  // A restored node's log begins where its data ends.
+  // After a restore, the WAL starts at the snapshot's position.
   const copy = `${folder}.snapshot`;
   const run = (...args: readonly string[]) =>
     execFileSync(process.execPath, [NORNICCTL, "snapshot", ...args, "--data-dir", folder]);
@@ -66,8 +69,9 @@ export async function makeStore(folder: string, isCut: boolean): Promise<void> {
 export type Outcome = "refused" | "healthy" | "known";
 
 /**
- * Damages a copy of a single node's data and starts it.
- * @throws Error when it answers with something else after its first check and looks healthy, or ends without a word
+ * Corrupts a copy of a standalone node's database and starts a server on it.
+ * @throws Error if the node returns wrong data while reporting healthy after its first scrub, or
+ * fails without a reason
  */
 export async function tryAlone(store: string, seed: number): Promise<Outcome> {
   const folder = mkdtempSync(path.join(tmpdir(), "rotten-"));
@@ -79,7 +83,7 @@ export async function tryAlone(store: string, seed: number): Promise<Outcome> {
       node = await startNornicd({ dataDir: folder, environment: SCRUB });
     } catch (error) {
       if (String(error).includes("nornicctl damage")) return "refused";
-      throw new Error(`seed ${seed}, ${done}: it says no way out`, { cause: error });
+      throw new Error(`seed ${seed}, ${done}: the error names no repair command`, { cause: error });
     }
     try {
       await until("a check", async () => (await checksOf(node.url)) > 0);
@@ -102,7 +106,7 @@ export async function tryAlone(store: string, seed: number): Promise<Outcome> {
   }
 }
 
-/** Damages a stopped follower's data; the cluster must make it healthy, and it may lead then. */
+/** Corrupts the database of a stopped follower, and expects the cluster to repair it. */
 export async function tryFollower(
   cluster: RaftCluster,
   ids: readonly string[],

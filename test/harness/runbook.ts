@@ -7,28 +7,28 @@ import { expect } from "vitest";
 import { type CodeBlock, codeBlocks } from "./markdown.js";
 import { NORNICCTL, NORNICD, ROOT } from "./nornicd.js";
 
-/** Stands in a page for what differs from run to run. */
+/** The wildcard in a page's expected output. */
 const ANYTHING = "…";
 const LOOK_MS = 50;
-/** Of `nornicctl`: it has printed what it was asked for, and that is no good news. */
+/** The exit code of a `nornicctl` command that succeeded and reported a problem. */
 const PROBLEM_FOUND = 2;
 
-/** Where commands are typed. */
+/** The shell environment in which a step runs. */
 export interface Place {
   readonly environment?: Readonly<Record<string, string>>;
-  /** What the page shows, and what it is here. */
+  /** Pairs of a path or address in the page and its replacement in the test. */
   readonly swaps?: Iterable<readonly [string, string]>;
 }
 
 export interface Surroundings {
   readonly cwd: string;
-  /** Without it the commands are run once, where the test runs. */
+  /** By default a step runs once, without substitutions. */
   readonly places?: (step: CodeBlock) => readonly Place[];
-  /** For pages whose commands show what another node does a moment later: how often they are run. */
+  /** Maximum attempts per step, for output that depends on asynchronous replication. */
   readonly looksMax?: number;
 }
 
-/** Puts programs of this checkout into a folder, under the names that their users type. */
+/** Writes `nornicd` and `nornicctl` wrappers for this checkout, and any other scripts, to `bin`. */
 export function installPrograms(bin: string, more: Readonly<Record<string, string>> = {}): void {
   const node = (main: string) => `exec "${process.execPath}" "${main}" "$@"`;
   const programs = { nornicctl: node(NORNICCTL), nornicd: node(NORNICD), ...more };
@@ -39,12 +39,15 @@ export function installPrograms(bin: string, more: Readonly<Record<string, strin
   }
 }
 
-/** A page as its reader follows it: what stands in `sh` is typed, what stands below it is seen. */
+/**
+ * Executes a documentation page: runs each `sh` block and compares its output with the block below
+ * it.
+ */
 export class Runbook {
   readonly text: string;
   readonly blocks: readonly CodeBlock[];
   readonly #surroundings: Surroundings;
-  /** What was exported holds for the rest of the page. */
+  /** The `export` lines of earlier steps, which apply to the rest of the page. */
   #exports = "";
 
   constructor(page: string, surroundings: Surroundings) {
@@ -57,32 +60,32 @@ export class Runbook {
     return this.blocks.filter(({ language }) => languages.includes(language));
   }
 
-  /** For `it.each`: the lines of the commands, and the commands. */
+  /** The steps with their line numbers, for `it.each`. */
   steps(isMeant: (step: CodeBlock) => boolean = () => true): (readonly [number, CodeBlock])[] {
     return this.of("sh")
       .filter(isMeant)
       .map((step) => [step.line, step] as const);
   }
 
-  /** The title of the section in which the block stands. */
+  /** The heading of the section that contains the block. */
   titleOf({ line }: CodeBlock): string {
     const above = this.text.split("\n").slice(0, line);
     return above.findLast((one) => one.startsWith("## "))?.slice("## ".length) ?? "";
   }
 
-  /** Whether no more commands follow below the same title. */
+  /** Whether this is the last step of its section. */
   isLastOfSection(step: CodeBlock): boolean {
     const title = this.titleOf(step);
     return this.steps((one) => this.titleOf(one) === title).at(-1)?.[1] === step;
   }
 
-  /** What the page shows below the commands, if it does. */
+  /** The expected output of a step, if the page shows any. */
   shownBelow(step: CodeBlock): CodeBlock | undefined {
     const next = this.blocks[this.blocks.indexOf(step) + 1];
     return next !== undefined && ["text", "json"].includes(next.language) ? next : undefined;
   }
 
-  /** Types the commands wherever they are to be typed, and expects what the page shows. */
+  /** Runs a step in each of its shells and asserts the expected output. */
   async follow(step: CodeBlock): Promise<string> {
     const { places, looksMax = 1 } = this.#surroundings;
     const shown = this.shownBelow(step);
@@ -127,7 +130,7 @@ function expectShown(output: string, { language, text }: CodeBlock): void {
   else expect(squeezed(output)).toEqual(squeezed(text).map(lineLike));
 }
 
-/** Columns are as wide as what stands in them. */
+/** Collapses column padding, which depends on the values. */
 const squeezed = (text: string) => text.trimEnd().replace(/ {2,}/g, "  ").split("\n");
 
 function lineLike(line: string): unknown {
@@ -136,7 +139,7 @@ function lineLike(line: string): unknown {
   return expect.stringMatching(new RegExp(`^${parts.join(".*")}$`));
 }
 
-/** One document over several lines, or one a line; undefined when the text is none. */
+/** Parses one JSON document or JSON lines. Returns undefined for anything else. */
 function documents(text: string): unknown[] | undefined {
   const parse = (part: string) => JSON.parse(part) as unknown;
   const lines = text.split("\n").filter((line) => line.trim() !== "");

@@ -1,5 +1,5 @@
-// Loaded before a program (NODE_OPTIONS=--import): its wall clock is off by the milliseconds that
-// stand in the file CLOCK_SKEW_FILE, which may be written anew while it runs.
+// Preloaded with NODE_OPTIONS=--import: offsets the wall clock by the milliseconds in the file
+// CLOCK_SKEW_FILE, which may be rewritten at run time.
 import { readFileSync } from "node:fs";
 
 const LOOK_MS = 50;

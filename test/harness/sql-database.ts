@@ -6,17 +6,17 @@ import { ask } from "./ask.js";
 import { RaftCluster } from "./raft-cluster.js";
 import { until } from "./until.js";
 
-/** What a client of PostgreSQL is tried with: three nodes of ours, or PostgreSQL itself. */
+/** The target of the PostgreSQL client tests: a three-node cluster, or PostgreSQL itself. */
 export interface Database {
-  /** `postgresql://…` of the node that takes writes. */
+  /** The `postgresql://` URL of the leader. */
   readonly url: string;
-  /** The same of one that only reads; PostgreSQL has none, so it is the first one there. */
+  /** The URL of a read-only follower. Equal to `url` when the target is PostgreSQL. */
   readonly followerUrl: string;
   readonly isOurs: boolean;
   close(): Promise<void>;
 }
 
-/** Nodes of the graph with the label `Person`, which SQL sees as a table of that name. */
+/** Graph nodes with the label `Person`, which SQL exposes as a table of that name. */
 const PEOPLE = [
   { id: "ada", name: "Ada", born: 1815 },
   { id: "bob", name: "Bob", born: 1901 },
@@ -25,8 +25,8 @@ const PEOPLE = [
 const IDS = ["n1", "n2", "n3"];
 
 /**
- * With `CLIENTS_POSTGRES=postgresql://user@host:port/database` scripts run in a database of their own on that server:
- * they must see there what they see here.
+ * With `CLIENTS_POSTGRES=postgresql://user@host:port/database` the tests run in a temporary
+ * database on that server, which checks their expectations against PostgreSQL.
  */
 export function startDatabase(): Promise<Database> {
   const { CLIENTS_POSTGRES: other } = process.env;
@@ -84,6 +84,6 @@ async function createDatabase(server: string): Promise<Database> {
   };
 }
 
-/** Looks until a follower has what the leader took. */
+/** Polls until a write is visible on the follower. */
 export const arrived = <T>(look: () => Promise<T | undefined | false>) =>
-  until("the follower has it", look);
+  until("the write is visible on the follower", look);

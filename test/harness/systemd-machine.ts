@@ -7,7 +7,7 @@ import { promisify } from "node:util";
 import { ROOT } from "./nornicd.js";
 import { until } from "./until.js";
 
-/** `$1` is a folder for what the machine changes, `$2` the checkout, `$3` Node.js. */
+/** `$1` is a scratch directory for the overlay, `$2` the checkout, `$3` the Node.js binary. */
 const BOOT = `
 groups=$(awk '$3 == "cgroup2" {print $2; exit}' /proc/mounts)/$(basename "$1")
 mkdir "$groups"
@@ -16,8 +16,8 @@ exec unshare --fork --kill-child --pid --mount --uts --ipc --net --cgroup bash -
 `;
 
 /**
- * The files of this machine with all changes in memory, and kernel settings that cannot be changed.
- * The checkout and Node.js are where the unit's sandbox hides nothing.
+ * Boots systemd on an in-memory overlay of the host's root, with read-only kernel settings. The
+ * checkout and Node.js are mounted under /opt, which the unit's sandbox does not hide.
  */
 const INSIDE = `
 mount --make-rprivate /
@@ -57,7 +57,7 @@ exec setpriv --bounding-set=-sys_time,-sys_module env --ignore-environment \\
   /usr/lib/systemd/systemd --system --unit=basic.target
 `;
 
-/** A machine with a systemd, a network and folders of its own, which are gone when it is closed. */
+/** A container with its own systemd, network and file system. Disposal discards all changes. */
 export class SystemdMachine {
   readonly #folder: string;
   readonly #process: ChildProcess;
@@ -83,7 +83,7 @@ export class SystemdMachine {
     }
   }
 
-  /** Types commands on the machine, as root. @throws with what they printed when one fails */
+  /** Runs shell commands in the container as root. @throws Error with their output if one fails */
   async run(commands: string): Promise<string> {
     const { pid } = this.#process;
     const first = readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8").trim();
@@ -99,7 +99,7 @@ export class SystemdMachine {
       await once(this.#process, "close");
     }
     const groups = `find /sys/fs/cgroup -depth -type d -path '*/${path.basename(this.#folder)}*'`;
-    await until("its groups are gone", async () => {
+    await until("the container's cgroups are removed", async () => {
       return spawnSync("sh", ["-c", `${groups} -exec rmdir {} +`]).status === 0;
     });
     rmSync(this.#folder, { recursive: true });

@@ -1,4 +1,4 @@
-// One node of a cluster that only talks, driven by its parent over the process channel.
+// A process with only a cluster transport, controlled by its parent over IPC.
 import { setTimeout as sleep } from "node:timers/promises";
 import type { NodeId } from "../../pkg/base/index.js";
 import type { PeerConnection, PeerMessage } from "../../pkg/replication/ports/index.js";
@@ -44,7 +44,7 @@ const logger: Logger = {
   child: () => logger,
 };
 
-/** What a request of that number must look like, so that half of one cannot pass for another. */
+/** The expected payload of request `n`. It depends on `n`, so that spliced frames are detected. */
 const textOf = (n: number, size: number) => `${n}:`.repeat(Math.ceil(size / `${n}:`.length));
 
 async function handle(from: NodeId, { type, payload: given }: PeerMessage) {
@@ -112,7 +112,7 @@ const commands = {
   connect: async (target: { id?: NodeId; address: string }) => {
     peer = transport.connect(target);
   },
-  /** Numbers `first` to `first + count - 1`, `inFlight` at a time. */
+  /** Sends the requests `first` to `first + count - 1`, `inFlight` at a time. */
   burst: async ({ first = 0, count, inFlight, ...call }: Burst) => {
     const result = nothing();
     let next = first;

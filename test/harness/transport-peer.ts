@@ -25,7 +25,7 @@ export interface BurstResult {
   /** How many calls failed, by code and reason. */
   readonly failed: Readonly<Record<string, number>>;
   readonly slowestMs: number;
-  /** Of the last failure. */
+  /** The message of the last failure. */
   readonly message: string;
 }
 
@@ -41,7 +41,7 @@ export interface PeerState {
   readonly rssBytes: number;
 }
 
-/** A process of its own with one transport of the built package in it. */
+/** Controls a child process that runs one transport from the built package. */
 export class TransportPeer {
   readonly process: ChildProcess;
   #port = 0;
@@ -96,7 +96,7 @@ export class TransportPeer {
     return this.#ask("state") as Promise<PeerState>;
   }
 
-  /** Ends the process through its transport's `close`; a process that stays is an error. */
+  /** Closes the transport and waits for the process to exit, so a leaked handle fails the test. */
   async close(): Promise<void> {
     if (this.process.exitCode !== null) return;
     const gone = once(this.process, "exit");

@@ -3,13 +3,13 @@ import { mkdirSync, mkdtempSync, rmSync, truncateSync, writeFileSync } from "nod
 import { tmpdir } from "node:os";
 import path from "node:path";
 
-/** A file system of its own for one test, on a loop device or in memory. Needs Linux and root. */
+/** A private file system for one test, on a loop device or tmpfs. Needs Linux and root. */
 export interface Volume {
   readonly directory: string;
   unmount(): void;
   remount(): void;
   makeReadOnly(): void;
-  /** Whoever writes hangs until `thaw`; not for a volume in memory. */
+  /** Blocks all writes until `thaw`. Not supported on tmpfs. */
   freeze(): void;
   thaw(): void;
   destroy(): void;
@@ -53,13 +53,13 @@ export function memoryVolume(mebibytes: number): Volume {
   );
 }
 
-/** `_IOR('X', 125, u32)`: the shutdown call of ext4 and xfs; flag 2 drops what is not on the disk. */
+/** `_IOR('X', 125, u32)` is the shutdown ioctl of ext4 and xfs. Flag 2 discards unflushed data. */
 const CUT_POWER = `
 import fcntl, os, struct, sys
 fcntl.ioctl(os.open(sys.argv[1], os.O_RDONLY), 0x8004587D, struct.pack("I", 2))
 `;
 
-/** The file system stops at once, without flushing its journal: what was not synced is lost. */
+/** Simulates a power failure: shuts the file system down without flushing its journal. */
 export function cutPower(volume: Volume): void {
   run("python3", "-c", CUT_POWER, volume.directory);
 }

@@ -18,7 +18,7 @@ import { type Nornicd, startNornicd } from "./nornicd.js";
 
 const SECRET = "a secret of all pairs";
 
-/** `nornicd --witness` as a process that comes back on its port with its data. */
+/** A `nornicd --witness` process that keeps its port and data across restarts. */
 export class WitnessProcess {
   readonly address: string;
   readonly folder = mkdtempSync(path.join(tmpdir(), "witness-"));
@@ -47,7 +47,7 @@ export class WitnessProcess {
   }
 
   get server(): Nornicd {
-    if (this.#server === undefined) throw new Error("the witness does not run");
+    if (this.#server === undefined) throw new Error("the witness is not running");
     return this.#server;
   }
 
@@ -65,7 +65,7 @@ export class WitnessProcess {
     await server?.kill("SIGKILL");
   }
 
-  /** A node with a transport of its own. */
+  /** An arbiter client for the given node, with its own transport. */
   node(clusterId: string, node: string, tls?: TlsOptions): Arbiter {
     const transport: ClusterTransport = createTransport({
       nodeId: parseNodeId(node) as NodeId,

@@ -1,11 +1,14 @@
 import { type Dispatcher, getGlobalDispatcher, request } from "undici";
 import { until } from "./until.js";
 
-/** One client that always writes, to whichever node takes it; it keeps its longest wait. */
+/**
+ * A client that writes continuously, fails over to the next server, and records its longest
+ * latency.
+ */
 export class Writer {
   acknowledged = 0;
   longestMs = 0;
-  /** How often writes ended with which code; each was sent again, to the next node. */
+  /** Failed attempts by error code. Each was retried on the next server. */
   readonly failures = new Map<string, number>();
   #stopping = false;
   readonly #urls: readonly string[];
@@ -14,7 +17,9 @@ export class Writer {
   readonly #name: string;
   readonly #done: Promise<void>;
 
-  /** @param name - what its nodes begin with; writers of the same data have different ones */
+  /**
+   * @param name - the prefix of the ids that it writes; must be unique within a replication group
+   */
   constructor(
     urls: readonly string[],
     token: string,
@@ -27,15 +32,15 @@ export class Writer {
     this.#done = this.#run();
   }
 
-  /** From its next write on. */
+  /** Uses this token from the next write on. */
   signIn(token: string): void {
     this.#token = token;
   }
 
-  /** Some writes that begin from now on are acknowledged. */
+  /** Waits for 20 more acknowledged writes. */
   async more(): Promise<void> {
     const before = this.acknowledged;
-    await until("writes go on", async () => this.acknowledged > before + 20);
+    await until("more writes are acknowledged", async () => this.acknowledged > before + 20);
   }
 
   stop(): Promise<void> {
@@ -60,7 +65,7 @@ export class Writer {
     }
   }
 
-  /** @returns the code with which it failed */
+  /** @returns the error code, or undefined on success */
   async #write(url: string): Promise<string | undefined> {
     try {
       const { statusCode, body } = await request(`${url}/nodes/${this.#name}${this.acknowledged}`, {

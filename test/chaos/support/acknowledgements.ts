@@ -1,20 +1,20 @@
 import type { AcknowledgedWrite } from "./clients.js";
 
 interface Reign {
-  /** What was logged, by index. */
+  /** Request ids by log index. */
   readonly writes: Map<number, string>;
   firstAckMs: number;
   lastSentMs: number;
 }
 
-/** Acknowledged writes by the epoch they were logged in, and what each epoch tells of its primary. */
+/** Records acknowledged writes by epoch, to detect split brain and lost writes. */
 export class Acknowledgements {
   readonly #reigns = new Map<number, Reign>();
   readonly #lastMs = new Map<string, number>();
   #writes: AcknowledgedWrite[] = [];
   readonly #doubled: string[] = [];
 
-  /** What was replayed was logged at another attempt, maybe by another node. */
+  /** Replayed writes are not recorded: an earlier attempt logged them, possibly on another node. */
   add(write: AcknowledgedWrite): void {
     this.#lastMs.set(write.node, write.atMs);
     if (write.replayed) return;
@@ -32,7 +32,7 @@ export class Acknowledgements {
     reign.lastSentMs = Math.max(reign.lastSentMs, sentMs);
   }
 
-  /** Acknowledged in an epoch before this one, whose first entry took their place or an earlier one. */
+  /** The writes of earlier epochs that were truncated when `epoch` began at `firstIndex`. */
   lostTo(epoch: number, firstIndex: number): readonly AcknowledgedWrite[] {
     return this.#writes.filter(({ term, index }) => term < epoch && index >= firstIndex);
   }
@@ -41,27 +41,29 @@ export class Acknowledgements {
     return this.#reigns.size;
   }
 
-  /** Nodes that acknowledged after this moment. */
+  /** The nodes that acknowledged a write after this time. */
   since(momentMs: number): readonly string[] {
     const spoke = [...this.#lastMs].filter(([, atMs]) => atMs > momentMs);
     return spoke.map(([node]) => node).sort();
   }
 
-  /** Writes of epochs before this one are looked at no more. */
+  /** Drops the writes of earlier epochs from later `lostTo` checks. */
   settle(epoch: number): void {
     this.#writes = this.#writes.filter(({ term }) => term >= epoch);
   }
 
   /**
-   * Two writes at one place of one epoch, which two nodes must have logged, or one that an epoch
-   * acknowledged when a later one had begun.
+   * Reports split brain: two writes at one index of one epoch, or a write that an epoch
+   * acknowledged although it was sent after a later epoch had begun.
    */
   problems(): readonly string[] {
-    const found = this.#doubled.map((writes) => `at one place: ${writes}`);
+    const found = this.#doubled.map((writes) => `same log index: ${writes}`);
     let later: readonly [epoch: number, reign: Reign] | undefined;
     for (const [epoch, reign] of [...this.#reigns].sort(([a], [b]) => b - a)) {
       if (later !== undefined && reign.lastSentMs > later[1].firstAckMs) {
-        found.push(`epoch ${epoch} acknowledged what was sent after epoch ${later[0]} had begun`);
+        found.push(
+          `epoch ${epoch} acknowledged a write that was sent after epoch ${later[0]} had begun`,
+        );
       }
       later = [epoch, reign];
     }

@@ -1,17 +1,17 @@
 import neo4j, { type Driver, type ManagedTransaction, type Session } from "neo4j-driver";
 import type { RaftCluster, RaftNode } from "./raft-cluster.js";
 
-/** Settings under which every node serves Bolt, at the same address in all its lives. */
+/** Enables Bolt on every node, at an address that stays the same across restarts. */
 export const BOLT = { NORNICDB_BOLT_ENABLED: "true" };
 
 const CONFIG = { disableLosslessIntegers: true, maxTransactionRetryTime: 120_000 };
 
-/** A driver that talks to one node alone. */
+/** A direct driver for one node. */
 export function driverAt(node: RaftNode): Driver {
   return neo4j.driver(`bolt://${node.boltAddress}`, undefined, CONFIG);
 }
 
-/** A driver as an application has it, which knows where the nodes may be. */
+/** A routing driver that is seeded with the addresses of all nodes. */
 export function driverOf(cluster: RaftCluster): Driver {
   return neo4j.driver("neo4j://127.0.0.1:7687", undefined, {
     ...CONFIG,
@@ -22,14 +22,17 @@ export function driverOf(cluster: RaftCluster): Driver {
 export interface WritersOptions {
   readonly driver: Driver;
   readonly writers: number;
-  /** Every transaction names itself, so that it takes effect once. */
+  /** Gives every transaction a request id, which makes retries idempotent. */
   readonly named: boolean;
 }
 
 const ACCOUNTS = 16;
 const SUM = 1_000;
 
-/** Each writer makes a task and moves money, one managed transaction after the other, and counts. */
+/**
+ * Each writer runs managed transactions that create a task and transfer money, and counts its
+ * tasks.
+ */
 export class Writers {
   readonly problems: string[] = [];
   /** Transactions that took effect more than once. */
@@ -57,7 +60,7 @@ export class Writers {
     this.#running = Promise.all(Array.from({ length: writers }, (_, at) => this.#write(at + 1)));
   }
 
-  /** Resolves when as many more are committed. */
+  /** Waits for `count` more commits. */
   async more(count: number): Promise<void> {
     const wanted = this.committed + count;
     while (this.committed < wanted && this.problems.length === 0)
@@ -111,7 +114,7 @@ export class Writers {
   }
 }
 
-/** What moves between accounts stays as much. */
+/** Checks that the transfers have preserved the total balance. */
 export async function checkSum(driver: Driver): Promise<string[]> {
   const { records } = await driver.executeQuery("MATCH (a:Account) RETURN sum(a.sum) AS sum");
   const sum: number = records[0]?.get("sum");

@@ -26,55 +26,56 @@ const REGISTER = "Register";
 
 export interface ClientsOptions {
   readonly clients: number;
-  /** Where they go to; one that fails is left for the next. */
+  /** The servers to use. After a failure a client moves to the next one. */
   readonly nodes: () => readonly RaftNode[];
-  /** Of 100 calls; what is left adds elements to the set. */
+  /** Percentages of the operations. The remainder adds elements to the set. */
   readonly mix?: { readonly write: number; readonly cas: number; readonly read: number };
   readonly keys?: number;
   readonly seed: number;
-  /** Makes each element of the set that much larger. */
+  /** Bytes of padding in each set element. */
   readonly padBytes?: number;
-  /** Each client waits so long between two calls. */
+  /** Think time between two operations of a client. */
   readonly thinkMs?: number;
-  /** A node that does not lead refuses a write, and does not send it on. */
+  /** Makes followers redirect writes instead of forwarding them. */
   readonly redirect?: boolean;
-  /** Each client waits so long after a call that failed. */
+  /** Backoff after a failed request. */
   readonly pauseMs?: number;
 }
 
-/** An acknowledgement; times by the monotonic clock. */
+/** Times are from the monotonic clock. */
 export interface Acknowledgement {
   readonly atMs: number;
   readonly term: number;
 }
 
-/** An acknowledged write and where its log entry is. */
+/** An acknowledged write with its log position. */
 export interface AcknowledgedWrite extends Acknowledgement, Receipt {
   readonly requestId: string;
-  /** Who answered. */
+  /** The node that responded. */
   readonly node: string;
-  /** When the answered attempt was sent. */
+  /** When the successful attempt was sent. */
   readonly sentMs: number;
 }
 
 /**
- * Clients on all nodes at once. They read, write, compare and set and delete registers, whose
- * history is kept, and add elements to a set, whose acknowledged ones must be there in the end. A
- * write without a certain answer is tried again on other nodes under the same request id.
+ * A concurrent workload on all nodes. Clients read, write, compare-and-set and delete registers,
+ * whose history is checked for linearizability. They also add elements to a set, which must contain
+ * every acknowledged element at the end. A write with an unknown outcome is retried on other nodes
+ * with the same request id.
  */
 export class Clients {
   readonly acknowledged = new Set<string>();
   readonly unknown = new Set<string>();
   readonly reasons = new Map<string, number>();
   lastAck: Acknowledgement = { atMs: 0, term: 0 };
-  /** The longest time between two acknowledgements since it was last set to 0. */
+  /** The longest interval between two acknowledgements since the caller last reset it. */
   longestGapMs = 0;
   acks = 0;
   padBytes: number;
-  /** How long each acknowledged write took, from its first attempt; emptied by who looks at it. */
+  /** The latency of each acknowledged write, from its first attempt. The caller resets it. */
   latenciesMs: number[] = [];
   onAck: ((ack: Acknowledgement) => void) | undefined;
-  /** Sees every acknowledged write. */
+  /** Called for every acknowledged write. */
   onWrite: ((write: AcknowledgedWrite) => void) | undefined;
   #epoch: Epoch = { recorder: new HistoryRecorder(), number: 0 };
   readonly #options: ClientsOptions;
@@ -97,13 +98,13 @@ export class Clients {
     );
   }
 
-  /** Resolves when no call is under way any more. */
+  /** Resolves when no request is in flight. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     await this.#running;
   }
 
-  /** New keys from now on; the old ones' history once their last calls have ended. */
+  /** Switches to new keys, waits for the operations on the old keys, and checks their history. */
   async nextEpoch(waitMs = 30_000): Promise<CheckReport> {
     const recorder = this.#startEpoch();
     const untilMs = performance.now() + waitMs;
@@ -111,7 +112,10 @@ export class Clients {
     return checkLinearizability(recorder.history());
   }
 
-  /** New keys from now on; the old ones' history up to this very moment, checked when asked to. */
+  /**
+   * Switches to new keys and cuts off the history of the old keys. @returns a function that checks
+   * it
+   */
   cutEpoch(): () => CheckReport {
     const history = this.#startEpoch().history();
     return () => checkLinearizability(history);
@@ -123,12 +127,12 @@ export class Clients {
     return recorder;
   }
 
-  /** The node lost what was acknowledged under these ids: it must not be there any more. */
+  /** Marks acknowledged writes as lost in a failover. They must be absent from now on. */
   forget(requestIds: Iterable<string>): void {
     for (const id of requestIds) this.acknowledged.delete(id);
   }
 
-  /** What a node holds: whether the set is right, and all of it as one text to compare. */
+  /** Reads a node's data: the result of the set check, and a string for comparing replicas. */
   async look(node: RaftNode): Promise<{ readonly set: PresenceReport; readonly all: string }> {
     const elements = await readNodes(node.pool, ELEMENT);
     const registers = await readNodes(node.pool, REGISTER);
@@ -239,7 +243,10 @@ export class Clients {
     client.ended(reply);
   }
 
-  /** Once one attempt may have been logged, only a certain answer ends the doubt. */
+  /**
+   * Retries a write. Once an attempt may have been logged, only a definite response settles the
+   * outcome.
+   */
   async #change(client: Client, write: WriteRequest): Promise<WriteReply> {
     const { redirect = false } = this.#options;
     const givesUp = client.random.below(4) === 0;
@@ -279,7 +286,7 @@ export class Clients {
   }
 }
 
-/** Calls that are checked together, on keys of their own. */
+/** A set of keys whose history is checked as a unit. */
 interface Epoch {
   readonly recorder: HistoryRecorder;
   readonly number: number;
@@ -308,7 +315,7 @@ class Client {
     this.random = random;
   }
 
-  /** Its next call is another client's where its last one may still be under way. */
+  /** The process name in the history. It changes after an operation that may still be in flight. */
   get name(): string {
     return `c${this.#id}.${this.#lives}`;
   }
@@ -338,5 +345,5 @@ function done({ version }: { readonly version: number | undefined }) {
 
 function toFailure(reply: WriteReply) {
   if (reply.kind === "refused" || reply.kind === "unknown") return reply;
-  throw new Error(`an unconditional write was answered with ${reply.kind}`);
+  throw new Error(`an unconditional write returned ${reply.kind}`);
 }

@@ -1,23 +1,26 @@
 import type { Driver, QueryConfig } from "neo4j-driver";
 
-/** What the sizes of all contended work are derived from. */
+/** The size of the contended workload. */
 export interface Amounts {
   readonly jobs: number;
   readonly additions: number;
   readonly things: number;
 }
 
-/** So that repeating a transaction whose answer was lost does nothing twice. */
+/** Adds a request id, so that retrying a transaction after a lost response is idempotent. */
 const named = (requestId: string): QueryConfig => ({
   transactionConfig: { metadata: { requestId } },
 });
 
-/** How many transactions were answered so far. */
+/** The number of transactions completed so far. */
 export interface Progress {
   answered: number;
 }
 
-/** Workers take open jobs, clients add to one counter, and others merge the same things, all at once. */
+/**
+ * Runs three contended workloads at once: a job queue, a shared counter, and `MERGE` of the same
+ * keys.
+ */
 export async function contend(
   driver: Driver,
   { jobs, additions, things }: Amounts,

@@ -15,7 +15,7 @@ import {
 import type { ScenarioGraph } from "../../support/cypher/tck-scenarios.js";
 import { canonical } from "../../support/cypher/tck-values.js";
 
-/** A server's graph, emptied, as Neo4j's driver shows it. */
+/** Empties the server's graph and adapts the Neo4j driver to the TCK runner. */
 export async function graphOf(driver: Driver): Promise<ScenarioGraph> {
   const run = async (text: string, parameters: ValueMap = new Map()) => {
     const session = driver.session();
@@ -77,7 +77,7 @@ function read(value: unknown): Value {
     );
   }
   const kind = TEMPORAL.find(([, is]) => is(thing))?.[0];
-  // The driver ends a duration without a time of day in T.
+  // The driver formats a duration without a time part with a trailing T.
   return kind === undefined ? map(thing) : parseTemporal(kind, String(thing).replace(/T$/, ""));
 }
 

@@ -1,4 +1,4 @@
-/** Settings under which a lost leader is replaced in a fraction of a second. */
+/** Timeouts that replace a failed leader in under a second. */
 export const FAST_ELECTIONS = {
   NORNICDB_CLUSTER_RAFT_ELECTION_TIMEOUT: "150ms",
   NORNICDB_CLUSTER_RAFT_HEARTBEAT_TIMEOUT: "30ms",

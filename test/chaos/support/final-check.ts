@@ -5,7 +5,7 @@ import type { HttpAnswer, RaftCluster, RaftNode } from "./raft-cluster.js";
 const TRIES_MAX = 20;
 const TRY_MS = 250;
 
-/** Everything a run has found out; empty `problems` is what a test asks for. */
+/** The result of a run. Tests expect `problems` to be empty. */
 export interface FinalCheck {
   readonly problems: readonly string[];
   readonly acknowledged: number;
@@ -13,8 +13,8 @@ export interface FinalCheck {
 }
 
 /**
- * Ends the load and looks at every running node: each holds the same, every acknowledged element
- * once, its digest is that of its rows, and no term had two leaders.
+ * Stops the load and checks every running node: all hold the same data, each acknowledged element
+ * is present once, the digest matches the rows, and no term had two leaders.
  */
 export async function finalCheck(cluster: RaftCluster, clients: Clients): Promise<FinalCheck> {
   await clients.stop();
@@ -31,22 +31,22 @@ export async function finalCheck(cluster: RaftCluster, clients: Clients): Promis
     if (!set.ok) problems.push(`${node.id}: ${set.text}`);
     const verified = await verify(node);
     if (verified.status !== 200 || verified.body.equal !== true) {
-      problems.push(`${node.id}: verification said ${JSON.stringify(verified)}`);
+      problems.push(`${node.id}: verification failed: ${JSON.stringify(verified)}`);
     }
   }
-  if (contents.size > 1) problems.push("the nodes do not hold the same");
+  if (contents.size > 1) problems.push("the replicas differ");
   const { terms, doubled } = cluster.leaderships();
   problems.push(...doubled.map((text) => `two leaders in ${text}`));
   const acknowledged = clients.acknowledged.size;
   const reasons = [...clients.reasons].map(([reason, times]) => `${reason} ${times}`).join(", ");
   const text =
-    `${clients.acks} writes acknowledged, ${acknowledged} elements of which ${found} found ` +
-    `(${clients.unknown.size} of unknown fate), ${terms} leaderships, index ${index}; ` +
-    `not answered with success: ${reasons || "none"}`;
+    `${clients.acks} writes acknowledged, ${found} of ${acknowledged} elements found ` +
+    `(${clients.unknown.size} with unknown outcome), ${terms} leaderships, index ${index}; ` +
+    `failed requests: ${reasons || "none"}`;
   return { problems, acknowledged, text };
 }
 
-/** A node that finds no leader for a moment has compared nothing yet. */
+/** Retries while the result is `unknown`, which a node returns when it has no leader. */
 export async function verify(node: RaftNode): Promise<HttpAnswer> {
   for (let tries = 1; ; tries += 1) {
     const verified = await node.post("/admin/verify", {});

@@ -19,13 +19,13 @@ export interface HaPairOptions {
   readonly arbiter: ArbiterKind;
   readonly syncMode: SyncMode;
   readonly environment?: Readonly<Record<string, string>>;
-  /** Where the standby keeps its data, instead of a temporary folder. */
+  /** The standby's data directory. Defaults to a temporary one. */
   readonly standbyDir?: string;
-  /** Three networks of their own, whose links can be cut: of n1, of n2, and of the arbiter. */
+  /** Three network namespaces, for n1, n2 and the arbiter, whose links can be cut. */
   readonly lab?: NetworkLab;
 }
 
-/** Timings under which a lost primary is replaced in a fraction of a second. */
+/** Timeouts that replace a failed primary in about a second. */
 export const FAST_PAIR: Readonly<Record<string, string>> = {
   NORNICDB_CLUSTER_HA_HEARTBEAT_MS: "100",
   NORNICDB_CLUSTER_HA_FAILOVER_TIMEOUT: "1s",
@@ -37,7 +37,7 @@ export const FAST_PAIR: Readonly<Record<string, string>> = {
 const SECRET = "a secret of one pair";
 const MEMBERS = ["n1", "n2"];
 const POLL_MS = 20;
-/** After so long somebody else may lead. */
+/** How long to wait for the standby before checking again which node is primary. */
 const WHOLE_LOOK_MS = 2_000;
 const STREAMS_MS_MAX = 60_000;
 
@@ -45,7 +45,7 @@ export function skipWithoutArbiter(context: TestContext, kind: ArbiterKind): voi
   if (kind === "etcd") skipUnless(context, "etcd");
 }
 
-/** Who decides which node is primary: a process that comes and goes, with a disk that stays. */
+/** A witness or etcd process that keeps its data across restarts. */
 export interface ArbiterProcess {
   readonly addresses: readonly string[];
   start(): Promise<void>;
@@ -53,7 +53,7 @@ export interface ArbiterProcess {
   close(): Promise<void>;
 }
 
-/** A primary and its standby, each a process of its own, and maybe an arbiter. */
+/** A primary and a standby process, with an optional arbiter. */
 export class HaPair extends RaftCluster {
   readonly arbiter: ArbiterProcess | undefined;
 
@@ -99,7 +99,7 @@ export class HaPair extends RaftCluster {
     return this.nodes.find((one) => one !== node) as RaftNode;
   }
 
-  /** Waits until this node holds what its primary has and is counted on; milliseconds it took. */
+  /** Waits until the node is streaming and in sync. @returns the wait in milliseconds */
   async streams(node: RaftNode, timeoutMs = STREAMS_MS_MAX): Promise<number> {
     const startMs = performance.now();
     let seen: NodeHealth | undefined;
@@ -114,7 +114,9 @@ export class HaPair extends RaftCluster {
     );
   }
 
-  /** Waits until one leads and the other is counted on; a promotion may still be under way. */
+  /**
+   * Waits until one node is primary and the other in sync, allowing for a promotion in progress.
+   */
   async whole(timeoutMs = STREAMS_MS_MAX): Promise<RaftNode> {
     const untilMs = performance.now() + timeoutMs;
     for (;;) {

@@ -4,19 +4,19 @@ const ANSWER_MS_MAX = 12_000;
 const WRITE_TIMEOUT = "5s";
 const NOT_SENT = new Set(["ECONNREFUSED", "ENOENT", "UND_ERR_CONNECT_TIMEOUT"]);
 
-/** Where the log has a write. */
+/** The log position of a write. */
 export interface Receipt {
   readonly index: number;
   readonly term: number;
-  /** Answered from memory: the write took effect at an earlier attempt. */
+  /** The response came from the idempotency cache: an earlier attempt applied the write. */
   readonly replayed: boolean;
 }
 
-/** What one request to one node taught its client. */
+/** The outcome of one write request, as the client knows it. */
 export type WriteReply =
   | {
       readonly kind: "done";
-      /** Undefined where no entry's index is known to be the change's. */
+      /** Undefined if the log index of the change is unknown. */
       readonly version: number | undefined;
       readonly receipt: Receipt;
     }
@@ -35,7 +35,7 @@ export interface WriteRequest {
   readonly requestId: string;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: unknown;
-  /** A node that does not lead says who does, and does not send the write on. */
+  /** Makes a follower redirect the write instead of forwarding it. */
   readonly redirect?: boolean;
 }
 
@@ -79,7 +79,10 @@ function toWriteReply(status: number, text: string): WriteReply {
   return { kind, reason: body.code ?? String(status) };
 }
 
-/** What changed nothing has an earlier write's version; a replay has a receipt of its own. */
+/**
+ * A no-op write reports an earlier write's version. A replayed delete has a receipt with a new
+ * index.
+ */
 function versionOf(
   body: { readonly outcome?: string; readonly version: number },
   receipt: { readonly index: number; readonly replayed: boolean },
@@ -89,7 +92,7 @@ function versionOf(
   return receipt.replayed ? undefined : receipt.index;
 }
 
-/** Reads one node's properties `value` at a level. */
+/** Reads the `value` property of a graph node at a consistency level. */
 export async function sendRead(pool: Pool, id: string, level: string): Promise<ReadReply> {
   try {
     const answer = await pool.request({
@@ -113,7 +116,7 @@ export async function sendRead(pool: Pool, id: string, level: string): Promise<R
   }
 }
 
-/** Every node under a label in order of id, as that server holds it. */
+/** Reads all graph nodes with a label from the server's local replica, ordered by id. */
 export async function readNodes(pool: Pool, label: string): Promise<StoredNode[]> {
   const nodes: StoredNode[] = [];
   let cursor: string | undefined;

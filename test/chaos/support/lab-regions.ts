@@ -9,11 +9,11 @@ import {
 } from "./raft-cluster.js";
 
 const REGIONS = { eu: ["n1", "n2", "n3"], us: ["n4", "n5", "n6"] };
-/** Not often: who answers has as little time as who converges, on the same processor. */
+/** Polling shares the CPU with the catch-up that is being timed, so it is infrequent. */
 const POLL_MS = 100;
 const PAGE = 1_000;
 
-/** What a node's health says of another region, as far as it is looked at here. */
+/** The fields that tests use from a remote region's entry in `/health`. */
 export interface RemoteHealth {
   readonly region: string;
   readonly state: string;
@@ -39,7 +39,7 @@ export interface ShownNode {
   readonly properties: Readonly<Record<string, unknown>>;
 }
 
-/** The nodes of one region: a raft cluster whose links to the other one can be cut. */
+/** The Raft cluster of one region. */
 export class LabRegion extends RaftCluster {
   readonly name: string;
 
@@ -51,7 +51,7 @@ export class LabRegion extends RaftCluster {
     this.name = name;
   }
 
-  /** How the region's leader sees the others. */
+  /** The state of the remote regions, according to this region's leader. */
   async remotes(): Promise<readonly RemoteHealth[]> {
     const leader = await this.leader();
     const { replication } = (await leader.get("/health")) as {
@@ -61,7 +61,7 @@ export class LabRegion extends RaftCluster {
   }
 }
 
-/** Two regions of three nodes, each node in a network of its own. */
+/** Two regions of three nodes, with each node in its own network namespace. */
 export class LabRegions implements AsyncDisposable {
   readonly regions: readonly LabRegion[];
   readonly #lab: NetworkLab;
@@ -99,7 +99,7 @@ export class LabRegions implements AsyncDisposable {
     return this.regions.flatMap(({ nodes }) => nodes);
   }
 
-  /** Nothing passes between the regions. */
+  /** Partitions the regions from each other. */
   cut(): void {
     this.#lab.split(...this.regions.map(({ nodes }) => nodes.map(({ index }) => index)));
   }
@@ -108,13 +108,15 @@ export class LabRegions implements AsyncDisposable {
     this.#lab.healAll();
   }
 
-  /** What the regions have not told each other, as their leaders know it. */
+  /** The number of entries not yet replicated between the regions, according to their leaders. */
   async backlog(): Promise<number> {
     const all = await Promise.all(this.regions.map((region) => region.remotes()));
     return all.flat().reduce((sum, { lag_entries }) => sum + lag_entries, 0);
   }
 
-  /** Waits until every node of each region has applied what all regions have; milliseconds it took. */
+  /**
+   * Waits until every node has applied the writes of all regions. @returns the wait in milliseconds
+   */
   async even(timeoutMs = 60_000): Promise<number> {
     const startMs = performance.now();
     for (;;) {
@@ -125,7 +127,9 @@ export class LabRegions implements AsyncDisposable {
         return performance.now() - startMs;
       }
       if (performance.now() - startMs > timeoutMs) {
-        throw new Error(`not even within ${timeoutMs} ms: ${JSON.stringify(seen)}`);
+        throw new Error(
+          `the regions did not converge within ${timeoutMs} ms: ${JSON.stringify(seen)}`,
+        );
       }
       await sleep(POLL_MS);
     }
@@ -137,7 +141,9 @@ export class LabRegions implements AsyncDisposable {
   }
 }
 
-/** All nodes that a server shows, without their versions: those are positions in its region's log. */
+/**
+ * All graph nodes of a server, without versions, which are indexes in the log of its own region.
+ */
 export function shownNodes(node: RaftNode): Promise<readonly ShownNode[]> {
   return paged(node, "/nodes?consistency=ONE", "items", "cursor", ({ id, labels, properties }) => ({
     id,

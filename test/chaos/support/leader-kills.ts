@@ -7,13 +7,13 @@ const SETTLE_MS = 700;
 export interface LeaderLosses {
   /** From the signal to the first acknowledged write of a later term, in milliseconds. */
   readonly gapsMs: number[];
-  /** The longest time without an acknowledgement around each. */
+  /** The longest interval without an acknowledgement in each round. */
   readonly silencesMs: number[];
   readonly violations: string[];
   operations: number;
 }
 
-/** Ends the leader's process, round by round, and starts it again once another one leads. */
+/** In each round, stops the leader and restarts it once another node has been elected. */
 export async function loseLeaders(options: {
   readonly cluster: RaftCluster;
   readonly clients: Clients;
@@ -46,7 +46,7 @@ export async function loseLeaders(options: {
   return losses;
 }
 
-/** The value that `share` of 100 do not exceed. */
+/** The nearest-rank percentile; `share` is from 0 to 100. */
 export function percentile(values: readonly number[], share: number): number {
   const sorted = [...values].sort((a, b) => a - b);
   return sorted[Math.max(0, Math.ceil((share / 100) * sorted.length) - 1)] ?? Number.NaN;

@@ -10,19 +10,19 @@ const HTTP_ADDRESS = "127.0.0.1:7474";
 const NAMES = "nornic-lab-";
 const MAC_OF_NOBODY = "02:00:00:00:00:ff";
 
-/** Where one node lives. */
+/** The network namespace of one node. */
 export interface Place {
   readonly address: string;
-  /** Reaches the node's HTTP port from outside, whatever is cut. */
+  /** A Unix socket that reaches the node's HTTP port during any partition. */
   readonly socketPath: string;
-  /** Goes before a program that is to run there. */
+  /** The command prefix that runs a program in the namespace. */
   readonly wrapper: readonly string[];
 }
 
 /**
- * A network namespace for each node, joined by a bridge in one more. A link is cut by giving the
- * sender a neighbour's address that nobody has: packets leave and arrive nowhere, without an error,
- * and only in that direction. Needs Linux and root.
+ * One network namespace per node, joined by a bridge in another. A link is cut by pointing the
+ * sender's ARP entry at an unused MAC address, which drops packets silently and in one direction
+ * only. Needs Linux and root.
  */
 export class NetworkLab implements AsyncDisposable {
   readonly places: readonly Place[];
@@ -64,7 +64,7 @@ export class NetworkLab implements AsyncDisposable {
     return lab;
   }
 
-  /** From now on nothing that node `from` sends reaches node `to`. */
+  /** Drops all packets from node `from` to node `to`. */
   cutOneWay(from: number, to: number): void {
     this.#neighbour(from, to, MAC_OF_NOBODY);
   }
@@ -74,7 +74,7 @@ export class NetworkLab implements AsyncDisposable {
     this.cutOneWay(b, a);
   }
 
-  /** Nodes of different groups do not hear of each other. */
+  /** Partitions the groups from each other. */
   split(...groups: readonly (readonly number[])[]): void {
     for (const group of groups) {
       for (const other of groups) {
@@ -119,10 +119,10 @@ async function startRelay({ socketPath, wrapper }: Place): Promise<ChildProcess>
   const [program, ...args] = [...wrapper, process.execPath, RELAY, socketPath, HTTP_ADDRESS];
   const child = spawn(program as string, args, { stdio: ["pipe", "pipe", "inherit"] });
   for await (const _ of createInterface({ input: child.stdout })) return child;
-  throw new Error("the relay ended before it listened");
+  throw new Error("the relay exited before it was listening");
 }
 
-/** Labs of processes that are gone; their relays ended with them. */
+/** Deletes the namespaces left behind by dead test processes. Their relays exited with them. */
 function sweep(): void {
   for (const line of ip("netns", "list").split("\n")) {
     const [name = ""] = line.split(" ");

@@ -9,13 +9,15 @@ import { salvagedOn } from "./salvaged.js";
 const SETTLE_MS = 300;
 
 export interface PrimaryLosses {
-  /** From the kill to the standby's word that it is primary, in milliseconds. */
+  /** From the kill until the standby reports that it is primary, in milliseconds. */
   readonly promotionsMs: number[];
   /** From the kill to the first acknowledged write of a later epoch. */
   readonly gapsMs: number[];
-  /** From the start of the old primary's new process to its place in the set of those in sync. */
+  /** From the restart of the old primary until it is in sync again. */
   readonly rejoinsMs: number[];
-  /** Age, at the kill, of the oldest acknowledged write that was lost; 0 where none was. */
+  /**
+   * The age of the oldest lost acknowledged write at the time of the kill, or 0 if none was lost.
+   */
   readonly rposMs: number[];
   lost: number;
   operations: number;
@@ -23,15 +25,15 @@ export interface PrimaryLosses {
 }
 
 /**
- * Kills the primary at the moment of an acknowledgement, round by round; once the standby took its
- * place the old one is started again and has to come back by itself.
+ * In each round, kills the primary right after an acknowledgement and restarts it once the standby
+ * is promoted. The old primary must rejoin without intervention.
  */
 export async function losePrimaries(options: {
   readonly pair: HaPair;
   readonly clients: Clients;
   readonly rounds: number;
   readonly syncMode: SyncMode;
-  /** For so long before each kill the standby takes nothing in, and writes are so much larger. */
+  /** Suspends the standby for `ms` before each kill, while writes are padded by `padBytes`. */
   readonly frozen?: { readonly ms: number; readonly padBytes: number };
 }): Promise<PrimaryLosses> {
   const { pair, clients, rounds } = options;
@@ -73,10 +75,11 @@ export async function losePrimaries(options: {
     losses.lost += lost.length;
     clients.forget(lost.map(({ requestId }) => requestId));
     for (const id of notSetAside(old, lost)) {
-      losses.problems.push(`${round}: ${id} was acknowledged, is lost and was not set aside`);
+      losses.problems.push(`${round}: ${id} was acknowledged, is lost and is in no salvage file`);
     }
     acknowledgements.settle(epoch);
-    // Whoever follows an asynchronous primary may read older values after it is gone.
+    // After an asynchronous failover reads may be stale, so only the history up to the kill is
+    // checked.
     const report = options.syncMode === "async" ? check() : await clients.nextEpoch();
     losses.operations += report.operations;
     if (report.verdict !== "linearizable") losses.problems.push(`${round}: ${report.text}`);
@@ -85,7 +88,7 @@ export async function losePrimaries(options: {
   return losses;
 }
 
-/** @returns when, and the check of the history up to then */
+/** @returns the time of the kill, and a function that checks the history up to it */
 export function killAtAck(clients: Clients, ...nodes: readonly RaftNode[]) {
   return new Promise<{ startMs: number; check: ReturnType<Clients["cutEpoch"]> }>(
     (resolve, reject) => {
@@ -100,21 +103,21 @@ export function killAtAck(clients: Clients, ...nodes: readonly RaftNode[]) {
   );
 }
 
-/** Index of the first entry of that epoch, as its primary said in its log. */
+/** The index of the first entry of an epoch, parsed from its primary's server log. */
 export function firstEntryOf(primary: RaftNode, epoch: number): number {
   const line = new RegExp(`^.*"event":"primary_ready".*"term":${epoch}\\b.*$`, "m");
   const said = /"reason":"from entry (\d+) on/.exec(line.exec(primary.log())?.[0] ?? "");
-  if (said === null) throw new Error(`${primary.id} did not say that epoch ${epoch} began`);
+  if (said === null) throw new Error(`${primary.id} did not log the start of epoch ${epoch}`);
   return Number(said[1]);
 }
 
-/** Request ids of these writes that are in no salvage file of that node. */
+/** The request ids of those writes that are in none of the node's salvage files. */
 export function notSetAside(
   node: RaftNode,
   writes: readonly AcknowledgedWrite[],
 ): readonly string[] {
   if (writes.length === 0) return [];
-  // From the files: the route shows only the first thousand of each.
+  // Reads the files directly, because the HTTP route returns only the first 1,000 entries of each.
   const kept = salvagedOn([node]);
   return writes.map(({ requestId }) => requestId).filter((id) => !kept.has(id));
 }
@@ -141,7 +144,7 @@ export function lossesText(losses: PrimaryLosses): string {
 
 const PROMOTE_MS_MAX = 30_000;
 
-/** Asks until the node is primary: a lease of one that is gone has to run out first. */
+/** Retries the promotion until the failed primary's lease has expired. */
 export async function promoted(node: RaftNode, flags: Readonly<Record<string, boolean>>) {
   const untilMs = performance.now() + PROMOTE_MS_MAX;
   for (;;) {

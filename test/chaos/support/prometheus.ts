@@ -10,12 +10,12 @@ import { ROOT } from "../../harness/nornicd.js";
 
 const RULES = path.join(ROOT, "examples/monitoring/nornicdb.rules.yml");
 const LOOK_MS = 500;
-/** A node whose store does not answer needs 2 s to say so. */
+/** The scrape interval and timeout. A scrape takes 2 s when the node's storage hangs. */
 const INTERVAL = "3s";
 const LOOKS_MAX = 1_200;
-/** On a machine that others keep busy these may fire at any time, and truly. */
+/** Alerts that may legitimately fire at any time on a loaded host. */
 const OF_MACHINE = /^Nornic(SlowDisk|SlowWrites|BusyThread|UnknownOutcomes)\b/;
-/** Programs that want to run, for each processor, from which on a machine counts as such a one. */
+/** The load average per core above which the host counts as loaded. */
 const BUSY_LOAD = 1.5;
 
 interface Alert {
@@ -30,7 +30,9 @@ interface Rule {
   readonly lastError?: string;
 }
 
-/** A real Prometheus with the alerts that are shipped; it knows node `n1` of cluster `a` as `a-n1`. */
+/**
+ * A Prometheus server with the shipped alert rules. Node `n1` of cluster `a` is instance `a-n1`.
+ */
 export class Prometheus {
   readonly #url: string;
   readonly #targets: string;
@@ -76,13 +78,13 @@ export class Prometheus {
     );
     const prometheus = new Prometheus(`http://${address}`, targets, child);
     while ((await ask(`http://${address}/-/ready`).catch(() => undefined))?.status !== 200) {
-      if (child.exitCode !== null) throw new Error(`Prometheus ended with ${child.exitCode}`);
+      if (child.exitCode !== null) throw new Error(`Prometheus exited with ${child.exitCode}`);
       await sleep(LOOK_MS);
     }
     return prometheus;
   }
 
-  /** @param nodes - the URL of each by its name */
+  /** @param nodes - URLs by node id */
   watch(cluster: string, nodes: Readonly<Record<string, string>>): void {
     for (const [id, url] of Object.entries(nodes))
       this.#watched.set(`${cluster}-${id}`, new URL(url).host);
@@ -94,7 +96,7 @@ export class Prometheus {
     renameSync(`${this.#targets}.new`, this.#targets);
   }
 
-  /** Waits until it has metrics of a node: it cannot tell how a counter grew before. */
+  /** Waits for the first scrape of a node. Prometheus cannot see counter increases before it. */
   async knows(instance: string): Promise<void> {
     const query = encodeURIComponent(`nornicdb_node_info{instance="${instance}"}`);
     const found = async () =>
@@ -103,9 +105,10 @@ export class Prometheus {
   }
 
   /**
-   * Waits until each of these fires for a cluster: its name and its summary, `*` for any text.
-   * @param also - may fire meanwhile; so may what was waited for before
-   * @throws Error when another one fires, or when they do not
+   * Waits until the given alerts fire for a cluster. Each is `name: summary`, with `*` as a
+   * wildcard.
+   * @param also - alerts that may fire too, in addition to those of earlier calls
+   * @throws Error if any other alert fires, or on timeout
    */
   async says(
     cluster: string,
@@ -120,15 +123,17 @@ export class Prometheus {
       for (const line of await this.#firing(cluster)) {
         seen.add(line);
         if (OF_MACHINE.test(line) || known.some((pattern) => pattern.test(line))) continue;
-        throw new Error(`nobody made a cause for this: ${line}`);
+        throw new Error(`unexpected alert: ${line}`);
       }
       if (patterns.every((pattern) => [...seen].some((line) => pattern.test(line)))) return;
       await sleep(LOOK_MS);
     }
-    throw new Error(`not all fired of\n${wanted.join("\n")}\nbut\n${[...seen].join("\n")}`);
+    throw new Error(
+      `expected these alerts:\n${wanted.join("\n")}\nbut saw:\n${[...seen].join("\n")}`,
+    );
   }
 
-  /** What fires now about a cluster. */
+  /** The alerts that are firing for a cluster. */
   async #firing(cluster: string): Promise<readonly string[]> {
     const { alerts } = (await this.#get("alerts")) as { readonly alerts: readonly Alert[] };
     const isOfCluster = ({ labels: { cluster_id: id, instance = "" } }: Alert) =>
@@ -138,7 +143,7 @@ export class Prometheus {
       .map(({ labels, annotations }) => `${labels.alertname}: ${annotations.summary}`);
   }
 
-  /** All alerts that have fired at any time, but for those that the last minutes' load explains. */
+  /** All alerts that have ever fired, except those explained by recent load on the host. */
   async fired(): Promise<readonly string[]> {
     const query = 'max_over_time(ALERTS{alertstate="firing"}[1d])';
     const { result } = (await this.#get(`query?query=${encodeURIComponent(query)}`)) as {

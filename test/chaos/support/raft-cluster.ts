@@ -17,7 +17,7 @@ import {
 import { NORNICD } from "../../harness/nornicd.js";
 import type { NetworkLab } from "./network-lab.js";
 
-/** The `replication` part of `/health`, as far as it is looked at here. */
+/** The fields that tests use from the `replication` object of `/health`. */
 export interface NodeHealth {
   readonly node_id: string;
   readonly role: string;
@@ -27,7 +27,7 @@ export interface NodeHealth {
   readonly commit_index: number;
   readonly applied_index: number;
   readonly peers: readonly { readonly id: string; readonly role: string | null }[];
-  /** Of a pair only. */
+  /** Only in `ha_standby` mode. */
   readonly stage?: string;
   readonly in_sync?: boolean;
   readonly split_brain_possible?: boolean;
@@ -56,10 +56,10 @@ const NO_BOOTSTRAP = { NORNICDB_CLUSTER_RAFT_PEERS: "", NORNICDB_CLUSTER_RAFT_BO
 const POLL_MS = 20;
 const LEADER_MS_MAX = 30_000;
 
-/** What a node's log says when its leadership begins, in raft and in a pair. */
+/** The log messages that mark the start of a leadership, in `raft` and `ha_standby` mode. */
 const LEADS = ["Transitioning to LEADER state", "Promoting to PRIMARY role"];
 
-/** Term and node of every leadership that a log tells of. */
+/** A term and the node that led it. */
 export type Leadership = readonly [term: number, node: string];
 
 interface NodeEndpoint {
@@ -138,7 +138,7 @@ export class RaftNode {
     this.#launcher.wipe(this.id);
   }
 
-  /** Undefined while it does not answer. */
+  /** Undefined if the node is stopped or does not respond. */
   async health(timeoutMs = 500): Promise<NodeHealth | undefined> {
     if (this.server === undefined) return undefined;
     try {
@@ -149,7 +149,7 @@ export class RaftNode {
     }
   }
 
-  /** The JSON of an answer, whatever its status. */
+  /** Returns the JSON body, regardless of the status. */
   async get(requestPath: string, timeoutMs = 5_000): Promise<unknown> {
     const answer = await this.pool.request({
       method: "GET",
@@ -175,7 +175,7 @@ export class RaftNode {
     return this.#launcher.log(this.id);
   }
 
-  /** Terms that this node led, by its own log over all its lives. */
+  /** The terms that this node led, according to its server log across restarts. */
   leaderships(): Leadership[] {
     const found: Leadership[] = [];
     for (const line of this.log().split("\n")) {
@@ -287,7 +287,7 @@ export class RaftCluster implements AsyncDisposable {
 
   node(id: string): RaftNode {
     const found = this.nodes.find((node) => node.id === id);
-    if (found === undefined) throw new Error(`there is no ${id}`);
+    if (found === undefined) throw new Error(`unknown node ${id}`);
     return found;
   }
 
@@ -299,7 +299,7 @@ export class RaftCluster implements AsyncDisposable {
     return this.running().filter((node) => node !== leader);
   }
 
-  /** The node that takes writes, once there is one among `nodes`. */
+  /** Waits for a leader among `nodes`. If several claim to lead, the highest term wins. */
   async leader(nodes?: readonly RaftNode[], timeoutMs = LEADER_MS_MAX): Promise<RaftNode> {
     const untilMs = performance.now() + timeoutMs;
     let seen: readonly (NodeHealth | undefined)[] = [];
@@ -319,7 +319,7 @@ export class RaftCluster implements AsyncDisposable {
     return Math.max(0, ...all.map((health) => health?.term ?? 0));
   }
 
-  /** Waits until these nodes have applied what the first leader found among them has committed. */
+  /** Waits until the nodes report the same applied index, and returns it. */
   async converged(nodes = this.running(), timeoutMs = 60_000): Promise<number> {
     const untilMs = performance.now() + timeoutMs;
     let seen: readonly (NodeHealth | undefined)[] = [];
@@ -330,7 +330,9 @@ export class RaftCluster implements AsyncDisposable {
       if (applied.size === 1 && index !== undefined && index > 0) return index;
       await sleep(POLL_MS);
     }
-    throw new Error(`not equal within ${timeoutMs} ms: ${JSON.stringify(seen)}`);
+    throw new Error(
+      `the applied indexes still differ after ${timeoutMs} ms: ${JSON.stringify(seen)}`,
+    );
   }
 
   /** Waits until these nodes have applied everything up to `index`. */
@@ -343,10 +345,12 @@ export class RaftCluster implements AsyncDisposable {
       if (seen.every((applied) => applied >= index)) return;
       await sleep(POLL_MS);
     }
-    throw new Error(`not at ${index} within ${timeoutMs} ms: ${seen.join(", ")}`);
+    throw new Error(`index ${index} not applied within ${timeoutMs} ms: ${seen.join(", ")}`);
   }
 
-  /** Every leadership of every life of every node; two nodes in one term are a violation. */
+  /**
+   * Counts the terms that had a leader, and lists those with two, which violate election safety.
+   */
   leaderships(): { readonly terms: number; readonly doubled: readonly string[] } {
     const byTerm = new Map<number, Set<string>>();
     for (const [term, id] of this.nodes.flatMap((node) => node.leaderships())) {

@@ -3,25 +3,26 @@ import { sendWrite } from "./http-calls.js";
 import type { LabRegion } from "./lab-regions.js";
 
 const RETRY_MS = 10;
-/** Each writer has a key that the other region's writer of the same number has, too. */
+/** One write in this many goes to a key that the other region also writes. */
 const SHARED_EACH = 10;
 
 export interface RegionWritersOptions {
   readonly writers: number;
   readonly writesPerSecond: number;
-  /** Only while neither region hears of the other: what was known is overwritten, and no conflict. */
+  /**
+   * Also writes shared keys. Use it only during a partition: otherwise the writes do not conflict.
+   */
   readonly shares: boolean;
 }
 
 /**
- * Writers of one region, each of new things. Where they share, one write in ten goes to a key that
- * a writer of the other region writes to as well. A write of unknown outcome is repeated
- * under its own request id until it is certain. Together they write so many a second; what did
- * not get through in its time follows as fast as it can.
+ * An open-loop workload on one region that creates new entities at a fixed total rate, catching up
+ * after a stall. With `shares`, one write in ten goes to a key that the other region also writes. A
+ * write with an unknown outcome is retried with its request id until it is acknowledged.
  */
 export class RegionWriters {
   readonly added: string[] = [];
-  /** The last value that was acknowledged, by shared key. */
+  /** The last acknowledged value of each shared key. */
   readonly shared = new Map<string, string>();
   acks = 0;
   retries = 0;
@@ -29,7 +30,7 @@ export class RegionWriters {
   readonly #options: RegionWritersOptions;
   readonly #writing: readonly Promise<void>[];
   readonly #startMs = performance.now();
-  /** Between two writes of one writer, in milliseconds. */
+  /** The interval between two writes of one writer. */
   readonly #everyMs: number;
   #goesOn = true;
 
@@ -53,7 +54,7 @@ export class RegionWriters {
       await sleep(Math.max(0, this.#startMs + n * this.#everyMs - performance.now()));
       const value = `${name}-${at}-${n}`;
       const isShared = shares && n % SHARED_EACH === 0;
-      // A writer goes round a hundred keys, so that conflicts are many and each is of two sides.
+      // Each writer cycles through 100 keys, which produces many conflicts with two sides each.
       const id = isShared ? `shared-${at}-${(n / SHARED_EACH) % 100}` : value;
       await this.#write(at, id, value);
       if (isShared) this.shared.set(id, value);

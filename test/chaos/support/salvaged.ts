@@ -3,7 +3,7 @@ import { SalvageFiles } from "../../../pkg/replication/ha-standby/salvage/salvag
 import { nodeFileSystem, systemClock, systemTimers } from "../../../pkg/runtime/node/index.js";
 import type { RaftNode } from "./raft-cluster.js";
 
-/** Request ids of all writes that these nodes have set aside. */
+/** The request ids of all writes in the salvage files of these nodes. */
 export function salvagedOn(nodes: readonly RaftNode[]): ReadonlySet<string> {
   const ids = new Set<string>();
   const ports = { fileSystem: nodeFileSystem(), clock: systemClock, timers: systemTimers };

@@ -79,7 +79,7 @@ export class SoakClients {
       if (answer?.status === 200) return answer;
       const isRetryable = answer === undefined || [423, 429, 503, 504].includes(answer.status);
       if (!isRetryable || performance.now() > endMs) {
-        throw new Error(`${node.id} answered ${route} with ${JSON.stringify(answer)}`);
+        throw new Error(`${node.id}: ${route} returned ${JSON.stringify(answer)}`);
       }
     }
   }

@@ -1,4 +1,4 @@
-// Joins a socket in the file system to an address of this network namespace; ends with its parent.
+// Relays a Unix socket to a TCP address in this network namespace. Exits with its parent.
 // usage: socket-relay.mjs SOCKET HOST:PORT
 import { connect, createServer } from "node:net";
 
