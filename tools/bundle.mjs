@@ -1,5 +1,5 @@
-// Bundles what runs: a program or thread that loads one file starts in a tenth of the time that
-// it takes to find and compile five hundred.
+// Bundles the programs and worker threads. Loading one file takes a tenth of the time of resolving
+// and compiling 500 modules.
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import path from "node:path";
@@ -9,8 +9,8 @@ import { licensesOf } from "./licenses.mjs";
 import { loadOnDemand } from "./load-on-demand.mjs";
 
 /**
- * What is built, by the name of its file in `dist/lib`. Programs and threads are bundles of their own,
- * each with no more than it needs; entries of one bundle share their classes.
+ * Entry points by their file name in `dist/lib`. Each program and thread is a separate bundle with
+ * only the code that it needs. The entry points of one bundle share their classes.
  */
 const BUNDLES = [
   {
@@ -27,8 +27,8 @@ const BUNDLES = [
 ];
 
 /**
- * Every `pkg/…/*-worker.ts` is a thread. All files are in one folder, so that
- * `new URL("./…-worker.js", import.meta.url)` finds it from wherever its caller was put.
+ * Every `*-worker.ts` file in `pkg` is a thread's entry point. All output goes to one directory, so
+ * `new URL("./…-worker.js", import.meta.url)` resolves from any chunk.
  */
 const threadsOf = (root) =>
   readdirSync(path.join(root, "pkg"), { recursive: true })
@@ -47,7 +47,7 @@ const OWN_BUNDLES = [
   { "own-transport-peer": "test/harness/transport-peer-process.ts" },
 ];
 
-/** Programs are called by these paths, by people and by their services. */
+/** The stable paths under `dist` that users and service units run. */
 const PROGRAMS = {
   "cmd/nornicd/main.js": "nornicd",
   "cmd/nornicctl/main.js": "nornicctl",
@@ -71,11 +71,14 @@ const EXTERNAL = [
   "light-my-request",
 ];
 
-/** Packages in CommonJS ask for the system's modules by `require`. An application's CommonJS bundle has no `import.meta`. */
+/**
+ * Bundled CommonJS packages need `require` for Node's modules. An application's CommonJS bundle has
+ * no `import.meta`.
+ */
 const BANNER =
   'import { createRequire as requireFrom } from "node:module"; const require = requireFrom(import.meta.url ?? __filename);';
 
-/** @param root - of the checkout; everything is written anew below its `dist` */
+/** @param root - the checkout; the bundles in its `dist` are replaced */
 export async function bundle(root) {
   const dist = path.join(root, "dist");
   for (const folder of ["lib", "pkg", "cmd", "examples", "test"]) {
@@ -113,8 +116,8 @@ export async function bundle(root) {
 }
 
 /**
- * Jest takes no other modules on most versions of Node. The server itself stays what it is: it is
- * loaded, or started as a process, by its place beside this file.
+ * On most versions of Node, Jest loads only CommonJS. The server stays an ES module: this bundle
+ * imports or spawns it by its relative path.
  */
 function buildCommonJs(dist, root) {
   return build({

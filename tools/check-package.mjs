@@ -18,14 +18,14 @@ const packed = spawnSync(...npmCommand(["pack", "--dry-run", "--json", "--ignore
 });
 const files = JSON.parse(packed.stdout)[0].files.map((file) => file.path);
 const expected =
-  /^(dist\/((cmd|lib)\/.*\.c?js|lib\/LICENSES\.txt|types\/.*\.d\.c?ts)|docs\/.*\.m?md|examples\/[\w-]+\/[\w.-]+|package\.json|README\.md|LICENSE|CHANGELOG\.md)$/;
+  /^(dist\/((cmd|lib)\/.*\.c?js|lib\/LICENSES\.txt|types\/.*\.d\.c?ts)|docs\/.*\.md|examples\/README\.md|examples\/[\w-]+\/[\w.-]+|package\.json|README\.md|LICENSE|CHANGELOG\.md)$/;
 for (const file of files) {
   if (!expected.test(file) || /\.test\./.test(file)) problems.push(`stray file: ${file}`);
 }
 
 problems.push(...brokenLinks(files, (file) => readFileSync(path.join(root, file), "utf8")));
 
-/** Of an entry of `exports`, whatever its conditions. */
+/** The files of one `exports` entry, under all its conditions. */
 const filesOf = (entry) =>
   Object.values(entry).flatMap((one) => (typeof one === "string" ? [one] : filesOf(one)));
 const entries = Object.values(manifest.exports).flatMap((entry) =>

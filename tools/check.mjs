@@ -1,4 +1,5 @@
-// Everything that must hold on main, whatever fails on the way. Ends with the line `N passed, N failed, N skipped`.
+// Runs every check that main must pass, and continues after a failure. Ends with the line `N
+// passed, N failed, N skipped`.
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, mkdtempSync, openSync, readFileSync, rmSync } from "node:fs";
@@ -15,8 +16,8 @@ const STEPS = [
 ];
 
 /**
- * Beside the steps: simulations have clocks of their own and take whatever processor time is left.
- * The runs of the quick lane are among these.
+ * Simulations use virtual time, so they run in the background at low priority. Their seeds include
+ * those of the quick lane.
  */
 const SIMULATIONS = {
   name: "simulations",
@@ -27,7 +28,7 @@ const SIMULATIONS = {
 
 const REPORTERS = ["default", "json", "./tools/summary-reporter.mjs"];
 
-/** @param root - of the checkout @returns the exit code */
+/** @param root - the checkout @returns the exit code */
 export async function check(root) {
   const results = mkdtempSync(path.join(os.tmpdir(), "nornic-check-"));
   const simulations = runStep(SIMULATIONS, { root, results });
@@ -42,7 +43,9 @@ export async function check(root) {
   return sum("failed") === 0 ? 0 : 1;
 }
 
-/** What the steps print is seen at once, what runs beside them is seen when it has ended. */
+/**
+ * A foreground step streams its output. The output of a background step is printed when it ends.
+ */
 async function runStep({ name, command, flags, isBeside }, { root, results }) {
   const startMs = performance.now();
   const file = path.join(results, name.replaceAll(" ", "-"));
@@ -69,7 +72,7 @@ async function runStep({ name, command, flags, isBeside }, { root, results }) {
 export function countTests(report, status) {
   return {
     passed: report?.numPassedTests ?? 0,
-    // A step may fail without a failed test: a file that cannot be loaded, a type that is wrong.
+    // A step can fail without a failed test, for example on a load error or a type error.
     failed: Math.max(report?.numFailedTests ?? 0, status === 0 ? 0 : 1),
     skipped: (report?.numPendingTests ?? 0) + (report?.numTodoTests ?? 0),
   };

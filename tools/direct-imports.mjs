@@ -1,5 +1,5 @@
-// A room's index lists the files that have its names. A bundle that is split into parts would load
-// all of them for one name, so that whoever imports from an index gets the file itself here.
+// Rewrites imports from a package's index.ts to the files that define the names. With code
+// splitting, importing one name from an index would otherwise load the whole package.
 import { readFileSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import path from "node:path";
@@ -9,7 +9,7 @@ const EXPORT = /^export \{([^}]*)\} from "([^"]*)";$/gm;
 
 const sourceOf = (from, target) => path.resolve(path.dirname(from), target.replace(/\.js$/, ".ts"));
 
-/** `a as b` is known as b outside and as a inside. */
+/** Parses a specifier list. In `a as b`, `a` is the inside name and `b` the outside name. */
 const namesIn = (list) =>
   list
     .split(",")
@@ -18,7 +18,7 @@ const namesIn = (list) =>
     .map((one) => one.split(" as "))
     .map(([inside, outside = inside]) => ({ inside, outside }));
 
-/** @returns for each name of an index: the file that has it, and what it is called there */
+/** @returns for each export of an index, the file that it comes from and its name there */
 function readIndex(file) {
   const text = readFileSync(file, "utf8");
   const places = new Map();
@@ -30,7 +30,7 @@ function readIndex(file) {
   return places;
 }
 
-/** For esbuild: an index is passed over wherever it only passes a name on. */
+/** An esbuild plugin that bypasses the re-exports of index files. */
 export const directImports = {
   name: "direct-imports",
   setup({ onLoad }) {
@@ -48,7 +48,7 @@ export const directImports = {
           const { file, name } = placeOf(sourceOf(importer, target), inside);
           return `import { ${name} as ${outside} } from ${JSON.stringify(file)};`;
         });
-        // As many lines as before, so that stack traces name the right ones.
+        // Preserves the line count, so that stack traces stay correct.
         return direct.join(" ") + "\n".repeat(whole.split("\n").length - 1);
       });
       return { contents, loader: "ts" };

@@ -1,4 +1,4 @@
-// One door for every script: makes the checkout ready (install, build), then runs the command.
+// The entry point of every npm script: installs and builds if needed, then runs the command.
 // usage: node tools/run.mjs COMMAND [arguments]
 import { spawnSync } from "node:child_process";
 import {
@@ -17,7 +17,7 @@ import { npmCommand, toolScript } from "./programs.mjs";
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), "..");
 const at = (...parts) => path.join(root, ...parts);
 
-/** Runs a program with its output on standard error, which leaves standard output to the command. */
+/** Runs a program with its output redirected to standard error, to keep standard output clean. */
 function runQuietly(program, args) {
   const result = spawnSync(program, args, { cwd: root, stdio: ["ignore", 2, 2] });
   if (result.status !== 0) {
@@ -46,7 +46,9 @@ function newestMs(directory) {
   return newest;
 }
 
-/** A checkout or rebase renews the lock file's time, often without changing a version. */
+/**
+ * Also compares versions, because a checkout or rebase touches the lock file without changing them.
+ */
 function isInstalled() {
   const files = [at("package-lock.json"), at("node_modules/.package-lock.json")];
   if (!existsSync(files[1])) return false;
@@ -65,7 +67,7 @@ function install() {
 
 const BUILT = ["pkg", "cmd", "examples", "test/contract", "test/harness"];
 
-/** Whatever is older than its sources is built anew. Types are checked by `lint`, not here. */
+/** Rebuilds the bundles if a source is newer. Types are checked by `lint`, not here. */
 async function build() {
   const sources = [
     ...BUILT.map((folder) => newestMs(at(folder))),
@@ -79,17 +81,17 @@ async function build() {
   writeFileSync(at("dist/.built"), "");
 }
 
-/** The declarations of what is published, which only a package needs. */
+/** Emits the type declarations of the published entry points. Only packaging needs them. */
 function buildTypes() {
   runQuietly(process.execPath, [toolScript(root, "tsc"), "-p", "tsconfig.build.json"]);
-  // Who uses the package has better-sqlite3, but not the package of its types: they go with ours.
+  // Users have better-sqlite3 but not its type package, so its declarations are shipped too.
   const folder = at("dist/types/pkg/storage/sqlite");
   const user = path.join(folder, "connection.d.ts");
   const text = readFileSync(user, "utf8");
   writeFileSync(user, text.replace('"better-sqlite3"', '"./better-sqlite3.cjs"'));
   const types = at("node_modules/@types/better-sqlite3/index.d.ts");
   copyFileSync(types, path.join(folder, "better-sqlite3.d.cts"));
-  // The same for programs in CommonJS, which get an entry of their own.
+  // The CommonJS entry point needs its own copy of the declarations.
   const testing = ["index", "start-test-server", "test-server", "simulate", "simulation"];
   for (const name of [...testing, "../../pkg/state-machine/definition"]) {
     const declared = at("dist/types/cmd/testing", name);
@@ -98,7 +100,7 @@ function buildTypes() {
   }
 }
 
-/** Runs a built program in this very process, so that signals and exit codes are its own. */
+/** Runs a built program in this process, so that it receives the signals and sets the exit code. */
 async function runBuilt(file, args) {
   process.argv = [process.execPath, at("dist", file), ...args];
   await import(pathToFileURL(at("dist", file)).href);
@@ -108,7 +110,7 @@ const runTool = (name, args, environment) =>
   run(process.execPath, [toolScript(root, name), ...args], environment);
 const vitest = (...args) => runTool("vitest", ["run", ...args]);
 const testLane = (lane, args) => runTool("vitest", ["run", ...args], { LANE: lane });
-/** `npm test -- FILE` is to find the file in whatever lane it is. */
+/** `npm test -- FILE` searches all lanes for the file. */
 const isAboutFiles = (args) => args.some((arg) => !arg.startsWith("-"));
 
 /** Tools that use the launcher are imported on demand, because it exists only after the build. */
@@ -116,7 +118,7 @@ const COMMANDS = {
   build: async () => {},
   pack: async () => buildTypes(),
   prepare: async () => {
-    // npm sets this in the copy of a repository that it is asked to install: it is packed next.
+    // npm sets this when it installs from a git URL, in the clone that it is about to pack.
     if (process.env._PACOTE_NO_PREPARE_ !== undefined) buildTypes();
   },
   start: (args) => runBuilt("cmd/nornicd/main.js", args),
@@ -144,8 +146,6 @@ const COMMANDS = {
     const { tryPackage } = await import("./try-package.mjs");
     process.exit(await tryPackage(root, args));
   },
-  docs: async () =>
-    run(process.execPath, [at("tools/render-diagrams.mjs"), at("dist/docs/diagrams")]),
   bench: (args) => runBench(args),
   simulate: async (args) => runSimulation(args),
   scenario: async (args) => runScenarios(args),
@@ -183,7 +183,7 @@ if (command === undefined) {
   process.exit(64);
 }
 if (name === "prepare") {
-  // Part of an installation: of a server's own packages there is nothing to build with.
+  // `prepare` also runs in an installation without dev dependencies, where nothing can be built.
   if (!existsSync(at("node_modules/esbuild"))) process.exit(0);
 } else {
   install();

@@ -1,4 +1,4 @@
-// Installs the package as its users do, in an empty folder and under a given Node, and uses it there.
+// Installs the package in an empty directory under a given version of Node, and uses it there.
 // usage: try-package [--node VERSION[,VERSION…]] [--from file|git[,…]]
 import { spawn, spawnSync } from "node:child_process";
 import {
@@ -20,7 +20,7 @@ import { MODES, tryFrontEnd } from "./try-front-end.mjs";
 
 const WAYS = ["file", "git"];
 const RUNNING = process.versions.node.split(".")[0];
-/** What nobody should read while installing. */
+/** Warnings and errors that an installation must not print. */
 const COMPLAINTS = /EBADENGINE|ERESOLVE|npm (error|ERR!)/;
 
 /** The README's example, as a module, in CommonJS, and in TypeScript under `strict`. */
@@ -85,7 +85,7 @@ const TYPESCRIPT = {
   }),
 };
 
-/** @param root - of the checkout @returns the exit code */
+/** @param root - the checkout @returns the exit code */
 export async function tryPackage(root, args) {
   const options = readOptions(args);
   if (options === undefined) return 64;
@@ -122,14 +122,14 @@ function readOptions(args) {
     const [versions, ways] = [values.node.split(","), values.from.split(",")];
     const strange = ways.find((way) => !WAYS.includes(way));
     if (strange === undefined) return { versions, ways };
-    throw new Error(`--from: ${WAYS.join(" or ")} is needed, not ${strange}`);
+    throw new Error(`--from: expected ${WAYS.join(" or ")}; got ${strange}`);
   } catch (error) {
     process.stderr.write(`${error.message}\n`);
     return undefined;
   }
 }
 
-/** @returns what it wrote; its whole output is the error when it fails */
+/** @returns the program's output @throws Error with that output if it fails */
 function run(program, args, options) {
   const { status, stdout, stderr, error } = spawnSync(program, args, {
     encoding: "utf8",
@@ -137,7 +137,7 @@ function run(program, args, options) {
   });
   if (status === 0) return { stdout, stderr };
   const said = error?.message ?? `${stdout}${stderr}`;
-  throw new Error(`${program} ${args.join(" ")} ended with ${status}:\n${said}`);
+  throw new Error(`${program} ${args.join(" ")} exited with ${status}:\n${said}`);
 }
 
 function packedFile(root, folder) {
@@ -146,7 +146,9 @@ function packedFile(root, folder) {
   return path.join(folder, JSON.parse(stdout)[0].filename);
 }
 
-/** The folder of that Node: with its program, and the headers that native modules are compiled against. */
+/**
+ * The installation directory of a Node version, with its binary and the headers for native modules.
+ */
 function nodeOf(version, scratch) {
   const own = path.resolve(process.execPath, "../..");
   if (version === RUNNING && existsSync(path.join(own, "include/node/node.h"))) return own;
@@ -161,11 +163,11 @@ function nodeOf(version, scratch) {
 }
 
 /**
- * What better-sqlite3 compiles where it finds no binary to fetch takes minutes. It is kept for the next
- * time, and found by the file in which its installer looks for settings.
+ * Caches builds of better-sqlite3, which takes minutes to compile when no prebuilt binary can be
+ * downloaded. Its installer finds the cache through `.prebuild-installrc`.
  */
 class CompiledModules {
-  /** For the settings of npm and of the installer. */
+  /** The variables that point npm and the installer to their configuration. */
   env;
   #folder;
 
@@ -183,7 +185,7 @@ class CompiledModules {
     this.keep(root, process.versions.modules);
   }
 
-  /** @param abi - of the Node that it was compiled for */
+  /** @param abi - the Node ABI version that the module was compiled for */
   keep(folder, abi) {
     const from = path.join(folder, "node_modules/better-sqlite3");
     const { version } = JSON.parse(readFileSync(path.join(from, "package.json"), "utf8"));
@@ -206,7 +208,7 @@ async function useIn(folder, { root, node, source, compiled }) {
   writeFileSync(path.join(folder, "package.json"), '{ "name": "app", "private": true }\n');
   const installed = run("npm", ["install", "--no-audit", "--no-fund", source], inFolder);
   const said = installed.stdout + installed.stderr;
-  if (COMPLAINTS.test(said)) throw new Error(`npm install complains:\n${said}`);
+  if (COMPLAINTS.test(said)) throw new Error(`npm install reported a problem:\n${said}`);
   compiled.keep(folder, run("node", ["-p", "process.versions.modules"], inFolder).stdout.trim());
 
   for (const [file, text] of Object.entries({ ...PROGRAMS, ...TYPESCRIPT })) {
@@ -228,7 +230,9 @@ async function useIn(folder, { root, node, source, compiled }) {
   for (const mode of MODES) await tryFrontEnd(mode, { program, nornicd, folder, env });
 }
 
-/** `npx nornicd` answers, and stops at Ctrl-C, which a terminal sends to all of its processes. */
+/**
+ * Checks that `npx nornicd` responds, and exits on a SIGINT to its process group, as from Ctrl-C.
+ */
 async function serveIn(folder, env) {
   const settings = { NORNICDB_HTTP_ADDR: "127.0.0.1:0", NORNICDB_BOLT_ADDR: "127.0.0.1:0" };
   const child = spawn("npx", ["--no-install", "nornicd", "--data-dir", "./served"], {
@@ -249,5 +253,5 @@ async function serveIn(folder, env) {
   child.stdout.resume();
   process.kill(-child.pid, "SIGINT");
   const how = await ended;
-  if (how !== 0 && how !== "SIGINT") throw new Error(`npx nornicd ended with ${how}`);
+  if (how !== 0 && how !== "SIGINT") throw new Error(`npx nornicd exited with ${how}`);
 }

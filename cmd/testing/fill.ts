@@ -1,4 +1,4 @@
-/** Runs the statements in their order. @throws Error naming the one that failed */
+/** Runs Cypher statements in order. @throws Error with the index of the statement that failed */
 export async function fill(http: string, statements: readonly string[] = []): Promise<void> {
   for (const [at, statement] of statements.entries()) {
     const answer = await fetch(`${http}/query`, {

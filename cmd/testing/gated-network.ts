@@ -3,7 +3,7 @@ import { nodeNetwork } from "../../pkg/runtime/node/index.js";
 
 type Address = Parameters<Network["connect"]>[0];
 
-/** The system's network, which a test can cut off. */
+/** The real network, with a switch that partitions the node from its peers. */
 export class GatedNetwork implements Network {
   readonly #network = nodeNetwork();
   readonly #streams = new Set<Stream>();
@@ -24,7 +24,7 @@ export class GatedNetwork implements Network {
     });
   }
 
-  /** Ends what is connected, and lets nothing new through. */
+  /** Destroys all connections and refuses new ones. */
   cut(): void {
     this.#isCut = true;
     for (const stream of this.#streams) stream.destroy();

@@ -1,13 +1,13 @@
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 
-/** An address that stays while the nodes behind it come and go. */
+/** A TCP proxy that gives clients one stable address while nodes stop and start. */
 export interface Gateway {
   readonly address: string;
   close(): void;
 }
 
-/** @param target - where the next connection leads; undefined while nobody can be reached */
+/** @param target - the destination of the next connection; undefined if no node is reachable */
 export async function openGateway(target: () => URL | undefined): Promise<Gateway> {
   const sockets = new Set<Socket>();
   const server = createServer({ noDelay: true }, (near) => {

@@ -21,7 +21,7 @@ first the address for Neo4j's drivers, then the one for HTTP.
 For production there is nornicd.
 `;
 
-/** After Ctrl-C a start may end, so that everything is put away, but not take its time. */
+/** After Ctrl-C, how long a start in progress may take to finish, so that it can be cleaned up. */
 const START_MS_MAX = 2_000;
 
 interface Wanted {
@@ -32,7 +32,7 @@ interface Wanted {
   readonly httpPort: number | undefined;
 }
 
-/** @throws Error for what cannot be meant */
+/** @throws Error for invalid arguments */
 function read(args: readonly string[]): Wanted | string {
   const { values } = parseArgs({
     args: [...args],
@@ -52,7 +52,7 @@ function read(args: readonly string[]): Wanted | string {
     const text = values[name];
     if (text === undefined || /^\d{1,5}$/.test(text))
       return text === undefined ? text : Number(text);
-    throw new Error(`--${name}: a whole number is needed, not ${text}`);
+    throw new Error(`--${name}: expected an integer; got ${text}`);
   };
   const { data, snapshot } = values;
   const nodes = whole("nodes");
@@ -60,7 +60,7 @@ function read(args: readonly string[]): Wanted | string {
   return { data, snapshot, nodes: nodes === 1 ? undefined : nodes, boltPort, httpPort };
 }
 
-/** The port that everybody knows, or one that is free. */
+/** The given port, else the default port, else any free port. */
 async function portOr(given: number | undefined, usual: number): Promise<number> {
   return given ?? ((await isFree(usual)) ? usual : ((await freePorts(1))[0] ?? 0));
 }
@@ -89,13 +89,13 @@ async function main(): Promise<void> {
     process.stdout.write(wanted);
     return;
   }
-  // Ctrl-C may come twice, from the terminal and from npx: it is one wish.
+  // One Ctrl-C can arrive twice, from the terminal and from npx, so a repeated signal is ignored.
   const stopped = new Promise<void>((resolve) => {
     for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const)
       process.on(signal, () => resolve());
   });
   const starting = start(wanted).catch((error: unknown) => fail(EXIT.failed, error));
-  // Who does not want to wait for the start need not.
+  // A signal during a slow start exits without waiting for the server.
   const server = await Promise.race([starting, stopped.then(() => pause(START_MS_MAX))]);
   if (server === undefined) process.exit(EXIT.failed);
   process.stdout.write(`${server.bolt}\n${server.http}\n`);

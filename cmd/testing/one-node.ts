@@ -47,8 +47,8 @@ async function startChild(request: NodeRequest) {
 }
 
 /**
- * Jest runs tests among classes of their own: what the system throws is no `Error` there, and a
- * server cannot work. It gets a process then.
+ * Detects Jest, which runs tests in a separate realm: errors thrown by Node.js are not instances of
+ * `Error` there. The server depends on that, so it then runs in a child process.
  */
 function isSandbox(): boolean {
   try {

@@ -17,7 +17,7 @@ export interface ServedNode extends Pick<RunningServer, "close"> {
   readonly clusterId: string;
 }
 
-/** Serves the node in this process. */
+/** Starts a node in this process. */
 export async function serveNode(options: NodeOptions, network?: Network): Promise<ServedNode> {
   const { env = {}, snapshot } = options;
   const overrides = { "cluster.threads": "single", ...options.settings };
@@ -33,15 +33,15 @@ export async function serveNode(options: NodeOptions, network?: Network): Promis
   };
 }
 
-/** @returns the name of the cluster that the snapshot is of, which the node belongs to from now on */
+/** @returns the snapshot's cluster id, which the node adopts */
 async function restore(sources: LoadOptions, file: string): Promise<string> {
-  // Few tests begin with a snapshot: the others need not load this.
+  // Loaded on demand, because few tests start from a snapshot.
   const { recover } = await import("../nornicctl/commands/recover.js");
   const { snapshotRestore } = await import("../nornicctl/commands/snapshot/restore.js");
   const io = { env: {}, out: () => {}, err: () => {}, progress: () => {} };
   const loaded = loadConfig(sources);
   const { json } = await snapshotRestore({ file, loaded, force: false }, io);
-  // Whatever members the snapshot tells of, they are not these.
+  // Replaces the snapshot's membership with this node alone.
   if (loaded.config.mode === "raft") await recover(loaded, true);
   return (json as { readonly clusterId: string }).clusterId;
 }

@@ -11,7 +11,7 @@ async function failureOf(run: Promise<unknown>): Promise<SimulationError> {
   return error as SimulationError;
 }
 
-describe.each(["raft", "standalone"] as const)("planted mistakes in %s", (mode) => {
+describe.each(["raft", "standalone"] as const)("planted bugs in %s", (mode) => {
   let outside = 0;
 
   it.each([
@@ -19,7 +19,7 @@ describe.each(["raft", "standalone"] as const)("planted mistakes in %s", (mode) 
     ["the day of a Date", () => new Date().toISOString().slice(0, 10)],
     ["performance.now", () => performance.now()],
     ["Math.random", () => Math.random()],
-  ])("catches an apply that reads %s, again from the seed", async (_name, read) => {
+  ])("catches an apply that reads %s, reproducibly from the seed", async (_name, read) => {
     const machine: typeof keyValue = {
       ...keyValue,
       apply: (state, { key }, context) =>

@@ -8,7 +8,7 @@ import type {
   TestServer,
 } from "./test-server.js";
 
-/** Serves a fresh store over Bolt and HTTP on free ports: one node, or a cluster. */
+/** Starts a single node or a cluster with a new database, serving Bolt and HTTP on free ports. */
 export function startTestServer(options: StartTestClusterOptions): Promise<TestCluster>;
 export function startTestServer(options?: StartTestServerOptions): Promise<TestServer>;
 export async function startTestServer(
@@ -34,7 +34,7 @@ export async function startTestServer(
 const MEMORY = "/dev/shm";
 const MEMORY_BYTES_MIN = 1024 ** 3;
 
-/** Memory, where the system keeps files in it and has room: no test waits for a disk then. */
+/** Prefers tmpfs if it has enough free space, so that tests do not wait for fsync. */
 function temporaryPlace(): string {
   if (process.env.TMPDIR !== undefined) return tmpdir();
   try {

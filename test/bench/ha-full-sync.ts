@@ -7,7 +7,10 @@ const ENTRIES = Number(process.env.BENCH_ENTRIES ?? 1_000_000);
 const IN_FLIGHT = 2_000;
 const COMPACT_MS = 60_000;
 
-/** Written alone, and cut out of the log, so that a standby needs a copy. @returns milliseconds */
+/**
+ * Writes in standalone mode and compacts the WAL, so that a standby needs a snapshot. @returns the
+ * write time in milliseconds
+ */
 async function fill(dataDir: string): Promise<number> {
   const env = {
     NORNICDB_CLUSTER_NODE_ID: "primary",
@@ -30,7 +33,7 @@ async function fill(dataDir: string): Promise<number> {
   }
 }
 
-/** An empty standby gets a copy of everything and is in sync. */
+/** Measures how long an empty standby takes to receive a snapshot and get in sync. */
 export async function benchFullSync(directory: string): Promise<void> {
   const cluster = await pairCluster(directory);
   const fillMs = await fill(path.join(directory, "primary"));
@@ -38,7 +41,7 @@ export async function benchFullSync(directory: string): Promise<void> {
   const beginMs = performance.now();
   const server = await cluster.launch("standby");
   try {
-    await waitFor("an equal standby", async () =>
+    await waitFor("the standby to catch up", async () =>
       (await standbyLag(library.replicator)) === 0 ? true : undefined,
     );
     const syncMs = performance.now() - beginMs;
@@ -50,8 +53,8 @@ export async function benchFullSync(directory: string): Promise<void> {
       cpuCores: Number.NaN,
     });
     const rows = [
-      row("written by a node alone", fillMs),
-      row("full sync, start of the standby's process included", syncMs),
+      row("initial load, standalone", fillMs),
+      row("full sync, including the standby's start", syncMs),
     ];
     printTable(`ha_standby: ${ENTRIES.toLocaleString("en-US")} entries`, rows);
     saveResults("ha-full-sync", rows);

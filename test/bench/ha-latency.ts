@@ -4,13 +4,13 @@ import { openLoop } from "./support/open-loop.js";
 import { type Library, openLibrary, openPair, type Pair, standbyLag } from "./support/pair.js";
 import { percentile, printTable, saveResults } from "./support/report.js";
 
-/** Writes a second that leave every thread idle most of the time. */
+/** A write rate per second that leaves every thread mostly idle. */
 const BELOW_SATURATION = 2_000;
 const ROUNDS = 7;
 const LAG_SAMPLE_MS = 10;
 const DELAY_METRIC = "nornicdb_ha_append_to_sent_seconds";
 
-/** What replication costs a write that does not wait for the standby. */
+/** Measures the latency that asynchronous replication adds to a write. */
 export async function benchLatency(directory: string): Promise<void> {
   const alone = await openLibrary({ NORNICDB_DATA_DIR: path.join(directory, "alone") });
   const pair = await openPair(path.join(directory, "async"), {
@@ -18,11 +18,11 @@ export async function benchLatency(directory: string): Promise<void> {
   });
   try {
     const steady = ({ write }: Library) => openLoop(BELOW_SATURATION, write);
-    const base = `standalone, ${BELOW_SATURATION} a second`;
+    const base = `standalone, ${BELOW_SATURATION} writes/s`;
     const rows = await interleave(
       [
         { name: base, run: () => steady(alone) },
-        { name: `async pair, ${BELOW_SATURATION} a second`, run: () => steady(pair) },
+        { name: `async pair, ${BELOW_SATURATION} writes/s`, run: () => steady(pair) },
       ],
       ROUNDS,
     );
@@ -39,7 +39,7 @@ export async function benchLatency(directory: string): Promise<void> {
   }
 }
 
-/** How far behind the standby is while writes come steadily, as the primary knows it. */
+/** Samples the standby's lag, as the primary reports it, under a steady write load. */
 async function lagUnderLoad({ replicator, write }: Pair): Promise<string[]> {
   const lags: number[] = [];
   let over = false;
@@ -56,7 +56,7 @@ async function lagUnderLoad({ replicator, write }: Pair): Promise<string[]> {
   lags.sort((a, b) => a - b);
   const lag = `${percentile(lags, 50)} at p50, ${percentile(lags, 99)} at p99, ${lags.at(-1)} at most`;
   return [
-    `entries that the standby lacks at that load: ${lag} (${lags.length} samples)`,
+    `standby lag in entries at that load: ${lag} (${lags.length} samples)`,
     `append to sent: ${await appendToSent(replicator)}`,
   ];
 }
@@ -67,7 +67,7 @@ interface HistogramValue {
   readonly value: number;
 }
 
-/** The bound under which 99 % of the batches left. */
+/** The histogram bucket that contains the p99 of the delay from append to send. */
 async function appendToSent(replicator: Pair["replicator"]): Promise<string> {
   const { registry } = (await replicator.metrics()) as { readonly registry: unknown };
   const metrics = registry as { readonly name: string; readonly values: HistogramValue[] }[];
@@ -81,27 +81,27 @@ async function appendToSent(replicator: Pair["replicator"]): Promise<string> {
 const EVERY_SECOND = "1s";
 const EVERY_DAY = "24h";
 
-/** What comparing the replicas costs writes. */
+/** Measures the cost of periodic replica verification in write throughput. */
 export async function benchVerification(directory: string): Promise<void> {
   const open = (name: string, interval: string) =>
     openPair(path.join(directory, name), { NORNICDB_CLUSTER_VERIFY_INTERVAL: interval });
   const off = await open("unverified", EVERY_DAY);
   const on = await open("verified", EVERY_SECOND);
   try {
-    const base = "semi_sync, 64 in flight, nothing compared";
+    const base = "semi_sync, 64 in flight, no verification";
     const rows = await interleave(
       [
         { name: base, run: () => closedLoop(64, off.write) },
         {
-          name: "semi_sync, 64 in flight, compared every second",
+          name: "semi_sync, 64 in flight, verified every second",
           run: () => closedLoop(64, on.write),
         },
       ],
       5,
     );
     const rated = withRatios(rows, ({ name }) => (name === base ? undefined : base));
-    printTable("ha_standby, library as primary: comparing the replicas", rated, [
-      `a case takes ${SECONDS} s; the default is to compare every 30 s`,
+    printTable("ha_standby, library as primary: replica verification", rated, [
+      `each case runs for ${SECONDS} s; the default verification interval is 30 s`,
     ]);
     saveResults("ha-verification", rated);
   } finally {

@@ -23,7 +23,9 @@ async function measureRedis(port: number, clients: number): Promise<Measured> {
   return measured;
 }
 
-/** Acknowledged writes of the library as primary, beside Redis where that is installed. */
+/**
+ * Measures write throughput with the library as primary, and compares it with Redis if installed.
+ */
 export async function benchWrites(directory: string): Promise<readonly Row[]> {
   const redis = await startRedis(path.join(directory, "redis"));
   const pairs = await Promise.all(
@@ -48,9 +50,9 @@ export async function benchWrites(directory: string): Promise<readonly Row[]> {
       return name.startsWith("Redis") ? undefined : redisName(inFlight);
     });
     printTable("ha_standby, library as primary: acknowledged writes of 256 bytes", rows, [
-      "semi_sync: on this disk and received by the standby; sync: on both disks",
+      "semi_sync: durable on the primary and received by the standby; sync: durable on both",
       redis === undefined
-        ? "no redis-server is installed to stand beside"
+        ? "redis-server is not installed: no comparison"
         : "Redis in the same run",
     ]);
     saveResults("ha-writes", rows);

@@ -5,7 +5,7 @@ import { benchFullSync } from "./ha-full-sync.js";
 import { benchLatency, benchVerification } from "./ha-latency.js";
 import { benchWrites } from "./ha-writes.js";
 
-/** A primary in this process and its standby in another, both on this machine. */
+/** The primary runs in this process, the standby in a child process. */
 export async function run(): Promise<void> {
   for (const bench of [benchLatency, benchWrites, benchVerification, benchFullSync]) {
     const directory = mkdtempSync(path.join(process.env.BENCH_DIR ?? tmpdir(), "nornic-bench-"));

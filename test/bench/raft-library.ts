@@ -14,7 +14,7 @@ const VALUE = "v".repeat(256);
 
 const keyOf = (number: number) => `key${String((number * 7919) % KEYS).padStart(13, "0")}`;
 
-/** Leads from this process; the followers are processes of their own. */
+/** Transfers leadership to the replicator in this process. */
 async function lead(replicator: Replicator, other: Server): Promise<void> {
   const body = JSON.stringify({ target: replicator.nodeId() });
   const headers = { "content-type": "application/json" };
@@ -26,7 +26,7 @@ async function lead(replicator: Replicator, other: Server): Promise<void> {
   });
 }
 
-/** The library as a member of a cluster of three: writes that a majority holds durably. */
+/** Measures quorum writes with the library as the leader of three nodes. */
 export async function benchClusterLibrary(): Promise<void> {
   const directory = mkdtempSync(path.join(process.env.BENCH_DIR ?? tmpdir(), "nornic-bench-"));
   const voters = ["n1", "n2", "n3"];

@@ -28,7 +28,7 @@ async function measure(
   return measured;
 }
 
-/** Percent of a core that each node takes while nobody asks it anything. */
+/** The CPU use of each idle node, in percent of a core. */
 async function idlePercent(servers: readonly Server[]): Promise<string> {
   const before = servers.map(({ process: child }) => cpuSeconds(child));
   await new Promise((resolve) => setTimeout(resolve, IDLE_SECONDS * 1000));
@@ -56,7 +56,7 @@ async function cases(leader: Server, etcdUrl: string | undefined) {
     );
   const etcdGet = (load: HttpLoad) =>
     load.send("POST", "/v3/kv/range", `{"key":"${base64(keyOf(sequence++))}"}`);
-  // Every key is there before any is read.
+  // Preloads every key, so that no read misses.
   const fill = await HttpLoad.open(leader.url);
   for (let from = 0; from < KEYS; from += 5_000) {
     const operations = Array.from(
@@ -97,7 +97,7 @@ function rate(rows: readonly Row[]): Row[] {
   });
 }
 
-/** Three processes on this machine: writes that a majority holds durably, and linearizable reads. */
+/** Measures quorum writes and linearizable reads on three local processes. */
 export async function run(): Promise<void> {
   const directory = mkdtempSync(path.join(process.env.BENCH_DIR ?? tmpdir(), "nornic-bench-"));
   const cluster = await benchCluster(directory, IDS, { mode: "raft", voters: IDS });
@@ -109,8 +109,8 @@ export async function run(): Promise<void> {
     const idle = await idlePercent(servers);
     printTable("raft, three processes, HTTP at the leader: values of 256 bytes", rows, [
       "cores are those of the load generator; servers and generator share the machine",
-      `an idle node takes ${idle} % of a core`,
-      etcd === undefined ? "no etcd is installed to stand beside" : "etcd ran in the same run",
+      `an idle node uses ${idle} % of a core`,
+      etcd === undefined ? "etcd is not installed: no comparison" : "etcd ran in the same run",
     ]);
     saveResults("raft-http", rows);
   } finally {

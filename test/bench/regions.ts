@@ -13,11 +13,11 @@ const BACKLOG = Number(process.env.BENCH_ENTRIES ?? 200_000);
 const IN_FLIGHT = 256;
 const STEADY = 2_000;
 const LAG_MS_MAX = 250;
-/** Entries a second. */
+/** The target catch-up throughput, in entries per second. */
 const DRAINED_MIN = 10_000;
 const DRAINED_MS_MAX = 180_000;
 
-/** Processor time per entry, in microseconds. */
+/** CPU time per entry, in microseconds. */
 interface Costs {
   readonly write: number;
   readonly send: number;
@@ -39,10 +39,10 @@ async function writeMany(library: Library, count: number): Promise<void> {
 
 async function drained(library: Library): Promise<void> {
   const look = async () => ((await remoteLag(library)) === 0 ? true : undefined);
-  await waitFor("the other region has all", look, DRAINED_MS_MAX);
+  await waitFor("the remote region to catch up", look, DRAINED_MS_MAX);
 }
 
-/** Writes while the other region is away; then it comes, and takes what it lacks. */
+/** Writes while the remote region is down, then starts it and measures its catch-up. */
 async function costs(directory: string): Promise<Costs> {
   const pair = await regionPair(directory);
   const library = await openRegion(pair.environmentOf("eu"));
@@ -77,7 +77,7 @@ async function benchCosts(directory: string): Promise<void> {
   const [write, send, receive] = (["write", "send", "receive"] as const).map((name) =>
     median(all.map((one) => one[name])),
   ) as [number, number, number];
-  const own = "a write of the region's own";
+  const own = "local write";
   const row = (name: string, us: number): Row => ({
     name,
     opsPerSecond: 1e6 / us,
@@ -88,17 +88,17 @@ async function benchCosts(directory: string): Promise<void> {
   });
   const rows = [
     row(own, write),
-    row("telling another region of it", send),
-    row("taking it there", receive),
+    row("sending it to the remote region", send),
+    row("applying it in the remote region", receive),
   ];
-  printTable("multi_region, regions of one node: processor time an entry of 256 bytes", rows, [
-    `the middle of ${ROUNDS} rounds of ${ENTRIES} entries; p50 is the time of one, ops/s what one core would do`,
-    "asked for: telling at most 0.15, taking at most 1.10",
+  printTable("multi_region, one node per region: CPU time per entry of 256 bytes", rows, [
+    `median of ${ROUNDS} rounds of ${ENTRIES} entries; p50 is the time per entry, ops/s the throughput of one core`,
+    "target ratios: sending at most 0.15, applying at most 1.10",
   ]);
   saveResults("regions-costs", rows);
 }
 
-/** Begun writes by number, and how long after that each was seen in the other region. */
+/** Measures the time from the start of each write until it is visible in the remote region. */
 class Sightings {
   readonly latenciesMs: number[] = [];
   readonly #begunMs: number[] = [];
@@ -108,7 +108,10 @@ class Sightings {
     this.#library = library;
   }
 
-  /** The library counts its writes in the order of the calls. */
+  /**
+   * The library numbers its writes in call order, which matches the index in the list of start
+   * times.
+   */
   write(): Promise<void> {
     this.#begunMs.push(performance.now());
     return this.#library.write();
@@ -118,11 +121,12 @@ class Sightings {
     return this.#begunMs.length;
   }
 
-  /** Follows the changes of a server until all that was begun was seen. */
+  /** Reads a server's change stream until every started write has appeared. */
   async watch(url: string): Promise<void> {
     const stop = new AbortController();
     const response = await fetch(`${url}/changes?after=0`, { signal: stop.signal });
-    if (response.body === null) throw new Error(`${url}/changes answers ${response.status}`);
+    if (response.body === null)
+      throw new Error(`${url}/changes returned status ${response.status}`);
     const decoder = new TextDecoder();
     let rest = "";
     for await (const bytes of response.body) {
@@ -140,13 +144,13 @@ class Sightings {
   }
 }
 
-/** How long after it was begun a write is seen in the other region. */
+/** Measures cross-region replication lag under a steady write load. */
 async function benchLag(directory: string): Promise<void> {
   const pair = await regionPair(path.join(directory, "lag"));
   const server = await pair.launch("us");
   const library = await openRegion(pair.environmentOf("eu"));
   try {
-    await waitFor("both in touch", () => remoteLag(library));
+    await waitFor("the regions to connect", () => remoteLag(library));
     const sightings = new Sightings(library);
     await waitFor("a first write", () => sightings.write().then(() => true));
     const watching = sightings.watch(server.url);
@@ -155,9 +159,9 @@ async function benchLag(directory: string): Promise<void> {
     await watching;
     const seen = sightings.latenciesMs.sort((a, b) => a - b);
     const rows: Row[] = [
-      { ...measured, name: `own writes, ${STEADY} a second` },
+      { ...measured, name: `local writes, ${STEADY} writes/s` },
       {
-        name: "seen in the other region",
+        name: "visible in the remote region",
         opsPerSecond: Number.NaN,
         p50Ms: percentile(seen, 50),
         p99Ms: percentile(seen, 99),
@@ -168,7 +172,7 @@ async function benchLag(directory: string): Promise<void> {
     ];
     const notes = [`${seen.length} writes, default batches; both regions share this machine`];
     printTable(
-      "multi_region: from the call of a write to its sight in the other region",
+      "multi_region: from the start of a write until it is visible in the remote region",
       rows,
       notes,
     );
@@ -179,7 +183,7 @@ async function benchLag(directory: string): Promise<void> {
   }
 }
 
-/** Another region comes back, and takes what was written meanwhile. */
+/** Measures the catch-up throughput of a region after an outage. */
 async function benchBacklog(directory: string): Promise<void> {
   const pair = await regionPair(path.join(directory, "backlog"));
   const library = await openRegion(pair.environmentOf("eu"), BACKLOG);
@@ -200,11 +204,11 @@ async function benchBacklog(directory: string): Promise<void> {
       cpuCores: Number.NaN,
       ...(least === undefined
         ? {}
-        : { ratio: ((BACKLOG / ms) * 1000) / least, ratioOf: `${least} a second` }),
+        : { ratio: ((BACKLOG / ms) * 1000) / least, ratioOf: `${least} entries/s` }),
     });
     const rows = [
       row("written alone", writtenMs - beginMs),
-      row("taken by the other region", performance.now() - inTouchMs, DRAINED_MIN),
+      row("catch-up of the remote region", performance.now() - inTouchMs, DRAINED_MIN),
     ];
     printTable(`multi_region: a backlog of ${BACKLOG.toLocaleString("en-US")} entries`, rows);
     saveResults("regions-backlog", rows);
@@ -214,7 +218,7 @@ async function benchBacklog(directory: string): Promise<void> {
   }
 }
 
-/** Two regions of one node, this process and another one, both on this machine. */
+/** Two regions of one node each: this process and a child process. */
 export async function run(): Promise<void> {
   const directory = mkdtempSync(path.join(process.env.BENCH_DIR ?? tmpdir(), "nornic-bench-"));
   try {

@@ -3,7 +3,10 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { cpuSeconds, type Server, startStandalone } from "./support/processes.js";
 
-/** What is allowed at most, each once on a server of its defaults: seconds, and the memory it takes (Linux). */
+/**
+ * Runs each of the largest allowed requests once with default settings, and reports time and peak
+ * memory. Needs Linux.
+ */
 const MIB = 1024 * 1024;
 const text = (chars: number) => "x".repeat(chars);
 const put = (id: string, properties: object, labels: readonly string[] = []) => ({
@@ -95,11 +98,11 @@ const CASES: readonly Case[] = [
     (server) => ask(server, "POST", `/query?${LONG}`, query("MATCH (n:Small) RETURN n")),
   ],
   [
-    "answer of large nodes: 128 MiB",
+    "response of large nodes: 128 MiB",
     (server) => ask(server, "POST", `/query?${LONG}`, query("MATCH (n:Large) RETURN n")),
   ],
   ["all changes", (server) => ask(server, "GET", "/changes?follow=false")],
-  ["a copy of everything", (server) => ask(server, "GET", "/admin/snapshot")],
+  ["full snapshot", (server) => ask(server, "GET", "/admin/snapshot")],
   ["everything compared", (server) => ask(server, "POST", "/admin/verify")],
 ];
 
@@ -110,7 +113,7 @@ function memory({ process: child }: Server, name: "VmRSS" | "VmHWM"): number {
   return Number(new RegExp(`${name}:\\s+(\\d+)`).exec(status)?.[1]) * 1024;
 }
 
-/** While something large is under way, how long the longest silence of `/livez` is. */
+/** The longest `/livez` latency while a large request is in flight. */
 async function longestSilence(server: Server, until: Promise<unknown>): Promise<number> {
   let isOpen = true;
   const end = () => {
@@ -133,17 +136,10 @@ export async function run(): Promise<void> {
   try {
     for (let at = 0; at < LARGE_NODES; at += 1) await large(server, at);
     const idle = `${mebibytes(memory(server, "VmRSS"))} MiB before`;
-    const head = [
-      "case",
-      "seconds",
-      "of a processor",
-      "memory, MiB",
-      "answer",
-      "longest silence, s",
-    ];
+    const head = ["case", "seconds", "CPU seconds", "memory, MiB", "answer", "longest stall, s"];
     process.stdout.write(`| ${head.join(" | ")} |\n${"|---".repeat(head.length)}|\n`);
     for (const [name, body] of CASES) {
-      // From here on the highest figure counts anew.
+      // Resets the peak resident set size.
       writeFileSync(`/proc/${server.process.pid}/clear_refs`, "5");
       const [startMs, startCpu] = [performance.now(), cpuSeconds(server.process)];
       const answer = body(server);

@@ -29,7 +29,7 @@ const KEYS = 100_000;
 const VALUE = "v".repeat(256);
 const keyOf = (number: number) => `key${String((number * 7919) % KEYS).padStart(13, "0")}`;
 
-/** What one write for each sync gives: append 400 bytes, `fdatasync`, again. */
+/** The baseline without group commit: append 400 bytes and `fdatasync`, in a loop. */
 async function syncEach(directory: string): Promise<Measured> {
   const file = openSync(path.join(directory, `sync-${performance.now()}`), "w");
   const bytes = Buffer.alloc(400, 7);

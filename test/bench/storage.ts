@@ -12,7 +12,7 @@ import {
 } from "../../pkg/storage/index.js";
 import { cpuSampler, percentile, printTable, type Row, saveResults } from "./support/report.js";
 
-/** Commands of a case: as many as take about that long. */
+/** Commands per case, scaled so that a case takes about `BENCH_SECONDS`. */
 const COMMANDS = Math.ceil(Number(process.env.BENCH_SECONDS ?? 3) * 64) * 1_024;
 const READS = COMMANDS / 2;
 const ROWS_PER_TRANSACTION = 8_192;
@@ -21,7 +21,7 @@ const TEXT = "x".repeat(200);
 const idOf = (i: number) => `node-${String((i * 7919) % COMMANDS).padStart(9, "0")}`;
 const propertiesOf = (i: number) => ({ email: "someone@example.com", n: i, name: TEXT });
 
-/** One `put_node` with about 256 bytes of properties a command, under a UUIDv7 of its own. */
+/** An entry with one `put_node` of about 256 bytes of properties and a unique UUIDv7 request id. */
 function makeEntry(i: number): Entry {
   const { type, data } = encodeOperations([
     { op: "put_node", id: idOf(i), labels: ["Person"], properties: propertiesOf(i) },
@@ -40,7 +40,7 @@ function makeEntry(i: number): Entry {
   };
 }
 
-/** Runs `step` until it answers false; one latency for each call. */
+/** Runs `step` until it returns false, and records the latency of each call. */
 async function measure(
   name: string,
   perStep: number,
@@ -66,7 +66,7 @@ async function measure(
   };
 }
 
-/** The same rows by hand: one upsert each, thousands in a transaction, nothing else. */
+/** The baseline: plain SQLite upserts of the same rows, thousands per transaction. */
 async function rawUpserts(folder: string): Promise<Row> {
   const database = new Database(path.join(folder, "raw.db"));
   for (const pragma of ["journal_mode = wal", "synchronous = 1", "cache_size = -65536"]) {
@@ -123,7 +123,7 @@ async function benchReads(storage: SqliteStorage): Promise<Row[]> {
   return [points, scan, copy];
 }
 
-/** Apply rates by batch size in this thread and in a thread of its own, reads, a snapshot. */
+/** Measures apply throughput by batch size and threading mode, then reads and a snapshot. */
 export async function run(): Promise<void> {
   const entries = Array.from({ length: COMMANDS }, (_, i) => makeEntry(i));
   const folder = mkdtempSync(path.join(tmpdir(), "bench-storage-"));

@@ -153,7 +153,7 @@ async function measure(role: string, entries: number, inFlight: number): Promise
   child.kill();
   times.sort((a, b) => a - b);
   return {
-    name: `${role}: ${entries} entries a frame, ${inFlight} in flight`,
+    name: `${role}: ${entries} entries per frame, ${inFlight} in flight`,
     opsPerSecond: (times.length * entries) / seconds,
     p50Ms: percentile(times, 50),
     p99Ms: percentile(times, 99),
@@ -161,7 +161,7 @@ async function measure(role: string, entries: number, inFlight: number): Promise
   };
 }
 
-/** Entries a second between two processes, beside length-prefixed JSON on a bare socket. */
+/** Measures throughput between two processes, against length-prefixed JSON on a plain socket. */
 export async function run(): Promise<void> {
   const rows: Row[] = [];
   for (const [entries, inFlight] of [

@@ -19,7 +19,7 @@ const PAYLOAD_BYTES = 256;
 const RECORD_BYTES = PAYLOAD_BYTES + 32;
 const ROUNDS = 3;
 const SECONDS = Number(process.env.BENCH_SECONDS ?? 3);
-/** Syncs of a round: three rounds take about that long on a disk that needs 5 ms for one. */
+/** Syncs per round. Three rounds take about `BENCH_SECONDS` on a disk with a 5 ms fsync. */
 const SYNCS = Math.ceil(SECONDS * 50);
 const OPEN_ENTRIES = Math.ceil(SECONDS * 330) * 1_000;
 const PAYLOAD = new TextEncoder().encode("x".repeat(PAYLOAD_BYTES));
@@ -55,7 +55,7 @@ async function inFolder<T>(body: (directory: string) => Promise<T>): Promise<T> 
   }
 }
 
-/** Times `turns` of one step that handles `perTurn` entries. */
+/** Times `turns` calls of `step`, each of which handles `perTurn` entries. */
 async function measure(
   name: string,
   turns: number,
@@ -150,7 +150,7 @@ async function openRows(): Promise<readonly [Row[], Row[]]> {
       );
       await log?.close();
       plain.push(
-        await measure("plain reading of the same files", 1, OPEN_ENTRIES, () => {
+        await measure("plain read of the same files", 1, OPEN_ENTRIES, () => {
           for (const name of fileSystem.list(directory)) {
             const file = fileSystem.open(join(directory, name), "read");
             for (let at = 0, n = 1; n > 0; at += n) n = file.read(buffer, at);
@@ -180,7 +180,7 @@ function compare(ours: readonly Row[], limit: readonly Row[]): Row[] {
   return [{ ...row, ratio: row.opsPerSecond / bound.opsPerSecond, ratioOf: "plain" }, bound];
 }
 
-/** The log beside the bare disk: ours and the limit in turns, medians of three. */
+/** Compares the WAL with plain file I/O, in alternating runs, and reports the median of three. */
 export async function run(): Promise<void> {
   const rows: Row[] = [];
   const cases = [
@@ -198,7 +198,7 @@ export async function run(): Promise<void> {
   }
   rows.push(...compare(...(await openRows())));
   printTable("Write-ahead log, 256-byte payloads", rows, [
-    "operations are entries; p50 and p99 are of one append and sync, or of one opening",
+    "operations are entries; p50 and p99 are per append and sync, or per open",
   ]);
   saveResults("wal", rows);
 }

@@ -37,7 +37,7 @@ describe("statements", () => {
   });
 });
 
-describe("the injected world", () => {
+describe("injected dependencies", () => {
   const WORLD =
     /\bDate\.now\(|\bnew Date\(\)|\bperformance\.now\(|\bMath\.random\(|(?<!socket\.)\bset(Timeout|Interval|Immediate)\(|\bprocess\.nextTick\(|\bAbortSignal\.timeout\(|\brandom(UUID|Bytes|Int)\(/;
   const ALLOWED =
@@ -66,7 +66,7 @@ describe("the injected world", () => {
 });
 
 describe("names", () => {
-  it("files are kebab-case and none is a drawer for anything", () => {
+  it("file names are kebab-case, and none is a catch-all such as utils", () => {
     const bad = code.filter(
       ({ path }) =>
         !/^[a-z0-9_/-]+(\.[a-z]+)*\.ts$/.test(path) ||

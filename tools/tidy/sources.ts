@@ -5,7 +5,7 @@ import { fileURLToPath } from "node:url";
 export const ROOT = path.resolve(path.dirname(fileURLToPath(import.meta.url)), "../..");
 
 export interface Source {
-  /** From the root, with `/`. */
+  /** Relative to the repository root, with `/`. */
   readonly path: string;
   readonly text: string;
 }

@@ -1,13 +1,13 @@
 import { randomInt } from "node:crypto";
 import { createServer, type Server } from "node:net";
 
-/** Below the ports that systems give to outgoing connections, and above those of known services. */
+/** The range lies above the ports of common services and below the ephemeral ports. */
 const PORT_MIN = 15_000;
 const PORT_END = 32_000;
 
 /**
- * Ports that were free a moment ago, all different. Tests run beside each other and open connections
- * all the time: a port that the system picked could be one of theirs before it is listened on.
+ * Returns distinct ports that were free a moment ago. Port 0 is not used, because a concurrent
+ * test's outgoing connection could take that ephemeral port before the server listens on it.
  */
 export async function freePorts(count: number): Promise<readonly number[]> {
   const held = new Map<number, Server>();
@@ -20,7 +20,7 @@ export async function freePorts(count: number): Promise<readonly number[]> {
   return [...held.keys()];
 }
 
-/** @returns undefined when somebody else has it */
+/** @returns undefined if the port is in use */
 function listenOn(port: number): Promise<Server | undefined> {
   const server = createServer();
   return new Promise((resolve) => {

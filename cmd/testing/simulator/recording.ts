@@ -17,8 +17,8 @@ interface RecordedSnapshot {
 }
 
 /**
- * Records the commands that led to each state. The history travels in snapshots, so it shows exactly
- * what a replica contains after any number of crashes and transfers.
+ * Records the commands that led to each state. The history is stored in snapshots, so it stays
+ * exact across any number of crashes and snapshot transfers.
  */
 export class Recording {
   readonly #context: RunContext;
@@ -38,7 +38,9 @@ export class Recording {
     return this.#histories.get(state) ?? [];
   }
 
-  /** The application's definition as one node runs it. */
+  /**
+   * Wraps the application's state machine for one node, adding the history and the invariant check.
+   */
   instrument(
     node: string,
     sandbox: Sandbox,

@@ -7,7 +7,7 @@ import { createSandbox } from "./simulated-globals.js";
 /** More than a year, and no round number of any unit: every field of a date differs. */
 const CLOCK_OFFSET_MS = 34_567_890_123;
 
-/** What a history must have produced. */
+/** The expected outcomes and state hash of a history. */
 export interface Reference {
   readonly outcomes: readonly Outcome[];
   readonly hash: number;

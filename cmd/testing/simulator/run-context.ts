@@ -15,13 +15,13 @@ export interface Failure {
 
 export type Totals = Record<Exclude<keyof SimulationReport, "seeds" | "trace">, number>;
 
-/** What all parts of one run share. */
+/** The state that the components of one run share. */
 export class RunContext {
   readonly time = new VirtualTime();
   readonly random: SeededRandom;
   readonly options: RunOptions;
   readonly totals: Totals;
-  /** The first one ends the run. */
+  /** The first failure, which ends the run. */
   failure: Failure | undefined;
 
   constructor(options: RunOptions, totals: Totals) {

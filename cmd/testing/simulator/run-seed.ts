@@ -22,9 +22,9 @@ interface Replica {
 }
 
 /**
- * One run: faults while clients work, then none. The replicas must converge, and agree with a replay
- * of their history and with every acknowledgement.
- * @param previousTrace - of the run before, so that the last trace covers all runs
+ * Runs one seed: injects faults while the clients work, then heals the cluster. The replicas must
+ * converge, and agree with a replay of their history and with every acknowledgement.
+ * @param previousTrace - the trace of the previous run, so that the last trace covers all runs
  */
 export async function runSeed(
   options: RunOptions,
@@ -64,7 +64,7 @@ async function scenario(context: RunContext, recording: Recording): Promise<void
     isWorking = false;
   });
   const injectFaults = async () => {
-    // A pair whose first primary fails before it has met its standby waits for an operator.
+    // If the first primary fails before its standby has connected, the pair needs an operator.
     while (isWorking && recording.latest.length === 0) await context.sleep(100);
     while (isWorking) {
       await context.sleep(0, 1_000);

@@ -83,7 +83,7 @@ export class SimHost {
     );
   }
 
-  /** A power failure also loses or tears what was not synced, and resets no connection. */
+  /** A power failure also loses or tears unsynced writes, and sends no TCP resets. */
   crash(how: "kill" | "power failure"): void {
     const { process, name } = this;
     if (process === undefined) return;

@@ -1,7 +1,7 @@
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 
-/** The barest JSON write front end: parses, keeps the last value in a map, answers. Stores nothing. */
+/** The baseline HTTP server: parses JSON, keeps the last value in memory and responds. */
 const seen = new Map<string, unknown>();
 const server = createServer((request, response) => {
   let text = "";

@@ -7,11 +7,11 @@ export interface Measured {
   readonly cpuCores: number;
 }
 
-/** Seconds of one measurement. */
+/** The duration of one measurement. */
 export const SECONDS = Number(process.env.BENCH_SECONDS ?? 3);
 const WARM_UP_MS = 700;
 
-/** `inFlight` callers, each with one operation under way. An error ends the measurement. */
+/** Runs `inFlight` callers with one operation in flight each. An error aborts the measurement. */
 export async function closedLoop(
   inFlight: number,
   operation: (caller: number) => Promise<unknown>,
@@ -47,7 +47,7 @@ export async function closedLoop(
   };
 }
 
-/** Rounds over all cases, so that they share good and bad moments; the middle of each counts. */
+/** Runs the cases round-robin, so that noise affects all alike, and reports the median of each. */
 export async function interleave(
   cases: readonly { readonly name: string; run(): Promise<Measured> }[],
   rounds = 3,
@@ -68,7 +68,7 @@ export async function interleave(
   });
 }
 
-/** Fills in `ratio` of the rows that `of` chooses a base for. */
+/** Sets the throughput `ratio` of every row for which `base` names a baseline row. */
 export function withRatios(rows: readonly Row[], base: (row: Row) => string | undefined): Row[] {
   return rows.map((row) => {
     const name = base(row);

@@ -3,7 +3,7 @@ import path from "node:path";
 import { freePorts } from "../../../cmd/testing/launcher/index.js";
 import { waitFor } from "./processes.js";
 
-/** Three etcd members on loopback with default timings, to stand beside ours in the same run. */
+/** Three etcd members on loopback with default timeouts, for comparison in the same run. */
 export interface EtcdCluster {
   readonly leaderUrl: string;
   stop(): void;
@@ -14,7 +14,7 @@ interface EtcdStatus {
   readonly header: { readonly member_id: string };
 }
 
-/** @returns undefined where no `etcd` is installed */
+/** @returns undefined if `etcd` is not installed */
 export async function startEtcd(directory: string): Promise<EtcdCluster | undefined> {
   if (spawnSync("etcd", ["--version"]).status !== 0) return undefined;
   const ports = await freePorts(6);
@@ -46,7 +46,7 @@ export async function startEtcd(directory: string): Promise<EtcdCluster | undefi
     for (const child of children) child.kill("SIGKILL");
   };
   try {
-    const leaderUrl = await waitFor("a leader of etcd", async () => {
+    const leaderUrl = await waitFor("an etcd leader", async () => {
       for (const { client } of members) {
         const answer = await fetch(`${client}/v3/maintenance/status`, {
           method: "POST",

@@ -1,9 +1,9 @@
 import { connect, type Socket } from "node:net";
 
 /**
- * A bare HTTP/1.1 client for load: one connection, one request under way, no parsing beyond the
- * status line and the length. It costs a few microseconds a request, so that what is measured is
- * the server.
+ * A minimal HTTP/1.1 load client: one connection, one request in flight, and no parsing beyond the
+ * status and the content length. It costs a few microseconds per request, so the server dominates
+ * the measurement.
  */
 export class HttpLoad {
   readonly #socket: Socket;
@@ -30,7 +30,7 @@ export class HttpLoad {
     });
   }
 
-  /** @returns the status; throws when it is not a success */
+  /** @throws Error unless the status is 2xx */
   async send(method: string, path: string, body: string): Promise<void> {
     const status = await new Promise<number>((resolve, reject) => {
       this.#done = resolve;
@@ -40,7 +40,7 @@ export class HttpLoad {
         "latin1",
       );
     });
-    if (status >= 300) throw new Error(`${method} ${path} answered ${status}`);
+    if (status >= 300) throw new Error(`${method} ${path} returned status ${status}`);
   }
 
   close(): void {
@@ -53,7 +53,7 @@ export class HttpLoad {
     const head = this.#text.indexOf("\r\n\r\n");
     if (head < 0) return;
     const length = /\r\ncontent-length: (\d+)/i.exec(this.#text.slice(0, head))?.[1];
-    if (length === undefined) throw new Error("the answer has no content-length");
+    if (length === undefined) throw new Error("the response has no content-length");
     if (this.#text.length < head + 4 + Number(length)) return;
     const status = Number(this.#text.slice(9, 12));
     this.#text = "";

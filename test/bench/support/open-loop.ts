@@ -5,8 +5,8 @@ const WARM_UP_MS = 700;
 const TICK_MS = 1;
 
 /**
- * Starts operations at a steady rate, whether or not earlier ones have ended, so that a slow answer
- * does not lower the load. Latency counts from the start of each. An error ends the measurement.
+ * Starts operations at a fixed rate regardless of completions, so a slow response does not reduce
+ * the load. Latency is measured from the start of each operation. An error aborts the measurement.
  */
 export async function openLoop(
   perSecond: number,

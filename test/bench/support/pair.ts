@@ -10,23 +10,23 @@ import {
   waitFor,
 } from "./processes.js";
 
-/** A node that this process is itself, with the load generator beside it on the main thread. */
+/** A node embedded in this process. The load generator shares its main thread. */
 export interface Library {
   readonly replicator: ReturnType<typeof createReplicator>;
-  /** One node of `bytes` bytes under the next key. */
+  /** Writes one graph node of `bytes` bytes under the next key. */
   write(): Promise<void>;
   close(): Promise<void>;
 }
 
 export interface LoadShape {
   readonly bytes: number;
-  /** Keys come again after this many writes. */
+  /** The number of distinct keys. */
   readonly keys: number;
 }
 
 export const USUAL: LoadShape = { bytes: 256, keys: 100_000 };
 
-/** A primary that this process is, and its standby as a process of its own. */
+/** An embedded primary with a standby in a child process. */
 export interface Pair extends Library {
   readonly standby: Server;
 }
@@ -64,14 +64,14 @@ export async function standbyLag(replicator: Replicator): Promise<number | undef
   return isLeader && standby?.role === "sync_standby" ? (standby.lag ?? undefined) : undefined;
 }
 
-/** Opens both; resolves when the standby is in sync and takes writes. */
+/** Starts both nodes and waits until the standby is in sync and a write succeeds. */
 export async function openPair(directory: string, more: Environment = {}): Promise<Pair> {
   const cluster = await pairCluster(directory, more);
   const starting = cluster.launch("standby");
   const library = await openLibrary(cluster.environmentOf("primary"));
   const server = await starting;
   const close = async () => {
-    // The standby first: a primary that stops would hand over to it.
+    // Stop the standby first, or the primary would hand over to it.
     await server.kill("SIGTERM");
     await library.close();
   };

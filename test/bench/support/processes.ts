@@ -56,5 +56,5 @@ export async function waitFor<T>(
     if (found !== undefined) return found;
     await new Promise((resolve) => setTimeout(resolve, 50));
   }
-  throw new Error(`${what}: not within ${patienceMs} ms`);
+  throw new Error(`timed out after ${patienceMs} ms waiting for ${what}`);
 }

@@ -4,7 +4,7 @@ const command = (...words: readonly string[]) =>
   `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join("")}`;
 const WAIT_FOR_ONE = command("WAIT", "1", "1000");
 
-/** A bare Redis client for load: one connection, one operation under way. */
+/** A minimal Redis load client: one connection, one operation in flight. */
 export class RedisLoad {
   readonly #socket: Socket;
   #text = "";
@@ -28,7 +28,7 @@ export class RedisLoad {
     });
   }
 
-  /** A write that its replica has received: `SET` and `WAIT 1` leave together. */
+  /** Pipelines `SET` and `WAIT 1`, and resolves when the replica has received the write. */
   setAndWait(key: string, value: string): Promise<void> {
     return new Promise((resolve, reject) => {
       this.#missing = 2;

@@ -5,13 +5,13 @@ import { freePorts } from "../../../cmd/testing/launcher/index.js";
 import { waitFor } from "./processes.js";
 import { RedisLoad } from "./redis-load.js";
 
-/** A Redis primary with one replica on loopback, both syncing their file before they answer. */
+/** A Redis primary and one replica on loopback, both with `appendfsync always`. */
 export interface RedisPair {
   readonly port: number;
   stop(): void;
 }
 
-/** @returns undefined where no `redis-server` is installed */
+/** @returns undefined if `redis-server` is not installed */
 export async function startRedis(directory: string): Promise<RedisPair | undefined> {
   if (spawnSync("redis-server", ["--version"]).status !== 0) return undefined;
   const [port, replica] = (await freePorts(2)) as [number, number];
@@ -34,7 +34,7 @@ export async function startRedis(directory: string): Promise<RedisPair | undefin
     for (const child of children) child.kill("SIGKILL");
   };
   try {
-    await waitFor("a replica of redis", async () => {
+    await waitFor("the Redis replica", async () => {
       const load = await RedisLoad.open(port);
       return load
         .setAndWait("first", "value")

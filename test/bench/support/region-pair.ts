@@ -12,7 +12,7 @@ export function openRegion(environment: Environment, keys = USUAL.keys): Promise
   return openLibrary(environment, { ...USUAL, keys }, openRegionStorage);
 }
 
-/** Changes that the other region lacks, as this one knows; undefined while they are not in touch. */
+/** The remote region's lag in entries, as this region reports it; undefined while not streaming. */
 export async function remoteLag({ replicator }: Library): Promise<number | undefined> {
   const { regions } = await replicator.health();
   const remote = regions?.[0];

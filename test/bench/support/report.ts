@@ -3,7 +3,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { cpus } from "node:os";
 import { join } from "node:path";
 
-/** One measured line. `ratio` compares it with the line or limit that `ratioOf` names. */
+/** One result row. `ratio` compares it with the row or target that `ratioOf` names. */
 export interface Row {
   name: string;
   opsPerSecond: number;
@@ -21,13 +21,13 @@ export function percentile(sortedMs: readonly number[], p: number): number {
   return sortedMs[Math.min(sortedMs.length - 1, Math.max(0, rank - 1))] as number;
 }
 
-/** @returns the middle value, the lower one of two; `NaN` for none */
+/** @returns the lower median; `NaN` for no values */
 export function median(values: readonly number[]): number {
   const sorted = [...values].sort((a, b) => a - b);
   return percentile(sorted, 50);
 }
 
-/** Starts counting; the call it returns answers the mean number of busy cores since the start. */
+/** @returns a function that gives the mean number of busy cores since this call */
 export function cpuSampler(): () => number {
   const cpu = process.cpuUsage();
   const startMs = performance.now();
