@@ -37,7 +37,7 @@ import { type SeededRandom, SimDisk, seededRandom, VirtualTime } from "../suppor
 import { type Rot, rot } from "./rot.js";
 
 /** Injected bugs that the checks must detect. Each disables one defence. */
-export type InjectedBug = "no scrub" | "rows unchecked" | "damage untold";
+export type InjectedBug = "no scrub" | "rows unchecked" | "corruption unreported";
 
 export interface RotOptions {
   readonly seed: number;
@@ -66,7 +66,7 @@ interface Member {
 /** Corruptions that only one defence each detects or repairs. */
 const CORRUPTIONS = {
   rows: `UPDATE nodes SET properties = '{"value":"wrong"}'`,
-  "look-ups": "DELETE FROM node_labels",
+  indexes: "DELETE FROM node_labels",
   history: "UPDATE applied SET effects = '[]'",
 } as const;
 export type Corruption = keyof typeof CORRUPTIONS;
@@ -166,7 +166,7 @@ export class BitRotCluster {
       stateMachine: state,
       intervalMs: SCRUB_MS,
       onDamage: (found) => {
-        if (mistake !== "damage untold") verification.setCorruption(found);
+        if (mistake !== "corruption unreported") verification.setCorruption(found);
       },
     });
     return { storage, state, verification, scrubbing };
@@ -312,7 +312,7 @@ export class BitRotCluster {
       this.#applySoon(member);
       return;
     }
-    this.violations.push(`${member.id} ends, and at each start again: ${String(error)}`);
+    this.violations.push(`${member.id} crashes, and would at every restart: ${String(error)}`);
   }
 
   /** Runs writes, and reads on every node, for `ms` milliseconds. */
@@ -466,7 +466,7 @@ export class BitRotCluster {
         return `${id} is at ${kept.position.index}`;
       for (const shards of [kept.shards, stored.shards]) {
         if (shards.some((sum, at) => sum !== expected.shards[at]))
-          return `${id} holds something else`;
+          return `${id} differs from the model`;
       }
     }
     return undefined;

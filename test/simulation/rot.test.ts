@@ -75,8 +75,8 @@ describe("VF-14 VF-15 corruption does not spread", () => {
 
   test.each([
     ["rows unchecked", "rows"],
-    ["no scrub", "look-ups"],
-    ["damage untold", "history"],
+    ["no scrub", "indexes"],
+    ["corruption unreported", "history"],
   ] as const)("VF-15 detects an injected bug: %s", async (mistake, corruption) => {
     expect(await runWithCorruption(corruption)).toEqual([]);
     expect(await runWithCorruption(corruption, mistake)).not.toEqual([]);

@@ -27,14 +27,14 @@ export async function checkRecords<R>(
   pause: Pause,
 ): Promise<readonly number[]> {
   const totals = new ContentTotals();
-  const { keyOf, hashOf, storedHashOf: keptHashOf } = source.shape;
+  const { keyOf, hashOf, storedHashOf } = source.shape;
   try {
     for (const slice of source.records()) {
       for (const record of slice) {
         const [key, hash] = [keyOf(record), hashOf(record)];
         totals.add(key, hash);
         found.things += 1;
-        if (hash !== keptHashOf(record)) {
+        if (hash !== storedHashOf(record)) {
           found.damagedCount += 1;
           if (found.damaged.length < CORRUPT_KEYS_MAX) found.damaged.push(key);
         } else if (source.isFindable?.(record) === false) found.lookUps += 1;

@@ -224,9 +224,9 @@ function* verifyRows(rows: Iterable<AppliedRow>, { floor, lastRow = 0 }: Retaine
 }
 
 function missingRowsError(after: number, upTo: number) {
-  return corruptionError(`the record of entries ${after + 1} to ${upTo}`);
+  return corruptionError(`the applied row of entries ${after + 1} to ${upTo}`);
 }
 
 function corruptRowError({ firstIndex, lastIndex }: AppliedRow) {
-  return corruptionError(`the record of entries ${firstIndex} to ${lastIndex}`);
+  return corruptionError(`the applied row of entries ${firstIndex} to ${lastIndex}`);
 }

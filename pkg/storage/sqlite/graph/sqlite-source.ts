@@ -285,7 +285,7 @@ export class SqliteSource implements GraphSource {
   ): readonly SourceEdge[] {
     const isTyped = type !== undefined;
     const isOrderedByEnd = isTyped && other === undefined;
-    const shape = { direction, isTyped, hasOther: other !== undefined, but: extraCondition };
+    const shape = { direction, isTyped, hasOther: other !== undefined, extraCondition };
     const rows = this.#sideOf(shape).all({
       node: nodeId,
       id: after?.id ?? "",

@@ -90,7 +90,7 @@ function repairAppliedRows(connection: Connection): readonly string[] {
       tried += 1;
       if (tried > TRIED_MAX) return repaired;
       if (repairAppliedRow(connection, lastIndex)) {
-        repaired.push(`the record of entries ${firstIndex} to ${lastIndex}`);
+        repaired.push(`the applied row of entries ${firstIndex} to ${lastIndex}`);
       }
     }
     row = nextRow(connection, lastIndex);
