@@ -76,8 +76,8 @@ export class ApplicationState<State extends object> {
   }
 
   /**
-   * Serializes the state and proves that it can be restored. The log is truncated behind a snapshot,
-   * so a field that it omits would be lost on every replica.
+   * Serializes the state and verifies that it can be restored. The log is truncated up to a
+   * snapshot, so a field that the snapshot omits would be lost on every replica.
    * @param reportProgress - called between the passes over the state
    * @throws ReplicationError `STORAGE_FAILED` naming the field that does not survive
    */

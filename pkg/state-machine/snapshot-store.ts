@@ -32,7 +32,7 @@ export class SnapshotStore {
     await deps.fileSystem.makeDirectory(deps.directory);
     const store = new SnapshotStore(deps);
     store.#removeTemporary();
-    // A killed process may have renamed a file without a sync, and the log is truncated behind it.
+    // A killed process may have renamed a snapshot without a sync, and log truncation relies on it.
     await deps.fileSystem.syncDirectory(deps.directory);
     return store;
   }

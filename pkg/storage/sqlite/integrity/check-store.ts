@@ -20,7 +20,7 @@ export async function checkStore(
   const sums = await model.check(connection, found, pause);
   await checkRows(connection, state, found, pause);
   const stored = state === undefined ? sums : shardsOf(state);
-  // A damaged thing explains its own shard; what is left are things that are missing, or old.
+  // A corrupt record explains its shard's mismatch. Otherwise records are missing or stale.
   const explained = found.damagedCount > 0 || found.other.length > 0;
   const shards = explained ? [] : sums.flatMap((sum, at) => (sum === stored[at] ? [] : [at]));
   return { position: state?.position ?? NO_POSITION, shards, ...found };
