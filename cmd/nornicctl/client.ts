@@ -78,7 +78,7 @@ export class Client {
 
   /** Streams the response body; the caller must consume it. */
   async bytes(path: string): Promise<AsyncIterable<Uint8Array>> {
-    const options = { answerMsMax: SLOW_REQUEST_TIMEOUT_MS };
+    const options = { timeoutMs: SLOW_REQUEST_TIMEOUT_MS };
     return this.#requestAny(path, options, async ({ body }, endpoint) => {
       if (body === null) throw notNornicd(endpoint, path);
       return bytesOf(body, endpoint);

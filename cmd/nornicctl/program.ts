@@ -471,8 +471,8 @@ function addWalCommands(program: Command, io: Io, print: Print): void {
   withSettings(wal.command("info"))
     .description("shows the entry range, hard state and segments")
     .action(async (options: SettingsOptions) => {
-      const { foldersOf, settingsFrom, walInfo } = await offlineCommands();
-      print(walInfo(foldersOf(settingsFrom(options, io)), io));
+      const { directoriesOf, settingsFrom, walInfo } = await offlineCommands();
+      print(walInfo(directoriesOf(settingsFrom(options, io)), io));
     });
   withSettings(wal.command("verify"))
     .description("verifies every record; exit 2 if the log is corrupt")
@@ -481,8 +481,8 @@ function addWalCommands(program: Command, io: Io, print: Print): void {
       "first truncate the log at this offset; the removed part is kept beside it",
     )
     .action(async (options: SettingsOptions & { cut?: string }) => {
-      const { foldersOf, settingsFrom, walCut, walVerify } = await offlineCommands();
-      const directories = foldersOf(settingsFrom(options, io));
+      const { directoriesOf, settingsFrom, walCut, walVerify } = await offlineCommands();
+      const directories = directoriesOf(settingsFrom(options, io));
       print(
         options.cut === undefined
           ? walVerify(directories, io)

@@ -46,7 +46,7 @@ export class ConfigReloader {
       const now = load();
       const files = digests(now);
       await apply(now.config);
-      const { live, needsRestart: atStart } = changedSettings({ started, last: this.#last }, now);
+      const { live, needsRestart } = changedSettings({ started, last: this.#last }, now);
       const renewed = LIVE_FILES.filter((name) => this.#files.get(name) !== files.get(name));
       this.#last = now;
       this.#files = files;
@@ -55,8 +55,8 @@ export class ConfigReloader {
       const changed = [...new Set([...live, ...renewed])].sort();
       const text = changed.length === 0 ? "Nothing has changed" : `Changed: ${changed.join(", ")}`;
       logger.log("info", "reloaded", text);
-      if (atStart.length === 0) return;
-      const later = `Restart the node to apply: ${atStart.join(", ")}`;
+      if (needsRestart.length === 0) return;
+      const later = `Restart the node to apply: ${needsRestart.join(", ")}`;
       logger.log("warn", "restart_needed", later);
     } catch (error) {
       const reason =

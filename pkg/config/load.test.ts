@@ -406,7 +406,7 @@ describe("loadConfig", () => {
     const now = of({ "log.level": "debug", [secret]: "fedcba9876543210", "http.enabled": false });
     expect(changedSettings({ started, last }, now)).toEqual({
       live: ["cluster.secret"],
-      atStart: ["http.enabled"],
+      needsRestart: ["http.enabled"],
     });
     expect(changedSettings({ started, last }, started).needsRestart).toEqual([]);
   });

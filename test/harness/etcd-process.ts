@@ -112,7 +112,7 @@ export class EtcdProcess {
           body: '{"key":"AA=="}',
           tls: this.#tls,
           timeoutMs: 1_000,
-          answerBytesMax: 100_000,
+          responseBytesMax: 100_000,
         };
         const answer = await this.#http.send(request).catch(() => undefined);
         // Status 400 means that etcd is up and requires authentication.

@@ -56,7 +56,7 @@ export async function reseed(client: Client, id: string): Promise<CommandResult>
   const options = {
     method: "POST",
     body: { node_id: id },
-    answerMsMax: SLOW_REQUEST_TIMEOUT_MS,
+    timeoutMs: SLOW_REQUEST_TIMEOUT_MS,
   } as const;
   const result = await client.json("/admin/reseed", options);
   return {

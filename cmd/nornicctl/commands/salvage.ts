@@ -83,7 +83,7 @@ function moreText(id: string, { more, after }: Json): string {
 
 /** Exit 2 if the state machine refused any of the writes. */
 export async function salvageReplay(client: Client, id: string): Promise<CommandResult> {
-  const options = { method: "POST", body: {}, answerMsMax: SLOW_REQUEST_TIMEOUT_MS } as const;
+  const options = { method: "POST", body: {}, timeoutMs: SLOW_REQUEST_TIMEOUT_MS } as const;
   const body = await client.json(`${salvagePath(id)}/replay`, options);
   const refused = list(body.refused);
   const counts = `${show(body.applied)} applied, ${show(body.known)} already there, ${refused.length} refused`;

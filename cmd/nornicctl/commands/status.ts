@@ -176,7 +176,7 @@ const POLL_INTERVAL_MS = 5_000;
 
 /** Waits beyond the request timeout for as long as the node reports progress. */
 async function verified(client: Client, io: Io): Promise<Json> {
-  const options = { method: "POST", answerMsMax: SLOW_REQUEST_TIMEOUT_MS } as const;
+  const options = { method: "POST", timeoutMs: SLOW_REQUEST_TIMEOUT_MS } as const;
   let isOpen = true;
   let wasReading = false;
   const request = client.json("/admin/verify", options).finally(() => {

@@ -14,7 +14,7 @@ export async function upgradeStatus(client: Client): Promise<CommandResult> {
 
 /** Raises the format level to the newest that all members support. */
 export async function upgradeFinish(client: Client): Promise<CommandResult> {
-  const options = { method: "POST", body: {}, answerMsMax: UPGRADE_TIMEOUT_MS } as const;
+  const options = { method: "POST", body: {}, timeoutMs: UPGRADE_TIMEOUT_MS } as const;
   const result = await client.json("/admin/upgrade/finish", options);
   const status = toResult(client, result);
   const did = result.raised === true ? "raised" : "unchanged: already raised";

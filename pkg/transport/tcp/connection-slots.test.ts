@@ -16,7 +16,7 @@ function link(): SlotLink & { readonly closed: boolean } {
   return made;
 }
 
-function claim(instance: string, lane: LaneName = "normal", cluster = "c"): Omit<Session, "seals"> {
+function claim(instance: string, lane: LaneName = "normal", cluster = "c"): Omit<Session, "macs"> {
   return { peer: parseNodeId("a") as Session["peer"], cluster, lane, instance };
 }
 

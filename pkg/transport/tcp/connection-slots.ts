@@ -15,7 +15,7 @@ interface Slot {
   readonly displaced: readonly string[];
 }
 
-type Claim = Omit<Session, "seals">;
+type Claim = Omit<Session, "macs">;
 
 /**
  * Tracks the newest connection per peer and lane. A process displaced by another with the same node

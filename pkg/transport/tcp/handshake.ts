@@ -280,10 +280,10 @@ export function dialHandshake(
     const keys = agreed(ours, "acceptProof", fields);
     const macs = keys && {
       secret: keys.secret,
-      sealing: new RecordMac(keys.dialKey),
-      opening: new RecordMac(keys.acceptKey),
+      outbound: new RecordMac(keys.dialKey),
+      inbound: new RecordMac(keys.acceptKey),
     };
-    return { peer, cluster, lane: wanted.lane, instance: wanted.instance, seals: macs };
+    return { peer, cluster, lane: wanted.lane, instance: wanted.instance, macs };
   });
 }
 
@@ -296,7 +296,7 @@ export function dialHandshake(
 export function acceptHandshake(
   context: TransportContext,
   link: Link,
-  claim: (session: Omit<Session, "seals">) => boolean,
+  claim: (session: Omit<Session, "macs">) => boolean,
 ): Promise<Session | { readonly legacy: Uint8Array }> {
   return guarded(context, link, async () => {
     const { options } = context;
@@ -337,9 +337,9 @@ export function acceptHandshake(
     send(link, MessageType.authReply, { proof: hex(keys?.acceptProof) });
     const macs = keys && {
       secret: keys.secret,
-      sealing: new RecordMac(keys.acceptKey),
-      opening: new RecordMac(keys.dialKey),
+      outbound: new RecordMac(keys.acceptKey),
+      inbound: new RecordMac(keys.dialKey),
     };
-    return { peer, cluster, lane, instance, seals: macs };
+    return { peer, cluster, lane, instance, macs };
   });
 }

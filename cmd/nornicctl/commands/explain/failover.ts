@@ -22,7 +22,7 @@ function tenuresOf({ events }: ClusterDiagnostics): readonly Tenure[] {
     .filter(({ event }) => ELECTED_EVENTS.includes(event))
     .map((began) => {
       const previous = leaders.findLast(({ epoch }) => epoch < began.epoch);
-      return { began, before: previous, kind: kindOf(began, previous) };
+      return { began, previous, kind: kindOf(began, previous) };
     });
 }
 

@@ -81,7 +81,7 @@ export async function restoreLocked(
     io.progress(`restoring ${file}`);
     const joins = newCluster === undefined && joinsOthers(loaded);
     const bootstrap = newCluster === undefined ? undefined : newClusterOf(newCluster, loaded);
-    const stageOptions = { file, stage: target.stage, wanted, joins, founds: bootstrap };
+    const stageOptions = { file, stage: target.stage, wanted, joins, bootstrap };
     const nodeId = await buildEither(loaded, stageOptions, target, nodeFileSystem());
     const stamp = new Date(systemClock.wallMs()).toISOString().replace(/[-:]/g, "");
     return { nodeId, kept: await target.swap(nodeId, stamp) };

@@ -65,7 +65,7 @@ export class CypherStatementSplitter {
     const input = {
       kind: "statement",
       text: this.#text.trimEnd(),
-      short: oneLine,
+      oneLine,
       line: this.#begin,
     } as const;
     this.#restart();

@@ -108,7 +108,7 @@ function parsePostgresUrl(given: string) {
     return { host: bare(hostname), port: Number(port || DEFAULT_PORT) };
   });
   return {
-    places: addresses,
+    addresses,
     isSecure: /[?&]sslmode=(require|verify-ca|verify-full)\b/.test(rest),
   };
 }

@@ -209,7 +209,7 @@ export class EtcdGateway {
       body: JSON.stringify(body),
       tls,
       timeoutMs,
-      answerBytesMax: ARBITER_LIMITS.answerBytesMax,
+      responseBytesMax: ARBITER_LIMITS.answerBytesMax,
     };
   }
 
