@@ -128,7 +128,7 @@ export class MachineState<State extends object> {
       parsed === undefined
         ? NOT_A_COMMAND
         : this.application.apply(parsed, { index, timestampMs, requestId, reportProgress });
-    if (requestId !== "") this.#requests.remember(requestId, index, checksum, outcome);
+    if (requestId !== "") this.#requests.add(requestId, index, checksum, outcome);
     // The wording of an error may change between versions; the result may not.
     const text = outcome.kind === OutcomeKind.applied ? outcome.text : "";
     this.#outcomesHash = mix(this.#outcomesHash + outcome.kind, hashString(text));

@@ -6,7 +6,7 @@ const WINDOW = MACHINE_LIMITS.rememberedRequestsMax;
 
 function add(cache: RequestCache, index: number, text: string): void {
   cache.advance(index, index);
-  cache.remember(`id-${index}`, index, index, { kind: OutcomeKind.applied, text });
+  cache.add(`id-${index}`, index, index, { kind: OutcomeKind.applied, text });
 }
 
 it("SM-1 remembers exactly the window, also after a restore", () => {

@@ -79,14 +79,14 @@ export class RequestCache {
     return this.#lookup.isExpired(requestId, timestampMs);
   }
 
-  remember(requestId: string, index: number, checksum: number, { kind, text }: Outcome): void {
+  add(requestId: string, index: number, checksum: number, { kind, text }: Outcome): void {
     const slot = index % WINDOW;
     const isResult = kind === OutcomeKind.applied;
     this.#ids[slot] = requestId;
     this.#texts[slot] = isResult ? text : text.slice(0, MACHINE_LIMITS.rememberedMessageCharsMax);
     this.#kinds[slot] = kind;
     this.#checksums[slot] = checksum;
-    this.#lookup.remember(requestId, index);
+    this.#lookup.add(requestId, index);
     if (isResult) this.#resultChars += text.length;
     if (this.#resultChars > MACHINE_LIMITS.rememberedResultCharsMax) this.#evict(index);
   }
@@ -133,7 +133,7 @@ export class RequestCache {
       cache.advance(index, image.timestamps[at] as number);
       if (requestId === "") continue;
       const outcome = { kind: image.kinds[at] as number, text: image.texts[at] as string };
-      cache.remember(requestId, index, image.checksums[at] as number, outcome);
+      cache.add(requestId, index, image.checksums[at] as number, outcome);
     }
     return cache;
   }

@@ -78,7 +78,7 @@ export class EntryReader {
   }
 
   /** Closes the open file and resets the cursor. Call before segments are truncated or removed. */
-  forget(): void {
+  reset(): void {
     this.#open?.file.close();
     this.#open = undefined;
     this.#cursor = { sequence: 0, index: 0, offset: 0 };
@@ -86,7 +86,7 @@ export class EntryReader {
 
   #file(sequence: number): File {
     if (this.#open?.sequence !== sequence) {
-      this.forget();
+      this.reset();
       const path = join(this.#directory, this.#nameOf(sequence));
       this.#open = { sequence, file: this.#fileSystem.open(path, "read") };
     }

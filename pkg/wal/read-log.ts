@@ -34,7 +34,7 @@ export function readLog({ directory, fileSystem }: LogLocation, clusterId?: stri
         yield batch.entries;
       }
     } finally {
-      reader.forget();
+      reader.reset();
     }
   }
   return {

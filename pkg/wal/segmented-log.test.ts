@@ -168,10 +168,10 @@ describe("refusals", () => {
       const file = fixture.disk.open(path, "write");
       file.truncate(0);
       file.write(bytes, 0);
-      const place = { directory: DIRECTORY, fileSystem: fixture.disk };
+      const location = { directory: DIRECTORY, fileSystem: fixture.disk };
       await expect(openLog(fixture)).rejects.toMatchObject({ code: "LOG_FOREIGN" });
       await expect(openLog(fixture)).rejects.toThrow(message);
-      expect(() => verifyLog(place)).toThrow(message);
+      expect(() => verifyLog(location)).toThrow(message);
       expect(fixture.disk.snapshotFiles().get(path)).toEqual(bytes);
     };
     const header = decodeHeader(original) as SegmentHeader;
@@ -333,18 +333,18 @@ describe("segments", () => {
   test("LG-5 LG-15 corruption is refused, reported by verify, and cut only on request, with a backup", async () => {
     const { world: fixture, log } = await filled();
     await log.close();
-    const place = { directory: DIRECTORY, fileSystem: fixture.disk };
+    const location = { directory: DIRECTORY, fileSystem: fixture.disk };
     const second = fixture.disk.list(DIRECTORY)[1] as string;
     fixture.disk.corrupt(`${DIRECTORY}/${second}`, 700, 0);
     await expect(openLog(fixture)).rejects.toMatchObject({
       code: "LOG_DAMAGED",
       details: { segment: second, hint: expect.stringContaining("--cut") },
     });
-    const info = verifyLog(place);
+    const info = verifyLog(location);
     expect(info.state).toBe("damaged");
     const [problem] = info.problems;
     expect(problem).toMatchObject({ segment: second, kind: "damage" });
-    const kept = await cutLog(place, { segment: second, offset: problem?.offset ?? 0 });
+    const kept = await cutLog(location, { segment: second, offset: problem?.offset ?? 0 });
     expect(kept.length).toBeGreaterThan(1);
     const again = await openLog(fixture);
     expect(again.last.index).toBe(info.last.index);

@@ -196,7 +196,7 @@ export class SegmentedLog implements LogStore {
     this.#write((to) => to.add(RECORD_TYPES.truncate, from, termBefore, EMPTY));
     map.truncate(from, termBefore);
     this.#tail.truncate(from);
-    this.#reader.forget();
+    this.#reader.reset();
     this.#durable = Math.min(this.#durable, from - 1);
     this.#syncing = Math.min(this.#syncing, from - 1);
   }
@@ -213,7 +213,7 @@ export class SegmentedLog implements LogStore {
     if (drop.length === 0) return;
     this.#older = this.#older.slice(drop.length);
     this.#map.dropBelow((this.#older[0] ?? this.#active).sequence);
-    this.#reader.forget();
+    this.#reader.reset();
     await this.#removeAll(drop);
     this.#logger.log("info", "wal_prefix_dropped", "old segments were removed", {
       segments: drop.length,
@@ -251,7 +251,7 @@ export class SegmentedLog implements LogStore {
       this.#hardState = hardState;
       this.#map.reset(base);
       this.#tail.clear();
-      this.#reader.forget();
+      this.#reader.reset();
       this.#durable = base.index;
       this.#sealed = false;
       this.#metrics.position.set(base.index);
@@ -437,7 +437,7 @@ export class SegmentedLog implements LogStore {
       await this.#syncs.request();
     } finally {
       await this.#syncs.idle();
-      this.#reader.forget();
+      this.#reader.reset();
       this.#active.file.close();
       this.#lock.release();
     }

@@ -28,15 +28,18 @@ const NO_DATA = Buffer.alloc(0);
 export function decodeEnvelope(payload: Uint8Array): Envelope {
   const envelope = parseObject(asText(payload));
   if (envelope === undefined) return refused("", 0, invalid("the entry is not a JSON object"));
-  const stamp = typeof envelope.Timestamp === "string" ? Date.parse(envelope.Timestamp) : 0;
-  const timestampMs = Number.isNaN(stamp) ? 0 : Math.max(stamp, 0);
-  const named = envelope.RequestID ?? "";
-  if (typeof named !== "string" || (named !== "" && parseRequestId(named) === undefined)) {
+  const parsedMs = typeof envelope.Timestamp === "string" ? Date.parse(envelope.Timestamp) : 0;
+  const timestampMs = Number.isNaN(parsedMs) ? 0 : Math.max(parsedMs, 0);
+  const requestId = envelope.RequestID ?? "";
+  if (
+    typeof requestId !== "string" ||
+    (requestId !== "" && parseRequestId(requestId) === undefined)
+  ) {
     return refused("", timestampMs, invalid("RequestID must be 1-128 printable characters"));
   }
   const data = decodeBase64(envelope.Data ?? "");
-  if (data instanceof ReplicationError) return refused(named, timestampMs, data);
-  return { requestId: named, timestampMs, type: envelope.Type, data };
+  if (data instanceof ReplicationError) return refused(requestId, timestampMs, data);
+  return { requestId, timestampMs, type: envelope.Type, data };
 }
 
 /** @throws ReplicationError `INVALID` */

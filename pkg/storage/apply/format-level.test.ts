@@ -48,10 +48,10 @@ describe.each(STORES)("in %s", (_name, open) => {
       { ok: true },
     ]);
     expect(await storage.format?.()).toEqual({ level: 2, newest: LEVEL_NEWEST });
-    const copy = await open().catch(async () => createMemoryStorage());
-    if (copy.constructor === storage.constructor) {
-      await copy.restore((await storage.snapshot()).chunks());
-      expect(await copy.format?.()).toEqual({ level: 2, newest: LEVEL_NEWEST });
+    const snapshot = await open().catch(async () => createMemoryStorage());
+    if (snapshot.constructor === storage.constructor) {
+      await snapshot.restore((await storage.snapshot()).chunks());
+      expect(await snapshot.format?.()).toEqual({ level: 2, newest: LEVEL_NEWEST });
     }
   });
 

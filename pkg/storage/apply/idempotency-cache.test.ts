@@ -5,12 +5,12 @@ import { IdempotencyCache } from "./idempotency-cache.js";
 /** A cache over a log that starts at index 1 and records each entry's request id. */
 function open(window: number, seed?: number) {
   const ids = new Map<number, string>();
-  let looks = 0;
+  let loads = 0;
   const memory = new IdempotencyCache({
     window,
     seed,
     idAt: (index) => {
-      looks += 1;
+      loads += 1;
       return ids.get(index);
     },
   });
@@ -19,10 +19,10 @@ function open(window: number, seed?: number) {
     const known = id === "" ? undefined : memory.find(id, index);
     ids.set(index, id);
     memory.advance(index, 0);
-    if (id !== "" && known === undefined) memory.remember(id, index);
+    if (id !== "" && known === undefined) memory.add(id, index);
     return known;
   };
-  return { memory, ids, apply, looks: () => looks };
+  return { memory, ids, apply, looks: () => loads };
 }
 
 it("ST-8 an id is retained for exactly the window, whatever the hash seed", () => {
@@ -57,9 +57,9 @@ it("ST-8 an id is retained for exactly the window, whatever the hash seed", () =
 });
 
 it("ST-8 a hash collision is not mistaken for a duplicate request", () => {
-  const { memory, apply, looks } = open(100_000);
+  const { memory, apply, looks: loads } = open(100_000);
   for (let n = 0; n < 100_000; n += 1) apply(`first-${n}`);
-  const before = looks();
+  const before = loads();
   for (let n = 0; n < 200_000; n += 1) expect(memory.find(`second-${n}`, 100_000)).toBe(undefined);
-  expect(looks()).toBeGreaterThan(before);
+  expect(loads()).toBeGreaterThan(before);
 });

@@ -112,7 +112,7 @@ export class IdempotencyCache {
   }
 
   /** Adds an id that `find` did not return. Indexes must ascend. */
-  remember(requestId: string, index: number): void {
+  add(requestId: string, index: number): void {
     const { window } = this.#options;
     const hash = this.#hash(requestId);
     const chain = hash & (this.#newest.length - 1);
@@ -132,12 +132,12 @@ export class IdempotencyCache {
     this.#horizonMs = horizonMs;
     for (const { index, timestampMs, requestId } of entries) {
       this.#times[index % this.#options.window] = timestampMs;
-      if (requestId !== "") this.remember(requestId, index);
+      if (requestId !== "") this.add(requestId, index);
     }
   }
 
   /** Empties the cache. Earlier ids that carry a timestamp are refused as expired from now on. */
-  forget(): void {
+  clear(): void {
     const latestMs = this.#times.reduce((latest, ms) => Math.max(latest, ms), this.#horizonMs);
     this.reload(latestMs, []);
   }

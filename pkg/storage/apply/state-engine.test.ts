@@ -90,10 +90,10 @@ test.each([
     const refused = { code: "INVALID", details: { field: "after" } };
     await expect(checkBookmark(storage, other, at(6, term + 1))).rejects.toMatchObject(refused);
   }
-  const copy = createMemoryStorage({ rememberedRequestsMax: 10 });
+  const snapshot = createMemoryStorage({ rememberedRequestsMax: 10 });
   if (_name === "memory") {
-    await copy.restore((await storage.snapshot()).chunks());
-    expect(await copy.histories(at(6, term))).toEqual(await storage.histories?.(at(6, term)));
+    await snapshot.restore((await storage.snapshot()).chunks());
+    expect(await snapshot.histories(at(6, term))).toEqual(await storage.histories?.(at(6, term)));
   }
   await storage.close();
 });

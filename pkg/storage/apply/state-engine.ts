@@ -307,7 +307,7 @@ export class StateEngine<Rules extends StateRules = StateRules> {
   /** Discards the idempotency cache and the change history up to the current position. */
   discardHistory(): void {
     this.#changesFrom = this.#position.index;
-    this.#requests.forget();
+    this.#requests.clear();
   }
 
   #beginHistory({ index, term }: Position): void {
@@ -369,7 +369,7 @@ export class StateEngine<Rules extends StateRules = StateRules> {
     if (outcome.ok) prepared.commit(this.#digest);
     if (this.#pending.chars > ROW_CHARS_MAX) this.flushRow();
     this.#requests.advance(index, timestampMs);
-    if (requestId !== "") this.#requests.remember(requestId, index);
+    if (requestId !== "") this.#requests.add(requestId, index);
     if (outcome.ok) return { index, replayed: false, ok: true, value: outcome.value };
     return { index, replayed: false, ok: false, code: outcome.code, message: outcome.message };
   }
@@ -410,8 +410,8 @@ function toSliced(
 ): ParsedEntry<SlicedCommand>[] | undefined {
   const sliced: ParsedEntry<SlicedCommand>[] = [];
   let [steps, bytes] = [0, 0];
-  for (const { envelope, command: whole } of parsed) {
-    const command = whole.sliced?.();
+  for (const { envelope, command: unsliced } of parsed) {
+    const command = unsliced.sliced?.();
     if (command === undefined) return undefined;
     steps += command.cost;
     bytes += envelope.data.length;

@@ -24,12 +24,12 @@ function rulesOver(count: number, mib: number) {
 }
 
 it("ST-70 refuses a command whose effects exceed the maximum string length", () => {
-  const draft = new WriteSet(new MemoryStore());
+  const writeSet = new WriteSet(new MemoryStore());
   const node = { labels: "[]", properties: textOf(16), version: 1, hash: 0 };
-  for (const id of ids(34)) draft.setNode(id, undefined, { ...node, id });
-  expect(effectsText(draft)).toBeUndefined();
-  for (const id of ids(33)) draft.setNode(id, undefined, undefined);
-  expect(effectsText(draft)?.length).toBeGreaterThan(16 * MIB - 100);
+  for (const id of ids(34)) writeSet.setNode(id, undefined, { ...node, id });
+  expect(effectsText(writeSet)).toBeUndefined();
+  for (const id of ids(33)) writeSet.setNode(id, undefined, undefined);
+  expect(effectsText(writeSet)?.length).toBeGreaterThan(16 * MIB - 100);
 });
 
 it("ST-70 limits the size of a write set from level 2, but not at level 1", () => {

@@ -161,7 +161,7 @@ class ConstraintCheck {
   readonly #index: IndexRecord;
   /** The store, if it already has the constraint's index; undefined when validating a new one. */
   readonly #indexedStore: GraphView | undefined;
-  readonly #draft: WriteSet;
+  readonly #writeSet: WriteSet;
   readonly #keepsViolations: boolean;
   readonly #matchesWholeLabels: boolean;
   /** Per key: the last node checked, and whether this command gave the key to any node so far. */
@@ -178,7 +178,7 @@ class ConstraintCheck {
     this.definition = definitionOf(index);
     this.#index = index;
     this.#indexedStore = indexedStore;
-    this.#draft = writeSet;
+    this.#writeSet = writeSet;
   }
 
   /** @param before - the node before the command */
@@ -206,7 +206,7 @@ class ConstraintCheck {
 
   /** Finds another node with this key among those that the command does not modify. */
   #findStoredDuplicate(key: string, exceptId: string): string | undefined {
-    const changed = this.#draft.nodes;
+    const changed = this.#writeSet.nodes;
     const holders = this.#indexedStore?.nodesWithKey(this.#index, key, changed.size + 1) ?? [];
     return holders.find((id) => id !== exceptId && !changed.has(id));
   }

@@ -107,10 +107,10 @@ async function buckets<R>(source: ContentSource<R>, shards: readonly number[], p
   const bySums = new Map(shards.map((shard) => [shard, new Array<number>(SHARDS).fill(0)]));
   for (const slice of source.records()) {
     for (const record of slice) {
-      const place = slotOf(keyOf(record));
-      const found = bySums.get(shardOfSlot(place));
+      const slot = slotOf(keyOf(record));
+      const found = bySums.get(shardOfSlot(slot));
       if (found === undefined) continue;
-      const bucket = bucketOfSlot(place);
+      const bucket = bucketOfSlot(slot);
       found[bucket] = ((found[bucket] as number) + hashOf(record)) % MODULUS;
     }
     await pause();
@@ -218,7 +218,7 @@ function commandAt(source: ContentSource<unknown>, index: number): string | null
   const row = source.appliedRow(index);
   if (row === undefined || row.firstIndex > index || row.lastIndex < index) return null;
   const requests = JSON.parse(row.requests) as readonly JsonValue[];
-  const at = requests.findIndex((value, place) => place % 3 === 0 && value === index) / 3;
+  const at = requests.findIndex((value, slot) => slot % 3 === 0 && value === index) / 3;
   const effects = (JSON.parse(row.effects) as readonly { readonly kind: string }[][])[at];
   if (effects === undefined) return null;
   return [...new Set(effects.map(({ kind }) => kind))].join(",");

@@ -398,7 +398,7 @@ export class SqliteWriter<Rules extends StateRules> {
   }
 
   /** Flushes and closes without a checkpoint, so that a writer in another thread can take over. */
-  async leave(): Promise<void> {
+  async detach(): Promise<void> {
     await this.flush();
     this.#closed = true;
     this.#cancelCommit?.();

@@ -86,7 +86,7 @@ describe.each(STORES)("table rows: %s", (_name, open) => {
     const storage = await open();
     const log = new Entries();
     await storage.applyBatch([log.level(2)]);
-    const senseless = [
+    const malformed = [
       [{ space: "T 1", key: "a", data: "[]" }],
       [row("a", "no list")],
       [row("a", '{"a":1}')],
@@ -97,7 +97,7 @@ describe.each(STORES)("table rows: %s", (_name, open) => {
       [{ space: "look_ups", key: "one two", data: '["t1",0]' }],
       [row("a", "[1]", { if: { version: -1 } })],
     ];
-    for (const rows of senseless)
+    for (const rows of malformed)
       expect([rows, await apply(storage, log, rows as RowStep[])]).toEqual([rows, "INVALID"]);
     expect((await checkDigest(storage)).every((sum) => sum === 0)).toBe(true);
     await storage.close();
@@ -107,8 +107,13 @@ describe.each(STORES)("table rows: %s", (_name, open) => {
     const storage = await open();
     const log = new Entries();
     await storage.applyBatch([log.level(2)]);
-    const notice = (key: string, data: string) => ({ space: "notices", key, data }) as RowStep;
-    const sent = [notice("2", '["x","two",7]'), row("a", "[1]"), notice("1", '["x","",7]')];
+    const notification = (key: string, data: string) =>
+      ({ space: "notices", key, data }) as RowStep;
+    const sent = [
+      notification("2", '["x","two",7]'),
+      row("a", "[1]"),
+      notification("1", '["x","",7]'),
+    ];
     expect(await apply(storage, log, sent)).toBe("ok");
     expect(await apply(storage, log, [row("b", "[1]")])).toBe("ok");
     const [change, ...others] = await storage.changes(toLogIndex(0), 10);
@@ -122,7 +127,7 @@ describe.each(STORES)("table rows: %s", (_name, open) => {
     });
     expect(await records(storage, "t:notices\x001", "t:t1\0a")).toEqual([null, "[1]"]);
     for (const data of ["[]", '["x",1,7]', '["x","",null]', null])
-      expect(await apply(storage, log, [notice("3", data as string)])).toBe("INVALID");
+      expect(await apply(storage, log, [notification("3", data as string)])).toBe("INVALID");
     await checkDigest(storage);
     await storage.close();
   });
@@ -131,9 +136,11 @@ describe.each(STORES)("table rows: %s", (_name, open) => {
     const storage = await open();
     const log = new Entries();
     const before = await checkDigest(storage);
-    const lookUp = { space: "look_ups", key: "t1_1", data: '["t1",0]' };
+    const indexDeclaration = { space: "look_ups", key: "t1_1", data: '["t1",0]' };
     await storage.applyBatch([log.level(2)]);
-    expect(await apply(storage, log, [lookUp, row("a", '["é",1]'), row("b", "[2]")])).toBe("ok");
+    expect(
+      await apply(storage, log, [indexDeclaration, row("a", '["é",1]'), row("b", "[2]")]),
+    ).toBe("ok");
     const shards = await checkDigest(storage);
     expect(shards).not.toEqual(before);
     await storage.content?.fix();
@@ -166,8 +173,8 @@ test("ST-75 a corrupt row is detected, repaired, and can be overwritten", async 
   const log = new Entries();
   let storage = await openSqlite();
   await storage.applyBatch([log.level(2)]);
-  const lookUp = { space: "look_ups", key: "t1_1", data: '["t1",0]' };
-  expect(await apply(storage, log, [lookUp, row("a", '["abc"]')])).toBe("ok");
+  const indexDeclaration = { space: "look_ups", key: "t1_1", data: '["t1",0]' };
+  expect(await apply(storage, log, [indexDeclaration, row("a", '["abc"]')])).toBe("ok");
   await storage.close();
   damage('["abc"]', '["abb"]');
   storage = await openSqlite();

@@ -50,7 +50,7 @@ export interface WriterDeps {
   /** The storage owner, which closes all other connections while a snapshot is installed. */
   readonly owner: CallClient;
   /** The maintenance thread, which runs snapshots, scrubs and checkpoints. */
-  readonly keeper: CallClient;
+  readonly maintenance: CallClient;
   readonly logger: Logger;
 }
 
@@ -70,17 +70,17 @@ export class BackgroundReader {
   }
 
   get content(): Pick<Required<ComparableContent>, "fix" | "inspect" | "release" | "check"> {
-    const { keeper } = this.#deps;
+    const { maintenance } = this.#deps;
     return {
       fix: async () => {
         await this.#commit();
-        return keeper.call<Position>("fix", []);
+        return maintenance.call<Position>("fix", []);
       },
-      inspect: (query) => keeper.call("inspect", [query]),
-      release: () => keeper.call("unfix", []),
+      inspect: (query) => maintenance.call("inspect", [query]),
+      release: () => maintenance.call("unfix", []),
       check: async () => {
         await this.#commit();
-        return keeper.call("check", []);
+        return maintenance.call("check", []);
       },
     };
   }
@@ -89,7 +89,7 @@ export class BackgroundReader {
     await this.#commit();
     this.#snapshots += 1;
     const file = snapshotPath(this.#deps.settings.path, this.#snapshots);
-    return openSnapshot(file, await this.#deps.keeper.call<Position>("copy", [file]));
+    return openSnapshot(file, await this.#deps.maintenance.call<Position>("copy", [file]));
   }
 }
 
@@ -168,8 +168,8 @@ export class LocalWriter implements StorageWriter {
   }
 
   /** Closes the writer, so that one in another thread can take over. */
-  async leave(): Promise<void> {
-    await this.#opened().leave();
+  async detach(): Promise<void> {
+    await this.#opened().detach();
     this.#writer = undefined;
     await this.#checkpointing;
   }
@@ -180,8 +180,8 @@ export class LocalWriter implements StorageWriter {
   }
 
   #requestCheckpoint(): void {
-    const { keeper, logger } = this.#deps;
-    this.#checkpointing ??= keeper
+    const { maintenance, logger } = this.#deps;
+    this.#checkpointing ??= maintenance
       .call<void>("checkpoint", [])
       .catch((error: unknown) => {
         logger.log("warn", "checkpoint_failed", "[storage] A checkpoint failed", {

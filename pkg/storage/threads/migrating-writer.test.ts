@@ -154,10 +154,10 @@ describe("a writer that shares its thread", () => {
 
   it("ST-78 a restore runs in the worker, and the writer stays there until it ends", async () => {
     await time.run(apply(entries(1)), LIMIT);
-    const copy = await storage.snapshot();
+    const snapshot = await storage.snapshot();
     const ending = deferred();
     const slow = async function* () {
-      yield* copy.chunks();
+      yield* snapshot.chunks();
       await ending.promise;
     };
     const restoring = writer.machine.restore(slow());

@@ -20,7 +20,7 @@ const RETURN_DELAY_MS_MAX = 640_000;
 type Results = readonly ApplyResult[];
 
 interface DetachableWriter extends StorageWriter {
-  leave(): Promise<void>;
+  detach(): Promise<void>;
 }
 
 interface InlineWriter extends DetachableWriter {
@@ -206,7 +206,7 @@ export class MigratingWriter implements StorageWriter {
   }
 
   async #migrateToWorker(): Promise<void> {
-    await this.#local?.leave();
+    await this.#local?.detach();
     this.#local = undefined;
     const worker = this.#factory.worker();
     await worker.open();
@@ -224,7 +224,7 @@ export class MigratingWriter implements StorageWriter {
   }
 
   async #migrateBack(): Promise<void> {
-    await this.#worker?.leave();
+    await this.#worker?.detach();
     this.#worker = undefined;
     const local = this.#factory.local();
     await local.open();

@@ -15,7 +15,7 @@ const logger: Logger = {
 };
 
 export function toWriterDeps({ settings, owner, keeper }: WriterWorkerData): WriterDeps {
-  return { settings, owner: new CallClient(owner), keeper: new CallClient(keeper), logger };
+  return { settings, owner: new CallClient(owner), maintenance: new CallClient(keeper), logger };
 }
 
 /**

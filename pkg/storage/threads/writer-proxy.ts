@@ -16,23 +16,23 @@ export class WorkerWriter implements StorageWriter {
   readonly #control: CallClient;
   #isStopped = false;
 
-  constructor({ settings, owner, keeper, logger }: WriterDeps) {
-    const [control, toOwner, toKeeper, machine] = Array.from(
+  constructor({ settings, owner, maintenance, logger }: WriterDeps) {
+    const [control, toOwner, toMaintenance, machine] = Array.from(
       { length: 4 },
       () => new MessageChannel(),
     ) as [MessageChannel, MessageChannel, MessageChannel, MessageChannel];
     relayCalls(toOwner.port1, owner);
-    relayCalls(toKeeper.port1, keeper);
+    relayCalls(toMaintenance.port1, maintenance);
     this.#control = new CallClient(control.port1);
     const workerData: WriterWorkerData = {
       settings,
       control: control.port2,
       owner: toOwner.port2,
-      keeper: toKeeper.port2,
+      keeper: toMaintenance.port2,
     };
     this.#worker = startThread(threadProgram("writer-worker", import.meta.url), {
       workerData,
-      transferList: [control.port2, toOwner.port2, toKeeper.port2],
+      transferList: [control.port2, toOwner.port2, toMaintenance.port2],
       name: "storage-writer",
       resourceLimits: THREAD_LIMITS,
     });
@@ -70,7 +70,7 @@ export class WorkerWriter implements StorageWriter {
   }
 
   /** Stops the worker, so that a writer in this thread can take over. */
-  leave(): Promise<void> {
+  detach(): Promise<void> {
     return this.#end("leave");
   }
 

@@ -85,10 +85,10 @@ export class IndexEntries implements BackgroundWork {
   reload(indexes: readonly StoredIndex[]): void {
     this.#batch = undefined;
     this.#cursors.clear();
-    const fills = new IndexList(this.#connection).fills();
+    const cursors = new IndexList(this.#connection).cursors();
     for (const { id } of indexes) {
       for (const set of [id, -id]) {
-        const after = fills === undefined ? "" : fills.get(set);
+        const after = cursors === undefined ? "" : cursors.get(set);
         if (after !== undefined) this.#cursors.set(set, after);
       }
     }
@@ -97,7 +97,7 @@ export class IndexEntries implements BackgroundWork {
     );
     const known = new Set(this.#sets.map(({ id }) => id));
     this.#droppedIds = this.#ids().filter((id) => !known.has(id));
-    this.#isSaved = fills !== undefined;
+    this.#isSaved = cursors !== undefined;
   }
 
   /** Persists the backfill progress. Call before each commit. */
@@ -301,9 +301,9 @@ export class IndexEntries implements BackgroundWork {
   }
 
   #isSmall({ label }: EntrySet): boolean {
-    const most = 2 * this.#sizes.step;
+    const limit = 2 * this.#sizes.step;
     const sql = `SELECT count(*) FROM (SELECT 1 FROM node_labels WHERE label = ? ${limitedBy("?")})`;
-    return (this.#prepared(sql).pluck().get(label, most) as number) < most;
+    return (this.#prepared(sql).pluck().get(label, limit) as number) < limit;
   }
 
   #setCursor(id: number, after: string | null): void {
@@ -371,8 +371,8 @@ function parsed(node: NodeRecord | undefined) {
  */
 const KEY = "index_fills";
 
-function encodeCursors(fills: BackfillCursors): string {
-  const text = JSON.stringify([...fills]);
+function encodeCursors(cursors: BackfillCursors): string {
+  const text = JSON.stringify([...cursors]);
   return `${crc32(text)} ${text}`;
 }
 
@@ -417,7 +417,7 @@ export class IndexList {
     this.#cursors = connection.prepare("SELECT value FROM meta WHERE key = ?").pluck();
   }
 
-  fills(): BackfillCursors | undefined {
+  cursors(): BackfillCursors | undefined {
     return decodeCursors(this.#cursors.get(KEY));
   }
 
@@ -425,12 +425,12 @@ export class IndexList {
   all(): readonly ReadableEntries[] {
     const indexes = this.#indexes.all() as EntrySet[];
     if (indexes.length === 0) return [];
-    const fills = this.fills();
+    const cursors = this.cursors();
     const readable = (set: EntrySet) => {
-      const filledTo = fills === undefined ? "" : (fills.get(set.id) ?? null);
+      const filledTo = cursors === undefined ? "" : (cursors.get(set.id) ?? null);
       return filledTo === null ? set : { ...set, filledTo };
     };
-    const ordered = indexes.filter(({ id }) => fills?.has(-id)).map(orderedSet);
+    const ordered = indexes.filter(({ id }) => cursors?.has(-id)).map(orderedSet);
     return [...indexes, ...ordered].map(readable);
   }
 }

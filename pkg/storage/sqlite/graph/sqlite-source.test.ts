@@ -144,12 +144,12 @@ test("ST-42 nodes are found by label and by indexed value, and counted", async (
 
 test("ST-42 a restore waits for other connections to close, which then see the new state", async () => {
   await write({ op: "put_node", id: "old" });
-  const copy = await storage.snapshot();
+  const snapshot = await storage.snapshot();
   await write({ op: "put_node", id: "new" });
   await storage.committed(await storage.getWALPosition());
   const open = snapshots.open();
-  await storage.restore(copy.chunks());
-  await copy.close();
+  await storage.restore(snapshot.chunks());
+  await snapshot.close();
   expect(() => open.source.node("old")).toThrow();
   open.close();
   expect(await latest((source) => source.nodes({ limit: 9 }).map(({ id }) => id))).toEqual(["old"]);

@@ -51,8 +51,8 @@ export class ContentView {
     query: ContentQuery & { readonly kind: Kind },
   ): Promise<ContentResults[Kind]> {
     const connection = this.#opened();
-    const answer = await this.#model.inspect(connection, query, this.#pauseOn(connection));
-    return answer as ContentResults[Kind];
+    const result = await this.#model.inspect(connection, query, this.#pauseOn(connection));
+    return result as ContentResults[Kind];
   }
 
   /**

@@ -84,12 +84,12 @@ describe.each(STORES)("content: %s", (_name, open) => {
     const content = contentOf(storage);
     await content.fix();
     const { sums } = await content.inspect({ kind: "sums" });
-    const place = crc32("n:n7") % 2 ** 20;
-    const [buckets] = await content.inspect({ kind: "buckets", shards: [place % 1024] });
-    expect(buckets?.reduce((sum, bucket) => (sum + bucket) % 2 ** 48, 0)).toBe(sums[place % 1024]);
-    const found = await content.inspect({ kind: "keys", places: [place], keysMax: 5 });
+    const slot = crc32("n:n7") % 2 ** 20;
+    const [buckets] = await content.inspect({ kind: "buckets", shards: [slot % 1024] });
+    expect(buckets?.reduce((sum, bucket) => (sum + bucket) % 2 ** 48, 0)).toBe(sums[slot % 1024]);
+    const found = await content.inspect({ kind: "keys", places: [slot], keysMax: 5 });
     expect(found).toEqual([{ key: "n:n7", hash: expect.any(Number), version: 15 }]);
-    expect(buckets?.[Math.floor(place / 1024)]).toBe(found?.[0]?.hash);
+    expect(buckets?.[Math.floor(slot / 1024)]).toBe(found?.[0]?.hash);
     const all = Array.from({ length: 60 }, (_, i) => crc32(`n:n${i}`) % 2 ** 20);
     expect(await content.inspect({ kind: "keys", places: all, keysMax: 5 })).toBeNull();
     await storage.close();
@@ -105,18 +105,18 @@ describe.each(STORES)("content: %s", (_name, open) => {
     await storage.applyBatch(ids.map((id) => log.command([{ op: "put_node", id }])));
     const content = contentOf(storage);
     await content.fix();
-    const ask = (seed: number) =>
+    const inspect = (seed: number) =>
       content.inspect({ kind: "sample", shards: [4, 5], keysMax: 10, seed });
-    const [empty, full] = await ask(1);
+    const [empty, full] = await inspect(1);
     expect(empty).toMatchObject({ shard: 4, count: 0, keys: [] });
     expect(full).toMatchObject({ shard: 5, count: 30 });
     expect(full?.keys).toHaveLength(10);
     expect(new Set(full?.prefixHashes)).toEqual(new Set([prefixHash("samePref")]));
     expect(new Set(full?.checksums).size).toBe(10);
-    expect(await ask(1)).toEqual([empty, full]);
+    expect(await inspect(1)).toEqual([empty, full]);
     const seen = new Set<number>();
     for (let seed = 0; seed < 40; seed += 1) {
-      for (const key of (await ask(seed))[1]?.keys ?? []) seen.add(key);
+      for (const key of (await inspect(seed))[1]?.keys ?? []) seen.add(key);
     }
     expect(seen.size).toBe(30);
     await storage.close();
@@ -229,12 +229,12 @@ test("ST-35 a content query fails when its snapshot is released, and yields betw
   const log = await fill(storage, 600);
   const content = contentOf(storage);
   await content.fix();
-  const asked = content.inspect({ kind: "sums" }).then(
+  const pending = content.inspect({ kind: "sums" }).then(
     (sums) => total(sums),
     (error: Error) => error.message,
   );
   await storage.applyBatch([log.command([{ op: "put_node", id: "between" }])]);
-  expect(await time.run(asked, { ticksMax: 100 })).toBe(600 + 599 + 1);
+  expect(await time.run(pending, { ticksMax: 100 })).toBe(600 + 599 + 1);
   await content.fix();
   const interrupted = content.inspect({ kind: "sums" }).catch((error: Error) => error.message);
   await content.release();
@@ -268,16 +268,16 @@ test.each<[string, ContentQuery, number]>([
   const log = await fill(storage, 600);
   const content = contentOf(storage);
   await content.fix();
-  let answered = false;
-  const asked = content.inspect(query).finally(() => {
-    answered = true;
+  let isDone = false;
+  const pending = content.inspect(query).finally(() => {
+    isDone = true;
   });
   let between = 0;
-  for (; !answered && between < 1_000; between += 1) {
+  for (; !isDone && between < 1_000; between += 1) {
     await storage.applyBatch([log.command([{ op: "put_node", id: `between${between}` }])]);
     await time.run(settle(), { ticksMax: 10 });
   }
-  await time.run(asked, { ticksMax: 10_000 });
+  await time.run(pending, { ticksMax: 10_000 });
   expect(time.turns).toBeGreaterThanOrEqual(Math.floor(turnsMin));
   expect(between).toBeGreaterThanOrEqual(Math.floor(turnsMin));
   await storage.close();

@@ -45,7 +45,7 @@ function change(...statements: readonly string[]): void {
 }
 
 /** Removes all applied rows without a trace, as in a store from a version without checksums. */
-const FORGET = [
+const DROP_APPLIED_ROWS = [
   "DELETE FROM applied",
   `UPDATE meta SET value = substr(value, 1, instr(value, ',"lastRow"') - 1) || '}' WHERE key = 'state'`,
 ];
@@ -185,8 +185,8 @@ test("DG-3 repairs bit flips, retained writes and indexes, but nothing that a ha
     "DELETE FROM node_labels WHERE node_id = 'long'",
   );
   let storage = await open();
-  const mended = await storage.content?.mend?.(await checkOf(storage));
-  expect(mended).toEqual(expect.arrayContaining(['node "a"', 'node "long"']));
+  const repaired = await storage.content?.mend?.(await checkOf(storage));
+  expect(repaired).toEqual(expect.arrayContaining(['node "a"', 'node "long"']));
   await storage.content?.mend?.(await checkOf(storage));
   expect(isValidContent(await checkOf(storage))).toBe(true);
   expect(await storage.getNode("a", NO_POSITION)).toMatchObject({ properties: { v: 1 } });
@@ -224,10 +224,10 @@ test("DG-4 a store without checksums opens and passes the check", async () => {
 test("DR-10 detects corruption soon after startup, and reports it until it is repaired", async () => {
   await fill();
   const wrong = `UPDATE nodes SET properties = '{"v":"gone"}' WHERE id = 'long'`;
-  change(wrong, ...FORGET);
+  change(wrong, ...DROP_APPLIED_ROWS);
   const storage = await open();
   const time = new VirtualTime();
-  const told: (ContentCheck | undefined)[] = [];
+  const reported: (ContentCheck | undefined)[] = [];
   const lines: string[] = [];
   const logger = { log: (_: string, event: string) => void lines.push(event), child: () => logger };
   const scrubbing = new Scrubber({
@@ -237,7 +237,7 @@ test("DR-10 detects corruption soon after startup, and reports it until it is re
     logger,
     metrics: noMetrics,
     intervalMs: 900_000,
-    onDamage: (found) => void told.push(found),
+    onDamage: (found) => void reported.push(found),
   });
   scrubbing.start();
   await time.advance(3_000);
@@ -247,8 +247,8 @@ test("DR-10 detects corruption soon after startup, and reports it until it is re
   await time.advance(10_000);
   expect(scrubbing.damage).toBeUndefined();
   expect(lines).toEqual(["storage_damaged", "storage_sound"]);
-  expect(told.at(0)?.damaged).toEqual(["n:long"]);
-  expect(told.at(-1)).toBeUndefined();
+  expect(reported.at(0)?.damaged).toEqual(["n:long"]);
+  expect(reported.at(-1)).toBeUndefined();
   scrubbing.close();
   await storage.close();
 });
