@@ -97,11 +97,11 @@ describe("entries with a hard state", () => {
     const log = await openLog(fixture, { fileSystem });
     log.extend(hardState(1, 0, "a"), some(1, 2));
     await log.sync();
-    return { world: fixture, log, written };
+    return { fixture, log, written };
   }
 
   test("LG-20 uses one write, and omits an unchanged hard state", async () => {
-    const { world: fixture, log, written } = await counted();
+    const { fixture, log, written } = await counted();
     written.length = 0;
     log.append(some(3, 1));
     log.extend(hardState(1, 0, "a"), some(4, 1));
@@ -119,7 +119,7 @@ describe("entries with a hard state", () => {
   });
 
   test("LG-20 saves a new term, vote or epoch even if there is no space for the entries", async () => {
-    const { world: fixture, log } = await counted();
+    const { fixture, log } = await counted();
     const next = hardState(2, 1, "b", 1);
     fixture.disk.capacityBytes = fixture.disk.capacityBytes - fixture.disk.freeBytes() + 100;
     expect(() => log.extend(next, some(3, 3, 2))).toThrow(
@@ -213,7 +213,7 @@ describe("segments", () => {
       log.append(some(from, 5));
       await log.sync();
     }
-    return { world: fixture, log };
+    return { fixture, log };
   }
 
   test("LG-10 LG-14 dropping a prefix keeps entries that share a segment with later ones", async () => {
@@ -230,7 +230,7 @@ describe("segments", () => {
   });
 
   test("LG-14 reading from disk equals reading from memory, and stops at the byte limit", async () => {
-    const { world: fixture, log } = await filled();
+    const { fixture, log } = await filled();
     const inMemory = all(log);
     await log.close();
     const again = await openLog(fixture);
@@ -265,7 +265,7 @@ describe("segments", () => {
   });
 
   test("LG-19 the outline lists term starts and config entries, also after reopening", async () => {
-    const { world: fixture, log } = await filled();
+    const { fixture, log } = await filled();
     const start = log.last;
     const entry = (offset: number, term: number, kind: Entry["kind"]): Entry => ({
       index: at(start.index + offset),
@@ -292,7 +292,7 @@ describe("segments", () => {
   });
 
   test("LG-6 a read detects corruption that occurred while the log was open", async () => {
-    const { world: fixture, log } = await filled();
+    const { fixture, log } = await filled();
     await log.close();
     const again = await openLog(fixture);
     const first = fixture.disk.list(DIRECTORY)[0] as string;
@@ -301,7 +301,7 @@ describe("segments", () => {
   });
 
   test("LG-11 a reset restarts the log at its position, also after reopening", async () => {
-    const { world: fixture, log } = await filled();
+    const { fixture, log } = await filled();
     await log.reset({ index: at(100), term: toTerm(4) });
     expect([log.firstIndex, log.last, log.hardState.commit]).toEqual([
       101,
@@ -316,7 +316,7 @@ describe("segments", () => {
   });
 
   test("LG-11 a reset keeps the commit index unless another history replaces the log", async () => {
-    const { world: fixture, log } = await filled();
+    const { fixture, log } = await filled();
     log.saveHardState({ ...log.hardState, commit: log.last.index });
     const { index, term } = log.last;
     const earlier = { index: at(index - 3), term };
@@ -331,7 +331,7 @@ describe("segments", () => {
   });
 
   test("LG-5 LG-15 corruption is refused, reported by verify, and cut only on request, with a backup", async () => {
-    const { world: fixture, log } = await filled();
+    const { fixture, log } = await filled();
     await log.close();
     const location = { directory: DIRECTORY, fileSystem: fixture.disk };
     const second = fixture.disk.list(DIRECTORY)[1] as string;

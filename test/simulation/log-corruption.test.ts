@@ -19,7 +19,7 @@ const SMALL = { segmentBytesMax: 500 };
 async function smallLog(
   seed: string,
   closed: boolean,
-): Promise<{ world: LogFixture; entries: Entry[] }> {
+): Promise<{ fixture: LogFixture; entries: Entry[] }> {
   const fixture = newLogFixture(seed);
   const log = await openLog(fixture, SMALL);
   const add = async (from: number, term: number, count: number) => {
@@ -37,7 +37,7 @@ async function smallLog(
   const entries = log.read(log.firstIndex, log.last.index, 1e9);
   if (closed) await log.close();
   fixture.disk.kill();
-  return { world: fixture, entries };
+  return { fixture, entries };
 }
 
 function contents(log: SegmentedLog): string[] {
@@ -58,7 +58,7 @@ async function flipEverywhere(
   closed: boolean,
   bitsOf: (offset: number) => readonly number[],
 ): Promise<Record<string, number>> {
-  const { world: origin, entries } = await smallLog("flip", closed);
+  const { fixture: origin, entries } = await smallLog("flip", closed);
   const good = entries.map(text);
   const files = [...origin.disk.snapshotFiles()].filter(([path]) => path.endsWith(".log"));
   expect(files.length).toBeGreaterThanOrEqual(3);
@@ -105,7 +105,7 @@ describe("WAL corruption", () => {
   });
 
   test("LG-4 a log torn anywhere in the last batch recovers all earlier entries (FC-034)", async () => {
-    const { world: origin, entries } = await smallLog("torn", false);
+    const { fixture: origin, entries } = await smallLog("torn", false);
     const good = entries.map(text);
     const files = [...origin.disk.snapshotFiles()].filter(([path]) => path.endsWith(".log"));
     const [lastPath, lastBytes] = files.at(-1) as [string, Uint8Array];

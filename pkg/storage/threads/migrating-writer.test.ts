@@ -72,7 +72,7 @@ function writerIn(thread: string) {
       if (entries.some(({ index }) => long.has(index))) return undefined;
       return entries.some(({ index }) => sliced.has(index)) ? slices(entries) : apply(entries);
     },
-    leave: async () => {
+    detach: async () => {
       const thrown = migrationError;
       migrationError = undefined;
       if (thrown !== undefined) throw thrown;

@@ -14,6 +14,7 @@ export interface WriterWorkerData {
   /** The writer serves `control`. It calls the storage owner and the maintenance thread. */
   readonly control: MessagePort;
   readonly owner: MessagePort;
+  /** Port to the maintenance thread. */
   readonly keeper: MessagePort;
 }
 

@@ -111,7 +111,7 @@ export class WorkerStorage extends OfflineWrites implements SqliteStorage, Write
     super();
     this.#options = options;
     this.path = options.settings.path;
-    const [control, owner, keeper, snapshots] = Array.from(
+    const [control, owner, maintenance, snapshots] = Array.from(
       { length: 4 },
       () => new MessageChannel(),
     ) as [MessageChannel, MessageChannel, MessageChannel, MessageChannel];
@@ -125,11 +125,11 @@ export class WorkerStorage extends OfflineWrites implements SqliteStorage, Write
       } satisfies WriterWorkerData),
       this.#start("reader", {
         settings,
-        ports: [keeper.port2, snapshots.port2],
+        ports: [maintenance.port2, snapshots.port2],
       } satisfies ReaderWorkerData),
     ];
     this.#control = new CallClient(control.port1);
-    this.#maintenance = new CallClient(keeper.port1);
+    this.#maintenance = new CallClient(maintenance.port1);
     this.#ownerPort = owner.port1;
     serveCalls(owner.port1, {
       suspend: () => this.#suspend(),

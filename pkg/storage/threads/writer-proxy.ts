@@ -71,10 +71,10 @@ export class WorkerWriter implements StorageWriter {
 
   /** Stops the worker, so that a writer in this thread can take over. */
   detach(): Promise<void> {
-    return this.#end("leave");
+    return this.#end("detach");
   }
 
-  async #end(method: "close" | "leave"): Promise<void> {
+  async #end(method: "close" | "detach"): Promise<void> {
     await this.#control.call(method, []);
     this.#isStopped = true;
     await this.#worker.terminate();

@@ -6,4 +6,4 @@ import type { WriterWorkerData } from "./worker-messages.js";
 /** Entry point of the dedicated writer thread. */
 const data = workerData as WriterWorkerData;
 const writer = new LocalWriter(toWriterDeps(data));
-serveWriter(data.control, writer, { leave: () => writer.detach() });
+serveWriter(data.control, writer, { detach: () => writer.detach() });
