@@ -30,9 +30,9 @@ export class HaWrites extends WriteRouter {
    * `NOT_LEADER`.
    */
   override submit(writes: readonly Write[]): void {
-    const { view, isExtended: isOurs, self, append } = this.#deps;
+    const { view, isExtended, self, append } = this.#deps;
     const { leaderId } = view();
-    if (leaderId === null || leaderId === self || isOurs(leaderId)) super.submit(writes);
+    if (leaderId === null || leaderId === self || isExtended(leaderId)) super.submit(writes);
     else append(writes);
   }
 }
@@ -41,21 +41,16 @@ export class HaWrites extends WriteRouter {
  * The node that accepts writes now. Null if none is known, or if the primary is not ready for
  * writes.
  */
-function writablePrimary({
-  self,
-  view,
-  isExtended: isOurs,
-  isConnected,
-}: HaWritesDeps): NodeId | null {
+function writablePrimary({ self, view, isExtended, isConnected }: HaWritesDeps): NodeId | null {
   const { role, leaderId, refusal } = view();
   if (role === "primary") return refusal?.code === "NO_LEADER" ? null : self;
-  return leaderId !== null && isOurs(leaderId) && isConnected(leaderId) ? leaderId : null;
+  return leaderId !== null && isExtended(leaderId) && isConnected(leaderId) ? leaderId : null;
 }
 
-function refusalOf({ view, withLeader: located }: HaWritesDeps): ReplicationError {
+function refusalOf({ view, withLeader }: HaWritesDeps): ReplicationError {
   const { code, reason } = view().refusal ?? {
     code: "NO_LEADER",
     reason: "no contact with a primary",
   };
-  return located(new ReplicationError(code, reason));
+  return withLeader(new ReplicationError(code, reason));
 }

@@ -288,12 +288,16 @@ export class HaMode
 
   /** HB-30: writes the salvage file. The core truncates the log only after the file is durable. */
   async #writeSalvageFile(effect: Extract<HaOwnEffect, { kind: "salvage" }>): Promise<void> {
-    const { own, log, salvage, salvageSnapshots: states, failovers, logger } = this.#deps;
+    const { own, log, salvage, salvageSnapshots, failovers, logger } = this.#deps;
     const { id, from, upTo, epoch, primary, state } = effect;
     const first = { index: from, term: log.termAt(from) ?? log.base.term };
     const origin = { node: own.id, primary, epoch, first, last: upTo };
     const read = (next: LogIndex) => log.read(next, upTo, SALVAGE_READ_BYTES);
-    const file = await salvage.write(origin, read, state ? () => states.keep() : undefined);
+    const file = await salvage.write(
+      origin,
+      read,
+      state ? () => salvageSnapshots.keep() : undefined,
+    );
     const text = "[replication] Writes that only this node had are kept: nornicctl salvage list";
     logger.log("warn", "salvaged", text, { file, from, upTo, epoch, primary });
     const cause = `${this.#peers.nameOf(primary)} took over without them`;

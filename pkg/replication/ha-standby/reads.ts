@@ -118,11 +118,11 @@ export class HaReads {
 
   /** @returns false on timeout, or if too many reads are waiting */
   #applied(index: LogIndex): Promise<boolean> {
-    const { position, timers, applyTimeoutMs: hereMs } = this.#deps;
+    const { position, timers, applyTimeoutMs } = this.#deps;
     if (position().index >= index) return Promise.resolve(true);
     if (this.#waiting.size >= WAITING_READS_MAX) return Promise.resolve(false);
     return new Promise((resolve) => {
-      const cancel = timers.after(hereMs, () => waiting.done(false));
+      const cancel = timers.after(applyTimeoutMs, () => waiting.done(false));
       const waiting: WaitingRead = {
         index,
         done: (isApplied) => {

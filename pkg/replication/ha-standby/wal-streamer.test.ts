@@ -9,13 +9,13 @@ import type { WalBatch } from "./messages.js";
 import { WalStreamer } from "./wal-streamer.js";
 
 const to = "b" as NodeId;
-const GATHER_MS = 5;
+const BATCH_DELAY_MS = 5;
 const BATCH_MAX = 10;
 
-function open(gatherMs = GATHER_MS) {
+function open(batchDelayMs = BATCH_DELAY_MS) {
   const time = new VirtualTime();
   const batches: WalBatch[] = [];
-  const told: HaInput[] = [];
+  const inputs: HaInput[] = [];
   const stream = { phase: "replicate", next: 1 };
   const lead = { switchover: null as object | null, peers: new Map([[to, { progress: stream }]]) };
   const state = {
@@ -33,18 +33,18 @@ function open(gatherMs = GATHER_MS) {
         payload: new Uint8Array(1),
       })),
   };
-  const sender = new WalStreamer({
+  const streamer = new WalStreamer({
     log: log as unknown as LogStore,
     timers: time,
-    batchDelayMs: gatherMs,
+    batchDelayMs,
     state: () => state as unknown as HaState,
     hasCapacity: () => true,
     send: (_, batch) => void batches.push(batch),
-    sent: (input) => void told.push(input),
-    sentLater: (input) => void told.push(input),
+    sent: (input) => void inputs.push(input),
+    sentLater: (input) => void inputs.push(input),
   });
-  const ask = () =>
-    sender.take({
+  const request = () =>
+    streamer.take({
       kind: "send_entries",
       to,
       term: 1 as Term,
@@ -56,65 +56,68 @@ function open(gatherMs = GATHER_MS) {
       commit: 0 as LogIndex,
     } satisfies SendEntries);
   const sent = () => batches.map(({ entries }) => entries.map(({ index }) => index));
-  return { time, sender, state, lead, stream, ask, sent, told };
+  return { time, sender: streamer, state, lead, stream, ask: request, sent, told: inputs };
 }
 
 describe("HB-52 entries that no write waits on", () => {
   it("are batched with the entries appended during the delay", async () => {
-    const { time, state, ask, sent, told } = open();
-    ask();
-    expect(told).toEqual([]);
+    const { time, state, ask: request, sent, told: inputs } = open();
+    request();
+    expect(inputs).toEqual([]);
     state.log.last = 4;
     state.hard.commit = 3;
-    await time.advance(GATHER_MS - 1);
+    await time.advance(BATCH_DELAY_MS - 1);
     expect(sent()).toEqual([]);
     await time.advance(1);
     expect(sent()).toEqual([[1, 2, 3, 4]]);
-    expect(told).toMatchObject([{ kind: "sent", upTo: 4 }]);
+    expect(inputs).toMatchObject([{ kind: "sent", upTo: 4 }]);
   });
 
   it.each([
-    ["a batch is full", (lab) => Object.assign(lab.state.log, { last: BATCH_MAX + 1 })],
-    ["a write waits for it", (lab) => lab.state.waiting.push({ wants: [null, "received"] })],
-    ["the role is handed over", (lab) => Object.assign(lab.lead, { switchover: {} })],
-    ["its place is searched", (lab) => Object.assign(lab.stream, { phase: "probe" })],
-  ] satisfies [string, (lab: ReturnType<typeof open>) => unknown][])(
+    ["a batch is full", (fixture) => Object.assign(fixture.state.log, { last: BATCH_MAX + 1 })],
+    [
+      "a write waits for it",
+      (fixture) => fixture.state.waiting.push({ wants: [null, "received"] }),
+    ],
+    ["the role is handed over", (fixture) => Object.assign(fixture.lead, { switchover: {} })],
+    ["its place is searched", (fixture) => Object.assign(fixture.stream, { phase: "probe" })],
+  ] satisfies [string, (fixture: ReturnType<typeof open>) => unknown][])(
     "are sent at once when %s",
     (_, change) => {
-      const lab = open();
-      change(lab);
-      lab.ask();
-      expect(lab.sent()).toHaveLength(1);
-      expect(lab.told).toHaveLength(1);
+      const fixture = open();
+      change(fixture);
+      fixture.ask();
+      expect(fixture.sent()).toHaveLength(1);
+      expect(fixture.told).toHaveLength(1);
     },
   );
 
   it("are sent at once in the other sync modes", () => {
-    const { ask, sent } = open(0);
-    ask();
+    const { ask: request, sent } = open(0);
+    request();
     expect(sent()).toEqual([[1]]);
   });
 
   it("are flushed once when a write waits for a standby's acknowledgement", async () => {
-    const { time, sender, ask, sent, told } = open();
-    ask();
+    const { time, sender: streamer, ask: request, sent, told: inputs } = open();
+    request();
     const write = { durability: undefined };
-    sender.flushFor([write, { ...write, durability: "local" }]);
+    streamer.flushFor([write, { ...write, durability: "local" }]);
     expect(sent()).toEqual([]);
-    sender.flushFor([{ ...write, durability: "persisted" }]);
+    streamer.flushFor([{ ...write, durability: "persisted" }]);
     expect(sent()).toEqual([[1]]);
-    await time.advance(2 * GATHER_MS);
+    await time.advance(2 * BATCH_DELAY_MS);
     expect(sent()).toEqual([[1]]);
-    expect(told).toHaveLength(1);
+    expect(inputs).toHaveLength(1);
   });
 
   it("are dropped when an acknowledgement overtakes them, and the stream resumes", async () => {
-    const { time, stream, ask, sent, told } = open();
-    ask();
+    const { time, stream, ask: request, sent, told: inputs } = open();
+    request();
     stream.next = 3;
-    await time.advance(2 * GATHER_MS);
+    await time.advance(2 * BATCH_DELAY_MS);
     expect(sent()).toEqual([]);
-    expect(told).toMatchObject([{ kind: "sent", upTo: 2, bytes: 0 }]);
+    expect(inputs).toMatchObject([{ kind: "sent", upTo: 2, bytes: 0 }]);
   });
 
   it("are not sent after the epoch ends or the streamer closes", async () => {
@@ -124,29 +127,29 @@ describe("HB-52 entries that no write waits on", () => {
     const closed = open();
     closed.ask();
     closed.sender.close();
-    for (const { time, sent, told } of [later, closed]) {
-      await time.advance(2 * GATHER_MS);
+    for (const { time, sent, told: inputs } of [later, closed]) {
+      await time.advance(2 * BATCH_DELAY_MS);
       expect(sent()).toEqual([]);
-      expect(told).toEqual([]);
+      expect(inputs).toEqual([]);
     }
   });
 
   it("are not sent if they were truncated, and the stream continues", async () => {
-    const { time, state, ask, sent, told } = open();
-    ask();
+    const { time, state, ask: request, sent, told: inputs } = open();
+    request();
     state.log.last = 0;
-    await time.advance(GATHER_MS);
+    await time.advance(BATCH_DELAY_MS);
     expect(sent()).toEqual([]);
-    expect(told).toMatchObject([{ kind: "sent", upTo: 0, bytes: 0 }]);
+    expect(inputs).toMatchObject([{ kind: "sent", upTo: 0, bytes: 0 }]);
   });
 
   it("are sent once if the core requests them again during the delay", async () => {
-    const { time, stream, state, ask, sent } = open();
+    const { time, stream, state, ask: request, sent } = open();
     state.log.last = 2;
-    ask();
+    request();
     stream.phase = "probe";
-    ask();
-    await time.advance(2 * GATHER_MS);
+    request();
+    await time.advance(2 * BATCH_DELAY_MS);
     expect(sent()).toEqual([[1, 2]]);
   });
 });

@@ -25,7 +25,7 @@ const needsStandbyAck = ({ durability }: Pick<Write, "durability">) =>
 /**
  * HB-52: streams the WAL to each standby. The core (`core/wal-streamer.ts`) tracks each standby's
  * position and window, and names the range to send. A range leaves at once if a write waits for a
- * standby's acknowledgement; otherwise entries are batched for `gatherMs`, because a message costs
+ * standby's acknowledgement; otherwise entries are batched for `batchDelayMs`, because a message costs
  * both nodes more than its entries do.
  */
 export class WalStreamer {
@@ -37,14 +37,14 @@ export class WalStreamer {
   }
 
   take(effect: SendEntries): void {
-    const { timers, batchDelayMs: gatherMs } = this.#deps;
+    const { timers, batchDelayMs } = this.#deps;
     this.#delayed.get(effect.to)?.stop();
     this.#delayed.delete(effect.to);
     if (!this.#mayDelay(effect)) {
       this.#deps.sent(this.#send(effect));
       return;
     }
-    const stop = timers.after(gatherMs, () => this.#flushTo(effect.to));
+    const stop = timers.after(batchDelayMs, () => this.#flushTo(effect.to));
     this.#delayed.set(effect.to, { effect, stop });
   }
 
@@ -60,9 +60,9 @@ export class WalStreamer {
   }
 
   #mayDelay({ to, from, upTo, entriesMax }: SendEntries): boolean {
-    const { batchDelayMs: gatherMs, state } = this.#deps;
+    const { batchDelayMs, state } = this.#deps;
     const { lead, waiting, owed } = state();
-    if (gatherMs === 0 || upTo - from >= entriesMax) return false;
+    if (batchDelayMs === 0 || upTo - from >= entriesMax) return false;
     if (lead === null || lead.switchover !== null || owed.length > 0) return false;
     if (lead.peers.get(to)?.progress.phase !== "replicate") return false;
     return !waiting.some(({ wants }) => wants?.some((want) => want !== null && want !== "local"));

@@ -219,13 +219,13 @@ export class SnapshotReceiver {
     switch (request.kind) {
       case "offer": {
         const { offer } = request;
-        const hasRoom = this.#hasFreeSpace(offer);
+        const hasFreeSpace = this.#hasFreeSpace(offer);
         return {
           kind: "offer",
           ticket,
           offer,
           applied: this.#deps.applied(),
-          hasFreeSpace: hasRoom,
+          hasFreeSpace,
         };
       }
       case "chunk": {

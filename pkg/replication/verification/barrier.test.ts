@@ -53,7 +53,7 @@ test("VF-1 pauses apply until a marker is handled, and answers its proposer", as
   log.append([put("a"), put("b"), entries.other("marker"), put("c"), entries.other("marker")]);
   await log.sync();
   const storage = createMemoryStorage();
-  const standing = deferred();
+  const paused = deferred();
   const markers: Entry[] = [];
   const answers: TicketResult[] = [];
   const driver = new Driver(
@@ -78,7 +78,7 @@ test("VF-1 pauses apply until a marker is handled, and answers its proposer", as
       carryOut: () => {},
       atMarker: async (marker) => {
         markers.push(marker);
-        if (marker.index === 3) await standing.promise;
+        if (marker.index === 3) await paused.promise;
       },
     },
     NO_POSITION,
@@ -88,7 +88,7 @@ test("VF-1 pauses apply until a marker is handled, and answers its proposer", as
   expect(storage.getWALPosition().index).toBe(3);
   expect(driver.applier.applied.index).toBe(2);
   expect(answers).toEqual([]);
-  standing.resolve();
+  paused.resolve();
   await settle();
   expect(driver.applier.applied.index).toBe(5);
   expect(markers.map(({ index }) => index)).toEqual([3, 5]);

@@ -429,12 +429,12 @@ export class Replica {
 
   async #awaitSnapshot(source: NodeId, index: LogIndex): Promise<void> {
     const { host, timers } = this.#deps;
-    const { transferPollMs: copyPollMs, pollFailuresMax: copyMissesMax } = VERIFY_LIMITS;
-    for (let misses = 0; misses < copyMissesMax && !this.#closed; ) {
+    const { transferPollMs, pollFailuresMax } = VERIFY_LIMITS;
+    for (let misses = 0; misses < pollFailuresMax && !this.#closed; ) {
       if (this.#incoming?.index === index) return;
       const arrival = deferred();
       this.#arrival = arrival;
-      const cancel = timers.after(copyPollMs, () => arrival.resolve());
+      const cancel = timers.after(transferPollMs, () => arrival.resolve());
       await this.#unlessClosing(arrival.promise);
       cancel();
       this.#arrival = undefined;

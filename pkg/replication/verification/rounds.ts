@@ -259,17 +259,13 @@ export class Rounds {
    */
   async #awaitRepair(node: NodeId, index: LogIndex): Promise<boolean> {
     this.#lastMark = index;
-    const {
-      transferPollMs: copyPollMs,
-      pollFailuresMax: copyMissesMax,
-      reachMsMax,
-    } = VERIFY_LIMITS;
-    for (let misses = 0; misses < copyMissesMax; ) {
+    const { transferPollMs, pollFailuresMax, reachMsMax } = VERIFY_LIMITS;
+    for (let misses = 0; misses < pollFailuresMax; ) {
       const query = { kind: "progress" } as const;
       const reply = await this.#host.ask(node, index, query, 2 * reachMsMax);
       if (reply.status === "ready" && reply.result !== "running") return reply.result === "done";
       misses = reply.status === "ready" ? 0 : misses + 1;
-      await this.#host.pause(copyPollMs);
+      await this.#host.pause(transferPollMs);
     }
     return false;
   }

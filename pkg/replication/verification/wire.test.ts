@@ -135,7 +135,7 @@ describe("VF-12 verification messages", () => {
     expect(ask(asked)).toBe(field);
   });
 
-  const told = (kind: string, result: PeerPayload) =>
+  const responseError = (kind: string, result: PeerPayload) =>
     refusal(() =>
       replyFromPeer(
         { type: 33, payload: { status: "ready", applied: 1, quarantined: false, result } },
@@ -150,7 +150,7 @@ describe("VF-12 verification messages", () => {
     ["commands", [5], "verifyResponse.result"],
     ["keys", [{ key: "n:a", hash: -1, version: 1 }], "verifyResponse.result.hash"],
   ])("VF-12 an invalid response to %s is refused", (kind, result, field) => {
-    expect(told(kind, result)).toBe(field);
+    expect(responseError(kind, result)).toBe(field);
   });
 
   test("VF-12 markers round-trip, and an unknown marker is ignored", () => {

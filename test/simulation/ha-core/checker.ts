@@ -200,11 +200,11 @@ export class Checker {
   }
 
   /** Checks that a new primary has every acknowledged write whose loss is not permitted. */
-  #checkLoss(node: SimNode, forced: boolean, isOwn: boolean): void {
+  #checkLoss(node: SimNode, forced: boolean, isLastPrimary: boolean): void {
     for (const one of this.acked) {
       const { index, term } = one.entry;
       if (one.excused || node.live.holds(one.entry)) continue;
-      const isDisk = isOwn && one.by === node.id && !this.wiped.has(one.entry.payload);
+      const isDisk = isLastPrimary && one.by === node.id && !this.wiped.has(one.entry.payload);
       if (!isDisk && (one.fragile || this.#mayLose(one, forced))) {
         one.excused = true;
         this.lostByMode += 1;

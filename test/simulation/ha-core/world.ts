@@ -178,11 +178,11 @@ export class World extends CoreWorld<HaKind, SimNode> {
       this.after(random.below(40 * TICK), () => void this.arbiter.handle(node.id, request));
       return;
     }
-    const ordered = request.op === "acquire" && isLossAccepted(node.state.claim);
+    const isForced = request.op === "acquire" && isLossAccepted(node.state.claim);
     this.after(delay(), () => {
       const arrived = !lost();
       const outcome = arrived ? this.arbiter.handle(node.id, request) : null;
-      if (ordered && outcome?.ok === true) this.arbiter.forced = true;
+      if (isForced && outcome?.ok === true) this.arbiter.forced = true;
       const back = arrived && !lost() ? outcome : null;
       this.after(delay(), () => {
         if (node.incarnation === incarnation) answer(back);

@@ -101,8 +101,8 @@ const least = (numbers: readonly number[]) => Math.min(...numbers);
 export const RULES: Rules = {
   acceptsEpoch: (messageEpoch, epoch) => messageEpoch >= epoch,
   mustHold: (isEpochSyncPending) => isEpochSyncPending,
-  isUnexpired: ({ now, requestedAt: askedAt, floor, ttlTicks, driftTicks }) =>
-    askedAt >= floor && now - askedAt < ttlTicks - driftTicks,
+  isUnexpired: ({ now, requestedAt, floor, ttlTicks, driftTicks }) =>
+    requestedAt >= floor && now - requestedAt < ttlTicks - driftTicks,
   hasAllPromises: (promises) => promises.length > 0 && promises.every((promise) => promise),
   mayAcknowledge: (authority) => authority,
   semiSyncCommitIndex: ({ durable, sets }) => {

@@ -23,13 +23,13 @@ async function open() {
   await stateMachine.applyBatch([1, 2, 3, 4, 5, 6, 7].map(noop));
   const ports = { fileSystem: disk, directory: DIRECTORY, clock: time, timers: time };
   const nodeId = "n1" as NodeId;
-  const states = new SalvageSnapshots({ ...ports, stateMachine, clusterId: "c", nodeId });
+  const salvageSnapshots = new SalvageSnapshots({ ...ports, stateMachine, clusterId: "c", nodeId });
   const files = new SalvageFiles(ports);
   const first = { index: toLogIndex(6), term: toTerm(3) };
   const save = (primary: string) => {
     const origin = { node: nodeId, primary: primary as NodeId, epoch: toTerm(4), first };
     const read = (from: LogIndex) => [noop(from)];
-    return files.write({ ...origin, last: toLogIndex(7) }, read, () => states.keep());
+    return files.write({ ...origin, last: toLogIndex(7) }, read, () => salvageSnapshots.keep());
   };
   return { disk, time, files, stateMachine, save };
 }
@@ -59,12 +59,12 @@ describe("salvage snapshots", () => {
 
   it("LW-4 are shared between salvage files, and deleted with the last of them", async () => {
     const { disk, time, files, save } = await open();
-    const copies = () => disk.list(DIRECTORY).filter((name) => name.startsWith("state-"));
+    const snapshots = () => disk.list(DIRECTORY).filter((name) => name.startsWith("state-"));
     const both = [save("n2")];
     await time.advance(5);
     both.push(save("n3"));
     const [one, other] = await Promise.all(both);
-    expect(copies()).toEqual(["state-7-3.snapshot"]);
+    expect(snapshots()).toEqual(["state-7-3.snapshot"]);
     await files.discard(one ?? "");
     expect(files.summary(other ?? "").state).toBe(`${DIRECTORY}/state-7-3.snapshot`);
     await files.discard(other ?? "");

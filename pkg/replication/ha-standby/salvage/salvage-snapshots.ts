@@ -40,9 +40,9 @@ export class SalvageSnapshots {
    * @throws ReplicationError `STORAGE_FAILED` with a hint for the operator
    */
   keep(): Promise<string | null> {
-    const kept = this.#last.then(() => this.#save());
-    this.#last = kept.catch(() => {});
-    return kept;
+    const saved = this.#last.then(() => this.#save());
+    this.#last = saved.catch(() => {});
+    return saved;
   }
 
   async #save(): Promise<string | null> {

@@ -49,13 +49,13 @@ class Receiver {
     return { effects, ticket, reply: () => this.replies.get(ticket) };
   }
 
-  offer(more: Partial<SnapshotOffer> = {}, applied = 0, hasRoom = true) {
+  offer(more: Partial<SnapshotOffer> = {}, applied = 0, hasFreeSpace = true) {
     return this.#ask((ticket) => ({
       kind: "offer",
       ticket,
       offer: offer(more),
       applied: toLogIndex(applied),
-      hasFreeSpace: hasRoom,
+      hasFreeSpace,
     }));
   }
 
@@ -211,9 +211,9 @@ describe("snapshot receiver", () => {
     ]);
     expect(waiting.reply()).toEqual(refused("older_term"));
     expect(receiver.offer().reply()).toMatchObject({ reason: "older_term", term: 5 });
-    const whole = Receiver.installing();
-    expect(whole.step({ kind: "term", term: toTerm(5) })).toEqual([]);
-    expect(whole.state.transfer?.phase).toBe("installing");
+    const installing = Receiver.installing();
+    expect(installing.step({ kind: "term", term: toTerm(5) })).toEqual([]);
+    expect(installing.state.transfer?.phase).toBe("installing");
   });
 
   it("SX-9 refuses a snapshot at or below the applied index unless it is forced (FC-055)", () => {
@@ -276,10 +276,10 @@ describe("snapshot receiver", () => {
       { kind: "discard", reason: "failed" },
     ]);
     expect(offered.reply()).toEqual(refused("failed"));
-    const whole = Receiver.installing();
-    whole.step({ kind: "install_failed", id: "a" });
-    expect(whole.finish().reply()).toEqual(refused("failed"));
-    expect(whole.offer().reply()).toEqual(refused("failed"));
+    const installing = Receiver.installing();
+    installing.step({ kind: "install_failed", id: "a" });
+    expect(installing.finish().reply()).toEqual(refused("failed"));
+    expect(installing.offer().reply()).toEqual(refused("failed"));
   });
 
   it("SX-14 discards the staging file on an abort or an idle timeout (FC-059)", () => {

@@ -75,7 +75,7 @@ export interface Verdict {
 export function judge(votersCount: number, nodes: readonly ReplicaChecksums[]): Verdict {
   const needed = Math.floor(votersCount / 2) + 1;
   const differing = new Map<NodeId, number[]>();
-  const miscounted = new Map<NodeId, number[]>();
+  const wrongChecksums = new Map<NodeId, number[]>();
   const undecided: number[] = [];
   for (let shard = 0; shard < VERIFY_LIMITS.shards; shard += 1) {
     const correct = correctChecksum(shard, nodes, needed);
@@ -86,10 +86,10 @@ export function judge(votersCount: number, nodes: readonly ReplicaChecksums[]): 
     }
     for (const { node, stored, incremental } of nodes) {
       if (stored[shard] !== correct) push(differing, node, shard);
-      else if (incremental[shard] !== correct) push(miscounted, node, shard);
+      else if (incremental[shard] !== correct) push(wrongChecksums, node, shard);
     }
   }
-  return { differing, wrongChecksums: miscounted, undecided };
+  return { differing, wrongChecksums, undecided };
 }
 
 /**
@@ -175,19 +175,19 @@ export interface Mismatch {
 }
 
 /** The records in which `here` differs from `right`, sorted by key. */
-export function diffKeys(here: readonly ContentKey[], correct: readonly ContentKey[]): Mismatch[] {
-  const there = new Map(correct.map((one) => [one.key, one]));
+export function diffKeys(local: readonly ContentKey[], correct: readonly ContentKey[]): Mismatch[] {
+  const remaining = new Map(correct.map((one) => [one.key, one]));
   const found: Mismatch[] = [];
-  for (const { key, hash, version } of here) {
-    const counterpart = there.get(key);
-    there.delete(key);
+  for (const { key, hash, version } of local) {
+    const counterpart = remaining.get(key);
+    remaining.delete(key);
     if (counterpart === undefined) {
       found.push({ key, type: "EXTRA_KEY", version, rightVersion: null });
     } else if (counterpart.hash !== hash) {
       found.push({ key, type: "CHECKSUM_MISMATCH", version, rightVersion: counterpart.version });
     }
   }
-  for (const { key, version } of there.values()) {
+  for (const { key, version } of remaining.values()) {
     found.push({ key, type: "KEY_NOT_FOUND", version: null, rightVersion: version });
   }
   return found.sort((a, b) => (a.key < b.key ? -1 : 1));

@@ -20,15 +20,15 @@ function refusal(cluster: TestCluster, id: string): Extract<HaEffect, { kind: "r
 }
 
 describe("role change events", () => {
-  const told = (cluster: TestCluster, id: string) =>
+  const events = (cluster: TestCluster, id: string) =>
     cluster.effectsOf(id, "note").map(({ event, reason }) => `${event}: ${reason}`);
 
   it("HA-34 a switchover reports no loss, and names the old primary", () => {
     const cluster = new TestCluster(["a", "b"]).bootstrap();
     cluster.input("a", { kind: "switchover", ticket: 1, target: null });
     cluster.until(() => cluster.view("b").isLeader, "b takes over");
-    expect(told(cluster, "b")).toContain("became_primary: a handed over");
-    expect(told(cluster, "b").join()).not.toContain("primary_lost");
+    expect(events(cluster, "b")).toContain("became_primary: a handed over");
+    expect(events(cluster, "b").join()).not.toContain("primary_lost");
     expect(cluster.state("b").lead?.cause).toBe("order");
   });
 
@@ -36,7 +36,7 @@ describe("role change events", () => {
     const cluster = new TestCluster(["a", "b"], { tickMs: 500 }).bootstrap();
     cluster.crash("a");
     cluster.until(() => cluster.view("b").isLeader, "b takes over");
-    const all = told(cluster, "b").join("\n");
+    const all = events(cluster, "b").join("\n");
     const why =
       /^became_primary: a has been silent for \d+(\.\d)? s; no acknowledged write is missing$/m;
     expect(all).toMatch(why);
@@ -49,9 +49,9 @@ describe("role change events", () => {
     cluster.crash("a");
     cluster.arbiter.outcome = () => "failed";
     cluster.tick(20 * TICKS.failoverTicks);
-    expect(told(cluster, "b").filter((note) => note.startsWith("primary_lost")).length).toBe(1);
+    expect(events(cluster, "b").filter((note) => note.startsWith("primary_lost")).length).toBe(1);
     expect(
-      told(cluster, "b").filter((note) => note.startsWith("claim_failed")).length,
+      events(cluster, "b").filter((note) => note.startsWith("claim_failed")).length,
     ).toBeGreaterThan(1);
   });
 
@@ -64,7 +64,7 @@ describe("role change events", () => {
         promote(cluster, "b", true, true);
       }
       cluster.until(() => cluster.view("b").isLeader, "b takes over");
-      return told(cluster, "b").findLast((note) => note.startsWith("became_primary"));
+      return events(cluster, "b").findLast((note) => note.startsWith("became_primary"));
     };
     expect(why({ syncMode: "async" })).toContain("; writes that only a had may be missing");
     expect(why({ arbiter: "peer", policy: "availability" })).toContain("only a had may be missing");

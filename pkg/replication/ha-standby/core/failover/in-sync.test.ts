@@ -75,9 +75,9 @@ describe("a primary whose standby never connects", () => {
 
 const outcomeOfRecords = (
   cluster: TestCluster,
-  fate: "failed" | "response lost" | "delayed" | "answered",
+  outcome: "failed" | "response lost" | "delayed" | "answered",
 ) => {
-  cluster.arbiter.outcome = (_, { op }) => (op === "record" ? fate : "answered");
+  cluster.arbiter.outcome = (_, { op }) => (op === "record" ? outcome : "answered");
 };
 const records = (cluster: TestCluster) =>
   cluster.arbiter.calls.flatMap(({ request }) => (request.op === "record" ? [request.inSync] : []));

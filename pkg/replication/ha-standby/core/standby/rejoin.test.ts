@@ -4,14 +4,14 @@ import { DEFAULT_HA_LIMITS } from "../options.js";
 import { at, type Disk, inEpoch, name, TestCluster, TICKS } from "../testing.js";
 
 /** `b` leads epoch 3 on top of entries of epoch 1; `a` restarts with its old disk. */
-function comesBack(primary: Disk, returning: Disk, works = true): TestCluster {
+function comesBack(primary: Disk, returning: Disk, completesEffects = true): TestCluster {
   const cluster = new TestCluster(["a", "b"]);
   const epoch = primary.epoch ?? 2;
   Object.assign(cluster.arbiter, { epoch, holder: name("b"), inSync: [name("b")] });
   cluster.boot("b", { ...primary, epoch, votedFor: "b" });
   cluster.until(() => cluster.view("b").isLeader, "b takes its role back");
   cluster.boot("a", { epoch: 1, votedFor: "a", ...returning });
-  cluster.node("a").completesEffects = works;
+  cluster.node("a").completesEffects = completesEffects;
   return cluster;
 }
 

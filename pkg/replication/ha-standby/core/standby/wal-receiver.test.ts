@@ -26,9 +26,9 @@ function batch(cluster: TestCluster, from: number, upTo: number, prevTerm?: numb
 }
 
 const acks = (cluster: TestCluster) => {
-  const posted = cluster.queued("wal_ack");
+  const queued = cluster.queued("wal_ack");
   cluster.messages = [];
-  return posted.map(({ received, durable, gapAt }) => ({ received, durable, gapAt }));
+  return queued.map(({ received, durable, gapAt }) => ({ received, durable, gapAt }));
 };
 
 describe("the WAL stream", () => {
@@ -145,8 +145,8 @@ describe("apply on a standby", () => {
     const cluster = follower();
     const { last } = cluster.state("b").log;
     Object.assign(cluster.node("b"), { autoSync: false, completesEffects: false });
-    const told = { ...batch(cluster, last + 1, last + 3), commit: at(last + 90) } as HaMessage;
-    cluster.message("a", "b", told);
+    const message = { ...batch(cluster, last + 1, last + 3), commit: at(last + 90) } as HaMessage;
+    cluster.message("a", "b", message);
     expect([cluster.state("b").hard.commit, cluster.effectsOf("b", "apply")]).toEqual([last, []]);
     cluster.sync("b");
     expect(cluster.state("b").hard.commit).toBe(last + 3);
