@@ -8,8 +8,8 @@ it("reports a member without diagnostics as unreachable or as an older version",
   const refused = new ReplicationError("CONFLICT", 'mode raft has no "account"');
   const silent = new ReplicationError("COMMIT_UNKNOWN", "n3 did not answer: it is away");
   const reported = toClusterDiagnostics("n1" as NodeId, diagnostics, [
-    { node: "n2" as NodeId, answer: refused },
-    { node: "n3" as NodeId, answer: silent },
+    { node: "n2" as NodeId, response: refused },
+    { node: "n3" as NodeId, response: silent },
   ]);
   expect(reported).toEqual({
     n1: diagnostics,

@@ -24,7 +24,7 @@ export interface NodeDiagnostics {
 
 export interface DiagnosticsResponse {
   readonly node: NodeId;
-  readonly answer: JsonValue | ReplicationError;
+  readonly response: JsonValue | ReplicationError;
 }
 
 /** An older version responds, but rejects the action as unknown. */
@@ -38,9 +38,9 @@ export function toClusterDiagnostics(
   diagnostics: NodeDiagnostics,
   others: readonly DiagnosticsResponse[],
 ) {
-  const reported = others.map(({ node, answer }) => [
+  const reported = others.map(({ node, response }) => [
     node,
-    answer instanceof ReplicationError ? toUnavailable(answer) : answer,
+    response instanceof ReplicationError ? toUnavailable(response) : response,
   ]);
   return Object.fromEntries([[own, diagnostics], ...reported]) as JsonValue;
 }

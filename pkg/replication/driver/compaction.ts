@@ -12,7 +12,7 @@ export interface CompactorDeps {
    * Lets the mode save state that only the log holds. Returns the index up to which it may be
    * compacted.
    */
-  beforeCut(upTo: LogIndex): Promise<LogIndex>;
+  beforeCompaction(upTo: LogIndex): Promise<LogIndex>;
   cut(base: Position): void;
   /** Detects a state machine rollback. Called before its durable position is trusted. */
   detectRollback(): Promise<void>;
@@ -97,7 +97,7 @@ export class Compactor {
     const durable = await stateMachine.durablePosition();
     const upTo = durable.index - trailingEntries;
     if (upTo - log.firstIndex < entriesMin) return;
-    const allowed = await this.#deps.beforeCut(upTo as LogIndex);
+    const allowed = await this.#deps.beforeCompaction(upTo as LogIndex);
     if (allowed < log.firstIndex) return;
     await log.truncatePrefix(allowed);
     this.#deps.cut(log.base);

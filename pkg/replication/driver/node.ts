@@ -152,7 +152,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     this.#lastView = this.#driver.view();
     this.#compactor = new Compactor({
       ...deps,
-      beforeCut: (upTo) => mode.beforeCompaction(upTo),
+      beforeCompaction: (upTo) => mode.beforeCompaction(upTo),
       cut: (base) => mode.cut(base),
       detectRollback: () => this.#driver.applier.detectRollback(),
     });
@@ -215,11 +215,11 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
         this.#respond(call, { refused });
         continue;
       }
-      const onAnswer = (answer: WriteResult) => {
+      const onResult = (answer: WriteResult) => {
         this.#respond(call, answer);
         this.#release(bytes, sinceMs);
       };
-      accepted.push({ payload, durability, onResult: onAnswer });
+      accepted.push({ payload, durability, onResult });
     }
     this.#flushResults();
     if (accepted.length > 0) this.#deps.mode.propose(accepted);
@@ -306,8 +306,8 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   /** The single entry point into the core for client, forwarded and internal writes. */
   #append(writes: readonly Write[]): void {
     const proposals = this.#admitByFreeSpace(writes).map(
-      ({ kind, payload, durability, onResult: onAnswer }) => {
-        return { ticket: this.#tickets.issue(onAnswer), kind, payload, durability };
+      ({ kind, payload, durability, onResult }) => {
+        return { ticket: this.#tickets.issue(onResult), kind, payload, durability };
       },
     );
     if (proposals.length > 0) this.#driver.input({ kind: "propose", proposals });
@@ -508,7 +508,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       const error = new ReplicationError("OVERLOADED", reason, {
         retryAfterMs: limits.applyRetryMs,
       });
-      for (const { onResult: onAnswer } of refused) onAnswer({ refused: error });
+      for (const { onResult } of refused) onResult({ refused: error });
     }
     return fitting;
   }

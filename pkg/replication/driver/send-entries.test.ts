@@ -20,7 +20,7 @@ describe("sendEntries", () => {
     const batches: WalBatch[] = [];
     const acknowledge: (() => void)[] = [];
     const peers = {
-      hasRoom: (id: NodeId) => inFlight.hasCapacity(id),
+      hasCapacity: (id: NodeId) => inFlight.hasCapacity(id),
       send: (id: NodeId, batch: WalBatch) => {
         batches.push(batch);
         acknowledge.push(inFlight.sent(id, batch.entries));

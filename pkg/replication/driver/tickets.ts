@@ -17,7 +17,7 @@ export interface Applied {
 /** The result of one write. */
 export type WriteResult = Applied | Refusal;
 
-/** A write before it enters the core, where a ticket replaces `onAnswer`. */
+/** A write before it enters the core, where a ticket replaces `onResult`. */
 export interface Write extends Omit<Proposal, "ticket"> {
   /** Called once, unless the node stops first. */
   readonly onResult: (result: WriteResult) => void;

@@ -24,7 +24,7 @@ export interface ForwarderDeps {
 /** The fields of a write that are sent to the leader. */
 export type ForwardedWrite = Pick<Write, "payload" | "durability">;
 
-/** A write across its retries. `onAnswer` receives the result of each attempt. */
+/** A write across its retries. `onResult` receives the result of each attempt. */
 interface PendingWrite extends Write {
   readonly onFinalResult: Write["onResult"];
   readonly sinceMs: number;
@@ -50,11 +50,11 @@ export class Forwarder {
   submit(writes: readonly Write[]): void {
     const sinceMs = this.#deps.clock.monotonicMs();
     const pending = writes.map(({ payload, durability, onResult: onFinalResult }) => {
-      const onAnswer = (result: WriteResult) => this.#onAttemptResult(write, result);
+      const onResult = (result: WriteResult) => this.#onAttemptResult(write, result);
       const write: PendingWrite = {
         payload,
         durability,
-        onResult: onAnswer,
+        onResult,
         onFinalResult,
         sinceMs,
         mayBeAppended: false,

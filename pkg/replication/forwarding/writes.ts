@@ -75,13 +75,13 @@ export class WriteRouter {
       const results = new Array<WriteResult>(writes.length);
       let missing = writes.length;
       const owned = writes.map(({ payload, durability }, at) => {
-        const onAnswer = (result: WriteResult) => {
+        const onResult = (result: WriteResult) => {
           results[at] = result;
           this.#remoteCount -= 1;
           missing -= 1;
           if (missing === 0) resolve(results);
         };
-        return { payload, durability, onAnswer };
+        return { payload, durability, onResult };
       });
       this.#deps.append(owned);
     });

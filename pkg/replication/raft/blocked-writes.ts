@@ -42,9 +42,9 @@ export class BlockedWrites {
   /** Refuses the writes of blocked keys and returns the others. */
   admit(writes: readonly Write[]): readonly Write[] {
     if (!this.#isOutage) return writes;
-    return writes.filter(({ payload, onResult: onAnswer }) => {
+    return writes.filter(({ payload, onResult }) => {
       const key = this.#keys.blocking(payload);
-      if (key !== undefined) onAnswer({ refused: this.#blocked(key) });
+      if (key !== undefined) onResult({ refused: this.#blocked(key) });
       return key === undefined;
     });
   }

@@ -17,7 +17,7 @@ export class MembershipCheckpoint {
   }
 
   /** @returns the index up to which the log may be compacted; the current base during an install */
-  async beforeCut(upTo: LogIndex, state: () => RaftState): Promise<LogIndex> {
+  async beforeCompaction(upTo: LogIndex, state: () => RaftState): Promise<LogIndex> {
     const { base } = this.#log;
     const { configs } = state();
     // The members file marks an install in progress and must not be overwritten until it ends.

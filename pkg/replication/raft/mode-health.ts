@@ -69,9 +69,9 @@ function peerHealth(deps: ModeHealthDeps): readonly PeerHealth[] {
     });
 }
 
-function roleOf({ committedVoters: settledVoters, leaderId }: RaftView, id: NodeId): string {
+function roleOf({ committedVoters, leaderId }: RaftView, id: NodeId): string {
   if (id === leaderId) return "leader";
-  return settledVoters.includes(id) ? "follower" : "learner";
+  return committedVoters.includes(id) ? "follower" : "learner";
 }
 
 export function replicaPosition(state: RaftState, view: RaftView): ReplicaPosition {

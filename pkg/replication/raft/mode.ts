@@ -97,7 +97,7 @@ export class RaftMode
     this.#peers = this.#openPeers();
     const routing = {
       clock,
-      patienceMs: timing.leaderWaitMs,
+      leaderWaitMs: timing.leaderWaitMs,
       self: own.id,
       leader: () => this.#leader,
       noLeader: () => this.#noLeader(),
@@ -355,7 +355,7 @@ export class RaftMode
   }
 
   async beforeCompaction(upTo: LogIndex): Promise<LogIndex> {
-    const compactable = await this.#membershipCheckpoint.beforeCut(upTo, () =>
+    const compactable = await this.#membershipCheckpoint.beforeCompaction(upTo, () =>
       this.bound().state(),
     );
     return Math.min(compactable, this.#snapshots?.neededAfter() ?? compactable) as LogIndex;
@@ -438,7 +438,7 @@ export class RaftMode
     }
     if (message.type === MessageType.forward) return this.#writes.take(message);
     if (message.type === MessageType.verify) return this.verification.handle(message);
-    if (message.type === MessageType.order) return this.adminCommands.response(message);
+    if (message.type === MessageType.order) return this.adminCommands.handle(message);
     throw new ReplicationError("INVALID", `unknown Raft message type ${message.type}`);
   }
 }

@@ -112,12 +112,12 @@ export class RaftAdminCommands {
   atOthers(nodes: readonly NodeId[], command: AdminCommand): Promise<readonly MemberResponse[]> {
     const others = nodes.filter((node) => node !== this.#deps.self);
     return Promise.all(
-      others.map(async (node) => ({ node, answer: await this.at(node, command) })),
+      others.map(async (node) => ({ node, response: await this.at(node, command) })),
     );
   }
 
   /** Handles a command forwarded by another node. */
-  response(message: PeerMessage): Promise<PeerMessage> {
+  handle(message: PeerMessage): Promise<PeerMessage> {
     return handleAdminCommand(message, (command) => this.at(this.#deps.self, command));
   }
 

@@ -140,7 +140,7 @@ export class RaftPeers {
   }
 
   /** False while the limit of in-flight entries to the peer is reached. */
-  hasRoom(to: NodeId): boolean {
+  hasCapacity(to: NodeId): boolean {
     return this.#inFlightBytes.hasCapacity(to);
   }
 

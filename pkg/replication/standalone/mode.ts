@@ -82,9 +82,9 @@ export class StandaloneMode implements Mode<StandaloneState, StandaloneInput, ne
 
   order({ action, args }: AdminCommand, settle: SettleAdminCommand): void {
     if (action === CLUSTER_DIAGNOSTICS_ACTION && this.#host !== undefined) {
-      const { health, latencyHistory: pace } = this.#host;
-      const account = { health: health(), failovers: [], pace: pace() };
-      settle(toClusterDiagnostics(account.health.nodeId, account, []));
+      const { health, latencyHistory } = this.#host;
+      const diagnostics = { health: health(), failovers: [], pace: latencyHistory() };
+      settle(toClusterDiagnostics(diagnostics.health.nodeId, diagnostics, []));
       return;
     }
     const work = this.#upgrade.work(action, args);

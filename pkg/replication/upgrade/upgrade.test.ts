@@ -13,7 +13,7 @@ const SILENT = new ReplicationError("COMMIT_UNKNOWN", "b did not answer");
 
 /** Builds a leader with one other member. Its proposals are applied immediately. */
 async function setup(
-  answer: () => JsonValue | ReplicationError,
+  response: () => JsonValue | ReplicationError,
   neighbour?: () => FormatInfo | ReplicationError,
   newest = 2,
 ) {
@@ -23,8 +23,8 @@ async function setup(
   const upgrade = new Upgrade({
     self: "a",
     level: cache,
-    others: async () => [{ node: "b" as NodeId, answer: answer() }],
-    neighbours: neighbour && (async () => [{ name: "region us", answer: neighbour() }]),
+    others: async () => [{ node: "b" as NodeId, response: response() }],
+    neighbours: neighbour && (async () => [{ name: "region us", response: neighbour() }]),
     append: (write) => {
       proposed.push(write);
       level = decodeLevel(write.payload)?.level ?? 0;
@@ -50,8 +50,8 @@ it.each([
   ["is silent", SILENT, "silent", "b does not answer"],
 ])(
   "UP-1 UP-2 refuses to raise the level while a member %s, and names it",
-  async (_, answer, state, text) => {
-    const { upgrade, proposed } = await setup(() => answer);
+  async (_, response, state, text) => {
+    const { upgrade, proposed } = await setup(() => response);
     await expect(upgrade.work("finish upgrade")?.()).rejects.toMatchObject({
       code: "CONFLICT",
       message: expect.stringContaining(text),
@@ -64,14 +64,14 @@ it.each([
 );
 
 it("UP-4 the first leader waits for silent members, and defers to the operator if one is older", async () => {
-  let answer: JsonValue | ReplicationError = SILENT;
-  const { upgrade, proposed } = await setup(() => answer);
+  let response: JsonValue | ReplicationError = SILENT;
+  const { upgrade, proposed } = await setup(() => response);
   const tick = async (atMs: number, readyIndex: number | null = 2) => {
     upgrade.tick(readyIndex, atMs);
     await settle();
   };
   await tick(0);
-  answer = NEW;
+  response = NEW;
   await tick(10);
   await tick(2_000, 3);
   await tick(3_000, null);
@@ -79,11 +79,11 @@ it("UP-4 the first leader waits for silent members, and defers to the operator i
   await tick(4_000);
   expect(proposed).toHaveLength(1);
 
-  const mixed = await setup(() => answer);
-  answer = OLD;
+  const mixed = await setup(() => response);
+  response = OLD;
   mixed.upgrade.tick(1, 0);
   await settle();
-  answer = NEW;
+  response = NEW;
   mixed.upgrade.tick(1, 5_000);
   await settle();
   expect(mixed.proposed).toEqual([]);

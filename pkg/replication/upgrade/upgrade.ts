@@ -7,7 +7,7 @@ import type { FormatLevelCache } from "./level-in-force.js";
 
 export interface MemberResponse {
   readonly node: NodeId;
-  readonly answer: JsonValue | ReplicationError;
+  readonly response: JsonValue | ReplicationError;
 }
 
 /**
@@ -16,7 +16,9 @@ export interface MemberResponse {
  */
 export type LinkedClusters = (
   timeoutMs: number,
-) => Promise<readonly { readonly name: string; readonly answer: FormatInfo | ReplicationError }[]>;
+) => Promise<
+  readonly { readonly name: string; readonly response: FormatInfo | ReplicationError }[]
+>;
 
 export interface UpgradeDeps {
   /** This node's display name. */
@@ -134,10 +136,10 @@ export class Upgrade {
 
   /** UP-1: appends the entry from which all nodes apply at the new level. */
   async raise(level: number): Promise<void> {
-    const answer = await new Promise<WriteResult>((onAnswer) =>
-      this.#deps.append({ kind: "level", payload: encodeLevel(level), onResult: onAnswer }),
+    const response = await new Promise<WriteResult>((onResult) =>
+      this.#deps.append({ kind: "level", payload: encodeLevel(level), onResult }),
     );
-    if ("refused" in answer) throw answer.refused;
+    if ("refused" in response) throw response.refused;
   }
 
   /** Raises no further than the linked cluster did, since its version may not support more. */
@@ -188,11 +190,11 @@ export class Upgrade {
       timeoutMs > 0 ? this.#deps.neighbours?.(timeoutMs) : undefined,
     ]);
     const own: MemberFormat = { node: this.#deps.self, state: "ready", ...format, reason: null };
-    const others = responses.map(({ node, answer }) => toMember(node, answer, format.newest));
+    const others = responses.map(({ node, response }) => toMember(node, response, format.newest));
     return {
       facts: format,
       members: [own, ...others].sort((a, b) => (a.node < b.node ? -1 : 1)),
-      neighbours: linked.map(({ name, answer }) => toMember(name, answer, format.newest)),
+      neighbours: linked.map(({ name, response }) => toMember(name, response, format.newest)),
     };
   }
 }
@@ -209,14 +211,14 @@ function toStatus({ facts: format, members, neighbours }: FormatSurvey) {
 
 function toMember(
   node: string,
-  answer: JsonValue | FormatInfo | ReplicationError,
+  response: JsonValue | FormatInfo | ReplicationError,
   newest: number,
 ): MemberFormat {
-  if (answer instanceof ReplicationError && answer.code !== "CONFLICT") {
-    const reason = `does not answer (${answer.message})`;
+  if (response instanceof ReplicationError && response.code !== "CONFLICT") {
+    const reason = `does not answer (${response.message})`;
     return { node, state: "silent", level: null, newest: null, reason };
   }
-  const reported = answer instanceof ReplicationError ? FIRST_FORMAT : toFormat(answer);
+  const reported = response instanceof ReplicationError ? FIRST_FORMAT : toFormat(response);
   if (reported.newest >= newest) return { node, state: "ready", ...reported, reason: null };
   const reason = `runs an older version, which applies up to level ${reported.newest}`;
   return { node, state: "old", ...reported, reason };

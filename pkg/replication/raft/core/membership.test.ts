@@ -247,11 +247,9 @@ describe("raft core: membership", () => {
     cluster.input("n1", { kind: "unreachable", peer: name("n3") });
     const isReportedAsVoter = () => {
       const { core, state } = cluster.node("n1");
-      const { peers, committedVoters: settledVoters } = core.view(state);
-      const isConnected = peers.some(
-        ({ id, isDisconnected: isCutOff }) => id === "n3" && !isCutOff,
-      );
-      return isConnected && settledVoters.includes(name("n3"));
+      const { peers, committedVoters } = core.view(state);
+      const isConnected = peers.some(({ id, isDisconnected }) => id === "n3" && !isDisconnected);
+      return isConnected && committedVoters.includes(name("n3"));
     };
     for (let ticks = 0; !isReportedAsVoter(); ticks += 1) {
       expect(ticks).toBeLessThan(2 * ELECTION);
@@ -295,7 +293,7 @@ describe("raft core: leader change events", () => {
     expect(all).toMatch(/^became_leader: n3 has been silent for \d+(\.\d)? s$/m);
     expect(all).toMatch(/^leader_ready: .*; writes paused for \d+(\.\d)? s$/m);
     const { peers } = cluster.node(next as string).core.view(cluster.node(next as string).state);
-    expect(peers.find(({ id }) => id === "n3")).toMatchObject({ isHeard: false });
+    expect(peers.find(({ id }) => id === "n3")).toMatchObject({ hasResponded: false });
   });
 
   it("RA-42 a deposed leader reports its successor, or which peers were silent and for how long", () => {

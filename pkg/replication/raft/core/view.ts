@@ -159,8 +159,8 @@ function peersOf(s: RaftState): PeerView[] {
     phase: peer.progress.phase,
     silentTicks: s.now - peer.heardAt,
     lost: peer.lost,
-    isHeard: peer.disk !== null,
-    isCutOff: peer.cutOff,
+    hasResponded: peer.disk !== null,
+    isDisconnected: peer.cutOff,
   }));
 }
 
