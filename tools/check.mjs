@@ -23,7 +23,7 @@ const SIMULATIONS = {
   name: "simulations",
   command: "run test:slow",
   flags: ["--project=simulation"],
-  isBeside: true,
+  isBackground: true,
 };
 
 const REPORTERS = ["default", "json", "./tools/summary-reporter.mjs"];
@@ -46,7 +46,7 @@ export async function check(root) {
 /**
  * A foreground step streams its output. The output of a background step is printed when it ends.
  */
-async function runStep({ name, command, flags, isBeside }, { root, results }) {
+async function runStep({ name, command, flags, isBackground }, { root, results }) {
   const startMs = performance.now();
   const file = path.join(results, name.replaceAll(" ", "-"));
   const report = `${file}.json`;
@@ -56,11 +56,11 @@ async function runStep({ name, command, flags, isBeside }, { root, results }) {
     ...(flags ? ["--", ...flags, ...reporters] : []),
   ]);
   const printed = `${file}.txt`;
-  const out = isBeside ? openSync(printed, "w") : "inherit";
+  const out = isBackground ? openSync(printed, "w") : "inherit";
   const child = spawn(program, args, { cwd: root, stdio: ["ignore", out, out] });
-  if (isBeside) os.setPriority(child.pid, os.constants.priority.PRIORITY_LOW);
+  if (isBackground) os.setPriority(child.pid, os.constants.priority.PRIORITY_LOW);
   const [status] = await once(child, "exit");
-  if (isBeside) process.stdout.write(readFileSync(printed));
+  if (isBackground) process.stdout.write(readFileSync(printed));
   const tests = existsSync(report) ? JSON.parse(readFileSync(report, "utf8")) : undefined;
   const counts = countTests(tests, status);
   const seconds = Math.round((performance.now() - startMs) / 1000);

@@ -21,13 +21,13 @@ const namesIn = (list) =>
 /** @returns for each export of an index, the file that it comes from and its name there */
 function readIndex(file) {
   const text = readFileSync(file, "utf8");
-  const places = new Map();
+  const definitions = new Map();
   for (const [, list, target] of text.matchAll(EXPORT)) {
     for (const { inside, outside } of namesIn(list)) {
-      places.set(outside, { file: sourceOf(file, target), name: inside });
+      definitions.set(outside, { file: sourceOf(file, target), name: inside });
     }
   }
-  return places;
+  return definitions;
 }
 
 /** An esbuild plugin that bypasses the re-exports of index files. */
@@ -35,17 +35,17 @@ export const directImports = {
   name: "direct-imports",
   setup({ onLoad }) {
     const indexes = new Map();
-    const placeOf = (file, name) => {
+    const definitionOf = (file, name) => {
       if (path.basename(file) !== "index.ts") return { file, name };
       if (!indexes.has(file)) indexes.set(file, readIndex(file));
       const next = indexes.get(file).get(name);
-      return next === undefined ? { file, name } : placeOf(next.file, next.name);
+      return next === undefined ? { file, name } : definitionOf(next.file, next.name);
     };
     onLoad({ filter: /[\\/](pkg|cmd|test|examples)[\\/].*\.ts$/ }, async ({ path: importer }) => {
       const text = await readFile(importer, "utf8");
       const contents = text.replace(IMPORT, (whole, list, target) => {
         const direct = namesIn(list).map(({ inside, outside }) => {
-          const { file, name } = placeOf(sourceOf(importer, target), inside);
+          const { file, name } = definitionOf(sourceOf(importer, target), inside);
           return `import { ${name} as ${outside} } from ${JSON.stringify(file)};`;
         });
         // Preserves the line count, so that stack traces stay correct.

@@ -111,7 +111,7 @@ const runTool = (name, args, environment) =>
 const vitest = (...args) => runTool("vitest", ["run", ...args]);
 const testLane = (lane, args) => runTool("vitest", ["run", ...args], { LANE: lane });
 /** `npm test -- FILE` searches all lanes for the file. */
-const isAboutFiles = (args) => args.some((arg) => !arg.startsWith("-"));
+const namesFiles = (args) => args.some((arg) => !arg.startsWith("-"));
 
 /** Tools that use the launcher are imported on demand, because it exists only after the build. */
 const COMMANDS = {
@@ -128,7 +128,7 @@ const COMMANDS = {
   },
   nornicctl: (args) => runBuilt("cmd/nornicctl/main.js", args),
   "example:world": (args) => runBuilt("examples/world/main.js", args),
-  test: async (args) => testLane(isAboutFiles(args) ? "all" : "quick", args),
+  test: async (args) => testLane(namesFiles(args) ? "all" : "quick", args),
   slow: async (args) => testLane("slow", args),
   check: async () => process.exit(await check(root)),
   coverage: async (args) => vitest("--coverage", ...args),

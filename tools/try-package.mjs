@@ -18,10 +18,10 @@ import { pathToFileURL } from "node:url";
 import { parseArgs } from "node:util";
 import { MODES, tryFrontEnd } from "./try-front-end.mjs";
 
-const WAYS = ["file", "git"];
+const SOURCES = ["file", "git"];
 const RUNNING = process.versions.node.split(".")[0];
 /** Warnings and errors that an installation must not print. */
-const COMPLAINTS = /EBADENGINE|ERESOLVE|npm (error|ERR!)/;
+const INSTALL_PROBLEMS = /EBADENGINE|ERESOLVE|npm (error|ERR!)/;
 
 /** The README's example, as a module, in CommonJS, and in TypeScript under `strict`. */
 const USE = `const graph = await openGraph({ dataDir: "./data-" + process.argv[2] });
@@ -96,13 +96,13 @@ export async function tryPackage(root, args) {
       file: () => packedFile(root, scratch),
       git: () => `git+${pathToFileURL(root).href}`,
     };
-    for (const way of options.ways) {
-      const source = sources[way]();
+    for (const kind of options.sourceKinds) {
+      const source = sources[kind]();
       for (const version of options.versions) {
         const node = nodeOf(version, scratch);
-        const folder = path.join(scratch, `app-${way}-${version}`);
+        const folder = path.join(scratch, `app-${kind}-${version}`);
         await useIn(folder, { root, node, source, compiled });
-        process.stdout.write(`node ${version}, installed from ${way}: ok\n`);
+        process.stdout.write(`node ${version}, installed from ${kind}: ok\n`);
       }
     }
     return 0;
@@ -116,13 +116,13 @@ export async function tryPackage(root, args) {
 
 function readOptions(args) {
   const node = { type: "string", default: RUNNING };
-  const from = { type: "string", default: WAYS[0] };
+  const from = { type: "string", default: SOURCES[0] };
   try {
     const { values } = parseArgs({ args, options: { node, from } });
-    const [versions, ways] = [values.node.split(","), values.from.split(",")];
-    const strange = ways.find((way) => !WAYS.includes(way));
-    if (strange === undefined) return { versions, ways };
-    throw new Error(`--from: expected ${WAYS.join(" or ")}; got ${strange}`);
+    const [versions, sourceKinds] = [values.node.split(","), values.from.split(",")];
+    const unknown = sourceKinds.find((kind) => !SOURCES.includes(kind));
+    if (unknown === undefined) return { versions, sourceKinds };
+    throw new Error(`--from: expected ${SOURCES.join(" or ")}; got ${unknown}`);
   } catch (error) {
     process.stderr.write(`${error.message}\n`);
     return undefined;
@@ -136,8 +136,8 @@ function run(program, args, options) {
     ...options,
   });
   if (status === 0) return { stdout, stderr };
-  const said = error?.message ?? `${stdout}${stderr}`;
-  throw new Error(`${program} ${args.join(" ")} exited with ${status}:\n${said}`);
+  const output = error?.message ?? `${stdout}${stderr}`;
+  throw new Error(`${program} ${args.join(" ")} exited with ${status}:\n${output}`);
 }
 
 function packedFile(root, folder) {
@@ -207,8 +207,8 @@ async function useIn(folder, { root, node, source, compiled }) {
   const inFolder = { cwd: folder, env };
   writeFileSync(path.join(folder, "package.json"), '{ "name": "app", "private": true }\n');
   const installed = run("npm", ["install", "--no-audit", "--no-fund", source], inFolder);
-  const said = installed.stdout + installed.stderr;
-  if (COMPLAINTS.test(said)) throw new Error(`npm install reported a problem:\n${said}`);
+  const output = installed.stdout + installed.stderr;
+  if (INSTALL_PROBLEMS.test(output)) throw new Error(`npm install reported a problem:\n${output}`);
   compiled.keep(folder, run("node", ["-p", "process.versions.modules"], inFolder).stdout.trim());
 
   for (const [file, text] of Object.entries({ ...PROGRAMS, ...TYPESCRIPT })) {

@@ -8,17 +8,17 @@ import { freePorts, isFree } from "./launcher/free-ports.js";
 
 const HELP = `usage: nornic-replication [options]
 
-Serves a graph store on this machine for trying out and for tests, until Ctrl-C. Prints where:
-first the address for Neo4j's drivers, then the one for HTTP.
+Runs a local graph database for evaluation and tests, until Ctrl-C. Prints the Bolt URL for
+Neo4j drivers, then the HTTP URL.
 
-  --data DIR        keep the data there; without it they are deleted at the end
-  --snapshot FILE   begin with what "nornicctl snapshot save" saved
-  --nodes 3         a cluster instead of one node
-  --bolt-port PORT  7687, or a free one if that is taken
-  --http-port PORT  7474, or a free one if that is taken
-  --version
+  --data DIR        keep the data in DIR (default: a temporary directory, deleted on exit)
+  --snapshot FILE   restore a file from "nornicctl snapshot save" before the start
+  --nodes N         run a Raft cluster of 3, 5 or 7 nodes (default: 1)
+  --bolt-port PORT  default: 7687, or a free port if that is in use
+  --http-port PORT  default: 7474, or a free port if that is in use
+  --version         print the version
 
-For production there is nornicd.
+Use nornicd in production.
 `;
 
 /** After Ctrl-C, how long a start in progress may take to finish, so that it can be cleaned up. */

@@ -3,7 +3,7 @@ export interface Answer {
   readonly headers: Headers;
   readonly text: string;
   /** The parsed body, or undefined if the response is not JSON. */
-  // biome-ignore lint/suspicious/noExplicitAny: what a server answers is looked at field by field
+  // biome-ignore lint/suspicious/noExplicitAny: tests inspect responses field by field
   readonly body: any;
 }
 

@@ -18,6 +18,8 @@ import { until } from "./until.js";
 import { Writer } from "./writer.js";
 
 const PAGE = "docs/operations/security.md";
+/** Its commands that pause and resume failover also run under load. */
+const STANDBY_PAGE = "docs/operations/standby.md";
 const NOBODY: Authority = { cert: "", key: "" };
 const OLD_SECRET = "the secret of last year";
 
@@ -164,6 +166,7 @@ export class LiveChanges {
   readonly #kind: Kind;
   readonly #folder = mkdtempSync(path.join(tmpdir(), "live-changes-"));
   readonly #page: Runbook;
+  readonly #standbyPage: Runbook;
   #machines: Machines | undefined;
   #fleet: Fleet | undefined;
   #first: Authority = NOBODY;
@@ -179,7 +182,14 @@ export class LiveChanges {
       looksMax: 100,
       places: (step) => this.#places(step),
     });
-    this.steps = this.#page.steps(({ text }) => !kind.without.test(text));
+    this.#standbyPage = new Runbook(STANDBY_PAGE, {
+      cwd: this.#folder,
+      places: (step) => this.#places(step),
+    });
+    const pausing = this.#standbyPage.steps(({ text }) => /failover (pause|resume)/.test(text));
+    this.steps = [...this.#page.steps(), ...pausing].filter(
+      ([, { text }]) => !kind.without.test(text),
+    );
   }
 
   get #running(): Machines {
@@ -203,7 +213,7 @@ export class LiveChanges {
     return this.#running.places(step).map(({ environment, swaps = [] }) => ({
       environment: {
         ...environment,
-        NORNICDB_ENDPOINT: url,
+        A: url,
         NORNICDB_TOKEN: this.#token(this.#tokens),
       },
       swaps: [...swaps, ...tokens],
@@ -239,7 +249,7 @@ export class LiveChanges {
   }
 
   #configure(id: string): void {
-    const [shown] = this.#page.of("yaml") as [CodeBlock];
+    const shown = this.#page.of("yaml").find(({ text }) => text.includes("cluster:")) as CodeBlock;
     const text =
       this.#kind === ALONE ? shown.text.replace(/^cluster:[\s\S]*/m, FOR_CLIENTS) : shown.text;
     const here = text.replaceAll("/etc/nornic", this.#running.settingsOf(id));
@@ -264,7 +274,7 @@ export class LiveChanges {
   async follow(step: CodeBlock): Promise<void> {
     for (const [text, work] of this.#before) if (step.text.includes(text)) await work();
     const reloads = this.#reloads();
-    await this.#page.follow(step);
+    await (this.#page.blocks.includes(step) ? this.#page : this.#standbyPage).follow(step);
     if (step.text.includes("systemctl reload")) {
       await until("every node has reloaded its files", async () =>
         this.#reloads().every((count, at) => count > (reloads[at] as number)),

@@ -33,7 +33,7 @@ export interface RegionsOptions {
   readonly skewed?: readonly string[];
 }
 
-// biome-ignore lint/suspicious/noExplicitAny: what a server answers is looked at field by field
+// biome-ignore lint/suspicious/noExplicitAny: tests inspect responses field by field
 export type Json = any;
 
 const membersByRegion = ({ nodes }: RegionsOptions): Record<string, readonly string[]> =>

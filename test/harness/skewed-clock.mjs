@@ -2,15 +2,15 @@
 // CLOCK_SKEW_FILE, which may be rewritten at run time.
 import { readFileSync } from "node:fs";
 
-const LOOK_MS = 50;
+const POLL_MS = 50;
 const file = process.env.CLOCK_SKEW_FILE;
 const now = Date.now;
 let skewMs = 0;
 
-function look() {
+function readSkew() {
   skewMs = Number(readFileSync(file, "utf8"));
 }
 
-look();
-setInterval(look, LOOK_MS).unref();
+readSkew();
+setInterval(readSkew, POLL_MS).unref();
 Date.now = () => now() + skewMs;

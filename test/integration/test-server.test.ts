@@ -138,7 +138,7 @@ it("from a shell it prints its addresses, and Ctrl-C ends it", async () => {
   expect(existsSync(dataDir)).toBe(true);
   rmSync(dataDir, { recursive: true });
   const wrong = await runNode([program, "--nodes", "many"]);
-  expect([wrong.code, wrong.err]).toEqual([64, "--nodes: a whole number is needed, not many\n"]);
+  expect([wrong.code, wrong.err]).toEqual([64, "--nodes: expected an integer; got many\n"]);
 });
 
 const JSON_BODY = { "content-type": "application/json" };

@@ -15,7 +15,7 @@ const CONNECTIONS_MAX = 128;
 export interface Answer {
   readonly status: number;
   readonly location: string | undefined;
-  // biome-ignore lint/suspicious/noExplicitAny: what a server answers is looked at field by field
+  // biome-ignore lint/suspicious/noExplicitAny: tests inspect responses field by field
   readonly body: any;
 }
 

@@ -161,7 +161,7 @@ async function paged<T>(
   route: string,
   list: string,
   next: string,
-  // biome-ignore lint/suspicious/noExplicitAny: what a server answers is looked at field by field
+  // biome-ignore lint/suspicious/noExplicitAny: tests inspect responses field by field
   pick: (item: any) => T,
 ): Promise<readonly T[]> {
   const items: T[] = [];

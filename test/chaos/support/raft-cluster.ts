@@ -200,7 +200,7 @@ export class RaftNode {
 
 export interface HttpAnswer {
   readonly status: number;
-  // biome-ignore lint/suspicious/noExplicitAny: what a server answers is looked at field by field
+  // biome-ignore lint/suspicious/noExplicitAny: tests inspect responses field by field
   readonly body: any;
 }
 
