@@ -433,7 +433,7 @@ function addConflictCommands(program: Command, io: Io, print: Print): void {
     .command("list")
     .description("lists the open conflicts")
     .option("--ended", "list recently resolved conflicts instead")
-    .option("--limit <things>", "maximum number of entities to list", count)
+    .option("--limit <entities>", "maximum number of entities to list", count)
     .option("--after <key>", "continue after this key, the last of the previous page")
     .action(async (options: ListOptions, command: Command) =>
       print(await conflictList(clientOf(command, io), options)),

@@ -50,7 +50,7 @@ export async function stubNode(body: unknown) {
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   return {
-    asked: requests,
+    requests,
     url,
     ctl: (...args: readonly string[]) => run([...args, "--endpoint", url]),
   };

@@ -12,13 +12,13 @@ const CONFLICT = {
 };
 
 it("NC-1 lists conflicts with their versions and the next page", async () => {
-  const { asked, ctl } = await node({ conflicts: [CONFLICT], after: "n:a/b" });
+  const { requests, ctl } = await node({ conflicts: [CONFLICT], after: "n:a/b" });
   const { exit, out } = await ctl("conflicts", "list", "--limit", "1", "--after", "n:a");
   expect(exit).toBe(0);
   expect(out).toContain(`${ID}  n:a/b  property:x  value  us (see show)  eu (gone)\n`);
   expect(out).toContain("next page: --after 'n:a/b'\n");
   await ctl("conflicts", "list", "--ended");
-  expect(asked.map(([, url]) => url)).toEqual([
+  expect(requests.map(([, url]) => url)).toEqual([
     "/admin/conflicts?state=open&after=n%3Aa&limit=1",
     "/admin/conflicts?state=ended",
   ]);
@@ -28,21 +28,21 @@ it("NC-1 lists conflicts with their versions and the next page", async () => {
 
 it("NC-1 shows a conflict with every version and its resolution", async () => {
   const ended = { ...CONFLICT, how: "resolved", endedBy: { origin: "eu", seq: 7 } };
-  const { asked, ctl } = await node(ended);
+  const { requests, ctl } = await node(ended);
   const { out } = await ctl("conflicts", "show", ID);
-  expect(asked[0]?.[1]).toBe(`/admin/conflicts/${encodeURIComponent(ID)}`);
+  expect(requests[0]?.[1]).toBe(`/admin/conflicts/${encodeURIComponent(ID)}`);
   expect(out).toMatch(/state +resolved by eu:7\n/);
   expect(out).toMatch(/winner +us:1 +2\.us +\{"k":"v{50}"\}\n/);
   expect(out).toMatch(/loser +eu:1 +1\.eu +gone\n/);
 });
 
 it("NC-15 resolve sends exactly one choice", async () => {
-  const { asked, ctl } = await node({ id: ID, outcome: "resolved", receipt: { index: 9 } });
+  const { requests, ctl } = await node({ id: ID, outcome: "resolved", receipt: { index: 9 } });
   const { out } = await ctl("conflicts", "resolve", ID, "--keep", "winner");
   expect(out).toBe("resolved at index 9\n");
   await ctl("conflicts", "resolve", ID, "--loser", "eu-1:12");
   await ctl("conflicts", "resolve", ID, "--value", "null");
-  expect(asked.map(([, , body]) => JSON.parse(body))).toEqual([
+  expect(requests.map(([, , body]) => JSON.parse(body))).toEqual([
     { keep: "winner" },
     { keep: "loser", origin: "eu-1", seq: 12 },
     { value: null },
@@ -50,7 +50,7 @@ it("NC-15 resolve sends exactly one choice", async () => {
 });
 
 it("NC-15 rejects an invalid choice before sending a request", async () => {
-  const { asked, ctl } = await node({});
+  const { requests, ctl } = await node({});
   for (const choice of [
     [],
     ["--keep", "loser"],
@@ -62,5 +62,5 @@ it("NC-15 rejects an invalid choice before sending a request", async () => {
     const { exit, err } = await ctl("conflicts", "resolve", ID, ...choice);
     expect([exit, err.startsWith("USAGE: ")]).toEqual([64, true]);
   }
-  expect(asked).toEqual([]);
+  expect(requests).toEqual([]);
 });

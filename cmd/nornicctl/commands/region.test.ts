@@ -16,12 +16,12 @@ const US = {
 const EU = { region: "eu", strategy: "manual", promoted: "eu", obstacle: null, regions: [US] };
 
 it("NC-16 prints region status as a table, and exits 0 while all regions receive writes", async () => {
-  const { asked, ctl } = await node(EU);
+  const { requests, ctl } = await node(EU);
   const { exit, out } = await ctl("region", "status");
   expect(exit).toBe(0);
   expect(out).toMatch(/promoted +eu\n/);
   expect(out).toMatch(/us +streaming +3 +2\.0 KiB +150 +7 +0 +ok +us:7688\n/);
-  expect(asked).toEqual([["GET", "/admin/region", ""]]);
+  expect(requests).toEqual([["GET", "/admin/region", ""]]);
 });
 
 it("NC-16 exits 2 with the reason for a region that receives nothing or refuses writes", async () => {
@@ -40,7 +40,13 @@ it("NC-16 exits 2 with the reason for a region that receives nothing or refuses 
 
 it("NC-16 sends region admin commands with their arguments", async () => {
   const missing = [{ region: "us", missing: 2 }];
-  const { asked, ctl } = await node({ promoted: "eu", epoch: 4, missing, was: "us", region: "eu" });
+  const { requests, ctl } = await node({
+    promoted: "eu",
+    epoch: 4,
+    missing,
+    was: "us",
+    region: "eu",
+  });
   expect((await ctl("region", "promote")).out).toBe(
     "region eu is promoted, in epoch 4\nus: 2 changes are missing here\n",
   );
@@ -48,7 +54,7 @@ it("NC-16 sends region admin commands with their arguments", async () => {
   expect((await ctl("region", "readmit", "us")).out).toContain("is readmitted");
   expect((await ctl("region", "adopt")).out).toBe("this copy of region us is region eu now\n");
   expect((await ctl("region", "give-up")).exit).toBe(64);
-  expect(asked).toEqual([
+  expect(requests).toEqual([
     ["POST", "/admin/region/promote", "{}"],
     ["POST", "/admin/region/give-up", '{"region":"us"}'],
     ["POST", "/admin/region/readmit", '{"region":"us"}'],

@@ -34,7 +34,7 @@ class Refusal extends Error {
   constructor(
     readonly reason: RejectReason,
     message: string,
-    readonly told = false,
+    readonly fromPeer = false,
   ) {
     super(message);
   }
@@ -112,8 +112,8 @@ async function guarded<T>(
     }
     context.rejected(error.reason, link.remote, error.message);
     const { reason, message } = error;
-    if (!error.told) send(link, MessageType.error, { code: "REFUSED", reason, message });
-    if (error.told) link.close(message);
+    if (!error.fromPeer) send(link, MessageType.error, { code: "REFUSED", reason, message });
+    if (error.fromPeer) link.close(message);
     else link.closeAfter(LINGER_MS, message);
     throw new TransportError("REFUSED", message, { reason });
   }

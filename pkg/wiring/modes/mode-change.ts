@@ -36,11 +36,11 @@ export function checkModeChange(
     }
     return;
   }
-  const { bootstrap, initialVoters: founders } = raft.settings;
+  const { bootstrap, initialVoters } = raft.settings;
   const { last, base } = log;
   if (isMember || last.index === 0) return;
   const what = `${directory} has data up to entry ${last.index} that belongs to no cluster`;
-  if (bootstrap && founders.length > 1) {
+  if (bootstrap && initialVoters.length > 1) {
     throw new ReplicationError(
       "INVALID",
       `${what}; the other listed members start without it, so it would be lost`,

@@ -113,7 +113,7 @@ function toRegion(name: string, field: string): RegionId {
 function raftSettings({ raft, cluster, logKeeping }: Config, identity: StoredIdentity) {
   const address = formatHostPort(cluster.advertise);
   const others = raft.peers.filter((peer) => peer.id !== identity.nodeId);
-  const founders = [
+  const initialVoters = [
     { id: identity.nodeId, address },
     ...others.map((peer) => {
       const id = parseNodeId(peer.id);
@@ -125,7 +125,7 @@ function raftSettings({ raft, cluster, logKeeping }: Config, identity: StoredIde
   ];
   return {
     bootstrap: raft.bootstrap,
-    founders,
+    initialVoters,
     address,
     electionTimeoutMs: raft.electionTimeoutMs,
     heartbeatMs: raft.heartbeatMs,

@@ -67,7 +67,7 @@ export async function snapshotRestore(options: RestoreOptions, io: Io): Promise<
   }
 }
 
-/** The restore itself, for a caller that holds the lock of `place`. */
+/** The restore itself, for a caller that holds the lock of `target`. */
 export async function restoreLocked(
   { file, loaded, force, newCluster }: RestoreOptions,
   target: RestoreTarget,
