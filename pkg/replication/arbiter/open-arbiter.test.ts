@@ -4,7 +4,7 @@ import { VirtualTime } from "../../simulation/virtual-time.js";
 import { type ArbiterDeps, type ArbiterSettings, openArbiter } from "./open-arbiter.js";
 
 const A = parseNodeId("a") as NodeId;
-const nobody = () => Promise.reject(new Error("nobody is asked"));
+const nobody = () => Promise.reject(new Error("unexpected call"));
 const deps: ArbiterDeps = {
   transport: { listen: nobody, connect: () => expect.unreachable(), close: nobody },
   http: { send: nobody, follow: nobody, close: () => {} },

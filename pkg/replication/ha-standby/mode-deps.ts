@@ -61,7 +61,7 @@ export interface HaTiming {
   /** Batching delay for entries that no write waits on; 0 disables batching. */
   readonly batchDelayMs: number;
   /** How long a write waits for a primary before it is refused. */
-  readonly patienceMs: number;
+  readonly leaderWaitMs: number;
   /** Timeout of a write or read that is forwarded to another node. */
   readonly retryMs: number;
   /** Timeout of the switchover at shutdown. */

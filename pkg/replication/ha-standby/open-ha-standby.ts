@@ -184,7 +184,7 @@ function toTiming(settings: HaSettings): HaTiming {
     leaseTtlMs,
     // Use half of the allowed delay, leaving the rest for late timers.
     batchDelayMs: settings.syncMode === "async" ? Math.floor(settings.batchTimeoutMs / 2) : 0,
-    patienceMs: Math.min(handOverMs, retryMs / 2),
+    leaderWaitMs: Math.min(handOverMs, retryMs / 2),
     retryMs,
     handOverMs,
   };

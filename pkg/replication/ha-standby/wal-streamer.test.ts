@@ -79,8 +79,8 @@ describe("HB-52 entries that no write waits on", () => {
       "a write waits for it",
       (fixture) => fixture.state.waiting.push({ wants: [null, "received"] }),
     ],
-    ["the role is handed over", (fixture) => Object.assign(fixture.lead, { switchover: {} })],
-    ["its place is searched", (fixture) => Object.assign(fixture.stream, { phase: "probe" })],
+    ["a switchover is in progress", (fixture) => Object.assign(fixture.lead, { switchover: {} })],
+    ["the stream is probing", (fixture) => Object.assign(fixture.stream, { phase: "probe" })],
   ] satisfies [string, (fixture: ReturnType<typeof open>) => unknown][])(
     "are sent at once when %s",
     (_, change) => {

@@ -121,10 +121,10 @@ describe("VF-12 verification messages", () => {
 
   test.each<readonly [string, PeerPayload, string]>([
     ["no query", null, "verify.query"],
-    ["a kind nobody knows", { kind: "drop" }, "verify.query.kind"],
-    ["a shard that is none", { kind: "buckets", shards: [1_024] }, "verify.query.shards"],
+    ["an unknown kind", { kind: "drop" }, "verify.query.kind"],
+    ["an invalid shard", { kind: "buckets", shards: [1_024] }, "verify.query.shards"],
     ["too many shards", { kind: "buckets", shards: Array(11).fill(1) }, "verify.query.shards"],
-    ["keys that are no texts", { kind: "records", keys: [1] }, "verify.query.keys"],
+    ["keys that are not strings", { kind: "records", keys: [1] }, "verify.query.keys"],
     ["too many keys", { kind: "records", keys: Array(11).fill("n:a") }, "verify.query.keys"],
     [
       "a sample without a seed",

@@ -154,7 +154,7 @@ describe("the disk", () => {
 
   it.each([
     ["a changed byte", (text: string) => text.replace('"epoch":1', '"epoch":2')],
-    ["a cut", (text: string) => text.slice(0, 20)],
+    ["a truncated file", (text: string) => text.slice(0, 20)],
     ["a newer format", (text: string) => text.replace('"format":1', '"format":2')],
     ["the record of another cluster", (text: string) => text.replace('"c"', '"d"')],
   ])("AR-22 %s prevents startup with an error that names the file", async (_what, spoil) => {
@@ -167,7 +167,7 @@ describe("the disk", () => {
     const spoilt = Buffer.from(spoil(Buffer.from(bytes).toString()));
     file.truncate(0);
     file.write(spoilt, 0);
-    await expect(world.open()).rejects.toThrow("/leases/c.json is damaged");
+    await expect(world.open()).rejects.toThrow("/leases/c.json is corrupt");
   });
 });
 

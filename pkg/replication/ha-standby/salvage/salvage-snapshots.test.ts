@@ -77,7 +77,7 @@ describe("salvage snapshots", () => {
     await expect(save("n2")).rejects.toMatchObject({
       code: "STORAGE_FAILED",
       message: expect.stringMatching(/writes that no other node has.* ENOSPC/),
-      details: { hint: expect.stringContaining("make room") },
+      details: { hint: expect.stringContaining("free disk space") },
     });
     expect(files.list()).toEqual([]);
     disk.capacityBytes = 1_000_000;

@@ -204,7 +204,7 @@ describe("admin commands never reduce availability", () => {
     const { applied, hard } = cluster.state("a");
     cluster.input("a", { kind: "compacted", base: { index: applied, term: hard.term } });
     cluster.boot("b", {}, { disk: "b-new" }).completesEffects = false;
-    cluster.until(() => cluster.stage("b") === "full_sync", "b copies everything");
+    cluster.until(() => cluster.stage("b") === "full_sync", "b needs a snapshot");
     const { failedClaims, claimAfter, rejoin } = cluster.state("b");
     promote(cluster, "b");
     cluster.until(() => cluster.state("b").claim === null, "it is refused");

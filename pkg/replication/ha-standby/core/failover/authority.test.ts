@@ -26,7 +26,7 @@ describe("a lease", () => {
   it("HA-4 is extended from the send time even if the response is slow", () => {
     const cluster = isolatedPrimary();
     cluster.arbiter.outcome = () => "delayed";
-    cluster.until(() => cluster.state("a").lead?.renewal !== null, "a renewal is under way");
+    cluster.until(() => cluster.state("a").lead?.renewal !== null, "a renewal is in flight");
     const { renewal } = cluster.state("a").lead ?? {};
     cluster.tick(3, ["a"]);
     cluster.input("a", {

@@ -6,7 +6,7 @@ import { TestCluster, TICKS } from "../testing.js";
 function returnsWithoutEntries(rules: Partial<Rules> = {}): TestCluster {
   const cluster = new TestCluster(["a", "b"], {}, rules).bootstrap();
   const b = cluster.crash("b");
-  cluster.until(() => cluster.arbiter.inSync.length === 1, "b is taken out");
+  cluster.until(() => cluster.arbiter.inSync.length === 1, "b is removed from the in-sync set");
   cluster.propose("a", 1, 2);
   expect(cluster.responses("a")).toEqual(["answer 1", "answer 2"]);
   cluster.dropKind = "wal_batch";
@@ -20,7 +20,7 @@ describe("a returning standby", () => {
     const cluster = returnsWithoutEntries();
     expect(cluster.arbiter.inSync).toEqual(["a"]);
     cluster.dropKind = null;
-    cluster.until(() => cluster.arbiter.inSync.length === 2, "b is in");
+    cluster.until(() => cluster.arbiter.inSync.length === 2, "b joins the in-sync set");
     expect(cluster.node("b").entries).toEqual(cluster.node("a").entries);
     const tooEarly = returnsWithoutEntries({ mayJoin: () => true });
     expect(tooEarly.arbiter.inSync).toEqual(["a", "b"]);
@@ -36,7 +36,7 @@ describe("a returning standby", () => {
     expect(cluster.node("b").entries).toEqual(cluster.node("a").entries);
     expect(cluster.state("b").follow?.told).toBe(false);
     cluster.arbiter.outcome = () => "answered";
-    cluster.until(() => cluster.state("b").follow?.told === true, "b is told");
+    cluster.until(() => cluster.state("b").follow?.told === true, "b is reported in sync");
     expect(cluster.arbiter.inSync).toEqual(["a", "b"]);
   });
 
@@ -50,7 +50,7 @@ describe("a returning standby", () => {
     cluster.tick(4 * TICKS.heartbeatTicks);
     expect([begun(), cluster.state("b").follow?.told]).toEqual([false, false]);
     cluster.dropKind = null;
-    cluster.until(() => cluster.state("b").follow?.told === true, "b is told");
+    cluster.until(() => cluster.state("b").follow?.told === true, "b is reported in sync");
     expect(begun()).toBe(true);
   });
 });

@@ -48,7 +48,7 @@ describe("an in-sync set that changes during a promotion", () => {
     cluster.cut.clear();
     cluster.until(
       () => cluster.view("b").isLeader || cluster.view("c").isLeader,
-      "they hear each other",
+      "the nodes are in contact",
     );
     expect(cluster.view("c").isLeader && cluster.state("c").log.last >= written).toBe(true);
     return false;
@@ -83,9 +83,9 @@ describe("an in-sync set that changes during a promotion", () => {
     cluster.crash("a");
     changing(cluster, all, two, all, two, all);
     const before = cluster.arbiter.requests("acquire").length;
-    cluster.until(() => cluster.notes("b").includes("claim_failed"), "the claim fails");
+    cluster.until(() => cluster.notes("b").includes("claim_failed"), "the promotion attempt fails");
     expect(cluster.arbiter.requests("acquire").length - before).toBe(4);
-    cluster.until(leads(cluster, "b"), "the next one does not");
+    cluster.until(leads(cluster, "b"), "the next attempt succeeds");
   });
 
   /**

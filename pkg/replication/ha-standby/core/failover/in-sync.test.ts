@@ -91,8 +91,8 @@ describe("an in-sync set update with an unknown outcome", () => {
     cluster.cut.clear();
     cluster.tick(2 * TICKS.requestTicks);
     outcomeOfRecords(cluster, "answered");
-    cluster.until(() => cluster.arbiter.inSync.length === 2, "b is named again");
-    cluster.until(() => cluster.stage("b") === "streaming", "b is told");
+    cluster.until(() => cluster.arbiter.inSync.length === 2, "b rejoins the in-sync set");
+    cluster.until(() => cluster.stage("b") === "streaming", "b is reported in sync");
     cluster.crash("a");
     cluster.until(() => cluster.view("b").isLeader, "b takes over");
   });
@@ -102,7 +102,7 @@ describe("an in-sync set update with an unknown outcome", () => {
     const { term } = cluster.state("a").hard;
     outcomeOfRecords(cluster, "delayed");
     cluster.isolate("b");
-    cluster.until(() => cluster.state("a").lead?.unsettled.length === 1, "dropping b was given up");
+    cluster.until(() => cluster.state("a").lead?.unsettled.length === 1, "dropping b timed out");
     outcomeOfRecords(cluster, "answered");
     cluster.cut.clear();
     cluster.tick(2 * TICKS.heartbeatTicks);
@@ -121,7 +121,7 @@ describe("an in-sync set update with an unknown outcome", () => {
     const cluster = new TestCluster(["a", "b", "c"], {}, rules).bootstrap();
     outcomeOfRecords(cluster, "delayed");
     cluster.isolate("b");
-    cluster.until(() => cluster.state("a").lead?.pending != null, "dropping b is under way");
+    cluster.until(() => cluster.state("a").lead?.pending != null, "dropping b is in flight");
     cluster.cut.clear();
     cluster.tick(TICKS.heartbeatTicks);
     cluster.cut.add("a>c");
@@ -143,7 +143,7 @@ describe("an in-sync set update with an unknown outcome", () => {
     cluster.until(() => cluster.view("a").isLeader, "a leads alone");
     cluster.arbiter.outcome = (_, { op }) => (op === "record" ? "delayed" : "answered");
     cluster.boot("b");
-    cluster.until(() => cluster.state("a").lead?.pending != null, "adding b is under way");
+    cluster.until(() => cluster.state("a").lead?.pending != null, "adding b is in flight");
     cluster.arbiter.outcome = () => "failed";
     cluster.propose("a", 1);
     cluster.deliver();
@@ -176,9 +176,13 @@ describe("a standby that responds but does not replicate", () => {
     const b = cluster.boot("b", {}, { disk: "b-new" });
     b.completesEffects = false;
     cluster.input("a", { kind: "compacted", base: compactedTo(cluster) });
-    cluster.until(() => cluster.effectsOf("b", "full_sync").length > 0, "b needs a copy");
+    cluster.until(() => cluster.effectsOf("b", "full_sync").length > 0, "b needs a snapshot");
     cluster.propose("a", 1);
-    cluster.until(() => cluster.arbiter.inSync.length === 1, "b is taken out", 2 * TICKS.lostTicks);
+    cluster.until(
+      () => cluster.arbiter.inSync.length === 1,
+      "b is removed from the in-sync set",
+      2 * TICKS.lostTicks,
+    );
     expect(cluster.responses("a")).toContain("answer 1");
     expect(cluster.view("a").standbys).toMatchObject([{ inContact: true, inSync: false }]);
     b.completesEffects = true;

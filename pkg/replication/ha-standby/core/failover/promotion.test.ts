@@ -29,7 +29,7 @@ describe("bootstrap", () => {
     cluster.tick(LONG);
     expect(cluster.view("a").role).toBe("standby");
     cluster.boot("c");
-    cluster.until(leads(cluster, "a"), "a founds the epoch");
+    cluster.until(leads(cluster, "a"), "a bootstraps");
   });
 
   it("HA-17 a node configured as standby does not bootstrap", () => {
@@ -63,7 +63,7 @@ describe("a promotion", () => {
     cluster.tick(LONG);
     expect(cluster.view("b").isLeader).toBe(false);
     cluster.input("b", { kind: "promote", ticket: 5, force: false, othersStopped: false });
-    cluster.until(leads(cluster, "b"), "an order is carried out");
+    cluster.until(leads(cluster, "b"), "the command completes");
   });
 
   it("HA-38 proceeds automatically when the pause ends", () => {
@@ -79,10 +79,10 @@ describe("a promotion", () => {
     const cluster = new TestCluster(["a", "b"]).bootstrap();
     cluster.crash("a");
     cluster.arbiter.outcome = (_, { op }) => (op === "acquire" ? "failed" : "answered");
-    cluster.until(() => cluster.notes("b").includes("claim_failed"), "the claim fails");
+    cluster.until(() => cluster.notes("b").includes("claim_failed"), "the promotion attempt fails");
     expect(cluster.view("b")).toMatchObject({ role: "standby", isLeader: false });
     cluster.arbiter.outcome = () => "answered";
-    cluster.until(leads(cluster, "b"), "the next one does not");
+    cluster.until(leads(cluster, "b"), "the next attempt succeeds");
   });
 
   it("HA-18 leaves a standby after a crash, even if the lease was granted (FC-099)", () => {
@@ -95,7 +95,7 @@ describe("a promotion", () => {
     expect(cluster.view("b")).toMatchObject({ role: "standby", isLeader: false });
     cluster.arbiter.outcome = () => "answered";
     const { epoch } = cluster.arbiter;
-    cluster.until(leads(cluster, "b"), "what was granted to it is its own");
+    cluster.until(leads(cluster, "b"), "it takes back the granted role");
     expect(cluster.state("b").hard.term).toBeGreaterThan(epoch);
   });
 });
@@ -154,7 +154,7 @@ describe("a standby is promoted automatically only if", () => {
   it("HA-19 in async mode it must have the writes from before it joined", () => {
     const cluster = behind();
     cluster.restart(cluster.crash("b"));
-    cluster.until(() => cluster.state("b").follow?.told === true, "b is told that it is in sync");
+    cluster.until(() => cluster.state("b").follow?.told === true, "b is reported in sync");
     cluster.crash("a");
     cluster.tick(LONG);
     expect(cluster.view("b").role).not.toBe("primary");
@@ -176,7 +176,7 @@ describe("a standby is promoted automatically only if", () => {
     cluster.tick(LONG);
     expect(cluster.view("b").role).not.toBe("primary");
     cluster.arbiter.inSync = [name("a"), name("b")];
-    cluster.until(leads(cluster, "b"), "b is named");
+    cluster.until(leads(cluster, "b"), "b is in the in-sync set");
   });
 });
 
@@ -232,7 +232,7 @@ describe("with several standbys", () => {
     cluster.restart(c);
     cluster.until(
       () => cluster.view("b").isLeader || cluster.view("c").isLeader,
-      "they hear each other",
+      "the nodes are in contact",
     );
   });
 
@@ -312,7 +312,7 @@ describe("eligibility", () => {
     cluster.tick(LONG);
     expect([cluster.view("a").role, cluster.view("b").role]).not.toContain("primary");
     cluster.boot("c");
-    cluster.until(leads(cluster, "b"), "b has most");
+    cluster.until(leads(cluster, "b"), "b has the newest log");
   });
 });
 
@@ -350,7 +350,7 @@ describe("a forced promotion", () => {
     cluster.crash("a");
     cluster.crash("b");
     order(cluster, "c", true, true);
-    cluster.until(leads(cluster, "c"), "an operator vouches that the others are stopped");
+    cluster.until(leads(cluster, "c"), "an operator confirms that the others are stopped");
   });
 
   it("HA-22 needs the operator to confirm that the others are stopped when there is no arbiter", () => {
@@ -415,7 +415,7 @@ describe("without an arbiter", () => {
     const hard = { ...b.durable.hard, term: inEpoch(epoch), votedFor: name("b"), epoch };
     cluster.restart({ ...b, durable: { hard, entries: b.durable.entries.slice(0, -1) } });
     cluster.restart(a);
-    cluster.until(leads(cluster, "a"), "a has most");
+    cluster.until(leads(cluster, "a"), "a has the newest log");
   });
 });
 

@@ -30,7 +30,7 @@ const REACHED: Record<Stage, () => TestCluster> = {
     const { applied, hard } = cluster.state("a");
     cluster.input("a", { kind: "compacted", base: { index: applied, term: hard.term } });
     cluster.boot("b", {}, { disk: "b-new" }).completesEffects = false;
-    cluster.until(() => cluster.state("b").rejoin !== null, "b needs a copy");
+    cluster.until(() => cluster.state("b").rejoin !== null, "b needs a snapshot");
     return cluster;
   },
   reconnecting: () => {
@@ -107,9 +107,9 @@ const position = { index: at(1), term: inEpoch(1) };
 /** The events that are applied to `b` in each stage. */
 const EVENTS = {
   tick: () => ({ kind: "tick" }),
-  "a stall of the loop": () => ({ kind: "stalled" }),
+  "an event loop stall": () => ({ kind: "stalled" }),
   "a heartbeat of a newer epoch": (cluster) => fromA(heartbeat(cluster, 1)),
-  "a heartbeat that tells of another log": (cluster) => {
+  "a heartbeat with a divergent log": (cluster) => {
     const base = { index: at(100), term: inEpoch(0) };
     return fromA({
       ...heartbeat(cluster, 1),
@@ -121,7 +121,7 @@ const EVENTS = {
   "entries of an older epoch": (cluster) => fromA(batch(cluster, -1)),
   "a fence of a newer epoch": (cluster) => fromA(fence(cluster, 1)),
   "a fence of an older epoch": (cluster) => fromA(fence(cluster, -1)),
-  "a standby's word of a newer epoch": (cluster) =>
+  "a standby's response from a newer epoch": (cluster) =>
     fromA({
       kind: "wal_ack",
       epoch: epochOf(cluster, 1),
@@ -131,7 +131,7 @@ const EVENTS = {
       durable: at(0),
       gapAt: null,
     }),
-  "a question where it is": (cluster) =>
+  "a position query": (cluster) =>
     fromA({ kind: "position_query", epoch: epochOf(cluster, 0), id: 1 }),
   "the old primary hands over": (cluster) => {
     cluster.arbiter.released = true;
@@ -140,64 +140,64 @@ const EVENTS = {
   },
   "the primary's process is gone": () => ({ kind: "gone", peer: name("a") }),
   "the peer cannot be reached": () => ({ kind: "unreachable", peer: name("a") }),
-  "an order to promote": () => order(false),
-  "an order to promote with force": () => order(true),
-  "an order to hand over": () => ({ kind: "switchover", ticket: 1, target: null }),
-  "a copy that failed": (cluster) => ({
+  "a promote command": () => order(false),
+  "a forced promote command": () => order(true),
+  "a switchover command": () => ({ kind: "switchover", ticket: 1, target: null }),
+  "a failed snapshot transfer": (cluster) => ({
     kind: "copy_failed",
     from: name("a"),
     epoch: epochOf(cluster, 0),
   }),
-  "a copy": (cluster) => ({
+  "a snapshot": (cluster) => ({
     kind: "copy_received",
     from: name("a"),
     epoch: epochOf(cluster, 0),
     position,
   }),
-  "a late end of salvage": () => ({ kind: "salvaged", id: 9999 }),
-  "a late answer of the arbiter": () => ({ kind: "arbiter", id: 9999, answer: null }),
+  "a stale salvage completion": () => ({ kind: "salvaged", id: 9999 }),
+  "a stale arbiter response": () => ({ kind: "arbiter", id: 9999, answer: null }),
   "the lease is free": (cluster) => ({
     kind: "lease_seen",
     record: { ...cluster.arbiter.record(), holder: name("a"), held: false },
   }),
-  "a late report of the disk": () => ({ kind: "persisted", seq: 0, upTo: at(0) }),
+  "a stale disk completion": () => ({ kind: "persisted", seq: 0, upTo: at(0) }),
   "a write": () => ({ kind: "propose", proposals: [{ ticket: 2, payload: new Uint8Array(1) }] }),
   "a read": () => ({ kind: "read", ticket: 3 }),
   "a disk that fills up": () => ({ kind: "disk", low: true }),
-  "the word to stop": () => ({ kind: "stop" }),
+  "a stop request": () => ({ kind: "stop" }),
 } satisfies Record<string, (cluster: TestCluster) => HaInput>;
 type Event = keyof typeof EVENTS;
 
 /** For each event, the expected next stage, in the order of `STAGES`. `-` means no change. */
 const NEXT: Record<Event, string> = {
   tick: "- - - - - - - - - -",
-  "a stall of the loop": "- - - - - - - - - -",
+  "an event loop stall": "- - - - - - - - - -",
   "a heartbeat of a newer epoch": "- syncing - syncing syncing syncing syncing syncing syncing -",
-  "a heartbeat that tells of another log":
+  "a heartbeat with a divergent log":
     "- full_sync - syncing - full_sync full_sync full_sync full_sync full_sync",
   "a heartbeat of an older epoch": "- - - - - - - - - -",
   "entries of a newer epoch": "- syncing - syncing syncing syncing syncing syncing syncing -",
   "entries of an older epoch": "- - - - - - - - - -",
   "a fence of a newer epoch": "- - reconnecting reconnecting - - reconnecting fenced - -",
   "a fence of an older epoch": "- - - - - - - - - -",
-  "a standby's word of a newer epoch": "- - - - - - - fenced - -",
-  "a question where it is": "- - - - - - - - - -",
+  "a standby's response from a newer epoch": "- - - - - - - fenced - -",
+  "a position query": "- - - - - - - - - -",
   "the old primary hands over": "- - - promoted - promoted - - - -",
   "the primary's process is gone": "- - reconnecting reconnecting - - promoted - - -",
   "the peer cannot be reached": "- - - - - - - - - -",
-  "an order to promote": "- promoting - - - - - - promoted -",
-  "an order to promote with force": "- promoting - - - - - - promoted -",
-  "an order to hand over": "- - - - - - - - - -",
-  "a copy that failed": "- - - - syncing - - - - -",
-  "a copy": "- - - - - - - - - -",
-  "a late end of salvage": "- - - - - - - - - -",
-  "a late answer of the arbiter": "- - - - - - - - - -",
+  "a promote command": "- promoting - - - - - - promoted -",
+  "a forced promote command": "- promoting - - - - - - promoted -",
+  "a switchover command": "- - - - - - - - - -",
+  "a failed snapshot transfer": "- - - - syncing - - - - -",
+  "a snapshot": "- - - - - - - - - -",
+  "a stale salvage completion": "- - - - - - - - - -",
+  "a stale arbiter response": "- - - - - - - - - -",
   "the lease is free": "- - - - - - - - - -",
-  "a late report of the disk": "- - - - - - - - - -",
+  "a stale disk completion": "- - - - - - - - - -",
   "a write": "- - - - - - - - - -",
   "a read": "- - - - - - - - - -",
   "a disk that fills up": "- - - - - - - - - -",
-  "the word to stop": "- stopped stopped stopped stopped stopped stopped stopped stopped stopped",
+  "a stop request": "- stopped stopped stopped stopped stopped stopped stopped stopped stopped",
 };
 
 const STAGE_AFTER = (event: Event, stage: Stage): string => {

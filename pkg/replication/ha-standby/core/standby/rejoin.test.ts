@@ -22,7 +22,7 @@ const cuts = (cluster: TestCluster) =>
 describe("a divergent log tail", () => {
   it("HA-15 is saved to a salvage file before it is truncated (FC-091)", () => {
     const cluster = comesBack({ terms: [1, 1] }, { terms: [1, 1, 1, 1], commit: 1 }, false);
-    cluster.until(() => cluster.effectsOf("a", "salvage").length > 0, "a keeps its tail aside");
+    cluster.until(() => cluster.effectsOf("a", "salvage").length > 0, "a salvages its tail");
     const [salvage] = cluster.effectsOf("a", "salvage");
     expect(salvage).toMatchObject({ from: 3, upTo: 4, state: false, primary: "b" });
     cluster.tick(20);
@@ -61,7 +61,7 @@ describe("a divergent log tail", () => {
 
   it("HA-15 is salvaged again if the primary changes during the salvage", () => {
     const cluster = comesBack({ terms: [1, 1] }, { terms: [1, 1, 1, 1], commit: 1 }, false);
-    cluster.until(() => cluster.effectsOf("a", "salvage").length > 0, "a keeps its tail aside");
+    cluster.until(() => cluster.effectsOf("a", "salvage").length > 0, "a salvages its tail");
     const [salvage] = cluster.effectsOf("a", "salvage");
     cluster.message("b", "a", {
       kind: "heartbeat",
@@ -86,7 +86,7 @@ describe("a divergent log tail", () => {
       { base, terms: [1], commit: 4, applied: 4, epoch: 1 },
       false,
     );
-    cluster.until(() => cluster.effectsOf("a", "salvage").length > 0, "a keeps its state aside");
+    cluster.until(() => cluster.effectsOf("a", "salvage").length > 0, "a salvages its state");
     expect(cluster.effectsOf("a", "salvage")).toMatchObject([{ from: 4, upTo: 4, state: true }]);
   });
 });
@@ -104,13 +104,13 @@ describe("an unknown divergence point", () => {
 
   it("HA-15 salvages the whole log, which may span several divergent epochs", () => {
     const cluster = comesBack(forgot(8), returning, false);
-    cluster.until(() => cluster.effectsOf("a", "salvage").length > 0, "a keeps its log aside");
+    cluster.until(() => cluster.effectsOf("a", "salvage").length > 0, "a salvages its log");
     expect(cluster.effectsOf("a", "salvage")).toMatchObject([{ from: 1, upTo: 3, state: false }]);
   });
 
   it("HA-15 treats entries of a later epoch than the primary's base as divergent", () => {
     const cluster = comesBack(forgot(4), returning, false);
-    cluster.until(() => cluster.effectsOf("a", "salvage").length > 0, "a keeps its state aside");
+    cluster.until(() => cluster.effectsOf("a", "salvage").length > 0, "a salvages its state");
     expect(cluster.effectsOf("a", "salvage")).toMatchObject([{ from: 1, upTo: 3, state: true }]);
   });
 });
