@@ -59,7 +59,7 @@ async function failovers(at: string): Promise<readonly Kept[]> {
 describe("what a pair tells its operators", () => {
   it("metrics are those of the page, and the lag of a frozen standby shows in entries, bytes and time", async () => {
     await running({ environment: { NORNICDB_CLUSTER_HA_SYNC_MODE: "async" }, witness: true });
-    const told = ["Metrics", "Of a pair", "Of nodes that have peers"].flatMap(documentedMetrics);
+    const told = ["Metrics", "Standby metrics", "Peer metrics"].flatMap(documentedMetrics);
     const shown = shownMetrics(await metrics("a"));
     expect(shown.filter((name) => !told.includes(name))).toEqual([]);
     expect(told.filter((name) => !shown.includes(name))).toEqual([]);
@@ -125,7 +125,7 @@ describe("what a pair tells its operators", () => {
     expect(founded?.cause).toBe("first primary of the pair");
     const story = (await nornicctl("b", "explain", "failover")).out;
     expect(story).toContain("b became primary: promoted by an operator; writes that only ");
-    expect(story).toMatch(/^ {2}a says: the process before was killed or crashed/m);
+    expect(story).toMatch(/^ {2}a says: the previous process was killed or crashed/m);
     expect(story).toMatch(/^ {2}\d+ entries that only a had are kept in a salvage file\.$/m);
     expect(story).toMatch(new RegExp(`^ {2}next: nornicctl .*salvage show ${file.id}$`, "m"));
 

@@ -403,7 +403,7 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
         const answer = await this.#links
           .survey(region, message, { patienceMs, isStreaming: () => this.#streamer.isLeading })
           .catch((error: Error) => new ReplicationError("NO_LEADER", error.message));
-        return { name: `region ${region}`, answer };
+        return { name: `region ${region}`, response: answer };
       }),
     );
   }

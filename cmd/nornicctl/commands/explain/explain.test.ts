@@ -53,7 +53,7 @@ const ACCOUNTS = {
     health: health("n3"),
     failovers: [
       event(-20 * MINUTE, "became_leader", 2, "first leader of the cluster"),
-      event(-9 * MINUTE, "started", 2, "the process before was killed or crashed"),
+      event(-9 * MINUTE, "started", 2, "the previous process was killed or crashed"),
     ],
     pace: [],
   },
@@ -69,7 +69,7 @@ describe("nornicctl explain", () => {
     expect([exit, asked]).toEqual([0, [["GET", "/admin/accounts", ""]]]);
     expect(out).toMatch(/^ {2}n2 leads since \S+, for 10 min: n3 has been silent for 1\.2 s\.$/m);
     expect(out).toMatch(/^ {2}\S+: n2 became leader: n3 has been silent for 1\.2 s\.$/m);
-    expect(out).toContain("n3 says: the process before was killed or crashed (");
+    expect(out).toContain("n3 says: the previous process was killed or crashed (");
     expect(out).toContain("  Writes paused for 1.3 s.\n");
     expect(out).toContain("  No acknowledged write was lost: a majority had each of them.\n");
     const json = JSON.parse((await ctl("explain", "failover", "--json")).out);
