@@ -45,7 +45,7 @@ module.exports = {
     layer("ports", "^pkg/replication/ports/", [base, "^pkg/replication/errors"]),
     layer("values", "^pkg/values/", [base]),
     layer("cypher", "^pkg/cypher/", [base, values, graphSource]),
-    layer("sql", "^pkg/sql/", [base, values]),
+    layer("sql", "^pkg/sql/", [base, values, "^pkg/csv/"]),
     layer("wal", "^pkg/wal/", [base, runtime, ports]),
     layer("csv", "^pkg/csv/", [base, values]),
     layer("session", "^pkg/session/", [base, "^pkg/csv/", "^pkg/runtime/", values, "^pkg/cypher/", sql, replication, storage, service]),

@@ -1,205 +1,290 @@
-import { QUERY_LIMITS } from "../session/limits.js";
+import type { Dialect, FileCsv, PostgresCsv, PostgresText } from "./dialect.js";
+import { CsvError, EncodingError } from "./errors.js";
 
-/** One record of a CSV file; an empty field is null unless it has quotes. */
 export interface CsvRecord {
-  /** Where it begins in the file, from 1. */
+  /** The line on which the record starts, from 1. */
   readonly line: number;
   readonly fields: readonly (string | null)[];
 }
 
-/** What is wrong with a file; the message completes "FILE: ". */
-export class CsvError extends Error {
-  override readonly name = "CsvError";
-
-  constructor(line: number, reason: string) {
-    super(`line ${line} ${reason}`);
-  }
-}
-
-/** Text that cannot be read, `lines` line ends behind what was read before it. */
-export class UnreadableText extends Error {
-  constructor(
-    readonly lines: number,
-    reason: string,
-  ) {
-    super(reason);
-  }
-}
-
 /**
- * Records as RFC 4180 has them, with any line ends; lines without a value are passed over.
- * @param chunks - the text in parts, cut anywhere
- * @param given - one character; absent: the comma, unless the first line shows another one
- * @throws CsvError for what would be read wrongly
+ * Decodes records lazily.
+ * @param chunks - the input, split at any positions
+ * @throws CsvError for input that is malformed or would be misread
  */
-export function* csvRecords(chunks: Iterable<string>, given?: string): Generator<CsvRecord> {
-  const source = new Source(chunks);
-  const hint = source.separatorHint();
-  const separator = given ?? hint ?? ",";
-  let isFirst = given === undefined && hint === undefined;
-  for (;;) {
-    const record = source.next(separator);
-    if (record === undefined) return;
-    if (isBlank(record.fields)) continue;
-    if (isFirst) refuseOtherSeparator(record);
-    isFirst = false;
+export function decodeRecords(chunks: Iterable<string>, dialect: Dialect): Generator<CsvRecord> {
+  const scanner = new Scanner(chunks);
+  return dialect.kind === "file-csv"
+    ? fileRecords(scanner, dialect)
+    : copyRecords(scanner, dialect);
+}
+
+function* fileRecords(scanner: Scanner, dialect: FileCsv): Generator<CsvRecord> {
+  // Excel reads and writes a first line such as `sep=;`.
+  const hint = scanner.skipLine(/^"?sep=([^"\r\n])"?(?:\r\n|\r|\n)/i)?.[1];
+  const delimiter = dialect.delimiter ?? hint ?? ",";
+  const resolved = { ...dialect, delimiter };
+  let isGuessed = dialect.delimiter === undefined && hint === undefined;
+  for (let record = scanner.next(resolved); record; record = scanner.next(resolved)) {
+    // Spreadsheets append lines of delimiters after the last row.
+    if (record.fields.every((field) => field === null)) continue;
+    if (isGuessed) checkCommaDelimited(record);
+    isGuessed = false;
     yield record;
   }
 }
 
-/** Spreadsheets leave lines of separators behind the last row. */
-const isBlank = (fields: CsvRecord["fields"]) => fields.every((field) => field === null);
-
-const OTHERS = [
+const OTHER_DELIMITERS = [
   [";", "';'"],
   ["\t", "'\\t'"],
   ["|", "'|'"],
 ] as const;
 
-/** Spreadsheets separate by semicolons where the comma stands in numbers. */
-function refuseOtherSeparator({ line, fields }: CsvRecord): void {
+/** Spreadsheets use semicolons in locales where the comma is the decimal separator. */
+function checkCommaDelimited({ line, fields }: CsvRecord): void {
   const text = fields.map((field) => field ?? "").join(",");
-  const isNumeric = !text.replace(/\d,(?=\d)/g, "").includes(",");
-  for (const [other, written] of OTHERS) {
-    const isLikely = fields.length === 1 || (isNumeric && other !== "|");
+  const hasOnlyDecimalCommas = !text.replace(/\d,(?=\d)/g, "").includes(",");
+  for (const [other, literal] of OTHER_DELIMITERS) {
+    const isLikely = fields.length === 1 || (hasOnlyDecimalCommas && other !== "|");
     if (!isLikely || !text.includes(other)) continue;
-    const reason = `seems to be separated by ${written}, not by commas: add FIELDTERMINATOR ${written}, or ',' if it is right`;
-    throw new CsvError(line, reason);
+    const reason = `seems to be separated by ${literal}, not by commas: add FIELDTERMINATOR ${literal}, or ',' if it is right`;
+    throw new CsvError("wrong_delimiter", line, reason);
   }
 }
 
-interface Taken {
-  readonly fields: (string | null)[];
-  readonly end: number;
+const END_OF_DATA = /^\\\.(?:\r|\n|$)/;
+
+/**
+ * A bare carriage return is either the line ending of all records or an error, as in PostgreSQL: in other
+ * input it is most likely unescaped data. Unlike PostgreSQL, LF and CRLF may be mixed.
+ */
+function* copyRecords(scanner: Scanner, dialect: PostgresCsv | PostgresText): Generator<CsvRecord> {
+  let usesCarriageReturns: boolean | undefined;
+  while (scanner.skipLine(END_OF_DATA) === undefined) {
+    const record = scanner.next(dialect);
+    if (record === undefined) return;
+    const { lineEnding } = scanner;
+    usesCarriageReturns ??= lineEnding === "\r";
+    if (lineEnding !== "" && usesCarriageReturns !== (lineEnding === "\r")) {
+      const character = usesCarriageReturns ? "newline" : "carriage return";
+      throw new CsvError("stray_line_ending", record.line, `has an unescaped ${character}`);
+    }
+    yield record;
+  }
 }
 
-/** The text that is not read yet, and where in the file it begins. */
-class Source {
+type ScanDialect = Dialect & { readonly delimiter: string };
+type Field = string | null;
+
+/** Enough for `skipLine` to see a delimiter hint or an end-of-data marker. */
+const LOOKAHEAD_CHARS = 16;
+
+/**
+ * Splits buffered input into records. The field readers return undefined when the buffer ends before the
+ * field does; the record is then scanned again with more input.
+ */
+class Scanner {
+  /** Of the last record; empty if the input ended without one. */
+  lineEnding = "";
   readonly #chunks: Iterator<string>;
   #text = "";
-  #at = 0;
+  #isComplete = false;
+  /** Offset and line number of the next record. */
+  #start = 0;
   #line = 1;
-  #isWhole = false;
+  /** Offset after the last field that was read. */
+  #end = 0;
+  #quotedEndsInBackslash = false;
 
   constructor(chunks: Iterable<string>) {
     this.#chunks = chunks[Symbol.iterator]();
   }
 
-  /** `sep=;` in the first line, which Excel reads and writes. */
-  separatorHint(): string | undefined {
-    while (!this.#isWhole && this.#text.length < 16) this.#more();
-    const found = /^"?sep=([^"\r\n])"?(?:\r\n|\r|\n)/i.exec(this.#text);
-    if (found === null) return undefined;
-    this.#at = found[0].length;
-    this.#line = 2;
-    return found[1];
+  /** Consumes the next line if it matches a short, anchored pattern. */
+  skipLine(pattern: RegExp): RegExpExecArray | undefined {
+    while (!this.#isComplete && this.#text.length < this.#start + LOOKAHEAD_CHARS) this.#refill();
+    const match = pattern.exec(this.#text.slice(this.#start, this.#start + LOOKAHEAD_CHARS));
+    if (match === null) return undefined;
+    this.#start += match[0].length;
+    this.#line += 1;
+    return match;
   }
 
-  next(separator: string): CsvRecord | undefined {
+  next(dialect: ScanDialect): CsvRecord | undefined {
     for (;;) {
-      if (this.#isWhole && this.#at >= this.#text.length) return undefined;
-      const taken = this.#take(separator);
-      if (taken !== undefined) {
+      if (this.#isComplete && this.#start >= this.#text.length) return undefined;
+      const fields = this.#readFields(dialect);
+      if (fields !== undefined) {
         const line = this.#line;
-        this.#line += lineEnds(this.#text, this.#at, taken.end);
-        this.#at = taken.end;
-        return { line, fields: taken.fields };
+        const end = this.#end + this.lineEnding.length;
+        this.#line = this.#lineAt(end);
+        this.#start = end;
+        return { line, fields };
       }
-      const length = this.#text.length - this.#at;
-      if (length > QUERY_LIMITS.csvRecordCharsMax) {
-        const reason = `begins a record of more than ${QUERY_LIMITS.csvRecordCharsMax} characters: is a quote not closed?`;
-        throw new CsvError(this.#line, reason);
+      const length = this.#text.length - this.#start;
+      if (dialect.kind === "file-csv" && length > dialect.recordCharsMax) {
+        const reason = `begins a record of more than ${dialect.recordCharsMax} characters: is a quote not closed?`;
+        throw new CsvError("record_too_long", this.#line, reason);
       }
-      // Twice as much each time: a long record is looked through a few times, not once for each part.
-      this.#text = this.#text.slice(this.#at);
-      this.#at = 0;
-      do this.#more();
-      while (!this.#isWhole && this.#text.length < 2 * length);
+      // Doubling the buffer keeps the total cost of rescanning a long record linear.
+      do this.#refill();
+      while (!this.#isComplete && this.#text.length < 2 * length);
     }
   }
 
-  #more(): void {
+  #refill(): void {
+    this.#text = this.#text.slice(this.#start);
+    this.#start = 0;
     try {
       const { value, done } = this.#chunks.next();
-      if (done) this.#isWhole = true;
+      if (done) this.#isComplete = true;
       else this.#text += value;
     } catch (error) {
-      if (!(error instanceof UnreadableText)) throw error;
-      const before = lineEnds(this.#text, this.#at, this.#text.length);
-      throw new CsvError(this.#line + before + error.lines, error.message);
+      if (!(error instanceof EncodingError)) throw error;
+      const line = this.#lineAt(this.#text.length) + error.lineOffset;
+      throw new CsvError("invalid_encoding", line, error.message);
     }
   }
 
-  /** The record that begins here; undefined if the text ends before it does. */
-  #take(separator: string): Taken | undefined {
+  #readFields(dialect: ScanDialect): Field[] | undefined {
     const text = this.#text;
-    const fields: (string | null)[] = [];
-    let endsInBackslash = false;
-    let at = this.#at;
-    for (;;) {
-      const open = afterBlanks(text, at, separator);
-      let end: number;
-      if (text[open] === '"') {
-        const close = this.#closingQuote(open);
-        if (close === undefined) return undefined;
-        fields.push(text.slice(open + 1, close).replaceAll('""', '"'));
-        endsInBackslash ||= text[close - 1] === "\\";
-        end = afterBlanks(text, close + 1, separator);
-      } else {
-        end = at;
-        while (end < text.length && !isEnd(text[end] as string, separator)) end += 1;
-        const field = text.slice(at, end);
-        // What looks like the end of a quoted field was meant as a quote in it.
-        if (endsInBackslash && field.includes('"')) throw this.#strayQuote(end);
-        const isAlone = fields.length === 0 && text[end] !== separator;
-        fields.push((isAlone ? field.trim() && field : field) || null);
+    const fields: Field[] = [];
+    this.#quotedEndsInBackslash = false;
+    for (let at = this.#start; ; at = this.#end + 1) {
+      const field =
+        dialect.kind === "file-csv"
+          ? this.#readFileField(at, dialect.delimiter)
+          : dialect.kind === "postgres-csv"
+            ? this.#readPostgresCsvField(at, dialect)
+            : this.#readPostgresTextField(at, dialect);
+      if (field === undefined || this.#needsInput(this.#end)) return undefined;
+      fields.push(field);
+      const next = text[this.#end];
+      if (next === undefined || next === "\n" || next === "\r") {
+        this.lineEnding = next === "\r" && text[this.#end + 1] === "\n" ? "\r\n" : (next ?? "");
+        return fields;
       }
-      const next = text[end];
-      // The second half of a line end may be in the next part.
-      if (!this.#isWhole && end + 1 >= text.length) return undefined;
-      if (next === undefined) return { fields, end };
-      if (next === "\r" && text[end + 1] === "\n") return { fields, end: end + 2 };
-      if (next === "\r" || next === "\n") return { fields, end: end + 1 };
-      if (next !== separator) throw this.#strayQuote(end);
-      at = end + 1;
+      if (next !== dialect.delimiter) throw this.#strayQuote(this.#end);
     }
   }
 
-  #closingQuote(open: number): number | undefined {
+  /** One character of lookahead tells CR from CRLF, and a closing quote from a doubled one. */
+  #needsInput(at: number): boolean {
+    return !this.#isComplete && at + 1 >= this.#text.length;
+  }
+
+  #readFileField(start: number, delimiter: string): Field | undefined {
+    const text = this.#text;
+    const open = skipBlanks(text, start, delimiter);
+    if (text[open] === '"') {
+      const close = this.#closingQuote(open, '"');
+      if (close === undefined) return undefined;
+      this.#quotedEndsInBackslash ||= text[close - 1] === "\\";
+      this.#end = skipBlanks(text, close + 1, delimiter);
+      return text.slice(open + 1, close).replaceAll('""', '"');
+    }
+    this.#end = endOfPlainText(text, start, delimiter, delimiter);
+    const field = text.slice(start, this.#end);
+    // The writer meant an earlier `\"` as an escaped quote, but it closed the field.
+    if (this.#quotedEndsInBackslash && field.includes('"')) throw this.#strayQuote(this.#end);
+    const isOnlyField = start === this.#start && text[this.#end] !== delimiter;
+    return (isOnlyField ? field.trim() && field : field) || null;
+  }
+
+  #readPostgresCsvField(start: number, dialect: PostgresCsv): Field | undefined {
+    const { delimiter, quote, nullString } = dialect;
+    const text = this.#text;
+    let field = "";
+    for (let at = start; ; ) {
+      const end = endOfPlainText(text, at, delimiter, quote);
+      field += text.slice(at, end);
+      if (text[end] !== quote) {
+        this.#end = end;
+        return at === start && field === nullString ? null : field;
+      }
+      const close = this.#closingQuote(end, quote);
+      if (close === undefined) return undefined;
+      field += text.slice(end + 1, close).replaceAll(quote + quote, () => quote);
+      at = close + 1;
+    }
+  }
+
+  #readPostgresTextField(start: number, dialect: PostgresText): Field | undefined {
+    const { delimiter, nullString, decodeByteEscapes } = dialect;
+    const text = this.#text;
+    let end = endOfPlainText(text, start, delimiter, "\\");
+    const hasEscapes = text[end] === "\\";
+    while (text[end] === "\\")
+      end = endOfPlainText(text, Math.min(end + 2, text.length), delimiter, "\\");
+    // A run of byte escapes that a chunk boundary cuts would look invalid.
+    if (this.#needsInput(end)) return undefined;
+    this.#end = end;
+    const raw = text.slice(start, end);
+    if (raw === nullString) return null;
+    if (!hasEscapes) return raw;
+    return raw.replace(ESCAPE, (escapes, character: string | undefined) =>
+      character === undefined
+        ? decodeByteEscapes(escapes, this.#line)
+        : (CONTROL_ESCAPES[character] ?? character),
+    );
+  }
+
+  #closingQuote(open: number, quote: string): number | undefined {
     const text = this.#text;
     for (let from = open + 1; ; ) {
-      const quote = text.indexOf('"', from);
-      if (quote < 0 && this.#isWhole) {
-        throw new CsvError(this.#lineAt(open), "has a quote that is not closed");
+      const at = text.indexOf(quote, from);
+      if (at < 0 && this.#isComplete) {
+        const line = this.#lineAt(open);
+        throw new CsvError("unterminated_quote", line, "has a quote that is not closed");
       }
-      if (quote < 0 || (quote + 1 >= text.length && !this.#isWhole)) return undefined;
-      if (text[quote + 1] !== '"') return quote;
-      from = quote + 2;
+      if (at < 0 || this.#needsInput(at)) return undefined;
+      if (text[at + 1] !== quote) return at;
+      from = at + 2;
     }
   }
 
   #strayQuote(at: number): CsvError {
     const reason =
       'has text behind a closing quote: write a quote within quotes twice (""), not as \\"';
-    return new CsvError(this.#lineAt(at), reason);
+    return new CsvError("stray_quote", this.#lineAt(at), reason);
   }
 
   #lineAt(at: number): number {
-    return this.#line + lineEnds(this.#text, this.#at, at);
+    return this.#line + countLineEndings(this.#text, this.#start, at);
   }
 }
 
-const isEnd = (char: string, separator: string) =>
-  char === separator || char === "\n" || char === "\r";
+/** A run of byte escapes, or one escaped character. A backslash at the end of the input is dropped. */
+const ESCAPE = /(?:\\(?:x[0-9a-fA-F]{1,2}|[0-7]{1,3}))+|\\([\s\S]?)/g;
 
-/** Where something begins that is no blank, if a quote does. */
-function afterBlanks(text: string, from: number, separator: string): number {
+const CONTROL_ESCAPES: Readonly<Record<string, string>> = {
+  b: "\b",
+  f: "\f",
+  n: "\n",
+  r: "\r",
+  t: "\t",
+  v: "\v",
+};
+
+/** The offset of the next delimiter, line ending or `special` character, or the length of the text. */
+function endOfPlainText(text: string, from: number, delimiter: string, special: string): number {
   let at = from;
-  while ((text[at] === " " || text[at] === "\t") && text[at] !== separator) at += 1;
+  for (; at < text.length; at += 1) {
+    const character = text[at];
+    if (character === delimiter || character === special) break;
+    if (character === "\n" || character === "\r") break;
+  }
   return at;
 }
 
-export function lineEnds(text: string, from: number, to: number): number {
+function skipBlanks(text: string, from: number, delimiter: string): number {
+  let at = from;
+  while ((text[at] === " " || text[at] === "\t") && text[at] !== delimiter) at += 1;
+  return at;
+}
+
+/** LF, CR and CRLF each count once. */
+export function countLineEndings(text: string, from: number, to: number): number {
   let count = 0;
   for (let at = from; at < to; at += 1) {
     const code = text.charCodeAt(at);

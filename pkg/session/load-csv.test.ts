@@ -39,10 +39,10 @@ describe("CSV files", () => {
     ["plain", PEOPLE],
     ["with a byte-order mark", `\uFEFF${PEOPLE}`],
     ["in UTF-16", utf16],
-    ["in UTF-16, high byte first", Buffer.from(utf16).swap16()],
-    ["with Windows' line ends", PEOPLE.replaceAll("\n", "\r\n")],
-    ["with old line ends", PEOPLE.replaceAll("\n", "\r")],
-    ["without a last line end", PEOPLE.trimEnd()],
+    ["in big-endian UTF-16", Buffer.from(utf16).swap16()],
+    ["with CRLF line endings", PEOPLE.replaceAll("\n", "\r\n")],
+    ["with CR line endings", PEOPLE.replaceAll("\n", "\r")],
+    ["without a final line ending", PEOPLE.trimEnd()],
     ["with empty lines", `\n${PEOPLE.replaceAll("\n", "\n\n")}\n`],
     ["with lines of blanks or commas", `${PEOPLE}   \n,\n`],
     ["with quotes around everything", '"name","city"\n"Åsa" , "Gävle, Sweden"\n"Bo",\n'],
@@ -55,7 +55,7 @@ describe("CSV files", () => {
     expect(await load(content, more)).toEqual(READ);
   });
 
-  it("QU-22 quotes, line ends within them, and what is empty", async () => {
+  it("QU-22 decodes quotes, quoted line endings and empty fields", async () => {
     expect(await load('a,"5"" pipe"\n"two\r\nlines",""\n5" pipe,C:\\x\n', "", "")).toEqual([
       [["a", '5" pipe']],
       [["two\r\nlines", ""]],
@@ -64,7 +64,7 @@ describe("CSV files", () => {
     expect(await load("")).toEqual([]);
   });
 
-  it("QU-22 records are the same wherever the file is cut into parts", async () => {
+  it("QU-22 decodes records that span several chunks", async () => {
     const long = 'é""\r\n,'.repeat(50_000);
     const rows = Array.from({ length: 20 }, (_, at) => `"${at}${long}",€\r\n`);
     const found = (await load(rows.join(""), "", "")) as string[][][];
@@ -94,7 +94,7 @@ describe("CSV files", () => {
 describe("the import folder", () => {
   const read = (url: string) => room.rows(`LOAD CSV FROM '${url}' AS row RETURN row[0]`);
 
-  it("QU-24 nothing outside of it is read, through links neither", async () => {
+  it("QU-24 reads no file outside it, even through a symbolic link", async () => {
     const { importDir } = { importDir: join(folder, "import") };
     writeFileSync(join(importDir, "more", "in.csv"), "in\n");
     symlinkSync(join("more", "in.csv"), join(importDir, "link.csv"));
@@ -108,7 +108,7 @@ describe("the import folder", () => {
     }
   });
 
-  it("QU-24 no address is asked, and without a folder nothing is read", async () => {
+  it("QU-24 rejects remote URLs, and every URL when no folder is configured", async () => {
     for (const url of ["http://127.0.0.1:1/a.csv", "file://host.example/a.csv", "a.csv"]) {
       expect(await refusal(read(url))).toContain("reads files of the import folder alone");
     }

@@ -8,17 +8,16 @@ import {
   statSync,
 } from "node:fs";
 import { isAbsolute, join, relative, sep } from "node:path";
-import { CsvError, csvRecords } from "../csv/decoder.js";
-import { decodedText } from "../csv/file-encoding.js";
-import { csvRows } from "../csv/rows.js";
+import { CsvError, csvRows, decodeFileText, decodeRecords } from "../csv/index.js";
 import { CypherError, type QueryContext } from "../cypher/index.js";
 import type { Value } from "../values/index.js";
+import { QUERY_LIMITS } from "./limits.js";
 
 const CHUNK_BYTES = 256 * 1024;
 
 /**
- * Reads for LOAD CSV what lies in one folder, and nothing else.
- * @param folder - null: the operator has named none
+ * The file reader of LOAD CSV, confined to the import directory.
+ * @param folder - null if no import directory is configured
  */
 export function csvReader(folder: string | null): NonNullable<QueryContext["readCsv"]> {
   return function* (url, { headers, separator }): Generator<Value> {
@@ -27,10 +26,15 @@ export function csvReader(folder: string | null): NonNullable<QueryContext["read
         "name a folder in NORNICDB_IMPORT_DIR, or pass the rows as a parameter and UNWIND them";
       throw refused(`LOAD CSV is off: ${hint}`);
     }
-    const name = nameIn(url);
+    const name = fileNameOf(url);
     const file = openInside(folder, name);
     try {
-      yield* csvRows(csvRecords(decodedText(chunksOf(file)), separator), headers);
+      const records = decodeRecords(decodeFileText(chunksOf(file)), {
+        kind: "file-csv",
+        delimiter: separator,
+        recordCharsMax: QUERY_LIMITS.csvRecordCharsMax,
+      });
+      yield* csvRows(records, headers);
     } catch (error) {
       throw error instanceof CsvError ? refused(`${name}: ${error.message}`) : error;
     } finally {
@@ -39,8 +43,8 @@ export function csvReader(folder: string | null): NonNullable<QueryContext["read
   };
 }
 
-/** `file:///people.csv` is people.csv in the folder. */
-function nameIn(text: string): string {
+/** Resolves `file:///people.csv` to `people.csv`, relative to the import directory. */
+function fileNameOf(text: string): string {
   const url = URL.canParse(text) ? new URL(text) : undefined;
   if (url?.protocol !== "file:" || url.host !== "") {
     throw refused(
@@ -57,7 +61,7 @@ function nameIn(text: string): string {
   }
 }
 
-/** A link may lead to another file of the folder, not out of it, also if it is changed meanwhile. */
+/** Follows symbolic links only within the directory, even if a link is replaced during the call. */
 function openInside(folder: string, name: string): number {
   const absent = `LOAD CSV cannot read ${JSON.stringify(name)}: there is no such file in the import folder`;
   const path = join(folder, name);
@@ -66,7 +70,7 @@ function openInside(folder: string, name: string): number {
   try {
     const real = realpathSync(path);
     if (!isInside(realpathSync(folder), real)) throw refused(absent);
-    // Without NONBLOCK a pipe would be waited for.
+    // Without O_NONBLOCK, opening a FIFO would block.
     file = openSync(real, constants.O_RDONLY | (constants.O_NONBLOCK ?? 0));
     const opened = fstatSync(file, { bigint: true });
     const there = statSync(real, { bigint: true });
@@ -84,8 +88,8 @@ function openInside(folder: string, name: string): number {
 }
 
 function isInside(folder: string, path: string): boolean {
-  const way = relative(folder, path);
-  return way !== "" && !isAbsolute(way) && way.split(sep)[0] !== "..";
+  const inner = relative(folder, path);
+  return inner !== "" && !isAbsolute(inner) && inner.split(sep)[0] !== "..";
 }
 
 function* chunksOf(file: number): Generator<Uint8Array> {

@@ -148,6 +148,39 @@ describe("COPY … FROM STDIN", () => {
     await say("drop table copied");
   });
 
+  it.each([
+    ["", "\\101\\303\\xbc\n", "utf8", "Aü"],
+    ["", "a\\\nb\n", "utf8", "a\nb"],
+    ["csv", "a\n\\.\n", "utf8", "a"],
+    ["csv", "a\rb\r", "utf8", "a\nb"],
+    ["csv encoding 'LATIN1'", "Müller\n", "latin1", "Müller"],
+    ["", "Müller\n", "latin1", "22021"],
+    ["csv", "Müller\n", "latin1", "22021"],
+    ["", "\\374\n", "utf8", "22021"],
+    ["csv", "a\nb\rc\n", "utf8", "22P04"],
+    ["csv", '"a\n', "utf8", "22P04"],
+  ] as const)(
+    "PW-23 with options %j, decodes %j in %s as %j",
+    async (options, input, encoding, expected) => {
+      const { say } = await signedIn();
+      await say("create table decoded (a text)");
+      const bytes = messageOf("d", Buffer.from(input, encoding));
+      const response = await say(`copy decoded from stdin ${options}`, bytes, end);
+      const stored = fixture.show("select * from decoded order by a");
+      await say("drop table decoded");
+      const isError = expected.startsWith("22");
+      expect([response, stored]).toEqual(
+        isError ? [`G E${expected} ZI`, ""] : ["G C ZI", expected],
+      );
+    },
+  );
+
+  it("PW-23 rejects a delimiter that the format reserves", async () => {
+    const { say } = await signedIn();
+    expect(await say(`copy acc from stdin csv delimiter '"'`)).toBe("E22023 ZI");
+    expect(await say("copy acc from stdin delimiter E'\\n'")).toBe("E22023 ZI");
+  });
+
   it("PW-23 loads CSV atomically", async () => {
     const { say } = await signedIn();
     const copy = "copy acc (n, id) from stdin with (format csv, header)";

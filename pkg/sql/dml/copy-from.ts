@@ -1,3 +1,4 @@
+import { CsvError, type Dialect, decodeRecords } from "../../csv/index.js";
 import type { Relation, Relations } from "../compile/relations.js";
 import { SqlError } from "../errors.js";
 import type { CopyIn, CopyOptions, Expression, WriteCommand } from "../parser/tree.js";
@@ -5,8 +6,7 @@ import { writable } from "../tables/prepare-write.js";
 import { decodeByteEscapes, type Encoding } from "../types/encodings.js";
 import { elementOf, isArray } from "../types/types.js";
 
-/** Fields of a line; null is null. */
-type Line = readonly (string | null)[];
+type CopyRow = readonly (string | null)[];
 
 const COPIED = "\0copied";
 
@@ -55,14 +55,15 @@ export function insertOfCopy(
   };
 }
 
-/** Adds the line of the input to an encoding error. */
-function onLine<T>(index: number, convert: () => T): T {
+const inputLine = (line: number) => `COPY input, line ${line}. No rows were written.`;
+
+/** Adds the line number to an encoding error. */
+function onLine<T>(line: number, convert: () => T): T {
   try {
     return convert();
   } catch (error) {
     if (!(error instanceof SqlError)) throw error;
-    const detail = `COPY input, line ${index + 1}. No rows were written.`;
-    throw new SqlError(error.code, error.message, { ...error.details, detail });
+    throw new SqlError(error.code, error.message, { ...error.details, detail: inputLine(line) });
   }
 }
 
@@ -70,103 +71,66 @@ function decodeInput(bytes: Buffer, encoding: Encoding): string {
   try {
     return encoding.decode(bytes);
   } catch (error) {
-    for (const [index, line] of bytes.toString("latin1").split("\n").entries())
-      onLine(index, () => encoding.decode(Buffer.from(`${line}\n`, "latin1")));
+    for (const [index, line] of bytes
+      .toString("latin1")
+      .split(/\r\n?|\n/)
+      .entries())
+      onLine(index + 1, () => encoding.decode(Buffer.from(`${line}\n`, "latin1")));
     throw error;
   }
 }
 
-/** @throws SqlError `22P04` for a line with more or fewer fields, `22021` or `22P05` for bytes that are no text */
+function dialectOf({ format, delimiter, quote, null: nullString }: CopyOptions): Dialect {
+  if (format === "csv") return { kind: "postgres-csv", delimiter, quote, nullString };
+  return {
+    kind: "postgres-text",
+    delimiter,
+    nullString,
+    decodeByteEscapes: (escapes, line) => onLine(line, () => decodeByteEscapes(escapes)),
+  };
+}
+
+/**
+ * Decodes the data of `COPY … FROM STDIN` into rows of `width` fields.
+ * @throws SqlError `22P04` for malformed input, `22021` or `22P05` for bytes that are invalid in the encoding
+ */
 export function readCopied(
   bytes: Buffer,
   encoding: Encoding,
   options: CopyOptions,
   width: number,
-): readonly Line[] {
-  const text = decodeInput(bytes, encoding);
-  const lines = options.format === "csv" ? csvLines(text, options) : textLines(text, options);
-  const rows = options.hasHeader ? lines.slice(1) : lines;
-  const wrong = rows.findIndex((line) => line.length !== width);
-  if (wrong < 0) return rows;
-  const isShort = (rows[wrong]?.length ?? 0) < width;
-  const message = isShort ? "missing data for a column" : "extra data after last expected column";
-  const line = wrong + (options.hasHeader ? 2 : 1);
-  throw new SqlError("22P04", message, { detail: `Line ${line} has another number of fields.` });
+): readonly CopyRow[] {
+  const rows: CopyRow[] = [];
+  const records = decodeRecords([decodeInput(bytes, encoding)], dialectOf(options));
+  try {
+    if (options.hasHeader) records.next();
+    for (const { line, fields } of records) {
+      if (fields.length !== width) throw wrongFieldCount(line, fields.length, width);
+      rows.push(fields);
+    }
+  } catch (error) {
+    throw error instanceof CsvError ? toSqlError(error, options) : error;
+  }
+  return rows;
 }
 
-const ESCAPED: Readonly<Record<string, string>> = {
-  b: "\b",
-  f: "\f",
-  n: "\n",
-  r: "\r",
-  t: "\t",
-  v: "\v",
-};
-
-function textLines(text: string, { delimiter, null: nothing }: CopyOptions): readonly Line[] {
-  const lines = text.split(/\r?\n/);
-  const end = lines.indexOf("\\.");
-  const all = end < 0 ? lines.slice(0, lines.at(-1) === "" ? -1 : undefined) : lines.slice(0, end);
-  return all.map((line, index) =>
-    onLine(index, () =>
-      fieldsOf(line, delimiter).map((field) => (field === nothing ? null : unescaped(field))),
-    ),
-  );
+function wrongFieldCount(line: number, count: number, width: number): SqlError {
+  const message =
+    count < width ? "missing data for a column" : "extra data after last expected column";
+  const hint = `Expected ${width} fields and found ${count}. Check the column list, FORMAT and DELIMITER.`;
+  return new SqlError("22P04", message, { detail: inputLine(line), hint });
 }
 
-const unescaped = (field: string): string =>
-  field.replace(
-    /(?:\\(?:x[0-9a-fA-F]{1,2}|[0-7]{1,3}))+|\\([\s\S])/g,
-    (escapes, one: string | undefined) =>
-      one === undefined ? decodeByteEscapes(escapes) : (ESCAPED[one] ?? one),
-  );
-
-/** A delimiter behind a backslash is none. */
-function fieldsOf(line: string, delimiter: string): readonly string[] {
-  const fields = [""];
-  for (let at = 0; at < line.length; at += 1) {
-    const one = line[at] as string;
-    if (one === delimiter) fields.push("");
-    else if (one === "\\") {
-      fields[fields.length - 1] += line.slice(at, at + 2);
-      at += 1;
-    } else fields[fields.length - 1] += one;
-  }
-  return fields;
-}
-
-function csvLines(text: string, { delimiter, quote, null: nothing }: CopyOptions): readonly Line[] {
-  const lines: (string | null)[][] = [];
-  let [line, field, isQuoted, isInside]: [(string | null)[], string, boolean, boolean] = [
-    [],
-    "",
-    false,
-    false,
-  ];
-  const endField = () => {
-    line.push(!isQuoted && field === nothing ? null : field);
-    [field, isQuoted] = ["", false];
-  };
-  for (let at = 0; at < text.length; at += 1) {
-    const one = text[at] as string;
-    if (isInside) {
-      if (one !== quote) field += one;
-      else if (text[at + 1] === quote) {
-        field += quote;
-        at += 1;
-      } else isInside = false;
-    } else if (one === quote) [isInside, isQuoted] = [true, true];
-    else if (one === delimiter) endField();
-    else if (one === "\n") {
-      endField();
-      lines.push(line);
-      line = [];
-    } else if (one !== "\r") field += one;
-  }
-  if (isInside) throw new SqlError("22P04", "unterminated CSV quoted field");
-  if (line.length > 0 || field !== "" || isQuoted) {
-    endField();
-    lines.push(line);
-  }
-  return lines;
+function toSqlError({ code, line }: CsvError, { format }: CopyOptions): SqlError {
+  const detail = inputLine(line);
+  if (code === "unterminated_quote")
+    return new SqlError("22P04", "unterminated CSV quoted field", { detail });
+  const [kind, hint] =
+    format === "csv"
+      ? ["unquoted", "Use a quoted CSV field to represent it."]
+      : ["literal", 'Use "\\r" or "\\n" to represent it.'];
+  return new SqlError("22P04", `${kind} carriage return or newline found in data`, {
+    detail,
+    hint,
+  });
 }

@@ -331,6 +331,9 @@ function toCopyOptions(given: ReadonlyMap<string, string>): CopyOptions {
   const quote = given.get("quote") ?? '"';
   if (delimiter.length !== 1 || quote.length !== 1)
     throw syntaxError("COPY delimiter and quote must be a single one-byte character", 1);
+  const reserved = format === "csv" ? `\r\n${quote}` : "\r\n\\";
+  if (reserved.includes(delimiter))
+    throw new SqlError("22023", `COPY delimiter cannot be ${JSON.stringify(delimiter)}`);
   const header = given.get("header") ?? "false";
   if (header !== "false" && header !== "off" && format === "text")
     throw new SqlError("0A000", "COPY … HEADER: supported with the format csv alone");

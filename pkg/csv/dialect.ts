@@ -1,0 +1,33 @@
+export type Dialect = FileCsv | PostgresCsv | PostgresText;
+
+/**
+ * RFC 4180 as spreadsheets and people write it, for `LOAD CSV`. A quote opens a field only at its start,
+ * blanks around a quoted field are ignored, an unquoted empty field is null, and records without a value
+ * are skipped.
+ */
+export interface FileCsv {
+  readonly kind: "file-csv";
+  /** Default: that of a `sep=` line, else a comma, provided that the first record fits it. */
+  readonly delimiter?: string | undefined;
+  /** Bounds the memory that an unterminated quote can take. */
+  readonly recordCharsMax: number;
+}
+
+/** The `csv` format of PostgreSQL's COPY: quoted sections may start anywhere in a field. */
+export interface PostgresCsv {
+  readonly kind: "postgres-csv";
+  readonly delimiter: string;
+  readonly quote: string;
+  /** An unquoted field with this text is null. */
+  readonly nullString: string;
+}
+
+/** The `text` format of PostgreSQL's COPY: backslash escapes and no quotes. */
+export interface PostgresText {
+  readonly kind: "postgres-text";
+  readonly delimiter: string;
+  /** Compared with the field before its escapes are decoded. */
+  readonly nullString: string;
+  /** Decodes a run of octal and hexadecimal escapes, which are bytes in the server's encoding. */
+  readonly decodeByteEscapes: (escapes: string, line: number) => string;
+}

@@ -1,0 +1,33 @@
+/** Why the input cannot be decoded. Callers translate the code into their own protocol's error. */
+export type CsvErrorCode =
+  | "unterminated_quote"
+  | "stray_quote"
+  | "stray_line_ending"
+  | "record_too_long"
+  | "wrong_delimiter"
+  | "invalid_encoding"
+  | "invalid_header";
+
+/** Malformed input. The message starts with the line number, so it can follow a file name. */
+export class CsvError extends Error {
+  override readonly name = "CsvError";
+
+  constructor(
+    readonly code: CsvErrorCode,
+    readonly line: number,
+    reason: string,
+  ) {
+    super(`line ${line} ${reason}`);
+  }
+}
+
+/** Thrown by a source of text chunks, which does not know the line number; the decoder adds it. */
+export class EncodingError extends Error {
+  /** @param lineOffset - line endings between the last returned chunk and the invalid bytes */
+  constructor(
+    readonly lineOffset: number,
+    reason: string,
+  ) {
+    super(reason);
+  }
+}
