@@ -12,7 +12,7 @@ export class GatedNetwork implements Network {
   async connect(address: Address, options: ConnectOptions): Promise<Stream> {
     if (this.#isCut) throw unreachable();
     const stream = await this.#network.connect(address, options);
-    if (!this.#isCut) return this.#attend(stream);
+    if (!this.#isCut) return this.#track(stream);
     stream.destroy();
     throw unreachable();
   }
@@ -20,7 +20,7 @@ export class GatedNetwork implements Network {
   listen(address: Address, options: ListenOptions, onStream: (stream: Stream) => void) {
     return this.#network.listen(address, options, (stream) => {
       if (this.#isCut) stream.destroy();
-      else onStream(this.#attend(stream));
+      else onStream(this.#track(stream));
     });
   }
 
@@ -34,7 +34,7 @@ export class GatedNetwork implements Network {
     this.#isCut = false;
   }
 
-  #attend(stream: Stream): Stream {
+  #track(stream: Stream): Stream {
     const start = stream.start.bind(stream);
     this.#streams.add(stream);
     stream.start = (handlers) =>

@@ -24,7 +24,7 @@ Use nornicd in production.
 /** After Ctrl-C, how long a start in progress may take to finish, so that it can be cleaned up. */
 const START_MS_MAX = 2_000;
 
-interface Wanted {
+interface CliOptions {
   readonly data: string | undefined;
   readonly snapshot: string | undefined;
   readonly nodes: number | undefined;
@@ -33,7 +33,7 @@ interface Wanted {
 }
 
 /** @throws Error for invalid arguments */
-function read(args: readonly string[]): Wanted | string {
+function parseOptions(args: readonly string[]): CliOptions | string {
   const { values } = parseArgs({
     args: [...args],
     options: {
@@ -48,28 +48,28 @@ function read(args: readonly string[]): Wanted | string {
   });
   if (values.help) return HELP;
   if (values.version) return `${VERSION}\n`;
-  const whole = (name: "nodes" | "bolt-port" | "http-port") => {
+  const integer = (name: "nodes" | "bolt-port" | "http-port") => {
     const text = values[name];
     if (text === undefined || /^\d{1,5}$/.test(text))
       return text === undefined ? text : Number(text);
     throw new Error(`--${name}: expected an integer; got ${text}`);
   };
   const { data, snapshot } = values;
-  const nodes = whole("nodes");
-  const [boltPort, httpPort] = [whole("bolt-port"), whole("http-port")];
+  const nodes = integer("nodes");
+  const [boltPort, httpPort] = [integer("bolt-port"), integer("http-port")];
   return { data, snapshot, nodes: nodes === 1 ? undefined : nodes, boltPort, httpPort };
 }
 
 /** The given port, else the default port, else any free port. */
-async function portOr(given: number | undefined, usual: number): Promise<number> {
-  return given ?? ((await isFree(usual)) ? usual : ((await freePorts(1))[0] ?? 0));
+async function portOr(given: number | undefined, defaultPort: number): Promise<number> {
+  return given ?? ((await isFree(defaultPort)) ? defaultPort : ((await freePorts(1))[0] ?? 0));
 }
 
-async function start(wanted: Wanted): Promise<TestServer> {
-  const { data: dataDir, snapshot, nodes } = wanted;
+async function start(options: CliOptions): Promise<TestServer> {
+  const { data: dataDir, snapshot, nodes } = options;
   if (nodes !== undefined) return startTestServer({ nodes, dataDir, snapshot });
-  const boltPort = await portOr(wanted.boltPort, 7687);
-  const httpPort = await portOr(wanted.httpPort, 7474);
+  const boltPort = await portOr(options.boltPort, 7687);
+  const httpPort = await portOr(options.httpPort, 7474);
   return startTestServer({ dataDir, snapshot, boltPort, httpPort });
 }
 
@@ -79,14 +79,14 @@ function fail(code: number, error: unknown): never {
 }
 
 async function main(): Promise<void> {
-  let wanted: Wanted | string;
+  let options: CliOptions | string;
   try {
-    wanted = read(process.argv.slice(2));
+    options = parseOptions(process.argv.slice(2));
   } catch (error) {
     fail(EXIT.usage, error);
   }
-  if (typeof wanted === "string") {
-    process.stdout.write(wanted);
+  if (typeof options === "string") {
+    process.stdout.write(options);
     return;
   }
   // One Ctrl-C can arrive twice, from the terminal and from npx, so a repeated signal is ignored.
@@ -94,13 +94,13 @@ async function main(): Promise<void> {
     for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const)
       process.on(signal, () => resolve());
   });
-  const starting = start(wanted).catch((error: unknown) => fail(EXIT.failed, error));
+  const starting = start(options).catch((error: unknown) => fail(EXIT.failed, error));
   // A signal during a slow start exits without waiting for the server.
   const server = await Promise.race([starting, stopped.then(() => pause(START_MS_MAX))]);
   if (server === undefined) process.exit(EXIT.failed);
   process.stdout.write(`${server.bolt}\n${server.http}\n`);
   if (process.stderr.isTTY) {
-    const end = wanted.data === undefined ? "stops it and deletes its data" : "stops it";
+    const end = options.data === undefined ? "stops it and deletes its data" : "stops it";
     process.stderr.write(`Ctrl-C ${end}\n`);
   }
   await stopped;

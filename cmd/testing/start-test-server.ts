@@ -14,7 +14,7 @@ export function startTestServer(options?: StartTestServerOptions): Promise<TestS
 export async function startTestServer(
   options: StartTestServerOptions | StartTestClusterOptions = {},
 ): Promise<TestServer> {
-  const folder = options.dataDir ?? mkdtempSync(path.join(temporaryPlace(), "nornic-test-"));
+  const folder = options.dataDir ?? mkdtempSync(path.join(temporaryRoot(), "nornic-test-"));
   const remove = () => {
     if (options.dataDir === undefined) rmSync(folder, { recursive: true, force: true });
   };
@@ -35,7 +35,7 @@ const MEMORY = "/dev/shm";
 const MEMORY_BYTES_MIN = 1024 ** 3;
 
 /** Prefers tmpfs if it has enough free space, so that tests do not wait for fsync. */
-function temporaryPlace(): string {
+function temporaryRoot(): string {
   if (process.env.TMPDIR !== undefined) return tmpdir();
   try {
     const { bavail, bsize } = statfsSync(MEMORY);

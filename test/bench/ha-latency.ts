@@ -12,7 +12,7 @@ const DELAY_METRIC = "nornicdb_ha_append_to_sent_seconds";
 
 /** Measures the latency that asynchronous replication adds to a write. */
 export async function benchLatency(directory: string): Promise<void> {
-  const alone = await openLibrary({ NORNICDB_DATA_DIR: path.join(directory, "alone") });
+  const standalone = await openLibrary({ NORNICDB_DATA_DIR: path.join(directory, "alone") });
   const pair = await openPair(path.join(directory, "async"), {
     NORNICDB_CLUSTER_HA_SYNC_MODE: "async",
   });
@@ -21,7 +21,7 @@ export async function benchLatency(directory: string): Promise<void> {
     const base = `standalone, ${BELOW_SATURATION} writes/s`;
     const rows = await interleave(
       [
-        { name: base, run: () => steady(alone) },
+        { name: base, run: () => steady(standalone) },
         { name: `async pair, ${BELOW_SATURATION} writes/s`, run: () => steady(pair) },
       ],
       ROUNDS,
@@ -35,7 +35,7 @@ export async function benchLatency(directory: string): Promise<void> {
     saveResults("ha-latency", rows);
   } finally {
     await pair.close();
-    await alone.close();
+    await standalone.close();
   }
 }
 

@@ -38,8 +38,8 @@ async function writeMany(library: Library, count: number): Promise<void> {
 }
 
 async function drained(library: Library): Promise<void> {
-  const look = async () => ((await remoteLag(library)) === 0 ? true : undefined);
-  await waitFor("the remote region to catch up", look, DRAINED_MS_MAX);
+  const probe = async () => ((await remoteLag(library)) === 0 ? true : undefined);
+  await waitFor("the remote region to catch up", probe, DRAINED_MS_MAX);
 }
 
 /** Writes while the remote region is down, then starts it and measures its catch-up. */
@@ -99,9 +99,9 @@ async function benchCosts(directory: string): Promise<void> {
 }
 
 /** Measures the time from the start of each write until it is visible in the remote region. */
-class Sightings {
+class VisibilityLag {
   readonly latenciesMs: number[] = [];
-  readonly #begunMs: number[] = [];
+  readonly #startedMs: number[] = [];
   readonly #library: Library;
 
   constructor(library: Library) {
@@ -113,12 +113,12 @@ class Sightings {
    * times.
    */
   write(): Promise<void> {
-    this.#begunMs.push(performance.now());
+    this.#startedMs.push(performance.now());
     return this.#library.write();
   }
 
   get begun(): number {
-    return this.#begunMs.length;
+    return this.#startedMs.length;
   }
 
   /** Reads a server's change stream until every started write has appeared. */
@@ -135,7 +135,7 @@ class Sightings {
       const nowMs = performance.now();
       for (const line of lines) {
         for (const [, number] of line.matchAll(/"number":(\d+)/g)) {
-          this.latenciesMs.push(nowMs - (this.#begunMs[Number(number)] as number));
+          this.latenciesMs.push(nowMs - (this.#startedMs[Number(number)] as number));
         }
       }
       if (this.latenciesMs.length >= this.begun) break;
@@ -151,13 +151,13 @@ async function benchLag(directory: string): Promise<void> {
   const library = await openRegion(pair.environmentOf("eu"));
   try {
     await waitFor("the regions to connect", () => remoteLag(library));
-    const sightings = new Sightings(library);
-    await waitFor("a first write", () => sightings.write().then(() => true));
-    const watching = sightings.watch(server.url);
-    const measured = await openLoop(STEADY, () => sightings.write());
-    await sightings.write();
+    const visibility = new VisibilityLag(library);
+    await waitFor("a first write", () => visibility.write().then(() => true));
+    const watching = visibility.watch(server.url);
+    const measured = await openLoop(STEADY, () => visibility.write());
+    await visibility.write();
     await watching;
-    const seen = sightings.latenciesMs.sort((a, b) => a - b);
+    const seen = visibility.latenciesMs.sort((a, b) => a - b);
     const rows: Row[] = [
       { ...measured, name: `local writes, ${STEADY} writes/s` },
       {
@@ -194,7 +194,7 @@ async function benchBacklog(directory: string): Promise<void> {
     await writeMany(library, BACKLOG);
     const writtenMs = performance.now();
     server = await pair.launch("us");
-    const inTouchMs = performance.now();
+    const startedMs = performance.now();
     await drained(library);
     const row = (name: string, ms: number, least?: number): Row => ({
       name,
@@ -208,7 +208,7 @@ async function benchBacklog(directory: string): Promise<void> {
     });
     const rows = [
       row("written alone", writtenMs - beginMs),
-      row("catch-up of the remote region", performance.now() - inTouchMs, DRAINED_MIN),
+      row("catch-up of the remote region", performance.now() - startedMs, DRAINED_MIN),
     ];
     printTable(`multi_region: a backlog of ${BACKLOG.toLocaleString("en-US")} entries`, rows);
     saveResults("regions-backlog", rows);

@@ -16,13 +16,18 @@ const put = (id: string, properties: object, labels: readonly string[] = []) => 
   properties,
 });
 
-interface Answer {
+interface ResponseSummary {
   readonly status: number;
   readonly bytes: number;
   readonly code: string;
 }
 
-async function ask(server: Server, method: string, route: string, body?: string): Promise<Answer> {
+async function request(
+  server: Server,
+  method: string,
+  route: string,
+  body?: string,
+): Promise<ResponseSummary> {
   const response = await fetch(server.url + route, {
     method,
     ...(body === undefined ? {} : { body, headers: { "content-type": "application/json" } }),
@@ -41,12 +46,12 @@ const commands = (list: readonly object[]) => JSON.stringify({ commands: list })
 const query = (statement: string) => JSON.stringify({ statement });
 const LONG = "timeout=60s";
 
-type Case = readonly [name: string, run: (server: Server) => Promise<Answer>];
+type Case = readonly [name: string, run: (server: Server) => Promise<ResponseSummary>];
 
 const LARGE_NODES = 64;
 const PATCHED = 31;
 const large = (server: Server, at: number) =>
-  ask(
+  request(
     server,
     "PUT",
     `/nodes/large${at}?${LONG}`,
@@ -57,27 +62,32 @@ const CASES: readonly Case[] = [
   [
     "largest request: a node of 16 MiB",
     (server) =>
-      ask(server, "PUT", `/nodes/one?${LONG}`, `{"properties":{"t":"${text(16 * MIB - 200)}"}}`),
+      request(
+        server,
+        "PUT",
+        `/nodes/one?${LONG}`,
+        `{"properties":{"t":"${text(16 * MIB - 200)}"}}`,
+      ),
   ],
   [
     "largest batch: 100,000 nodes",
     (server) => {
       const list = Array.from({ length: 100_000 }, (_, at) => put(`n${at}`, { n: at }, ["Small"]));
-      return ask(server, "POST", `/commands?${LONG}`, commands(list));
+      return request(server, "POST", `/commands?${LONG}`, commands(list));
     },
   ],
   [
     "widest value: a list of 2,000,000 numbers",
     (server) => {
       const list = `[${"1,".repeat(1_999_999)}1]`;
-      return ask(server, "PUT", `/nodes/wide?${LONG}`, `{"properties":{"list":${list}}}`);
+      return request(server, "PUT", `/nodes/wide?${LONG}`, `{"properties":{"list":${list}}}`);
     },
   ],
   [
     "deepest value: 32 levels",
     (server) => {
       const nested = `${'{"a":['.repeat(15)}1${"]}".repeat(15)}`;
-      return ask(server, "PUT", "/nodes/deep", `{"properties":{"p":[${nested}]}}`);
+      return request(server, "PUT", "/nodes/deep", `{"properties":{"p":[${nested}]}}`);
     },
   ],
   [
@@ -88,22 +98,25 @@ const CASES: readonly Case[] = [
         id: `large${at}`,
         properties: { n: 0 },
       }));
-      return ask(server, "POST", `/commands?${LONG}`, commands(list));
+      return request(server, "POST", `/commands?${LONG}`, commands(list));
     },
   ],
-  ["largest page: 10,000 nodes", (server) => ask(server, "GET", "/nodes?label=Small&limit=10000")],
-  ["page of large nodes", (server) => ask(server, "GET", "/nodes?label=Large&limit=10000")],
+  [
+    "largest page: 10,000 nodes",
+    (server) => request(server, "GET", "/nodes?label=Small&limit=10000"),
+  ],
+  ["page of large nodes", (server) => request(server, "GET", "/nodes?label=Large&limit=10000")],
   [
     "largest answer: 100,000 records",
-    (server) => ask(server, "POST", `/query?${LONG}`, query("MATCH (n:Small) RETURN n")),
+    (server) => request(server, "POST", `/query?${LONG}`, query("MATCH (n:Small) RETURN n")),
   ],
   [
     "response of large nodes: 128 MiB",
-    (server) => ask(server, "POST", `/query?${LONG}`, query("MATCH (n:Large) RETURN n")),
+    (server) => request(server, "POST", `/query?${LONG}`, query("MATCH (n:Large) RETURN n")),
   ],
-  ["all changes", (server) => ask(server, "GET", "/changes?follow=false")],
-  ["full snapshot", (server) => ask(server, "GET", "/admin/snapshot")],
-  ["everything compared", (server) => ask(server, "POST", "/admin/verify")],
+  ["all changes", (server) => request(server, "GET", "/changes?follow=false")],
+  ["full snapshot", (server) => request(server, "GET", "/admin/snapshot")],
+  ["everything compared", (server) => request(server, "POST", "/admin/verify")],
 ];
 
 const mebibytes = (bytes: number) => Math.round(bytes / MIB);
@@ -114,7 +127,7 @@ function memory({ process: child }: Server, name: "VmRSS" | "VmHWM"): number {
 }
 
 /** The longest `/livez` latency while a large request is in flight. */
-async function longestSilence(server: Server, until: Promise<unknown>): Promise<number> {
+async function longestStall(server: Server, until: Promise<unknown>): Promise<number> {
   let isOpen = true;
   const end = () => {
     isOpen = false;
@@ -123,7 +136,7 @@ async function longestSilence(server: Server, until: Promise<unknown>): Promise<
   let longestMs = 0;
   while (isOpen) {
     const startMs = performance.now();
-    await ask(server, "GET", "/livez");
+    await request(server, "GET", "/livez");
     longestMs = Math.max(longestMs, performance.now() - startMs);
     await new Promise((resolve) => setTimeout(resolve, 20));
   }
@@ -142,16 +155,16 @@ export async function run(): Promise<void> {
       // Resets the peak resident set size.
       writeFileSync(`/proc/${server.process.pid}/clear_refs`, "5");
       const [startMs, startCpu] = [performance.now(), cpuSeconds(server.process)];
-      const answer = body(server);
-      const silenceMs = await longestSilence(server, answer);
-      const { status, bytes, code } = await answer;
+      const response = body(server);
+      const stallMs = await longestStall(server, response);
+      const { status, bytes, code } = await response;
       const seconds = ((performance.now() - startMs) / 1000).toFixed(1);
       const cpu = (cpuSeconds(server.process) - startCpu).toFixed(1);
       const peak = mebibytes(memory(server, "VmHWM"));
       const size = bytes > MIB ? `, ${mebibytes(bytes)} MiB` : "";
       const result = `${status}${code === "" ? "" : ` \`${code}\``}${size}`;
       process.stdout.write(
-        `| ${name} | ${seconds} | ${cpu} | ${peak} | ${result} | ${(silenceMs / 1000).toFixed(1)} |\n`,
+        `| ${name} | ${seconds} | ${cpu} | ${peak} | ${result} | ${(stallMs / 1000).toFixed(1)} |\n`,
       );
     }
     process.stdout.write(`${idle}\n`);

@@ -163,7 +163,7 @@ async function openRows(): Promise<readonly [Row[], Row[]]> {
   });
 }
 
-function middle(rows: readonly Row[]): Row {
+function medianRow(rows: readonly Row[]): Row {
   const of = (pick: (row: Row) => number) => median(rows.map(pick));
   return {
     name: (rows[0] as Row).name,
@@ -175,8 +175,8 @@ function middle(rows: readonly Row[]): Row {
 }
 
 function compare(ours: readonly Row[], limit: readonly Row[]): Row[] {
-  const row = middle(ours);
-  const bound = middle(limit);
+  const row = medianRow(ours);
+  const bound = medianRow(limit);
   return [{ ...row, ratio: row.opsPerSecond / bound.opsPerSecond, ratioOf: "plain" }, bound];
 }
 

@@ -7,7 +7,7 @@ import Database from "better-sqlite3";
 import { generate } from "selfsigned";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { freePorts } from "../../cmd/testing/launcher/free-ports.js";
-import { ask } from "../harness/ask.js";
+import { httpRequest } from "../harness/ask.js";
 import { makeAuthority } from "../harness/certificates.js";
 import { type NornicdOptions, startNornicd } from "../harness/nornicd.js";
 import { requires } from "../harness/prerequisites.js";
@@ -89,7 +89,7 @@ describe("the alerts of examples/monitoring", OPTIONS, () => {
     for (const node of pair.nodes) {
       expect((await node.kill("SIGTERM")).code).toBe(0);
       await node.start();
-      await pair.whole();
+      await pair.waitUntilInSync();
     }
     // Most alerts wait for a minute before they fire.
     await sleep(2 * MINUTE_MS);
@@ -109,12 +109,12 @@ describe("the alerts of examples/monitoring", OPTIONS, () => {
       const leader = await cluster.leader();
       const [first, second] = cluster.followers(leader) as [RaftNode, RaftNode];
       await first.kill();
-      await prometheus.says("killed", [
+      await prometheus.waitForAlerts("killed", [
         `NornicNodeDown: killed-${first.id} does not answer`,
         `NornicMemberAway: ${first.id} of killed does not answer the others`,
       ]);
       await second.kill();
-      await prometheus.says("killed", [
+      await prometheus.waitForAlerts("killed", [
         `NornicNodeDown: killed-${second.id} does not answer`,
         "NornicNoWriter: No node of killed takes writes",
         `NornicNotReady: killed-${leader.id} is not ready: the check leader fails`,
@@ -126,7 +126,7 @@ describe("the alerts of examples/monitoring", OPTIONS, () => {
     it("a disk takes 1.5 s for each sync", async () => {
       const node = await alone("slow", { wrapper: slowDisk("fdatasync:delay_enter=1500000") });
       const stop = write(node.url, 20);
-      await prometheus.says("slow", [
+      await prometheus.waitForAlerts("slow", [
         "NornicSlowDisk: One disk sync in 100 takes * on slow-n1",
         "NornicSlowWrites: One write in 100 takes * on slow-n1",
       ]);
@@ -144,7 +144,7 @@ describe("the alerts of examples/monitoring", OPTIONS, () => {
           await sleep(600);
         }
       })();
-      await prometheus.says("busy", [
+      await prometheus.waitForAlerts("busy", [
         "NornicBusyThread: The replication thread of busy-n1 runs late",
       ]);
       isBusy = false;
@@ -156,7 +156,7 @@ describe("the alerts of examples/monitoring", OPTIONS, () => {
       ends.push(() => volume.destroy());
       await alone("full", { dataDir: path.join(volume.directory, "data") });
       execFileSync("fallocate", ["-l", "930M", path.join(volume.directory, "ballast")]);
-      await prometheus.says("full", [
+      await prometheus.waitForAlerts("full", [
         "NornicDiskFilling: 9.*% of the data disk of full-n1 is free",
         "NornicDiskFilling: 9.*% of the log disk of full-n1 is free",
       ]);
@@ -168,7 +168,7 @@ describe("the alerts of examples/monitoring", OPTIONS, () => {
       const primary = await pair.leader();
       const standby = pair.other(primary);
       standby.pause();
-      await prometheus.says("lost", [
+      await prometheus.waitForAlerts("lost", [
         `NornicNodeDown: lost-${standby.id} does not answer`,
         `NornicStandbyBehind: The standby ${standby.id} has lacked writes for *`,
         "NornicNobodyCouldTakeOver: No standby of lost has all writes: if the primary is lost, nobody takes over",
@@ -178,9 +178,9 @@ describe("the alerts of examples/monitoring", OPTIONS, () => {
       await expect
         .poll(async () => (await primary.health())?.peers, { timeout: 60_000 })
         .toMatchObject([{ role: "sync_standby" }]);
-      await pair.whole();
+      await pair.waitUntilInSync();
       await primary.kill();
-      await prometheus.says("lost", [
+      await prometheus.waitForAlerts("lost", [
         `NornicTakeover: lost-${standby.id} took over from a lost primary`,
       ]);
       await load.stop();
@@ -198,20 +198,20 @@ describe("the alerts of examples/monitoring", OPTIONS, () => {
       regions.skew("us1", HOUR_MS);
       await sleep(1_000);
       await regions.put("us1", "x", { v: 1 });
-      await prometheus.says("regions", [
+      await prometheus.waitForAlerts("regions", [
         "NornicRegionClockAhead: The clock of the region us is too far ahead: its writes win conflicts",
       ]);
       regions.cut();
       await regions.put("us1", "x", { v: 2 });
       await regions.put("eu1", "x", { v: 3 });
-      await prometheus.says("regions", [
+      await prometheus.waitForAlerts("regions", [
         "NornicRegionBehind: The region eu lacks changes that are * old",
         "NornicRegionBehind: The region us lacks changes that are * old",
         "NornicRegionTakesNothing: The region eu takes no changes from regions-us1",
         "NornicRegionTakesNothing: The region us takes no changes from regions-eu1",
       ]);
       regions.heal();
-      await prometheus.says("regions", [
+      await prometheus.waitForAlerts("regions", [
         "NornicConflicts: Regions changed the same things at the same time",
       ]);
     });
@@ -219,7 +219,7 @@ describe("the alerts of examples/monitoring", OPTIONS, () => {
     it("a follower's store is slower than the log", async () => {
       await using cluster = await three("behind", { NORNICDB_CLUSTER_THREADS: "storage" });
       const { follower, stop } = await writeToSlowStore(cluster);
-      await prometheus.says(
+      await prometheus.waitForAlerts(
         "behind",
         [`NornicNodeBehind: behind-${follower.id} has * entries to apply: its reads are old`],
         [`NornicNotReady: behind-${follower.id} is not ready: the check storage fails`],
@@ -230,7 +230,7 @@ describe("the alerts of examples/monitoring", OPTIONS, () => {
     it("a follower's store holds up the thread that it shares with the log", async () => {
       await using cluster = await three("held");
       const { follower, stop } = await writeToSlowStore(cluster);
-      await prometheus.says("held", [
+      await prometheus.waitForAlerts("held", [
         `NornicNotReady: held-${follower.id} is not ready: the check * fails`,
       ]);
       await stop();
@@ -242,7 +242,7 @@ describe("the alerts of examples/monitoring", OPTIONS, () => {
       const load = under(() => [leader]);
       await sleep(5_000);
       for (const follower of cluster.followers(leader)) follower.pause();
-      await prometheus.says("frozen", [
+      await prometheus.waitForAlerts("frozen", [
         `NornicUnknownOutcomes: Clients of frozen-${leader.id} do not know whether their writes took effect`,
       ]);
       for (const follower of cluster.followers(leader)) follower.resume();
@@ -254,7 +254,9 @@ describe("the alerts of examples/monitoring", OPTIONS, () => {
       // From then on: a start asks for fewer.
       const node = await alone("piled", { wrapper: slowDisk(`${delay}:when=40+`) });
       const put = (id: string) =>
-        ask(`${node.url}/nodes/${id}?timeout=60s`, "PUT", { labels: ["W"] }).catch(() => {});
+        httpRequest(`${node.url}/nodes/${id}?timeout=60s`, "PUT", { labels: ["W"] }).catch(
+          () => {},
+        );
       const isQuick = (at: number) =>
         Promise.race([put(`first${at}`).then(() => true), sleep(5_000, false)]);
       for (let at = 0; await isQuick(at); at += 1);
@@ -263,7 +265,7 @@ describe("the alerts of examples/monitoring", OPTIONS, () => {
         // More new connections at once than the system keeps for a server would be late.
         if (at % 50 === 0) await sleep(50);
       }
-      await prometheus.says("piled", [
+      await prometheus.waitForAlerts("piled", [
         "NornicWritesPileUp: * writes wait on piled-n1; above 4096 requests new ones are refused",
       ]);
     });
@@ -279,7 +281,7 @@ describe("the alerts of examples/monitoring", OPTIONS, () => {
         ...(await certificateFiles(folder, new Date(Date.now() + 7 * 24 * HOUR_MS))),
       };
       await alone("certificate", { environment });
-      await prometheus.says("certificate", [
+      await prometheus.waitForAlerts("certificate", [
         "NornicCertificateExpires: The certificate that certificate-n1 shows to peers expires in 6d *",
       ]);
     });
@@ -288,17 +290,19 @@ describe("the alerts of examples/monitoring", OPTIONS, () => {
       const dataDir = path.join(folder, "rot");
       await makeStore(dataDir, true);
       const sound = await alone("rot");
-      await prometheus.knows("rot-n1");
+      await prometheus.waitForScrape("rot-n1");
       await sound.kill("SIGTERM");
       change(dataDir, "INSERT INTO node_labels VALUES ('New', 'k1')");
       const node = await alone("rot");
-      await prometheus.says("rot", [
+      await prometheus.waitForAlerts("rot", [
         "NornicDataMended: rot-n1 found damaged data and put it right",
       ]);
       await node.kill("SIGTERM");
       change(dataDir, "DELETE FROM nodes WHERE id = 'k1'");
       await alone("rot");
-      await prometheus.says("rot", ["NornicDataDamaged: Data on the disk of rot-n1 is damaged"]);
+      await prometheus.waitForAlerts("rot", [
+        "NornicDataDamaged: Data on the disk of rot-n1 is damaged",
+      ]);
     });
 
     it("data of a member is damaged, which the others repair", async () => {
@@ -311,7 +315,9 @@ describe("the alerts of examples/monitoring", OPTIONS, () => {
       const version = "version = version + 1000000";
       change(follower.dataDir, `UPDATE nodes SET properties = '{"value":"rotten"}', ${version}`);
       await follower.start();
-      await prometheus.says("differ", ["NornicReplicasDiffer: Replicas differ, as differ-* found"]);
+      await prometheus.waitForAlerts("differ", [
+        "NornicReplicasDiffer: Replicas differ, as differ-* found",
+      ]);
       await load.stop();
     });
 
@@ -327,7 +333,7 @@ describe("the alerts of examples/monitoring", OPTIONS, () => {
           await sleep(5_000);
         }
       })();
-      await prometheus.says("restless", [
+      await prometheus.waitForAlerts("restless", [
         "NornicLeaderChanges: The leader changes again and again, as restless-* sees it",
       ]);
       isRestless = false;
@@ -335,7 +341,7 @@ describe("the alerts of examples/monitoring", OPTIONS, () => {
       const [follower] = cluster.followers(await cluster.leader()) as [RaftNode];
       await follower.kill("SIGTERM");
       await follower.start({ NORNICDB_CLUSTER_SECRET: "the secret of another one" });
-      await prometheus.says(
+      await prometheus.waitForAlerts(
         "restless",
         ["NornicFramesRefused: restless-* refused a peer: wrong_secret"],
         [
@@ -356,7 +362,7 @@ function write(url: string, clients: number): () => Promise<unknown> {
   const running = Array.from({ length: clients }, async (_, client) => {
     for (let at = 0; !isOver; at += 1) {
       const node = `${url}/nodes/w${client}-${at}`;
-      await ask(node, "PUT", { labels: ["W"] }).catch(() => sleep(100));
+      await httpRequest(node, "PUT", { labels: ["W"] }).catch(() => sleep(100));
     }
   });
   return () => {

@@ -4,7 +4,7 @@ import { Acknowledgements } from "./support/acknowledgements.js";
 import { Clients } from "./support/clients.js";
 import { finalCheck } from "./support/final-check.js";
 import { FAST_PAIR, HaPair } from "./support/ha-pair.js";
-import { firstEntryOf, killAtAck, notSetAside, promoted } from "./support/primary-kills.js";
+import { firstEntryOf, killAtAck, notSalvaged, promoted } from "./support/primary-kills.js";
 
 const ROUNDS = Number(process.env.CHAOS_ROUNDS ?? 20);
 const CLIENTS = Number(process.env.CHAOS_CLIENTS ?? 32);
@@ -47,7 +47,7 @@ describe("both nodes of a pair killed at the moment of an acknowledgement", () =
         if (isAlone) lostAlone += lost.length;
         else lostTogether += lost.length;
         clients.forget(lost.map(({ requestId }) => requestId));
-        for (const id of notSetAside(primary, lost)) {
+        for (const id of notSalvaged(primary, lost)) {
           problems.push(`${round}: ${id} was acknowledged, is lost and was not set aside`);
         }
         acknowledgements.settle(epoch);

@@ -185,7 +185,7 @@ function partitionTests(pair: (typeof PAIRS)[number]): void {
   });
 
   it.each(rounds)("$name", async (cut) => {
-    const primary = await nodes.whole();
+    const primary = await nodes.waitUntilInSync();
     const standby = nodes.other(primary);
     const term = await nodes.term();
     const acksBefore = clients.acks;
@@ -210,7 +210,7 @@ function partitionTests(pair: (typeof PAIRS)[number]): void {
       lab.healAll();
     }
     const healedMs = performance.now();
-    const led = await nodes.whole();
+    const led = await nodes.waitUntilInSync();
     await nodes.caughtUp((await led.health())?.commit_index ?? 0);
     const equalMs = performance.now() - healedMs;
     const report = await clients.nextEpoch();
@@ -298,7 +298,7 @@ async function saysSplitBrain(nodes: readonly RaftNode[]) {
 
 /** Acknowledged elements that are on no node; the nodes hold the same. */
 async function lostOf(clients: Clients, nodes: readonly RaftNode[]): Promise<readonly string[]> {
-  const seen = await Promise.all(nodes.map((node) => clients.look(node)));
+  const seen = await Promise.all(nodes.map((node) => clients.inspect(node)));
   expect(new Set(seen.map(({ all }) => all)).size).toBe(1);
   return seen[0]?.set.lost ?? [];
 }

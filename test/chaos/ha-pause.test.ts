@@ -98,7 +98,7 @@ describe("a pair whose primary stands still", () => {
       await clients.stop();
       await nodes.converged();
       const salvaged = salvagedOn(nodes.nodes);
-      const seen = await Promise.all(nodes.nodes.map((node) => clients.look(node)));
+      const seen = await Promise.all(nodes.nodes.map((node) => clients.inspect(node)));
       const lost = seen[0]?.set.lost ?? [];
       console.log(`${text}; ${clients.acks} writes, ${lost.length} only in salvage files`);
       expect(new Set(seen.map(({ all }) => all)).size).toBe(1);

@@ -8,7 +8,7 @@ import { memoryVolume } from "../harness/volumes.js";
 import { Clients } from "./support/clients.js";
 import { finalCheck } from "./support/final-check.js";
 import { FAST_PAIR, HaPair, type HaPairOptions, skipWithoutArbiter } from "./support/ha-pair.js";
-import { killAtAck, promoted, setAside } from "./support/primary-kills.js";
+import { killAtAck, promoted, salvagedRequestIds } from "./support/primary-kills.js";
 import type { RaftNode } from "./support/raft-cluster.js";
 
 const ROUNDS = Number(process.env.CHAOS_ROUNDS ?? 10);
@@ -99,7 +99,7 @@ describe("the writes that an asynchronous primary took along", () => {
     await old.start();
     await pair.streams(old);
 
-    expect(await setAside(old)).toEqual(new Set(ids));
+    expect(await salvagedRequestIds(old)).toEqual(new Set(ids));
     for (const node of pair.nodes) expect(await has(node, "tail-0")).toBe(false);
     const { files } = (await old.get("/admin/salvage")) as { files: readonly { id: string }[] };
     expect(files).toHaveLength(1);

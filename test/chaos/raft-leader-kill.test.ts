@@ -58,9 +58,9 @@ describe("raft without its leader", () => {
     });
     const check = await finalCheck(cluster, clients);
     console.log(`SIGTERM: ${spread(losses.gapsMs)} to the next term's first write;`);
-    console.log(`without any acknowledgement: ${spread(losses.silencesMs)}; ${check.text}`);
+    console.log(`without any acknowledgement: ${spread(losses.pausesMs)}; ${check.text}`);
     expect(losses.violations).toEqual([]);
     expect(check.problems).toEqual([]);
-    expect(percentile(losses.silencesMs, 100)).toBeLessThanOrEqual(200);
+    expect(percentile(losses.pausesMs, 100)).toBeLessThanOrEqual(200);
   });
 });

@@ -11,7 +11,7 @@ const ORDER_MS_MAX = 10_000;
 const VOTER_MS_MAX = 60_000;
 
 it("members come, go, die and lose their disks under load, and no acknowledged write is lost", async () => {
-  await using cluster = await RaftCluster.start({ nodes: 6, founders: 3 });
+  await using cluster = await RaftCluster.start({ nodes: 6, initialVoters: 3 });
   const story = new Story(cluster);
   const { clients } = story;
   clients.start();

@@ -2,9 +2,15 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { ask } from "../harness/ask.js";
+import { httpRequest } from "../harness/ask.js";
 import { RaftCluster } from "../harness/raft-cluster.js";
-import { commands, makeStore, type Outcome, tryAlone, tryFollower } from "../harness/rotten.js";
+import {
+  commands,
+  corruptFollower,
+  corruptStandalone,
+  makeStore,
+  type Outcome,
+} from "../harness/rotten.js";
 
 const ROUNDS = Number(process.env.CHAOS_ROUNDS ?? 60);
 const FIRST = Number(process.env.CHAOS_SEED ?? 1);
@@ -22,7 +28,7 @@ test("DG-1 DR-10 damaged data of a node alone: right, known, or refused with the
   await makeStore(stores[0], false);
   await makeStore(stores[1], true);
   for (let seed = FIRST; seed < FIRST + ROUNDS; seed += 1) {
-    outcomes[await tryAlone(stores[seed % 3 === 0 ? 0 : 1], seed)] += 1;
+    outcomes[await corruptStandalone(stores[seed % 3 === 0 ? 0 : 1], seed)] += 1;
   }
   process.stdout.write(`${JSON.stringify(outcomes)}\n`);
   expect(outcomes.healthy).toBeGreaterThan(0);
@@ -35,8 +41,10 @@ test("VF-14 VF-15 damaged data of a follower: the cluster makes it healthy", asy
   try {
     await Promise.all(IDS.map((id) => cluster.start(id, IDS)));
     const { url } = cluster.node(await cluster.leader());
-    for (const command of commands) await ask(`${url}/commands`, "POST", { commands: [command] });
-    for (let seed = FIRST; seed < FIRST + ROUNDS; seed += 1) await tryFollower(cluster, IDS, seed);
+    for (const command of commands)
+      await httpRequest(`${url}/commands`, "POST", { commands: [command] });
+    for (let seed = FIRST; seed < FIRST + ROUNDS; seed += 1)
+      await corruptFollower(cluster, IDS, seed);
   } finally {
     await cluster.close();
   }

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterEach, beforeEach, it } from "vitest";
-import { ask } from "../harness/ask.js";
+import { httpRequest } from "../harness/ask.js";
 import { runNode } from "../harness/ended.js";
 import { HaPair } from "../harness/ha-pair.js";
 import { NORNICCTL } from "../harness/nornicd.js";
@@ -32,7 +32,7 @@ it.for(["cd62eb7", "12f5ee3"] as const)(
       runNode([NORNICCTL, "--endpoint", mixed.node(at).url, "--json", ...args]);
     mixed.programs.set("a", program);
     await mixed.startBoth();
-    await ask(`${mixed.node("a").url}/nodes/before?durability=persisted`, "PUT", {});
+    await httpRequest(`${mixed.node("a").url}/nodes/before?durability=persisted`, "PUT", {});
     await mixed.kill("a");
     await mixed.leads("b");
     expect((await mixed.write("b", "after")).body.version).toBeGreaterThan(10_000);

@@ -6,7 +6,7 @@ import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
 import { run } from "../../cmd/nornicctl/testing.js";
 import { loadConfig } from "../../pkg/config/index.js";
 import { environmentName, SETTING_NAMES } from "../../pkg/config/settings.js";
-import { ask } from "../harness/ask.js";
+import { httpRequest } from "../harness/ask.js";
 import { runNode, runNornicd } from "../harness/ended.js";
 import { type Nornicd, ROOT, startNornicd } from "../harness/nornicd.js";
 import { BOLT_AND_SQL, listenersOf, runRecordedQueries } from "../harness/recorded-queries.js";
@@ -126,7 +126,7 @@ it("the objects that the library returns have every member", async () => {
 });
 
 it("every metric is exported", async () => {
-  const { text } = await ask(`${node.url}/metrics`);
+  const { text } = await httpRequest(`${node.url}/metrics`);
   expect(missing("metric", (name) => text.includes(`# TYPE ${name} `))).toEqual([]);
 });
 
@@ -159,7 +159,7 @@ it("every export is there, with its members", async () => {
 });
 
 it("every route takes its parameters", async () => {
-  const { paths } = (await ask(`${node.url}/openapi.json`)).body;
+  const { paths } = (await httpRequest(`${node.url}/openapi.json`)).body;
   const isThere = (method = "", at = "", where?: string, name?: string) => {
     const operation = paths[at]?.[method] as Operation | undefined;
     if (where === undefined || operation === undefined) return operation !== undefined;

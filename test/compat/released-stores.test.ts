@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, afterEach, describe, expect, it } from "vitest";
-import { ask } from "../harness/ask.js";
+import { httpRequest } from "../harness/ask.js";
 import { runNode } from "../harness/ended.js";
 import { NORNICCTL, type Nornicd, startNornicd } from "../harness/nornicd.js";
 import { BOLT_AND_SQL, listenersOf, runRecordedQueries } from "../harness/recorded-queries.js";
@@ -59,13 +59,18 @@ async function start(dataDir: string, environment: Record<string, string> = {}):
 async function contentOf({ url }: Nornicd): Promise<Content> {
   const nodes: Content["nodes"][number][] = [];
   for (let cursor = ""; ; ) {
-    const { body } = await ask(`${url}/nodes?consistency=ONE&limit=${PAGE}${cursor}`);
+    const { body } = await httpRequest(`${url}/nodes?consistency=ONE&limit=${PAGE}${cursor}`);
     nodes.push(...body.items);
     if (body.cursor === undefined) break;
     cursor = `&cursor=${body.cursor}`;
   }
-  const found = await ask(`${url}/nodes?consistency=ONE&label=Person&where.group=3&limit=${PAGE}`);
-  const { body } = await ask(`${url}/query`, "POST", { statement: EDGES, consistency: "ONE" });
+  const found = await httpRequest(
+    `${url}/nodes?consistency=ONE&label=Person&where.group=3&limit=${PAGE}`,
+  );
+  const { body } = await httpRequest(`${url}/query`, "POST", {
+    statement: EDGES,
+    consistency: "ONE",
+  });
   const edges = body.rows.map(
     ([id, from, to, type, properties]: [string, string, string, string, object]) => {
       return { id, from, to, type, properties };
@@ -105,12 +110,14 @@ async function holds(nodes: readonly Nornicd[], release: Release, name: string):
     }
   }
   await until("a node takes writes", async () => {
-    const answers = nodes.map(({ url }) => ask(`${url}/nodes/new`, "PUT", { labels: ["New"] }));
+    const answers = nodes.map(({ url }) =>
+      httpRequest(`${url}/nodes/new`, "PUT", { labels: ["New"] }),
+    );
     return (await Promise.all(answers)).some(({ status }) => status === 201 || status === 200);
   });
   for (const { url } of nodes) {
     await until(`${url} has it`, async () => {
-      return (await ask(`${url}/nodes/new?consistency=ONE`)).status === 200;
+      return (await httpRequest(`${url}/nodes/new?consistency=ONE`)).status === 200;
     });
   }
 }

@@ -3,8 +3,8 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { LEVEL_NEWEST } from "../../pkg/storage/index.js";
-import { ask } from "../harness/ask.js";
-import { Counting } from "../harness/counting.js";
+import { httpRequest } from "../harness/ask.js";
+import { CounterWorkload } from "../harness/counting.js";
 import { runNode } from "../harness/ended.js";
 import { NORNICCTL } from "../harness/nornicd.js";
 import { requires } from "../harness/prerequisites.js";
@@ -32,15 +32,15 @@ it(
     let round = 1;
     await writeEveryKind(url(await cluster.leader()), round);
     const counter = { properties: { n: 0 } };
-    expect((await ask(`${url("n1")}/nodes/counter`, "PUT", counter)).status).toBe(201);
+    expect((await httpRequest(`${url("n1")}/nodes/counter`, "PUT", counter)).status).toBe(201);
 
-    const counting = new Counting(urls, "counter", 2);
+    const counting = new CounterWorkload(urls, "counter", 2);
     try {
       for (const id of IDS) {
         expect(await cluster.kill(id, "SIGTERM")).toBe(0);
         cluster.programs.delete(id);
         await cluster.start(id, IDS);
-        await counting.reach(10);
+        await counting.waitForMore(10);
         for (const one of urls()) await writeEveryKind(one, ++round);
       }
     } finally {
@@ -52,8 +52,8 @@ it(
     expect(finish).toMatchObject({ code: 0 });
     await writeEveryKind(url("n1"), ++round);
     await replicasConverge(urls(), url("n1"));
-    expect((await ask(`${url("n1")}/admin/upgrade`)).body.level).toBe(LEVEL_NEWEST);
-    const { body } = await ask(`${url("n1")}/nodes/counter?consistency=QUORUM`);
+    expect((await httpRequest(`${url("n1")}/admin/upgrade`)).body.level).toBe(LEVEL_NEWEST);
+    const { body } = await httpRequest(`${url("n1")}/nodes/counter?consistency=QUORUM`);
     expect(body.properties.n).toBe(counting.total());
   },
 );

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { ask } from "../harness/ask.js";
+import { httpRequest } from "../harness/ask.js";
 import { clusterEnvironments, type Environment } from "../harness/embedded-cluster.js";
 import { startNornicd } from "../harness/nornicd.js";
 import { requires } from "../harness/prerequisites.js";
@@ -38,10 +38,10 @@ it.for(["cd62eb7", "12f5ee3"] as const)(
       start(b, program),
       start(c, program),
     ]);
-    const write = (id: string) => ask(`${current.url}/nodes/${id}`, "PUT", {});
+    const write = (id: string) => httpRequest(`${current.url}/nodes/${id}`, "PUT", {});
     await expect.poll(async () => (await write("first")).status, WAIT).toBeLessThan(300);
 
-    const healths = await Promise.all(old.map(({ url }) => ask(`${url}/health`)));
+    const healths = await Promise.all(old.map(({ url }) => httpRequest(`${url}/health`)));
     const leads = healths.map(({ body }) => body.replication.is_leader);
     expect(leads).toContain(true);
     await old[leads.indexOf(false)]?.kill("SIGKILL");

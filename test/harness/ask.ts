@@ -1,4 +1,4 @@
-export interface Answer {
+export interface HttpResponse {
   readonly status: number;
   readonly headers: Headers;
   readonly text: string;
@@ -8,12 +8,12 @@ export interface Answer {
 }
 
 /** Sends one HTTP request. A body that is not a string is sent as JSON. */
-export async function ask(
+export async function httpRequest(
   url: string,
   method = "GET",
   body?: unknown,
   headers: Readonly<Record<string, string>> = {},
-): Promise<Answer> {
+): Promise<HttpResponse> {
   const response = await fetch(url, {
     method,
     redirect: "manual",

@@ -19,7 +19,7 @@ export async function makeAuthority(name: string): Promise<Authority> {
 }
 
 /** Issues a certificate for 127.0.0.1 and the given DNS names. The first name is the subject. */
-export async function certify(
+export async function issueCertificate(
   authority: Authority,
   name: string | readonly string[],
   uri?: string,

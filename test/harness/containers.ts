@@ -3,12 +3,12 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { type Exit, type Nornicd, type NornicdOptions, startNornicd } from "./nornicd.js";
 import { checkPairs, PairWriters, verifyDigest } from "./pair-writers.js";
 
-const OWN_PROCESS_IDS = ["unshare", "--pid", "--fork", "--mount-proc", "--kill-child"];
+const PID_NAMESPACE = ["unshare", "--pid", "--fork", "--mount-proc", "--kill-child"];
 
 /**
  * Imitates a container's `read_only`, `cap_drop` and `no-new-privileges`. Only `$0` is writable.
  */
-const LOCKED_UP = `mount --bind "$0" "$0"
+const DROP_PRIVILEGES = `mount --bind "$0" "$0"
 mount -o remount,bind,ro /
 exec setpriv --reuid="$1" --regid="$1" --clear-groups --no-new-privs --bounding-set=-all --inh-caps=-all env HOME=/ "\${@:2}"`;
 
@@ -18,8 +18,8 @@ exec setpriv --reuid="$1" --regid="$1" --clear-groups --no-new-privs --bounding-
  * @param user - runs the server unprivileged, with write access to its data directory only
  */
 export async function startContained(options: NornicdOptions, user?: string): Promise<Nornicd> {
-  const lock = ["bash", "-ec", LOCKED_UP, options.dataDir, user as string];
-  const wrapper = [...OWN_PROCESS_IDS, ...(user === undefined ? [] : lock)];
+  const lock = ["bash", "-ec", DROP_PRIVILEGES, options.dataDir, user as string];
+  const wrapper = [...PID_NAMESPACE, ...(user === undefined ? [] : lock)];
   const server = await startNornicd({ ...options, wrapper });
   return {
     ...server,

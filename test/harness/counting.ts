@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { ask } from "./ask.js";
+import { httpRequest } from "./ask.js";
 import { until } from "./until.js";
 
 const PAUSE_MS = 20;
@@ -8,12 +8,12 @@ const PAUSE_MS = 20;
  * Concurrent writers that increment one property of one node. An increment with an unknown outcome
  * is retried with its idempotency key, so each is applied exactly once.
  */
-export class Counting {
+export class CounterWorkload {
   readonly #urls: () => readonly string[];
   readonly #node: string;
   readonly #writing: readonly Promise<void>[];
   readonly #steps: number[];
-  #goesOn = true;
+  #isRunning = true;
 
   /** @param urls - returns the servers that are currently available */
   constructor(urls: () => readonly string[], node: string, writers: number) {
@@ -27,20 +27,20 @@ export class Counting {
     return this.#steps.reduce((sum, steps) => sum + steps, 0);
   }
 
-  reach(more: number): Promise<unknown> {
+  waitForMore(more: number): Promise<unknown> {
     const count = this.total() + more;
     return until("more increments are acknowledged", async () => this.total() >= count);
   }
 
   /** @returns the number of increments, all of which are acknowledged */
   async stop(): Promise<number> {
-    this.#goesOn = false;
+    this.#isRunning = false;
     await Promise.all(this.#writing);
     return this.total();
   }
 
   async #write(at: number): Promise<void> {
-    for (let step = 0; this.#goesOn; step += 1) {
+    for (let step = 0; this.#isRunning; step += 1) {
       await this.#count(`${this.#node}-${at}-${step}`);
       this.#steps[at] = step + 1;
     }
@@ -51,9 +51,11 @@ export class Counting {
       const urls = this.#urls();
       const url = `${urls[tries % urls.length]}/nodes/${this.#node}/increment`;
       const headers = { "idempotency-key": key };
-      const answer = await ask(url, "POST", { property: "n", by: 1 }, headers).catch(() => null);
-      if (answer?.status === 200) return;
-      if (answer?.status === 400) throw new Error(answer.text);
+      const response = await httpRequest(url, "POST", { property: "n", by: 1 }, headers).catch(
+        () => null,
+      );
+      if (response?.status === 200) return;
+      if (response?.status === 400) throw new Error(response.text);
       await sleep(PAUSE_MS);
     }
   }

@@ -114,9 +114,9 @@ export class EtcdProcess {
           timeoutMs: 1_000,
           responseBytesMax: 100_000,
         };
-        const answer = await this.#http.send(request).catch(() => undefined);
+        const response = await this.#http.send(request).catch(() => undefined);
         // Status 400 means that etcd is up and requires authentication.
-        if (answer?.status === 200 || answer?.status === 400) return true;
+        if (response?.status === 200 || response?.status === 400) return true;
       }
       return false;
     });

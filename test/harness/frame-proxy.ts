@@ -17,7 +17,7 @@ export const FAULTS = [
 export type Fault = (typeof FAULTS)[number];
 
 const DELAY_MS_MAX = 10;
-const REMEMBERED_FRAMES_MAX = 32;
+const RECENT_FRAMES_MAX = 32;
 const TRICKLED_BYTES_MAX = 2_000;
 
 /** The probability of each fault, per 1,000 frames. */
@@ -39,7 +39,7 @@ export class FrameProxy {
   frames = 0;
   readonly random: SeededRandom;
   /** Recent frames of all connections, by direction, for the `replay` fault. */
-  readonly remembered: readonly [Buffer[], Buffer[]] = [[], []];
+  readonly recentFrames: readonly [Buffer[], Buffer[]] = [[], []];
   readonly #server: Server;
   readonly #sockets = new Set<Socket>();
   #targetPort: number;
@@ -73,10 +73,10 @@ export class FrameProxy {
         other.destroy();
       });
     }
-    const there = new Pipe(this, 0, far, near);
-    const back = new Pipe(this, 1, near, far);
-    near.on("data", (bytes) => there.push(bytes));
-    far.on("data", (bytes) => back.push(bytes));
+    const outbound = new Pipe(this, 0, far, near);
+    const inbound = new Pipe(this, 1, near, far);
+    near.on("data", (bytes) => outbound.push(bytes));
+    far.on("data", (bytes) => inbound.push(bytes));
   }
 
   /** Resets every open connection. New connections are still accepted. */
@@ -118,13 +118,13 @@ class Pipe {
   }
 
   #onFrame(frame: Buffer): void {
-    const { remembered, random } = this.#proxy;
+    const { recentFrames: remembered, random } = this.#proxy;
     this.#proxy.frames += 1;
     this.#seen += 1;
     const fault = this.#seen > this.#proxy.graceFrames ? this.#chooseFault() : undefined;
     const old = remembered[this.#direction];
     old.push(frame);
-    if (old.length > REMEMBERED_FRAMES_MAX) old.shift();
+    if (old.length > RECENT_FRAMES_MAX) old.shift();
     if (fault === "replay") this.#send(old[random.below(old.length)] as Buffer);
     if (fault === "reflect") this.#source.write(frame);
     if (fault === "cut") this.#cut(frame);

@@ -3,7 +3,7 @@ import { statfsSync, symlinkSync } from "node:fs";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
-import { ask } from "./ask.js";
+import { httpRequest } from "./ask.js";
 import { type Nornicd, startNornicd } from "./nornicd.js";
 import { verifyDigest } from "./pair-writers.js";
 import { until } from "./until.js";
@@ -16,7 +16,7 @@ const WRITERS = 4;
 const REFUSALS = 8;
 
 /** Writers that fill the disk and keep writing until the server exits. */
-class Filling {
+class DiskFiller {
   readonly acknowledged: string[] = [];
   refused = 0;
   readonly #reasons = new Set<string>();
@@ -31,12 +31,14 @@ class Filling {
       for (;;) {
         const id = `${prefix}-${next++}`;
         const body = { properties: { text: TEXT } };
-        const answer = await ask(`${url}/nodes/${id}`, "PUT", body).catch(() => undefined);
-        if (answer === undefined || answer.body?.code === "SHUTTING_DOWN") return;
-        if (answer.status === 201) this.acknowledged.push(id);
+        const response = await httpRequest(`${url}/nodes/${id}`, "PUT", body).catch(
+          () => undefined,
+        );
+        if (response === undefined || response.body?.code === "SHUTTING_DOWN") return;
+        if (response.status === 201) this.acknowledged.push(id);
         else {
           this.refused += 1;
-          this.#reasons.add(`${answer.status} ${answer.body?.detail}`);
+          this.#reasons.add(`${response.status} ${response.body?.detail}`);
           await sleep(20);
         }
       }
@@ -71,27 +73,27 @@ export async function fullDiskLoop(options: {
       const check = (what: string, holds: boolean) =>
         holds || wrong.push(`round ${round}: ${what}`);
       server = await startNornicd({ dataDir });
-      const filling = new Filling();
-      const running = filling.run(server.url, `r${round}`);
-      await until("the disk is full", async () => filling.refused >= REFUSALS);
+      const filler = new DiskFiller();
+      const running = filler.run(server.url, `r${round}`);
+      await until("the disk is full", async () => filler.refused >= REFUSALS);
       const signal = round % 2 === 0 ? "SIGKILL" : "SIGTERM";
       const { code } = await server.kill(signal);
       check(`the server exited with ${code}`, signal === "SIGKILL" || code === 0);
       await running;
-      for (const reason of filling.reasons) reasons.add(reason);
-      acknowledged += filling.acknowledged.length;
+      for (const reason of filler.reasons) reasons.add(reason);
+      acknowledged += filler.acknowledged.length;
 
       server = await startNornicd({ dataDir });
       const { url } = server;
-      for (const id of filling.acknowledged) {
-        check(`${id} is lost`, (await ask(`${url}/nodes/${id}`)).status === 200);
+      for (const id of filler.acknowledged) {
+        check(`${id} is lost`, (await httpRequest(`${url}/nodes/${id}`)).status === 200);
       }
-      for (const id of filling.acknowledged) {
-        const { status, text } = await ask(`${url}/nodes/${id}`, "DELETE");
+      for (const id of filler.acknowledged) {
+        const { status, text } = await httpRequest(`${url}/nodes/${id}`, "DELETE");
         check(`deleting ${id}: ${status} ${text}`, status === 200);
       }
       const body = { properties: { text: TEXT } };
-      const write = async () => (await ask(`${url}/nodes/after`, "PUT", body)).status < 300;
+      const write = async () => (await httpRequest(`${url}/nodes/after`, "PUT", body)).status < 300;
       await until("a write succeeds after the deletes", write);
       await verifyDigest(url);
       check("the second shutdown was not clean", (await server.kill("SIGTERM")).code === 0);
@@ -137,10 +139,10 @@ export async function longestPause(
   const writing = (async () => {
     while (!over) {
       const url = urls[next++ % urls.length];
-      const answer = await ask(`${url}/nodes/w${next}?timeout=1s`, "PUT", {}).catch(
+      const response = await httpRequest(`${url}/nodes/w${next}?timeout=1s`, "PUT", {}).catch(
         () => undefined,
       );
-      if (answer !== undefined && answer.status < 300) {
+      if (response !== undefined && response.status < 300) {
         longest = Math.max(longest, performance.now() - last);
         last = performance.now();
       }

@@ -3,7 +3,7 @@ import {
   LocalCluster,
   loopbackAddresses,
 } from "../../cmd/testing/launcher/index.js";
-import { ask } from "./ask.js";
+import { httpRequest } from "./ask.js";
 import { NORNICD, type Nornicd } from "./nornicd.js";
 import { until } from "./until.js";
 
@@ -59,7 +59,7 @@ export class HaPair extends LocalCluster {
   }
 
   async health(id: string): Promise<Health> {
-    return (await ask(`${this.node(id).url}/health`)).body.replication;
+    return (await httpRequest(`${this.node(id).url}/health`)).body.replication;
   }
 
   /** Waits until the standby is in sync and has no lag. */
@@ -75,11 +75,11 @@ export class HaPair extends LocalCluster {
   }
 
   write(id: string, node: string) {
-    return ask(`${this.node(id).url}/nodes/${node}`, "PUT", { labels: ["X"] });
+    return httpRequest(`${this.node(id).url}/nodes/${node}`, "PUT", { labels: ["X"] });
   }
 
   async has(id: string, node: string, consistency = "ONE"): Promise<boolean> {
     const url = `${this.node(id).url}/nodes/${node}?consistency=${consistency}`;
-    return (await ask(url)).status === 200;
+    return (await httpRequest(url)).status === 200;
   }
 }

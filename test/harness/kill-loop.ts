@@ -7,7 +7,7 @@ export interface KillLoopReport {
   readonly acknowledged: number;
   readonly unknown: number;
   /** Writes without a response that turned out to be fully applied. */
-  readonly unknownWhole: number;
+  readonly unknownApplied: number;
   readonly lost: readonly number[];
   readonly half: number;
 }
@@ -54,5 +54,12 @@ export async function killLoop(options: {
   await server.kill("SIGTERM");
   lost.push(...final.missing);
   half += final.half;
-  return { kills: options.kills, acknowledged: all.length, unknown, unknownWhole, lost, half };
+  return {
+    kills: options.kills,
+    acknowledged: all.length,
+    unknown,
+    unknownApplied: unknownWhole,
+    lost,
+    half,
+  };
 }

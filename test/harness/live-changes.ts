@@ -4,8 +4,8 @@ import path from "node:path";
 import { Agent, request } from "undici";
 import { expect } from "vitest";
 import { freePorts } from "../../cmd/testing/launcher/free-ports.js";
-import { ask } from "./ask.js";
-import { type Authority, certify, makeAuthority } from "./certificates.js";
+import { httpRequest } from "./ask.js";
+import { type Authority, issueCertificate, makeAuthority } from "./certificates.js";
 import { runNode } from "./ended.js";
 import { HaPair } from "./ha-pair.js";
 import { Machines } from "./machines.js";
@@ -13,20 +13,20 @@ import type { CodeBlock } from "./markdown.js";
 import { NORNICCTL, type Nornicd, startNornicd } from "./nornicd.js";
 import { RaftCluster } from "./raft-cluster.js";
 import { RegionsCluster } from "./regions-cluster.js";
-import { type Place, Runbook } from "./runbook.js";
+import { Runbook, type Shell } from "./runbook.js";
 import { until } from "./until.js";
 import { Writer } from "./writer.js";
 
 const PAGE = "docs/operations/security.md";
 /** Its commands that pause and resume failover also run under load. */
 const STANDBY_PAGE = "docs/operations/standby.md";
-const NOBODY: Authority = { cert: "", key: "" };
+const NO_AUTHORITY: Authority = { cert: "", key: "" };
 const OLD_SECRET = "the secret of last year";
 
 type Environment = Readonly<Record<string, string>>;
 
 /** A running deployment in one replication mode. */
-interface Fleet {
+interface Deployment {
   start(id: string): Promise<Nornicd>;
   /** Waits until the deployment accepts writes and can fail over. */
   ready(): Promise<unknown>;
@@ -35,22 +35,22 @@ interface Fleet {
   close(): Promise<unknown>;
 }
 
-export interface Kind {
+export interface DeploymentKind {
   readonly name: string;
   readonly ids: readonly string[];
   /** The nodes that clients write to, by replication group. */
   readonly clients: readonly (readonly string[])[];
   /** Matches the runbook commands that do not apply to this deployment. */
-  readonly without: RegExp;
-  make(folder: string, settings: (id: string) => Environment): Promise<Fleet>;
+  readonly inapplicable: RegExp;
+  make(folder: string, settings: (id: string) => Environment): Promise<Deployment>;
 }
 
 /** A standalone node has no peers, so only its client-facing certificate is rotated. */
-const ALONE: Kind = {
+const STANDALONE: DeploymentKind = {
   name: "a standalone node",
   ids: ["n1"],
   clients: [["n1"]],
-  without: /secret|ca\.pem|journalctl|failover/,
+  inapplicable: /secret|ca\.pem|journalctl|failover/,
   make: async (folder, more) => {
     const dataDir = path.join(folder, "store");
     let node: Nornicd | undefined;
@@ -82,12 +82,12 @@ const DEFAULT_REGIONS = {
   NORNICDB_CLUSTER_CROSS_REGION_BATCH_TIMEOUT: "100ms",
 };
 
-function pairOf(witness: boolean): Kind {
+function pairOf(witness: boolean): DeploymentKind {
   return {
     name: witness ? "a pair with a witness" : "a pair without an arbiter",
     ids: witness ? ["w", "a", "b"] : ["a", "b"],
     clients: [["a", "b"]],
-    without: /^$/,
+    inapplicable: /^$/,
     make: async (folder, more) => {
       const environment = DEFAULT_PAIR;
       const pair = await HaPair.make(folder, { named: true, witness, environment, more });
@@ -100,7 +100,7 @@ function pairOf(witness: boolean): Kind {
         start: (id) => (boot[id] as () => Promise<Nornicd>)(),
         ready: () =>
           until("b can be promoted", async () => {
-            return (await ask(`${pair.node("b").url}/sync`)).status === 200;
+            return (await httpRequest(`${pair.node("b").url}/sync`)).status === 200;
           }),
         failOver: async (token) => {
           await pair.kill("a");
@@ -117,16 +117,16 @@ function pairOf(witness: boolean): Kind {
   };
 }
 
-const FOUNDERS = ["n1", "n2", "n3"];
-const CLUSTER: Kind = {
+const VOTERS = ["n1", "n2", "n3"];
+const CLUSTER: DeploymentKind = {
   name: "a cluster of three",
-  ids: FOUNDERS,
-  clients: [FOUNDERS],
-  without: /failover/,
+  ids: VOTERS,
+  clients: [VOTERS],
+  inapplicable: /failover/,
   make: async (folder, more) => {
-    const cluster = await RaftCluster.make(folder, FOUNDERS);
+    const cluster = await RaftCluster.make(folder, VOTERS);
     return {
-      start: (id) => cluster.start(id, FOUNDERS, more(id)),
+      start: (id) => cluster.start(id, VOTERS, more(id)),
       ready: () => cluster.leader(),
       failOver: async () => cluster.kill(await cluster.leader(), "SIGKILL"),
       close: () => cluster.close(),
@@ -135,11 +135,11 @@ const CLUSTER: Kind = {
 };
 
 const EUROPE = ["eu1", "eu2", "eu3"];
-const REGIONS: Kind = {
+const REGIONS: DeploymentKind = {
   name: "two regions",
   ids: [...EUROPE, "us1"],
   clients: [EUROPE, ["us1"]],
-  without: /failover/,
+  inapplicable: /failover/,
   make: async (folder, more) => {
     // With `semi_sync` every write depends on the cross-region connection.
     const environment = { ...DEFAULT_REGIONS, NORNICDB_CLUSTER_CROSS_REGION_MODE: "semi_sync" };
@@ -153,42 +153,42 @@ const REGIONS: Kind = {
   },
 };
 
-export const KINDS = [ALONE, CLUSTER, pairOf(true), pairOf(false), REGIONS];
+export const KINDS = [STANDALONE, CLUSTER, pairOf(true), pairOf(false), REGIONS];
 
 /** TLS settings of a standalone node. */
-const FOR_CLIENTS =
+const CLIENT_TLS =
   "tls: {enabled: true, cert_file: /etc/nornic/node.pem, key_file: /etc/nornic/node.key}";
 
 /** Runs the runbook's rotation of secrets, certificates and tokens while clients write. */
 export class LiveChanges {
   readonly steps: readonly (readonly [number, CodeBlock])[];
   writers: readonly Writer[] = [];
-  readonly #kind: Kind;
+  readonly #kind: DeploymentKind;
   readonly #folder = mkdtempSync(path.join(tmpdir(), "live-changes-"));
   readonly #page: Runbook;
   readonly #standbyPage: Runbook;
   #machines: Machines | undefined;
-  #fleet: Fleet | undefined;
-  #first: Authority = NOBODY;
-  #authority: Authority = NOBODY;
+  #deployment: Deployment | undefined;
+  #first: Authority = NO_AUTHORITY;
+  #authority: Authority = NO_AUTHORITY;
   /** How many times alice's token has been rotated. */
-  #tokens = 0;
+  #tokenRotations = 0;
   #connections = new Agent();
 
-  constructor(kind: Kind) {
+  constructor(kind: DeploymentKind) {
     this.#kind = kind;
     this.#page = new Runbook(PAGE, {
       cwd: this.#folder,
-      looksMax: 100,
-      places: (step) => this.#places(step),
+      attemptsMax: 100,
+      shells: (step) => this.#shells(step),
     });
     this.#standbyPage = new Runbook(STANDBY_PAGE, {
       cwd: this.#folder,
-      places: (step) => this.#places(step),
+      shells: (step) => this.#shells(step),
     });
     const pausing = this.#standbyPage.steps(({ text }) => /failover (pause|resume)/.test(text));
     this.steps = [...this.#page.steps(), ...pausing].filter(
-      ([, { text }]) => !kind.without.test(text),
+      ([, { text }]) => !kind.inapplicable.test(text),
     );
   }
 
@@ -204,17 +204,17 @@ export class LiveChanges {
     return `token-${which}-of-alice`;
   }
 
-  #places(step: CodeBlock): readonly Place[] {
+  #shells(step: CodeBlock): readonly Shell[] {
     const { url } = this.#running.node(this.#kind.clients[0]?.[0] as string);
     const tokens = [
-      ["first-token-of-alice", this.#token(this.#tokens)],
-      ["second-token-of-alice", this.#token(this.#tokens + 1)],
+      ["first-token-of-alice", this.#token(this.#tokenRotations)],
+      ["second-token-of-alice", this.#token(this.#tokenRotations + 1)],
     ] as const;
-    return this.#running.places(step).map(({ environment, swaps = [] }) => ({
+    return this.#running.shells(step).map(({ environment, substitutions: swaps = [] }) => ({
       environment: {
         ...environment,
         A: url,
-        NORNICDB_TOKEN: this.#token(this.#tokens),
+        NORNICDB_TOKEN: this.#token(this.#tokenRotations),
       },
       swaps: [...swaps, ...tokens],
     }));
@@ -223,26 +223,26 @@ export class LiveChanges {
   /** @param writers - the number of clients per replication group */
   async open(writers: number): Promise<void> {
     const { ids, clients, make } = this.#kind;
-    const start = (id: string) => (this.#fleet as Fleet).start(id);
+    const start = (id: string) => (this.#deployment as Deployment).start(id);
     this.#machines = await Machines.open(this.#folder, ids, start);
     this.#first = await makeAuthority("first");
     this.#authority = this.#first;
     await this.#issue(this.#first, "");
     for (const id of ids) this.#configure(id);
     const ports = await freePorts(ids.length);
-    this.#fleet = await make(this.#folder, (id) => ({
+    this.#deployment = await make(this.#folder, (id) => ({
       NORNICDB_CONFIG: this.#file(id, "nornicd.yaml"),
       // A fixed port lets clients find a node after its restart.
       NORNICDB_HTTP_ADDR: `127.0.0.1:${ports[ids.indexOf(id)]}`,
     }));
     await Promise.all(ids.map((id) => this.#running.start(id)));
-    await this.#fleet.ready();
+    await this.#deployment.ready();
     this.#connections = new Agent({ connect: { ca: this.#first.cert } });
     this.writers = clients.flatMap((group) => {
       const urls = group.map((id) => this.#running.node(id).url);
       return Array.from({ length: writers }, (_, at) => {
         const options = { name: `w${at}-`, connections: this.#connections };
-        return new Writer(urls, this.#token(this.#tokens), options);
+        return new Writer(urls, this.#token(this.#tokenRotations), options);
       });
     });
     await this.#written();
@@ -251,17 +251,20 @@ export class LiveChanges {
   #configure(id: string): void {
     const shown = this.#page.of("yaml").find(({ text }) => text.includes("cluster:")) as CodeBlock;
     const text =
-      this.#kind === ALONE ? shown.text.replace(/^cluster:[\s\S]*/m, FOR_CLIENTS) : shown.text;
+      this.#kind === STANDALONE ? shown.text.replace(/^cluster:[\s\S]*/m, CLIENT_TLS) : shown.text;
     const here = text.replaceAll("/etc/nornic", this.#running.settingsOf(id));
     writeFileSync(this.#file(id, "nornicd.yaml"), here);
     writeFileSync(this.#file(id, "secret"), OLD_SECRET);
-    writeFileSync(this.#file(id, "tokens"), `admin alice ${this.#token(this.#tokens)}\n`);
+    writeFileSync(this.#file(id, "tokens"), `admin alice ${this.#token(this.#tokenRotations)}\n`);
   }
 
   /** Writes a certificate from this CA to each machine, as `node.pem` or `node.pem.new`. */
   async #issue(by: Authority, more: "" | ".new"): Promise<void> {
     for (const id of this.#kind.ids) {
-      const issued = await certify(by, [id === "w" ? "witness" : id, `${id.slice(0, 2)}.${id}`]);
+      const issued = await issueCertificate(by, [
+        id === "w" ? "witness" : id,
+        `${id.slice(0, 2)}.${id}`,
+      ]);
       writeFileSync(this.#file(id, `node.pem${more}`), issued.certificate);
       writeFileSync(this.#file(id, `node.key${more}`), issued.key);
       writeFileSync(this.#file(id, `ca.pem${more}`), `${by.cert}\n`);
@@ -314,10 +317,10 @@ export class LiveChanges {
     [
       "echo 'admin alice",
       () => {
-        for (const writer of this.writers) writer.signIn(this.#token(this.#tokens + 1));
+        for (const writer of this.writers) writer.signIn(this.#token(this.#tokenRotations + 1));
       },
     ],
-    ["/ first-token-of-alice$/d", () => (this.#tokens += 1)],
+    ["/ first-token-of-alice$/d", () => (this.#tokenRotations += 1)],
   ];
 
   #renewal(): CodeBlock {
@@ -338,8 +341,8 @@ export class LiveChanges {
 
   /** Kills the leader and waits until every client has written again. */
   async failOver(): Promise<void> {
-    await this.#fleet?.ready();
-    await this.#fleet?.failOver(this.#token(this.#tokens));
+    await this.#deployment?.ready();
+    await this.#deployment?.failOver(this.#token(this.#tokenRotations));
     await this.#written();
   }
 
@@ -354,8 +357,8 @@ export class LiveChanges {
     });
     await body.dump();
     expect(statusCode).toBe(401);
-    if (this.#kind === ALONE) return;
-    const certificate = await certify(this.#first, [id, `${id.slice(0, 2)}.${id}`]);
+    if (this.#kind === STANDALONE) return;
+    const certificate = await issueCertificate(this.#first, [id, `${id.slice(0, 2)}.${id}`]);
     await this.#expectRefused(id, { secret: OLD_SECRET }, /the cluster secrets differ/);
     const old = { "node.pem": certificate.certificate, "node.key": certificate.key };
     await this.#expectRefused(id, old, /unable to verify the first certificate/);
@@ -363,19 +366,19 @@ export class LiveChanges {
 
   /** @param sign - the log message that proves the rejection; it must not have appeared before */
   async #expectRefused(id: string, old: Readonly<Record<string, string>>, sign: RegExp) {
-    const isSaid = () => this.#running.running().some((node) => sign.test(node.log()));
-    expect(isSaid()).toBe(false);
+    const isLogged = () => this.#running.running().some((node) => sign.test(node.log()));
+    expect(isLogged()).toBe(false);
     const now = Object.keys(old).map((name) => [name, readFileSync(this.#file(id, name))] as const);
     await this.#running.stop(id);
     for (const [name, content] of Object.entries(old)) writeFileSync(this.#file(id, name), content);
     await this.#running.start(id);
-    await until(`${id} is refused: ${sign}`, async () => isSaid());
+    await until(`${id} is refused: ${sign}`, async () => isLogged());
     for (const [name, content] of now) writeFileSync(this.#file(id, name), content);
     const node = this.#running.node(id);
     node.process.kill("SIGHUP");
     await until(
       `${id} is accepted again`,
-      async () => (await ask(`${node.url}/readyz`)).status === 200,
+      async () => (await httpRequest(`${node.url}/readyz`)).status === 200,
     );
   }
 
@@ -383,7 +386,7 @@ export class LiveChanges {
     await Promise.all(this.writers.map((writer) => writer.stop()));
     await this.#connections.close();
     await this.#machines?.close();
-    await this.#fleet?.close();
+    await this.#deployment?.close();
     rmSync(this.#folder, { recursive: true });
   }
 }

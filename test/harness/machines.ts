@@ -5,7 +5,7 @@ import path from "node:path";
 import { freePorts } from "../../cmd/testing/launcher/free-ports.js";
 import type { CodeBlock } from "./markdown.js";
 import { type Nornicd, startNornicd } from "./nornicd.js";
-import { installPrograms, type Place } from "./runbook.js";
+import { installPrograms, type Shell } from "./runbook.js";
 
 /** The comment that says on which machines a runbook step runs. `each node` means all of them. */
 const WHERE = /^# on (.+)$/m;
@@ -33,7 +33,7 @@ export class Machines {
     this.#ids = ids;
     this.#boot = boot ?? ((id) => this.#bootHere(id));
     this.#manager = createServer((request, response) => {
-      this.#order(request).then(
+      this.#handleSystemctl(request).then(
         (text) => response.end(text),
         (error: unknown) => response.writeHead(500).end(String(error)),
       );
@@ -77,7 +77,7 @@ export class Machines {
    * Writes the runbook's YAML, with local paths and addresses, and a cluster secret to the machine.
    */
   configure(id: string, yaml: string): void {
-    const here = this.#swapsOf(id).reduce(
+    const here = this.#substitutionsOf(id).reduce(
       (text, [shown, real]) => text.replaceAll(shown, real),
       yaml,
     );
@@ -95,7 +95,7 @@ export class Machines {
     });
   }
 
-  #swapsOf(id: string): (readonly [string, string])[] {
+  #substitutionsOf(id: string): (readonly [string, string])[] {
     return [
       ["/etc/nornic", this.settingsOf(id)],
       ["/var/lib/nornic", this.dataOf(id)],
@@ -128,12 +128,14 @@ export class Machines {
   }
 
   /** The machines on which a step runs. A step that names no machine runs once. */
-  places(step: CodeBlock): readonly Place[] {
+  shells(step: CodeBlock): readonly Shell[] {
     const where = WHERE.exec(step.text)?.[1];
     // Keeps commands such as `doctor` from using the default ports of the test host.
     const environment = { NORNICDB_HTTP_ADDR: "127.0.0.1:0", NORNICDB_BOLT_ENABLED: "false" };
     if (where === undefined) {
-      return [{ environment, swaps: [["/var/backups", this.#backups], ...this.#addresses] }];
+      return [
+        { environment, substitutions: [["/var/backups", this.#backups], ...this.#addresses] },
+      ];
     }
     const named = where.includes("each node") ? this.#ids : where.match(/\w+/g);
     const { port } = this.#manager.address() as AddressInfo;
@@ -141,7 +143,7 @@ export class Machines {
       .filter((id) => named?.includes(id))
       .map((id) => ({
         environment: { ...environment, MACHINE: `http://127.0.0.1:${port}/${id}` },
-        swaps: this.#swapsOf(id),
+        swaps: this.#substitutionsOf(id),
       }));
   }
 
@@ -150,14 +152,14 @@ export class Machines {
     await Promise.all(this.#ids.map((id) => this.stop(id, "SIGKILL")));
   }
 
-  async #order({ url = "" }: IncomingMessage): Promise<string> {
-    const [, id = "", verb] = url.split("/");
-    if (verb === "log") return this.node(id).log();
-    if (verb === "reload") this.node(id).process.kill("SIGHUP");
-    else if (verb === "stop") await this.stop(id);
-    else if (verb === "start") await this.start(id);
-    else if (verb === "restart") await this.stop(id).then(() => this.start(id));
-    else throw new Error(`the systemctl stand-in does not support ${verb}`);
+  async #handleSystemctl({ url = "" }: IncomingMessage): Promise<string> {
+    const [, id = "", subcommand] = url.split("/");
+    if (subcommand === "log") return this.node(id).log();
+    if (subcommand === "reload") this.node(id).process.kill("SIGHUP");
+    else if (subcommand === "stop") await this.stop(id);
+    else if (subcommand === "start") await this.start(id);
+    else if (subcommand === "restart") await this.stop(id).then(() => this.start(id));
+    else throw new Error(`the systemctl stand-in does not support ${subcommand}`);
     return "";
   }
 }

@@ -12,6 +12,6 @@ export function documentedMetrics(section: string): readonly string[] {
 }
 
 /** The metric names in a `/metrics` response. */
-export function shownMetrics(text: string): readonly string[] {
+export function exposedMetrics(text: string): readonly string[] {
   return [...text.matchAll(/^# TYPE (nornicdb_\w+) /gm)].map(([, name]) => name as string);
 }

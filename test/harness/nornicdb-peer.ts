@@ -1,14 +1,14 @@
 import { connect, createServer, type Server, type Socket } from "node:net";
 
 /** A WAL entry as the peer received it. */
-export interface TakenEntry {
+export interface ReceivedEntry {
   readonly position: number;
   readonly requestId: string | null;
 }
 
 const HEADER_BYTES = 4;
 const FRAME_BYTES_MAX = 64 * 1024 * 1024;
-const ANSWERS: Readonly<Record<number, number>> = { 5: 6, 7: 8, 9: 10, 11: 12 };
+const RESPONSE_TYPES: Readonly<Record<number, number>> = { 5: 6, 7: 8, 9: 10, 11: 12 };
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -18,16 +18,16 @@ type Fields = Readonly<Record<string, unknown>>;
  * received frames are recorded as protocol violations.
  */
 export class NornicdbPeer {
-  readonly complaints: string[] = [];
-  readonly entries: TakenEntry[] = [];
+  readonly violations: string[] = [];
+  readonly entries: ReceivedEntry[] = [];
   readonly seen: number[] = [];
   fenced = false;
   readonly #id: string;
   readonly #sockets = new Set<Socket>();
   #server: Server | undefined;
-  #asked: Promise<unknown> = Promise.resolve();
+  #pending: Promise<unknown> = Promise.resolve();
   #socket: Socket | undefined;
-  #onAnswer: ((body: string) => void) | undefined;
+  #onResponse: ((body: string) => void) | undefined;
 
   constructor(id: string) {
     this.#id = id;
@@ -43,8 +43,8 @@ export class NornicdbPeer {
       this.#sockets.add(socket);
       socket.on("error", () => {});
       onFrames(socket, (body) => {
-        const answer = this.#answer(body);
-        if (answer !== undefined) socket.write(frame(answer));
+        const response = this.#respond(body);
+        if (response !== undefined) socket.write(frame(response));
       });
     });
     this.#server = server;
@@ -56,7 +56,7 @@ export class NornicdbPeer {
     const socket = connect(port, "127.0.0.1");
     this.#sockets.add(socket);
     this.#socket = socket;
-    onFrames(socket, (body) => this.#onAnswer?.(body));
+    onFrames(socket, (body) => this.#onResponse?.(body));
     return new Promise((resolve, reject) => {
       socket.once("connect", resolve);
       socket.on("error", reject);
@@ -67,34 +67,34 @@ export class NornicdbPeer {
    * Sends a request and returns the payload of its response. Only one request is in flight at a
    * time.
    */
-  ask(type: number, payload: unknown, text = JSON.stringify(payload)): Promise<Fields> {
-    const asked = this.#asked.then(
+  request(type: number, payload: unknown, text = JSON.stringify(payload)): Promise<Fields> {
+    const pending = this.#pending.then(
       () =>
         new Promise<Fields>((resolve, reject) => {
           const cancel = setTimeout(
             () => reject(new Error(`no response to message type ${type}`)),
             10_000,
           );
-          this.#onAnswer = (body) => {
+          this.#onResponse = (body) => {
             clearTimeout(cancel);
-            const answer = JSON.parse(body) as { t: number; p: Fields };
-            if (answer.t !== ANSWERS[type]) {
+            const response = JSON.parse(body) as { t: number; p: Fields };
+            if (response.t !== RESPONSE_TYPES[type]) {
               reject(
                 new Error(`unexpected response to message type ${type}: ${body.slice(0, 200)}`),
               );
-            } else resolve(answer.p);
+            } else resolve(response.p);
           };
           this.#socket?.write(frame(`{"t":${type},"p":${text}}`));
         }),
     );
-    this.#asked = asked.catch(() => {});
-    return asked;
+    this.#pending = pending.catch(() => {});
+    return pending;
   }
 
   heartbeat(position: number): Promise<Fields> {
     const now = `${Date.now()}000000`;
     const text = `{"NodeID":"${this.#id}","Role":"primary","WALPosition":${position},"Timestamp":${now}}`;
-    return this.ask(7, undefined, text);
+    return this.request(7, undefined, text);
   }
 
   async close(): Promise<void> {
@@ -105,15 +105,15 @@ export class NornicdbPeer {
     });
   }
 
-  #answer(body: string): string | undefined {
+  #respond(body: string): string | undefined {
     const { t, p } = JSON.parse(body) as { readonly t: number; readonly p: unknown };
-    if (ANSWERS[t] === undefined) return undefined;
+    if (RESPONSE_TYPES[t] === undefined) return undefined;
     this.seen.push(t);
-    if (t === 5) return this.#takeBatch(p, body);
+    if (t === 5) return this.#acceptBatch(p, body);
     const fields = (p ?? {}) as Fields;
     if (t === 7) {
       this.#expect(t, fields, { NodeID: "string", Role: "string", WALPosition: "number" });
-      if (!/"Timestamp":-?[0-9]+[,}]/.test(body)) this.complaints.push(`7.Timestamp: ${body}`);
+      if (!/"Timestamp":-?[0-9]+[,}]/.test(body)) this.violations.push(`7.Timestamp: ${body}`);
       const lag = Math.max(0, Number(fields.WALPosition) - this.position);
       return `{"t":8,"p":{"NodeID":"${this.#id}","Role":"${this.fenced ? "fenced" : "standby"}","WALPosition":${this.position},"Lag":${lag}}}`;
     }
@@ -130,14 +130,14 @@ export class NornicdbPeer {
    * Accepts every entry after the current position, even across gaps. Acknowledges the last
    * accepted position, or 0.
    */
-  #takeBatch(payload: unknown, body: string): string {
+  #acceptBatch(payload: unknown, body: string): string {
     const batch = payload === null ? [] : payload;
-    if (!Array.isArray(batch)) this.complaints.push(`5: ${body.slice(0, 200)}`);
+    if (!Array.isArray(batch)) this.violations.push(`5: ${body.slice(0, 200)}`);
     let acked = 0;
     for (const entry of batch as readonly Fields[]) {
       this.#expect(5, entry, { Position: "number", Timestamp: "number" });
       const command = entry.Command as Fields | null;
-      if (command === undefined) this.complaints.push("5.Command is missing");
+      if (command === undefined) this.violations.push("5.Command is missing");
       if (command !== null && command !== undefined) {
         this.#expect(5, command, { Type: "number", Timestamp: "string", RequestID: "string" });
       }
@@ -153,9 +153,9 @@ export class NornicdbPeer {
   #expect(type: number, fields: Fields, shape: Readonly<Record<string, string>>): void {
     for (const [name, kind] of Object.entries(shape)) {
       const value = fields[name];
-      const whole = typeof value !== "number" || Number.isInteger(value);
-      const isRight = typeof value === kind && whole;
-      if (!isRight) this.complaints.push(`${type}.${name} is ${JSON.stringify(value)}`);
+      const isInteger = typeof value !== "number" || Number.isInteger(value);
+      const isRight = typeof value === kind && isInteger;
+      if (!isRight) this.violations.push(`${type}.${name} is ${JSON.stringify(value)}`);
     }
   }
 }

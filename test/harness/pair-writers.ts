@@ -37,14 +37,14 @@ export class PairWriters {
     while (!this.#stopping) {
       const number = this.#next++;
       try {
-        const answer = await pool.request({
+        const response = await pool.request({
           method: "POST",
           path: "/commands",
           headers: { "content-type": "application/json", "idempotency-key": `pair-${number}` },
           body: JSON.stringify({ commands: pairCommands(number) }),
         });
-        const body = await answer.body.text();
-        if (answer.statusCode < 300) this.acknowledged.push(number);
+        const body = await response.body.text();
+        if (response.statusCode < 300) this.acknowledged.push(number);
         else if (/"outcome":"not_applied"/.test(body)) {
           this.refused += 1;
           await sleep(20);
@@ -78,10 +78,10 @@ export async function readPair(pool: Pool, number: number): Promise<"whole" | "a
   const paths = [`/nodes/${number}%2Fa`, `/nodes/${number}%2Fb`, `/edges/${number}%2Fe`];
   const found = await Promise.all(
     paths.map(async (path) => {
-      const answer = await pool.request({ method: "GET", path });
-      const body = await answer.body.text();
-      if (answer.statusCode === 404) return false;
-      if (answer.statusCode !== 200) throw new Error(`${path}: ${answer.statusCode} ${body}`);
+      const response = await pool.request({ method: "GET", path });
+      const body = await response.body.text();
+      if (response.statusCode === 404) return false;
+      if (response.statusCode !== 200) throw new Error(`${path}: ${response.statusCode} ${body}`);
       return (
         (JSON.parse(body) as { properties: { value: string } }).properties.value === `v${number}`
       );
@@ -111,9 +111,9 @@ export async function checkPairs(url: string, numbers: readonly number[]) {
 
 /** Makes the server recompute its digest from the rows. @throws Error on a mismatch */
 export async function verifyDigest(url: string): Promise<void> {
-  const answer = await fetch(`${url}/admin/verify`, { method: "POST" });
-  const body = (await answer.json()) as { equal?: boolean };
-  if (answer.status !== 200 || body.equal !== true) {
-    throw new Error(`verification failed: ${answer.status} ${JSON.stringify(body)}`);
+  const response = await fetch(`${url}/admin/verify`, { method: "POST" });
+  const body = (await response.json()) as { equal?: boolean };
+  if (response.status !== 200 || body.equal !== true) {
+    throw new Error(`verification failed: ${response.status} ${JSON.stringify(body)}`);
   }
 }

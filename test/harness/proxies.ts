@@ -39,16 +39,16 @@ export async function startProxy(
   const config = path.join(own, file);
   writeFileSync(config, text);
   const child: ChildProcess = spawn(name, args(config), { stdio: ["ignore", "ignore", "pipe"] });
-  let said = "";
+  let stderr = "";
   child.stderr?.setEncoding("utf8").on("data", (text: string) => {
-    said += text;
+    stderr += text;
   });
   const ended = once(child, "close");
   const url = `http://127.0.0.1:${port}`;
   await Promise.race([
     until(`${name} answers`, async () => (await fetch(`${url}/readyz`)).ok),
     ended.then(() => {
-      throw new Error(`${name} exited before it was listening:\n${said}`);
+      throw new Error(`${name} exited before it was listening:\n${stderr}`);
     }),
   ]);
   return {

@@ -6,11 +6,11 @@ const HOST = "127.0.0.1";
  * A TCP proxy through which other regions reach a node. It delays traffic in both directions.
  * During a partition it buffers the bytes, as TCP retransmission would.
  */
-export class RegionDoor {
+export class RegionProxy {
   delayMs = 0;
   /** Total bytes forwarded, in both directions. */
   bytes = 0;
-  #isShut = false;
+  #isPartitioned = false;
   readonly #server: Server;
   readonly #targetPort: number;
   readonly #sockets = new Set<Socket>();
@@ -21,26 +21,26 @@ export class RegionDoor {
     this.#server = createServer({ noDelay: true }, (near) => this.#join(near));
   }
 
-  static async start(targetPort: number): Promise<RegionDoor> {
-    const door = new RegionDoor(targetPort);
-    await new Promise<void>((resolve) => door.#server.listen(0, HOST, resolve));
-    return door;
+  static async start(targetPort: number): Promise<RegionProxy> {
+    const proxy = new RegionProxy(targetPort);
+    await new Promise<void>((resolve) => proxy.#server.listen(0, HOST, resolve));
+    return proxy;
   }
 
   get address(): string {
     return `${HOST}:${(this.#server.address() as { readonly port: number }).port}`;
   }
 
-  get isShut(): boolean {
-    return this.#isShut;
+  get isPartitioned(): boolean {
+    return this.#isPartitioned;
   }
 
-  shut(): void {
-    this.#isShut = true;
+  partition(): void {
+    this.#isPartitioned = true;
   }
 
-  open(): void {
-    this.#isShut = false;
+  heal(): void {
+    this.#isPartitioned = false;
     for (const pipe of this.#pipes) pipe.flush();
   }
 
@@ -51,8 +51,8 @@ export class RegionDoor {
 
   #join(near: Socket): void {
     const far = connect({ port: this.#targetPort, host: HOST, noDelay: true });
-    const there = new Pipe(this, near, far);
-    const back = new Pipe(this, far, near);
+    const outbound = new Pipe(this, near, far);
+    const inbound = new Pipe(this, far, near);
     for (const [socket, other] of [
       [near, far],
       [far, near],
@@ -65,41 +65,41 @@ export class RegionDoor {
       });
     }
     near.on("close", () => {
-      this.#pipes.delete(there);
-      this.#pipes.delete(back);
+      this.#pipes.delete(outbound);
+      this.#pipes.delete(inbound);
     });
-    this.#pipes.add(there);
-    this.#pipes.add(back);
+    this.#pipes.add(outbound);
+    this.#pipes.add(inbound);
   }
 }
 
 /** One direction of one connection. It preserves byte order. */
 class Pipe {
-  readonly #door: RegionDoor;
+  readonly #proxy: RegionProxy;
   readonly #target: Socket;
-  #held: Buffer[] = [];
+  #buffered: Buffer[] = [];
 
-  constructor(door: RegionDoor, source: Socket, target: Socket) {
-    this.#door = door;
+  constructor(proxy: RegionProxy, source: Socket, target: Socket) {
+    this.#proxy = proxy;
     this.#target = target;
     source.on("data", (bytes: Buffer) => this.#push(bytes));
   }
 
   #push(bytes: Buffer): void {
-    if (this.#door.delayMs === 0) this.#pass(bytes);
-    else setTimeout(() => this.#pass(bytes), this.#door.delayMs);
+    if (this.#proxy.delayMs === 0) this.#pass(bytes);
+    else setTimeout(() => this.#pass(bytes), this.#proxy.delayMs);
   }
 
   #pass(bytes: Buffer): void {
-    this.#held.push(bytes);
-    if (!this.#door.isShut) this.flush();
+    this.#buffered.push(bytes);
+    if (!this.#proxy.isPartitioned) this.flush();
   }
 
   flush(): void {
-    for (const bytes of this.#held) {
-      this.#door.bytes += bytes.length;
+    for (const bytes of this.#buffered) {
+      this.#proxy.bytes += bytes.length;
       if (!this.#target.destroyed) this.#target.write(bytes);
     }
-    this.#held = [];
+    this.#buffered = [];
   }
 }

@@ -8,10 +8,10 @@ import {
   numberedIds,
   type Topology,
 } from "../../cmd/testing/launcher/index.js";
-import { type Answer, ask } from "./ask.js";
-import { type Ended, runNode } from "./ended.js";
+import { type HttpResponse, httpRequest } from "./ask.js";
+import { type ProgramResult, runNode } from "./ended.js";
 import { NORNICCTL, NORNICD, type Nornicd } from "./nornicd.js";
-import { RegionDoor } from "./region-door.js";
+import { RegionProxy } from "./region-door.js";
 import { until } from "./until.js";
 
 const SKEWED_CLOCK = new URL("skewed-clock.mjs", import.meta.url);
@@ -45,7 +45,7 @@ const membersByRegion = ({ nodes }: RegionsOptions): Record<string, readonly str
 export class RegionsCluster extends LocalCluster {
   readonly #options: RegionsOptions;
   /** Traffic from other regions reaches each node through its own proxy. */
-  readonly #doors = new Map<string, RegionDoor>();
+  readonly #proxies = new Map<string, RegionProxy>();
 
   private constructor(directory: string, options: RegionsOptions, addresses: Map<string, string>) {
     super({
@@ -61,7 +61,7 @@ export class RegionsCluster extends LocalCluster {
   static async make(directory: string, options: RegionsOptions): Promise<RegionsCluster> {
     const ids = Object.values(membersByRegion(options)).flat();
     const cluster = new RegionsCluster(directory, options, await loopbackAddresses(ids));
-    for (const id of ids) cluster.#doors.set(id, await RegionDoor.start(cluster.port(id)));
+    for (const id of ids) cluster.#proxies.set(id, await RegionProxy.start(cluster.port(id)));
     for (const id of options.skewed ?? []) cluster.skew(id, 0);
     return cluster;
   }
@@ -97,34 +97,34 @@ export class RegionsCluster extends LocalCluster {
 
   /** Partitions the regions from each other, in both directions. */
   cut(): void {
-    for (const door of this.#doors.values()) door.shut();
+    for (const proxy of this.#proxies.values()) proxy.partition();
   }
 
   heal(): void {
-    for (const door of this.#doors.values()) door.open();
+    for (const proxy of this.#proxies.values()) proxy.heal();
   }
 
   /** Sets the one-way latency between regions. */
   delay(ms: number): void {
-    for (const door of this.#doors.values()) door.delayMs = ms;
+    for (const proxy of this.#proxies.values()) proxy.delayMs = ms;
   }
 
   /** Total cross-region traffic, in bytes. */
-  bytesBetween(): number {
-    return [...this.#doors.values()].reduce((sum, { bytes }) => sum + bytes, 0);
+  crossRegionBytes(): number {
+    return [...this.#proxies.values()].reduce((sum, { bytes }) => sum + bytes, 0);
   }
 
-  ask(
+  request(
     id: string,
     route: string,
     method = "GET",
     body?: unknown,
     headers: Readonly<Record<string, string>> = {},
-  ): Promise<Answer> {
-    return ask(`${this.node(id).url}${route}`, method, body, headers);
+  ): Promise<HttpResponse> {
+    return httpRequest(`${this.node(id).url}${route}`, method, body, headers);
   }
 
-  ctl(id: string, ...args: string[]): Promise<Ended> {
+  ctl(id: string, ...args: string[]): Promise<ProgramResult> {
     return runNode([NORNICCTL, "--endpoint", this.node(id).url, ...args]);
   }
 
@@ -132,24 +132,29 @@ export class RegionsCluster extends LocalCluster {
     return until(`${region} has a leader`, () => this.findLeader(this.members(region)));
   }
 
-  async put(id: string, thing: string, properties: Json = {}, query = ""): Promise<Answer> {
-    return this.ask(id, `/nodes/${thing}${query}`, "PUT", { labels: ["X"], properties });
+  async put(
+    id: string,
+    entityId: string,
+    properties: Json = {},
+    query = "",
+  ): Promise<HttpResponse> {
+    return this.request(id, `/nodes/${entityId}${query}`, "PUT", { labels: ["X"], properties });
   }
 
-  async properties(id: string, thing: string): Promise<Json> {
-    const { status, body } = await this.ask(id, `/nodes/${thing}?consistency=ONE`);
+  async properties(id: string, entityId: string): Promise<Json> {
+    const { status, body } = await this.request(id, `/nodes/${entityId}?consistency=ONE`);
     return status === 200 ? body.properties : undefined;
   }
 
-  sees(id: string, thing: string, properties: Json): Promise<boolean> {
-    const wanted = JSON.stringify(properties);
-    return until(`${id} shows ${thing} as ${wanted}`, async () => {
-      return JSON.stringify(await this.properties(id, thing)) === wanted;
+  waitForProperties(id: string, entityId: string, properties: Json): Promise<boolean> {
+    const expected = JSON.stringify(properties);
+    return until(`${id} shows ${entityId} as ${expected}`, async () => {
+      return JSON.stringify(await this.properties(id, entityId)) === expected;
     });
   }
 
   async health(id: string): Promise<Json> {
-    return (await this.ask(id, "/health")).body.replication;
+    return (await this.request(id, "/health")).body.replication;
   }
 
   /** The entry for a remote region in a node's health report. */
@@ -167,14 +172,14 @@ export class RegionsCluster extends LocalCluster {
   }
 
   async conflicts(id: string): Promise<readonly Json[]> {
-    const { status, text, body } = await this.ask(id, `/admin/conflicts?limit=${PAGE}`);
+    const { status, text, body } = await this.request(id, `/admin/conflicts?limit=${PAGE}`);
     if (status !== 200) throw new Error(`${id}: ${text}`);
     return body.conflicts;
   }
 
-  conflict(id: string, thing: string): Promise<Json> {
-    return until(`${id} lists a conflict on ${thing}`, async () =>
-      (await this.conflicts(id)).find(({ key }) => key === `n:${thing}`),
+  conflict(id: string, entityId: string): Promise<Json> {
+    return until(`${id} lists a conflict on ${entityId}`, async () =>
+      (await this.conflicts(id)).find(({ key }) => key === `n:${entityId}`),
     );
   }
 
@@ -186,11 +191,11 @@ export class RegionsCluster extends LocalCluster {
     let cursor: string | undefined;
     do {
       const after = cursor === undefined ? "" : `&cursor=${encodeURIComponent(cursor)}`;
-      const { body } = await this.ask(id, `/nodes?consistency=ONE&limit=${PAGE}${after}`);
+      const { body } = await this.request(id, `/nodes?consistency=ONE&limit=${PAGE}${after}`);
       for (const { version: _version, ...node } of body.items) nodes.push(node);
       cursor = body.cursor;
     } while (cursor !== undefined);
-    const { edges } = (await this.ask(id, "/counts?consistency=ONE")).body;
+    const { edges } = (await this.request(id, "/counts?consistency=ONE")).body;
     return JSON.stringify({ nodes, edges, conflicts: await this.conflicts(id) });
   }
 
@@ -203,7 +208,7 @@ export class RegionsCluster extends LocalCluster {
   }
 
   override async close(): Promise<void> {
-    for (const door of this.#doors.values()) door.close();
+    for (const proxy of this.#proxies.values()) proxy.close();
     await super.close();
   }
 
@@ -211,7 +216,7 @@ export class RegionsCluster extends LocalCluster {
     const regions = Object.entries(membersByRegion(this.#options)).filter(
       ([region, members]) => members.includes(id) || others.includes(region),
     );
-    const remoteAddress = (peer: string) => (this.#doors.get(peer) as RegionDoor).address;
+    const remoteAddress = (peer: string) => (this.#proxies.get(peer) as RegionProxy).address;
     return { mode: "multi_region", regions: Object.fromEntries(regions), remoteAddress };
   }
 

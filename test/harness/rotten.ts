@@ -4,15 +4,15 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { ROTS, type Rot, rot } from "../simulation/rot.js";
 import { seededRandom } from "../support/index.js";
-import { ask } from "./ask.js";
+import { httpRequest } from "./ask.js";
 import { NORNICCTL, type Nornicd, startNornicd } from "./nornicd.js";
 import type { RaftCluster } from "./raft-cluster.js";
 import { until } from "./until.js";
 
-export const THINGS = 150;
+export const NODE_COUNT = 150;
 const SCRUB = { NORNICDB_SCRUB_INTERVAL: "1s" };
 
-export const commands = Array.from({ length: THINGS }, (_, i) => ({
+export const commands = Array.from({ length: NODE_COUNT }, (_, i) => ({
   op: "put_node",
   id: `k${i}`,
   labels: [i % 2 === 0 ? "Even" : "Odd"],
@@ -20,10 +20,10 @@ export const commands = Array.from({ length: THINGS }, (_, i) => ({
 }));
 
 /** @returns the reads that returned wrong data; a 503 response is not counted as wrong */
-async function wrongAnswers(url: string): Promise<readonly string[]> {
+async function wrongReads(url: string): Promise<readonly string[]> {
   const wrong: string[] = [];
   for (const { id, properties } of commands) {
-    const { status, body } = await ask(`${url}/nodes/${id}`);
+    const { status, body } = await httpRequest(`${url}/nodes/${id}`);
     if (status === 503) continue;
     const isRight = JSON.stringify(body.properties) === JSON.stringify(properties);
     if (!isRight) wrong.push(`${id}: ${status} ${JSON.stringify(body).slice(0, 200)}`);
@@ -32,12 +32,12 @@ async function wrongAnswers(url: string): Promise<readonly string[]> {
 }
 
 async function checksOf(url: string): Promise<number> {
-  const { text } = await ask(`${url}/metrics`);
+  const { text } = await httpRequest(`${url}/metrics`);
   const lines = text.split("\n").filter((line) => line.startsWith("nornicdb_storage_checks_total"));
   return lines.reduce((sum, line) => sum + Number(line.split(" ").at(-1)), 0);
 }
 
-function damage(file: string, seed: number): string {
+function corrupt(file: string, seed: number): string {
   const random = seededRandom(seed);
   const kind: Rot = seed % 2 === 0 ? "bit" : random.pick(ROTS.filter((one) => one !== "old"));
   const bytes = readFileSync(file);
@@ -50,20 +50,20 @@ function damage(file: string, seed: number): string {
  * Creates the data directory of a cleanly stopped standalone node. With `isCut`, its WAL is
  * truncated and cannot rebuild the data.
  */
-export async function makeStore(folder: string, isCut: boolean): Promise<void> {
+export async function makeStore(folder: string, isWalTruncated: boolean): Promise<void> {
   const node = await startNornicd({ dataDir: folder });
   for (const command of commands) {
-    await ask(`${node.url}/commands`, "POST", { commands: [command] });
+    await httpRequest(`${node.url}/commands`, "POST", { commands: [command] });
   }
   await node.kill("SIGTERM");
-  if (!isCut) return;
+  if (!isWalTruncated) return;
   // After a restore, the WAL starts at the snapshot's position.
-  const copy = `${folder}.snapshot`;
+  const snapshot = `${folder}.snapshot`;
   const run = (...args: readonly string[]) =>
     execFileSync(process.execPath, [NORNICCTL, "snapshot", ...args, "--data-dir", folder]);
-  run("save", "--offline", copy);
-  run("restore", "--force", copy);
-  rmSync(copy);
+  run("save", "--offline", snapshot);
+  run("restore", "--force", snapshot);
+  rmSync(snapshot);
 }
 
 export type Outcome = "refused" | "healthy" | "known";
@@ -73,11 +73,11 @@ export type Outcome = "refused" | "healthy" | "known";
  * @throws Error if the node returns wrong data while reporting healthy after its first scrub, or
  * fails without a reason
  */
-export async function tryAlone(store: string, seed: number): Promise<Outcome> {
+export async function corruptStandalone(store: string, seed: number): Promise<Outcome> {
   const folder = mkdtempSync(path.join(tmpdir(), "rotten-"));
   try {
     cpSync(store, folder, { recursive: true });
-    const done = damage(path.join(folder, "graph.db"), seed);
+    const done = corrupt(path.join(folder, "graph.db"), seed);
     let node: Nornicd;
     try {
       node = await startNornicd({ dataDir: folder, environment: SCRUB });
@@ -87,8 +87,8 @@ export async function tryAlone(store: string, seed: number): Promise<Outcome> {
     }
     try {
       await until("a check", async () => (await checksOf(node.url)) > 0);
-      const wrong = await wrongAnswers(node.url);
-      const { replication: body } = (await ask(`${node.url}/health`)).body;
+      const wrong = await wrongReads(node.url);
+      const { replication: body } = (await httpRequest(`${node.url}/health`)).body;
       if (body.healthy === true && wrong.length > 0) {
         throw new Error(`seed ${seed}, ${done}: healthy, and ${wrong.join("; ")}`);
       }
@@ -107,26 +107,26 @@ export async function tryAlone(store: string, seed: number): Promise<Outcome> {
 }
 
 /** Corrupts the database of a stopped follower, and expects the cluster to repair it. */
-export async function tryFollower(
+export async function corruptFollower(
   cluster: RaftCluster,
   ids: readonly string[],
   seed: number,
 ): Promise<void> {
   const victim = await cluster.follower();
   await cluster.kill(victim, "SIGTERM");
-  const done = damage(path.join(cluster.folder(victim), "graph.db"), seed);
+  const done = corrupt(path.join(cluster.folder(victim), "graph.db"), seed);
   const { url } = await cluster.start(victim, ids);
   const leader = cluster.node(await cluster.leader()).url;
-  const patch = await ask(`${leader}/nodes/k${seed % THINGS}`, "PATCH", {
+  const patch = await httpRequest(`${leader}/nodes/k${seed % NODE_COUNT}`, "PATCH", {
     properties: { seed: null },
   });
   if (patch.status !== 200) throw new Error(`seed ${seed}: ${patch.status} ${patch.text}`);
-  const health = async () => (await ask(`${url}/health`)).body.replication;
+  const health = async () => (await httpRequest(`${url}/health`)).body.replication;
   const isHealthy = async () => (await checksOf(url)) > 0 && (await health()).healthy === true;
   await until(`${victim} is healthy after ${done}`, isHealthy).catch(async (cause) => {
     const log = cluster.node(victim).log().slice(-3_000);
     throw new Error(`seed ${seed}: ${JSON.stringify(await health())}\n${log}`, { cause });
   });
-  const wrong = await wrongAnswers(url);
+  const wrong = await wrongReads(url);
   if (wrong.length > 0) throw new Error(`seed ${seed}, ${done}: ${wrong.join("; ")}`);
 }

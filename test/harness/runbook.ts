@@ -8,24 +8,24 @@ import { type CodeBlock, codeBlocks } from "./markdown.js";
 import { NORNICCTL, NORNICD, ROOT } from "./nornicd.js";
 
 /** The wildcard in a page's expected output. */
-const ANYTHING = "…";
-const LOOK_MS = 50;
+const WILDCARD = "…";
+const RETRY_MS = 50;
 /** The exit code of a `nornicctl` command that succeeded and reported a problem. */
 const PROBLEM_FOUND = 2;
 
 /** The shell environment in which a step runs. */
-export interface Place {
+export interface Shell {
   readonly environment?: Readonly<Record<string, string>>;
   /** Pairs of a path or address in the page and its replacement in the test. */
-  readonly swaps?: Iterable<readonly [string, string]>;
+  readonly substitutions?: Iterable<readonly [string, string]>;
 }
 
-export interface Surroundings {
+export interface RunbookOptions {
   readonly cwd: string;
   /** By default a step runs once, without substitutions. */
-  readonly places?: (step: CodeBlock) => readonly Place[];
+  readonly shells?: (step: CodeBlock) => readonly Shell[];
   /** Maximum attempts per step, for output that depends on asynchronous replication. */
-  readonly looksMax?: number;
+  readonly attemptsMax?: number;
 }
 
 /** Writes `nornicd` and `nornicctl` wrappers for this checkout, and any other scripts, to `bin`. */
@@ -46,14 +46,14 @@ export function installPrograms(bin: string, more: Readonly<Record<string, strin
 export class Runbook {
   readonly text: string;
   readonly blocks: readonly CodeBlock[];
-  readonly #surroundings: Surroundings;
+  readonly #options: RunbookOptions;
   /** The `export` lines of earlier steps, which apply to the rest of the page. */
   #exports = "";
 
-  constructor(page: string, surroundings: Surroundings) {
+  constructor(page: string, options: RunbookOptions) {
     this.text = readFileSync(path.join(ROOT, page), "utf8");
     this.blocks = codeBlocks(this.text);
-    this.#surroundings = surroundings;
+    this.#options = options;
   }
 
   of(...languages: readonly string[]): readonly CodeBlock[] {
@@ -61,9 +61,9 @@ export class Runbook {
   }
 
   /** The steps with their line numbers, for `it.each`. */
-  steps(isMeant: (step: CodeBlock) => boolean = () => true): (readonly [number, CodeBlock])[] {
+  steps(filter: (step: CodeBlock) => boolean = () => true): (readonly [number, CodeBlock])[] {
     return this.of("sh")
-      .filter(isMeant)
+      .filter(filter)
       .map((step) => [step.line, step] as const);
   }
 
@@ -80,34 +80,37 @@ export class Runbook {
   }
 
   /** The expected output of a step, if the page shows any. */
-  shownBelow(step: CodeBlock): CodeBlock | undefined {
+  expectedOutput(step: CodeBlock): CodeBlock | undefined {
     const next = this.blocks[this.blocks.indexOf(step) + 1];
     return next !== undefined && ["text", "json"].includes(next.language) ? next : undefined;
   }
 
   /** Runs a step in each of its shells and asserts the expected output. */
   async follow(step: CodeBlock): Promise<string> {
-    const { places, looksMax = 1 } = this.#surroundings;
-    const shown = this.shownBelow(step);
+    const { shells: places, attemptsMax: looksMax = 1 } = this.#options;
+    const shown = this.expectedOutput(step);
     let output = "";
-    for (const place of places?.(step) ?? [{}]) {
-      for (let look = 1; ; look += 1) {
+    for (const shell of places?.(step) ?? [{}]) {
+      for (let attempt = 1; ; attempt += 1) {
         try {
-          output = await this.#type(step.text, place);
-          if (shown !== undefined) expectShown(output, shown);
+          output = await this.#execute(step.text, shell);
+          if (shown !== undefined) expectOutput(output, shown);
           break;
         } catch (error) {
-          if (shown === undefined || look >= looksMax) throw error;
+          if (shown === undefined || attempt >= looksMax) throw error;
         }
-        await pause(LOOK_MS);
+        await pause(RETRY_MS);
       }
     }
     this.#exports += (step.text.match(/^export .+$/gm) ?? []).map((line) => `${line}\n`).join("");
     return output;
   }
 
-  async #type(script: string, { environment = {}, swaps = [] }: Place): Promise<string> {
-    const { cwd } = this.#surroundings;
+  async #execute(
+    script: string,
+    { environment = {}, substitutions: swaps = [] }: Shell,
+  ): Promise<string> {
+    const { cwd } = this.#options;
     const pairs = [...swaps];
     const typed = pairs.reduce(
       (text, [shown, here]) => text.replaceAll(shown, here),
@@ -124,18 +127,18 @@ export class Runbook {
   }
 }
 
-function expectShown(output: string, { language, text }: CodeBlock): void {
+function expectOutput(output: string, { language, text }: CodeBlock): void {
   const wanted = language === "json" ? documents(text) : undefined;
   if (wanted !== undefined) expect(documents(output)).toEqual(wanted.map(withWildcards));
-  else expect(squeezed(output)).toEqual(squeezed(text).map(lineLike));
+  else expect(normalizedLines(output)).toEqual(normalizedLines(text).map(lineLike));
 }
 
 /** Collapses column padding, which depends on the values. */
-const squeezed = (text: string) => text.trimEnd().replace(/ {2,}/g, "  ").split("\n");
+const normalizedLines = (text: string) => text.trimEnd().replace(/ {2,}/g, "  ").split("\n");
 
 function lineLike(line: string): unknown {
-  if (!line.includes(ANYTHING)) return line;
-  const parts = line.split(ANYTHING).map((part) => part.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&"));
+  if (!line.includes(WILDCARD)) return line;
+  const parts = line.split(WILDCARD).map((part) => part.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&"));
   return expect.stringMatching(new RegExp(`^${parts.join(".*")}$`));
 }
 
@@ -152,7 +155,7 @@ function documents(text: string): unknown[] | undefined {
 }
 
 function withWildcards(value: unknown): unknown {
-  if (value === ANYTHING) return expect.anything();
+  if (value === WILDCARD) return expect.anything();
   if (Array.isArray(value)) return value.map(withWildcards);
   if (typeof value !== "object" || value === null) return value;
   return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, withWildcards(item)]));

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import pg from "pg";
-import { ask } from "./ask.js";
+import { httpRequest } from "./ask.js";
 import { RaftCluster } from "./raft-cluster.js";
 import { until } from "./until.js";
 
@@ -41,7 +41,7 @@ async function startCluster(): Promise<Database> {
   const leader = cluster.node(await cluster.leader());
   for (const { id, ...properties } of PEOPLE) {
     const person = { labels: ["Person"], properties };
-    const { status, text } = await ask(`${leader.url}/nodes/${id}`, "PUT", person);
+    const { status, text } = await httpRequest(`${leader.url}/nodes/${id}`, "PUT", person);
     if (status >= 300) throw new Error(text);
   }
   const urlOf = ({ log }: { log(): string }) => {
@@ -85,5 +85,5 @@ async function createDatabase(server: string): Promise<Database> {
 }
 
 /** Polls until a write is visible on the follower. */
-export const arrived = <T>(look: () => Promise<T | undefined | false>) =>
-  until("the write is visible on the follower", look);
+export const replicated = <T>(probe: () => Promise<T | undefined | false>) =>
+  until("the write is visible on the follower", probe);

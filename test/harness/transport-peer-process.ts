@@ -64,7 +64,7 @@ interface Failure extends Error {
   readonly details?: { readonly reason?: string; readonly remoteCode?: string };
 }
 
-const nothing = () => ({
+const emptyResult = () => ({
   right: 0,
   wrong: 0,
   failed: {} as Record<string, number>,
@@ -75,13 +75,16 @@ const nothing = () => ({
 async function callOnce(
   n: number,
   { size = 20, waitMs = 0, timeoutMs = 5000, priority }: Partial<Burst>,
-  result: ReturnType<typeof nothing>,
+  result: ReturnType<typeof emptyResult>,
 ) {
   const payload = { n, size, waitMs, text: textOf(n, size) };
   const startMs = performance.now();
   try {
-    const answer = await peer.call({ type: MessageType.forward, payload }, { timeoutMs, priority });
-    if ((answer.payload as { twice?: number } | null)?.twice === n * 2) result.right += 1;
+    const response = await peer.call(
+      { type: MessageType.forward, payload },
+      { timeoutMs, priority },
+    );
+    if ((response.payload as { twice?: number } | null)?.twice === n * 2) result.right += 1;
     else result.wrong += 1;
     result.slowestMs = Math.max(result.slowestMs, performance.now() - startMs);
   } catch (thrown) {
@@ -114,7 +117,7 @@ const commands = {
   },
   /** Sends the requests `first` to `first + count - 1`, `inFlight` at a time. */
   burst: async ({ first = 0, count, inFlight, ...call }: Burst) => {
-    const result = nothing();
+    const result = emptyResult();
     let next = first;
     const caller = async () => {
       while (next < first + count) await callOnce(next++, call, result);
@@ -143,13 +146,13 @@ const commands = {
   },
 };
 
-interface Order {
+interface ParentRequest {
   readonly id: number;
   readonly command: keyof typeof commands;
   readonly argument: never;
 }
 
-process.on("message", async ({ id, command, argument }: Order) => {
+process.on("message", async ({ id, command, argument }: ParentRequest) => {
   try {
     process.send?.({ id, value: await commands[command](argument) });
   } catch (thrown) {

@@ -58,7 +58,7 @@ export class TransportPeer {
 
   static async start(options: PeerOptions): Promise<TransportPeer> {
     const peer = new TransportPeer();
-    peer.#port = (await peer.#ask("start", options)) as number;
+    peer.#port = (await peer.#call("start", options)) as number;
     return peer;
   }
 
@@ -66,7 +66,7 @@ export class TransportPeer {
     return this.#port;
   }
 
-  async #ask(command: string, argument?: unknown): Promise<unknown> {
+  async #call(command: string, argument?: unknown): Promise<unknown> {
     const id = this.#nextId++;
     const reply = await new Promise<{ value?: unknown; error?: string }>((resolve) => {
       this.#waiting.set(id, resolve);
@@ -77,30 +77,33 @@ export class TransportPeer {
   }
 
   async connect(port: number, id?: string, host = "127.0.0.1"): Promise<void> {
-    await this.#ask("connect", { address: `${host}:${port}`, ...(id === undefined ? {} : { id }) });
+    await this.#call("connect", {
+      address: `${host}:${port}`,
+      ...(id === undefined ? {} : { id }),
+    });
   }
 
   burst(burst: Burst): Promise<BurstResult> {
-    return this.#ask("burst", burst) as Promise<BurstResult>;
+    return this.#call("burst", burst) as Promise<BurstResult>;
   }
 
   async untilConnected(): Promise<void> {
-    await this.#ask("untilConnected");
+    await this.#call("untilConnected");
   }
 
   async updateTls(tls: TlsOptions): Promise<void> {
-    await this.#ask("updateTls", tls);
+    await this.#call("updateTls", tls);
   }
 
   state(): Promise<PeerState> {
-    return this.#ask("state") as Promise<PeerState>;
+    return this.#call("state") as Promise<PeerState>;
   }
 
   /** Closes the transport and waits for the process to exit, so a leaked handle fails the test. */
   async close(): Promise<void> {
     if (this.process.exitCode !== null) return;
     const gone = once(this.process, "exit");
-    await this.#ask("close");
+    await this.#call("close");
     await gone;
   }
 }

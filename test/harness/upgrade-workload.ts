@@ -1,5 +1,5 @@
 import { expect } from "vitest";
-import { ask } from "./ask.js";
+import { httpRequest } from "./ask.js";
 import { until } from "./until.js";
 
 /** Sends every command that 0.1.0 supports, a replayed request, and two writes that are refused. */
@@ -16,17 +16,17 @@ export async function writeEveryKind(url: string, round: number): Promise<void> 
     { op: "delete_node", id: c },
   ];
   const key = { "idempotency-key": `round-${round}` };
-  const send = () => ask(`${url}/commands?timeout=20s`, "POST", { commands }, key);
+  const send = () => httpRequest(`${url}/commands?timeout=20s`, "POST", { commands }, key);
   expect(await send()).toMatchObject({ status: 200 });
   expect((await send()).body.receipt.replayed).toBe(true);
   const edge = { op: "put_edge", id: "no", from: a, to: "nobody", type: "T" };
-  expect((await ask(`${url}/commands`, "POST", { commands: [edge] })).status).toBe(409);
-  expect((await ask(`${url}/nodes/${a}`, "DELETE")).status).toBe(409);
+  expect((await httpRequest(`${url}/commands`, "POST", { commands: [edge] })).status).toBe(409);
+  expect((await httpRequest(`${url}/nodes/${a}`, "DELETE")).status).toBe(409);
 }
 
 async function content(url: string): Promise<unknown> {
-  const { body } = await ask(`${url}/nodes?limit=1000&consistency=ONE`);
-  const edges = await ask(`${url}/nodes/a1/edges?consistency=ONE`);
+  const { body } = await httpRequest(`${url}/nodes?limit=1000&consistency=ONE`);
+  const edges = await httpRequest(`${url}/nodes/a1/edges?consistency=ONE`);
   return [body.items, edges.body.items];
 }
 
@@ -37,6 +37,6 @@ export async function replicasConverge(urls: readonly string[], verifier: string
     return new Set(shown.map((one) => JSON.stringify(one))).size === 1;
   });
   await until("the replicas have equal digests", async () => {
-    return (await ask(`${verifier}/admin/verify`, "POST")).body.equal;
+    return (await httpRequest(`${verifier}/admin/verify`, "POST")).body.equal;
   });
 }

@@ -110,15 +110,15 @@ export class WireClient {
     this.#socket.write(Buffer.concat(messages));
     const parts: string[] = [];
     for (;;) {
-      const answer = this.#pending.shift();
-      if (answer === undefined) {
+      const response = this.#pending.shift();
+      if (response === undefined) {
         const chunk = await this.#chunks.next();
         if (chunk.done) return parts.join("; ");
         this.#pending = this.#decoder.push(chunk.value);
         continue;
       }
-      const { type } = answer;
-      const part = describe(answer);
+      const { type } = response;
+      const part = describe(response);
       // Whether a RowDescription precedes an error depends on when the server detects it.
       if (type === "E" && parts.at(-1)?.startsWith("(")) parts.pop();
       if (part !== undefined) parts.push(part);

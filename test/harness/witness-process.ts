@@ -82,8 +82,8 @@ export class WitnessProcess {
       limits: { backoffMaxMs: 100 },
     });
     const settings = { kind: "witness" as const, clusterId, addresses: [this.address] };
-    const parts = { transport, http: nodeHttpClient(), timers: systemTimers };
-    const arbiter = openArbiter({ ...settings, leaseTtlMs: 6_000 }, parts);
+    const deps = { transport, http: nodeHttpClient(), timers: systemTimers };
+    const arbiter = openArbiter({ ...settings, leaseTtlMs: 6_000 }, deps);
     this.#closing.push(
       () => arbiter.close(),
       () => transport.close(),

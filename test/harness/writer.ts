@@ -74,8 +74,8 @@ export class Writer {
         body: '{"labels":["W"]}',
         dispatcher: this.#connections,
       });
-      const answer = await body.text();
-      return statusCode < 300 ? undefined : String(JSON.parse(answer).code);
+      const response = await body.text();
+      return statusCode < 300 ? undefined : String(JSON.parse(response).code);
     } catch (error) {
       return (error as NodeJS.ErrnoException).code ?? String(error);
     }

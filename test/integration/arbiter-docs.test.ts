@@ -29,10 +29,10 @@ const SERVES = "nornicd --witness";
 
 const folder = mkdtempSync(path.join(tmpdir(), "arbiter-docs-"));
 const [A, B] = ["a", "b"].map((name) => parseNodeId(name) as NodeId) as [NodeId, NodeId];
-/** What stands in the page, and what it is here. */
+/** Maps addresses and paths on the page to those of this test. */
 const swaps = new Map<string, string>();
 const closing: (() => unknown)[] = [];
-const page = new Runbook(PAGE, { cwd: folder, places: () => [{ swaps }] });
+const page = new Runbook(PAGE, { cwd: folder, shells: () => [{ substitutions: swaps }] });
 
 const here = (script: string) =>
   [...swaps].reduce((now, [shown, real]) => now.replaceAll(shown, real), script);
@@ -53,7 +53,7 @@ afterAll(async () => {
   rmSync(folder, { recursive: true });
 });
 
-/** Starts what serves; waits for what ends. */
+/** Starts the witness in the background; runs any other command to completion. */
 async function follow(step: CodeBlock): Promise<void> {
   if (!step.text.startsWith(SERVES)) {
     await page.follow(step);
@@ -67,7 +67,7 @@ async function follow(step: CodeBlock): Promise<void> {
 
 const forEtcd = ({ text: script }: CodeBlock) => script.includes("2379");
 
-/** A pair as it would ask: the first grant, with both in sync. */
+/** Acquires the first lease as a pair would, with both nodes in sync. */
 async function takeLease(kind: "witness" | "etcd", address: string, transport: Transport) {
   const settings = { kind, clusterId: "orders", addresses: [address], leaseTtlMs: 6_000 };
   const arbiter = openArbiter(settings, {
@@ -96,7 +96,7 @@ function transportOf(): Transport {
 }
 
 describe(PAGE, () => {
-  it("every example of settings is one", () => {
+  it("every YAML example is a valid configuration", () => {
     expect(page.of("yaml")).toHaveLength(3);
     for (const block of page.of("yaml")) {
       expect(() => loadConfig({ file: { path: "n.yaml", text: block.text } })).not.toThrow();
@@ -104,7 +104,7 @@ describe(PAGE, () => {
   });
 
   it.each(page.steps((step) => !forEtcd(step)))(
-    "the commands of line %i print what stands below them",
+    "the commands at line %i print the output shown",
     requires("curl"),
     async (_line, step) => {
       if (step.text.startsWith("cat ")) {
@@ -126,9 +126,8 @@ describe(PAGE, () => {
       await takeLease("etcd", etcd.addresses[0] as string, transport);
     });
 
-    it.each(page.steps(forEtcd))(
-      "the commands of line %i print what stands below them",
-      (_line, step) => follow(step),
+    it.each(page.steps(forEtcd))("the commands at line %i print the output shown", (_line, step) =>
+      follow(step),
     );
   });
 });

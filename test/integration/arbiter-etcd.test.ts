@@ -7,7 +7,7 @@ import type { Arbiter, Transport } from "../../pkg/replication/ports/index.js";
 import type { TlsOptions } from "../../pkg/runtime/index.js";
 import { nodeHttpClient, systemTimers } from "../../pkg/runtime/node/index.js";
 import { type ArbiterUnderTest, arbiterContract } from "../contract/arbiter-contract.js";
-import { certify, makeAuthority } from "../harness/certificates.js";
+import { issueCertificate, makeAuthority } from "../harness/certificates.js";
 import { EtcdProcess } from "../harness/etcd-process.js";
 import { requires } from "../harness/prerequisites.js";
 import { realTime } from "../harness/real-time.js";
@@ -148,9 +148,9 @@ describe("etcd with a login", requires("etcd"), () => {
 describe("etcd over https", requires("etcd"), () => {
   it("AR-33 both sides show a certificate of one authority; another one's is not believed", async () => {
     const authority = await makeAuthority("authority of etcd and nodes");
-    const etcd = await EtcdProcess.start(1, await certify(authority, "etcd"));
+    const etcd = await EtcdProcess.start(1, await issueCertificate(authority, "etcd"));
     try {
-      const tls = await certify(authority, "a");
+      const tls = await issueCertificate(authority, "a");
       const arbiter = etcdArbiter("secure", etcd.addresses, { tls });
       expect((await arbiter.acquire(ask)).ok).toBe(true);
       const seen: number[] = [];
@@ -158,7 +158,7 @@ describe("etcd over https", requires("etcd"), () => {
       await realTime.until(async () => seen.length > 0);
       expect((await arbiter.acquire(ask)).ok).toBe(true);
       await realTime.until(async () => seen.includes(2));
-      const foreign = await certify(await makeAuthority("another"), "a");
+      const foreign = await issueCertificate(await makeAuthority("another"), "a");
       for (const wrong of [foreign, { ...foreign, authority: tls.authority }, undefined]) {
         const refused = etcdArbiter("secure", etcd.addresses, { tls: wrong }).read();
         await expect(refused).rejects.toMatchObject({ code: "UNREACHABLE" });
@@ -172,10 +172,10 @@ describe("etcd over https", requires("etcd"), () => {
 describe("etcd over https with a login", requires("etcd"), () => {
   it("AR-34 says what is wrong with a certificate that has a CommonName, and takes one without", async () => {
     const authority = await makeAuthority("authority of etcd and nodes");
-    const etcd = await EtcdProcess.start(1, await certify(authority, "etcd"));
+    const etcd = await EtcdProcess.start(1, await issueCertificate(authority, "etcd"));
     try {
       const login = { user: "pairs", password: "secret" };
-      const named = await certify(authority, "a");
+      const named = await issueCertificate(authority, "a");
       const early = etcdArbiter("both", etcd.addresses, { login, tls: named });
       await expect(early.read()).rejects.toMatchObject({
         code: "REFUSED",
@@ -186,7 +186,7 @@ describe("etcd over https with a login", requires("etcd"), () => {
         code: "REFUSED",
         message: expect.stringMatching(/CommonName of client.*subjectAltName only/),
       });
-      const tls = await certify(authority, "a", undefined, "none");
+      const tls = await issueCertificate(authority, "a", undefined, "none");
       const arbiter = etcdArbiter("both", etcd.addresses, { login, tls });
       expect((await arbiter.acquire(ask)).ok).toBe(true);
     } finally {

@@ -6,7 +6,7 @@ import { connect } from "node:tls";
 import neo4j, { type Driver } from "neo4j-driver";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { freePorts } from "../../cmd/testing/launcher/free-ports.js";
-import { certify, makeAuthority } from "../harness/certificates.js";
+import { issueCertificate, makeAuthority } from "../harness/certificates.js";
 import { startNornicd } from "../harness/nornicd.js";
 import { RaftCluster } from "../harness/raft-cluster.js";
 import { until } from "../harness/until.js";
@@ -55,7 +55,7 @@ it("BO-30 HTTP and Bolt show renewed certificates after SIGHUP, and keep the old
   const authority = await makeAuthority("authority");
   const [cert, key] = [path.join(folder, "cert.pem"), path.join(folder, "key.pem")];
   const issue = async (name: string) => {
-    const issued = await certify(authority, name);
+    const issued = await issueCertificate(authority, name);
     writeFileSync(cert, issued.certificate);
     writeFileSync(key, issued.key);
   };
@@ -90,7 +90,7 @@ it("BO-30 HTTP and Bolt show renewed certificates after SIGHUP, and keep the old
   await until("the certificates are read", async () => node.log().includes('"reloaded"'));
   expect(await both()).toEqual(["second", "second"]);
 
-  writeFileSync(key, (await certify(authority, "third")).key);
+  writeFileSync(key, (await issueCertificate(authority, "third")).key);
   node.process.kill("SIGHUP");
   await until("they are refused", async () => node.log().includes('"reload_failed"'));
   expect(node.log()).toContain(`NORNICDB_TLS_KEY_FILE: ${key} is not the key of the certificate`);

@@ -6,7 +6,7 @@ import path from "node:path";
 import neo4j, { type Driver } from "neo4j-driver";
 import { afterAll, expect, it } from "vitest";
 import { freePorts } from "../../cmd/testing/launcher/free-ports.js";
-import { ask } from "../harness/ask.js";
+import { httpRequest } from "../harness/ask.js";
 import { rowsOf } from "../harness/cypher-server.js";
 import { NORNICD, ROOT } from "../harness/nornicd.js";
 import { until } from "../harness/until.js";
@@ -55,7 +55,7 @@ it("BO-33 the local cluster and a driver that knows only its leader go on when t
   await until("a node leads", async () => / leader term /.test(cluster.out()));
   const nodes = urls(cluster.out());
   expect(nodes.map(({ id }) => id)).toEqual(["n1", "n2", "n3"]);
-  expect((await ask(`${nodes[0]?.url}/nodes/before`, "PUT", {})).status).toBe(201);
+  expect((await httpRequest(`${nodes[0]?.url}/nodes/before`, "PUT", {})).status).toBe(201);
   const leader = /^(n\d) leader term/m.exec(cluster.out())?.[1] as string;
   const door = new RegExp(`^${leader} bolt://(\\S+)$`, "m").exec(cluster.out())?.[1];
   const driver = neo4j.driver(`neo4j://${door}`);
@@ -66,7 +66,7 @@ it("BO-33 the local cluster and a driver that knows only its leader go on when t
   );
   const left = nodes.filter(({ id }) => id !== leader);
   const wrote = await until("a write goes through", async () => {
-    const answer = await ask(`${left[0]?.url}/nodes/after`, "PUT", {});
+    const answer = await httpRequest(`${left[0]?.url}/nodes/after`, "PUT", {});
     return answer.status < 300 && answer;
   });
   expect(wrote.body.receipt.durability).toBe("quorum");
@@ -81,7 +81,7 @@ it("BO-33 the local cluster and a driver that knows only its leader go on when t
   await until("a node leads", async () => / leader term /.test(again.out()));
   const [node] = urls(again.out());
   for (const id of ["before", "after"]) {
-    expect((await ask(`${node?.url}/nodes/${id}`)).status).toBe(200);
+    expect((await httpRequest(`${node?.url}/nodes/${id}`)).status).toBe(200);
   }
   again.child.kill("SIGTERM");
   expect(await again.exited).toBe(0);
@@ -96,14 +96,14 @@ it("the local pair fails over when its primary is killed, by the word of its wit
   await until("n1 is primary", async () => /^n1 primary term/m.test(pair.out()));
   const [first, second] = urls(pair.out());
   const before = await until("a standby takes part", async () => {
-    const answer = await ask(`${first?.url}/nodes/before`, "PUT", {});
+    const answer = await httpRequest(`${first?.url}/nodes/before`, "PUT", {});
     return answer.body.receipt?.durability !== "local" && answer;
   });
   expect(before.body.receipt.durability).toMatch(/received|persisted/);
   process.kill(pidOf("n1", pair.out()), "SIGKILL");
   await until("n2 is primary", async () => /^n2 primary term/m.test(pair.out()));
-  expect((await ask(`${second?.url}/nodes/before`)).status).toBe(200);
-  expect((await ask(`${second?.url}/nodes/after`, "PUT", {})).status).toBe(201);
+  expect((await httpRequest(`${second?.url}/nodes/before`)).status).toBe(200);
+  expect((await httpRequest(`${second?.url}/nodes/after`, "PUT", {})).status).toBe(201);
   pair.child.kill("SIGTERM");
   expect(await pair.exited).toBe(0);
 });
@@ -129,8 +129,14 @@ it("two regions tell each other what they wrote", async () => {
   const regions = launch([...args, "--cluster-port", ports]);
   const find = (id: string) => new RegExp(`^${id} (http:\\S+)$`, "m").exec(regions.out())?.[1];
   const eu = await until("there is an address", async () => find("eu1"));
-  await until("eu writes", async () => (await ask(`${eu}/nodes/a`, "PUT", {})).status < 300);
-  await until("us has it", async () => (await ask(`${find("us1")}/nodes/a`)).status === 200);
+  await until(
+    "eu writes",
+    async () => (await httpRequest(`${eu}/nodes/a`, "PUT", {})).status < 300,
+  );
+  await until(
+    "us has it",
+    async () => (await httpRequest(`${find("us1")}/nodes/a`)).status === 200,
+  );
 });
 
 it("an import of all cities keeps a counter per country beside a second writer, on every node", async () => {
@@ -178,7 +184,7 @@ it("an import of all cities keeps a counter per country beside a second writer, 
   expect([...expected.values()].filter(({ visits }) => visits > 0).length).toBeGreaterThan(10);
   for (const { url } of urls(cluster.out())) {
     const read = async (statement: string) =>
-      (await ask(`${url}/query?consistency=QUORUM`, "POST", { statement })).body.rows;
+      (await httpRequest(`${url}/query?consistency=QUORUM`, "POST", { statement })).body.rows;
     expect(new Map(await read("MATCH (c:Country) RETURN c.code, c {.cities, .visits}"))).toEqual(
       expected,
     );

@@ -2,7 +2,7 @@ import { copyFileSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { ask } from "../harness/ask.js";
+import { httpRequest } from "../harness/ask.js";
 import { Machines } from "../harness/machines.js";
 import type { CodeBlock } from "../harness/markdown.js";
 import type { Nornicd } from "../harness/nornicd.js";
@@ -15,18 +15,18 @@ const PAGE = "docs/operations/raft.md";
 const FOUNDERS = ["n1", "n2", "n3"];
 const IDS = [...FOUNDERS, "n4", "n5"];
 
-/** Here nodes reach each other by an address, not by a name. */
+/** The test nodes connect by IP address, so their certificates need one instead of a host name. */
 const HOST_OF_CERTIFICATE = ["DNS:$node.db.example", "IP:127.0.0.1"] as const;
 
 const folder = mkdtempSync(path.join(tmpdir(), "cluster-docs-"));
 let machines: Machines;
 const page = new Runbook(PAGE, {
   cwd: folder,
-  looksMax: 100,
-  places: (step) =>
+  attemptsMax: 100,
+  shells: (step) =>
     machines
-      .places(step)
-      .map((place) => ({ ...place, swaps: [...(place.swaps ?? []), HOST_OF_CERTIFICATE] })),
+      .shells(step)
+      .map((place) => ({ ...place, swaps: [...(place.substitutions ?? []), HOST_OF_CERTIFICATE] })),
 });
 const [settings] = page.of("yaml") as [CodeBlock];
 
@@ -43,7 +43,7 @@ afterAll(async () => {
   rmSync(folder, { recursive: true });
 });
 
-/** The settings of n1 on the page, as another machine has them. */
+/** Adapts the page's settings for n1 to the given node. */
 function configure(id: string, yaml: string): void {
   const own = yaml.replace("node_id: n1", `node_id: ${id}`).replace("addr: n1.", `addr: ${id}.`);
   machines.configure(id, own);
@@ -52,7 +52,7 @@ function configure(id: string, yaml: string): void {
 function leader(): Promise<Nornicd> {
   return until("a node leads", async () => {
     for (const node of machines.running()) {
-      if ((await ask(`${node.url}/leader`)).status === 200) return node;
+      if ((await httpRequest(`${node.url}/leader`)).status === 200) return node;
     }
     return undefined;
   });
@@ -60,31 +60,31 @@ function leader(): Promise<Nornicd> {
 
 async function handOver(): Promise<false> {
   const { url } = await leader();
-  await ask(`${url}/admin/cluster/transfer-leadership`, "POST", { target: "n1" });
+  await httpRequest(`${url}/admin/cluster/transfer-leadership`, "POST", { target: "n1" });
   return false;
 }
 
-/** All of them vote and have that node of the graph. */
+/** Waits until all given members are voters and have the graph node. */
 async function holds(ids: readonly string[], thing: string): Promise<void> {
   await until(`${ids} vote`, async () => {
-    const { members } = (await ask(`${(await leader()).url}/cluster/status`)).body;
+    const { members } = (await httpRequest(`${(await leader()).url}/cluster/status`)).body;
     const voters = members.filter(({ role }: { role: string }) => role !== "learner");
     return voters.length === ids.length;
   });
   for (const id of ids) {
     const { url } = machines.node(id);
     await until(`${id} has ${thing}`, async () => {
-      return (await ask(`${url}/nodes/${thing}?consistency=ONE`)).status === 200;
+      return (await httpRequest(`${url}/nodes/${thing}?consistency=ONE`)).status === 200;
     });
   }
 }
 
 const write = async (thing: string) => {
-  const { status, text } = await ask(`${(await leader()).url}/nodes/${thing}`, "PUT", {});
+  const { status, text } = await httpRequest(`${(await leader()).url}/nodes/${thing}`, "PUT", {});
   expect(status, text).toBe(201);
 };
 
-/** They come back where they were at first, with the settings that they had then. */
+/** Restarts the nodes with their original addresses and settings. */
 async function putBack(ids: readonly string[]): Promise<void> {
   for (const id of ids) {
     await machines.stop(id);
@@ -92,7 +92,7 @@ async function putBack(ids: readonly string[]): Promise<void> {
   }
   await Promise.all(ids.map((id) => machines.start(id)));
   await until("all are well", async () => {
-    const { members } = (await ask(`${(await leader()).url}/cluster/status`)).body;
+    const { members } = (await httpRequest(`${(await leader()).url}/cluster/status`)).body;
     return members.every(({ healthy }: { healthy: boolean }) => healthy);
   });
 }
@@ -101,50 +101,52 @@ let writer: Writer;
 let story = "";
 let lost = "";
 
-/** What befalls the nodes before the commands of a section; the page tells of it in prose. */
+/** Setup that the page describes in prose, keyed by the section that needs it. */
 const BEFORE: Readonly<Record<string, () => Promise<void>>> = {
-  "Restart and upgrade one after the other": async () => {
+  "Rolling restart": async () => {
     const urls = FOUNDERS.map((id) => machines.node(id).url);
     writer = new Writer(urls, "none is asked for");
     await writer.more();
   },
-  "What happened": async () => {
+  "Diagnose an incident": async () => {
     const gone = await leader();
     lost = IDS.find((id) => FOUNDERS.includes(id) && machines.node(id) === gone) as string;
     await machines.stop(lost, "SIGKILL");
     await leader();
   },
   "Back up and restore": () => write("saved"),
-  "Move all nodes at once": () => putBack(["n2"]),
+  "Change all addresses": () => putBack(["n2"]),
   "Rename a node": async () => {
     await putBack(FOUNDERS);
-    expect((await ask(`${machines.node("n5").url}/nodes/saved`)).status).toBe(200);
+    expect((await httpRequest(`${machines.node("n5").url}/nodes/saved`)).status).toBe(200);
     await machines.stop("n5");
     await write("kept");
   },
   "Rename a cluster": async () => {
     for (const id of ["n2", "n3"]) configure(id, settings.text);
   },
-  "From one node to a cluster": async () => {
+  "Convert a single node": async () => {
     for (const id of FOUNDERS) await machines.stop(id, "SIGKILL");
     rmSync(machines.dataOf("n1"), { recursive: true });
     configure("n1", "data_dir: /var/lib/nornic");
     await machines.start("n1");
-    expect((await ask(`${machines.node("n1").url}/nodes/alone`, "PUT", {})).status).toBe(201);
+    expect((await httpRequest(`${machines.node("n1").url}/nodes/alone`, "PUT", {})).status).toBe(
+      201,
+    );
     await machines.stop("n1");
     configure("n1", settings.text.replace(/^ *(node_id|peers): .*$/gm, ""));
     for (const id of ["n2", "n3"]) configure(id, settings.text);
   },
 };
 
-/** What the page tells the reader to do after commands that contain a text. */
+/** Manual steps and checks that follow a block, keyed by a substring of the block. */
 const AFTER: readonly (readonly [string, () => unknown])[] = [
   [
     "restart nornicd\nuntil",
     async () => {
       await writer.more();
       await writer.stop();
-      const { nodes } = (await ask(`${(await leader()).url}/counts`)).body;
+      const { nodes } = (await httpRequest(`${(await leader()).url}/counts`)).body;
       expect(nodes).toBeGreaterThanOrEqual(writer.acknowledged);
     },
   ],
@@ -162,17 +164,17 @@ const AFTER: readonly (readonly [string, () => unknown])[] = [
   ],
 ];
 
-/** Sections that end with the words "take the others in", and what all nodes have then. */
-const TAKE_IN = "Take the others in";
+/** Sections that continue with this one, and the graph node that every member must then have. */
+const TAKE_IN = "Rejoin the other nodes";
 const THEN_ALL_HAVE: Readonly<Record<string, string>> = {
   "Back up and restore": "saved",
   "Rename a cluster": "kept",
-  "From one node to a cluster": "alone",
+  "Convert a single node": "alone",
 };
 const begun = new Set<string>();
 
 it.each(page.steps())(
-  `${PAGE}: the commands of line %i do what is said there`,
+  `${PAGE}: runs the commands at line %i`,
   requires("curl", "openssl"),
   async (_, step) => {
     const title = page.titleOf(step);
@@ -180,7 +182,7 @@ it.each(page.steps())(
     begun.add(title);
     const output = await page.follow(step);
     for (const [text, work] of AFTER) if (step.text.includes(text)) await work();
-    if (title === "What happened" && story === "") story = output;
+    if (title === "Diagnose an incident" && story === "") story = output;
     const thing = THEN_ALL_HAVE[title];
     if (thing === undefined || !page.isLastOfSection(step)) return;
     for (const [, more] of page.steps((one) => page.titleOf(one) === TAKE_IN))
@@ -190,7 +192,7 @@ it.each(page.steps())(
 );
 
 it(
-  `${PAGE}: what happened is told in names and seconds, with the next command`,
+  `${PAGE}: explain reports node names, durations and the next command`,
   requires("curl", "openssl"),
   () => {
     expect(story).toMatch(/^ {2}n\d leads since \S+, for \d+ (s|min): /m);

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { type SeededRandom, seededRandom } from "../../pkg/simulation/seeded-random.js";
-import { ask } from "../harness/ask.js";
+import { httpRequest } from "../harness/ask.js";
 import { useCypherServer } from "../harness/cypher-server.js";
 import { until } from "../harness/until.js";
 
@@ -122,7 +122,10 @@ describe("beside other writers", () => {
     const random = seededRandom(seed);
     const ids = Array.from({ length: 12 }, (_, at) => `c${at}`);
     for (const id of ids) {
-      await ask(`${url()}/nodes/${id}`, "PUT", { labels: ["C"], properties: { n: 0, batch: 0 } });
+      await httpRequest(`${url()}/nodes/${id}`, "PUT", {
+        labels: ["C"],
+        properties: { n: 0, batch: 0 },
+      });
     }
     const model = new Map(ids.map((id) => [id, { added: 0, labels: ["C"] }]));
     let isRunning = true;
@@ -142,7 +145,9 @@ describe("beside other writers", () => {
           node.added += 1000;
         } else {
           const by = { property: "n", by: 1000 };
-          expect((await ask(`${url()}/nodes/${id}/increment`, "POST", by)).status).toBe(200);
+          expect((await httpRequest(`${url()}/nodes/${id}/increment`, "POST", by)).status).toBe(
+            200,
+          );
           node.added += 1000;
         }
       }

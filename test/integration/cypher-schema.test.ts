@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { encodeOperations } from "../../pkg/storage/index.js";
-import { ask } from "../harness/ask.js";
+import { httpRequest } from "../harness/ask.js";
 import { useCypherServer } from "../harness/cypher-server.js";
 import { openGraph } from "../harness/library.js";
 import { until } from "../harness/until.js";
@@ -97,12 +97,14 @@ describe.each(["$id", "$$id"])("QU-34 a property called %s", (name) => {
       { op: "create_schema", name: "u", type: "unique", label: "D", properties: [name] },
       { op: "put_node", id: "a", ...node },
     ];
-    expect((await ask(`${url()}/commands`, "POST", { commands })).status).toBe(200);
-    expect((await ask(`${url()}/nodes/b`, "PUT", node)).status).toBe(409);
-    await ask(`${url()}/nodes/a/increment`, "POST", { property: name, by: 2 });
-    const found = await ask(`${url()}/nodes?label=D&where.${encodeURIComponent(name)}=3`);
+    expect((await httpRequest(`${url()}/commands`, "POST", { commands })).status).toBe(200);
+    expect((await httpRequest(`${url()}/nodes/b`, "PUT", node)).status).toBe(409);
+    await httpRequest(`${url()}/nodes/a/increment`, "POST", { property: name, by: 2 });
+    const found = await httpRequest(`${url()}/nodes?label=D&where.${encodeURIComponent(name)}=3`);
     expect(found.body.items).toMatchObject([{ id: "a", properties: { [name]: 3 } }]);
-    expect((await ask(`${url()}/indexes`)).body.items).toEqual([{ label: "D", property: name }]);
+    expect((await httpRequest(`${url()}/indexes`)).body.items).toEqual([
+      { label: "D", property: name },
+    ]);
   });
 });
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { ask } from "../harness/ask.js";
+import { httpRequest } from "../harness/ask.js";
 import { useCypherServer } from "../harness/cypher-server.js";
 import { openGraph } from "../harness/library.js";
 
@@ -13,7 +13,7 @@ describe("QU-35 a statement in an open transaction sees every acknowledged write
     const transaction = await session.beginTransaction();
     for (let count = 1; count <= 10; count += 1) {
       if (count % 2 === 0) await rows("CREATE (:S)");
-      else await ask(`${url()}/nodes/s${count}`, "PUT", { labels: ["S"] });
+      else await httpRequest(`${url()}/nodes/s${count}`, "PUT", { labels: ["S"] });
       expect((await transaction.run(COUNT)).records[0]?.get("n")).toBe(count);
     }
     await session.close();
@@ -21,13 +21,13 @@ describe("QU-35 a statement in an open transaction sees every acknowledged write
 
   it("over the Query API", async () => {
     const api = `${url()}/db/neo4j/query/v2/tx`;
-    const { id } = (await ask(api, "POST", {})).body.transaction;
+    const { id } = (await httpRequest(api, "POST", {})).body.transaction;
     for (let count = 1; count <= 10; count += 1) {
       await rows("CREATE (:S)");
-      const { body } = await ask(`${api}/${id}`, "POST", { statement: COUNT });
+      const { body } = await httpRequest(`${api}/${id}`, "POST", { statement: COUNT });
       expect(body.data.values).toEqual([[count]]);
     }
-    await ask(`${api}/${id}`, "DELETE");
+    await httpRequest(`${api}/${id}`, "DELETE");
   });
 
   it("in the library", async () => {
@@ -55,7 +55,7 @@ describe("QU-36 an error after a commit reports the commit", () => {
   it.each(["/query", "/db/neo4j/query/v2"])("a response that is too large at %s", async (route) => {
     const statement = "UNWIND range(1, 200) AS i CREATE (:Imp) RETURN $t";
     const parameters = { t: "x".repeat(100_000) };
-    const { status, body } = await ask(url() + route, "POST", { statement, parameters });
+    const { status, body } = await httpRequest(url() + route, "POST", { statement, parameters });
     expect({ status, outcome: body.outcome }).toEqual({ status: 413, outcome: "applied" });
     expect(body.hint).toContain("do not run the statement again");
     expect(await count()).toBe(200);
@@ -65,7 +65,7 @@ describe("QU-36 an error after a commit reports the commit", () => {
     ["fails", DIVISION],
     ["runs out of memory", OUT_OF_MEMORY],
   ])("a later batch that %s", async (_, statement) => {
-    const { body, headers } = await ask(`${url()}/query`, "POST", { statement });
+    const { body, headers } = await httpRequest(`${url()}/query`, "POST", { statement });
     expect(body).toMatchObject({ code: "COMMIT_UNKNOWN", outcome: "partial" });
     expect(body.detail).toContain("first 2 parts");
     expect(headers.has("retry-after")).toBe(false);

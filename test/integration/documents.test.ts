@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
-import { ask } from "../harness/ask.js";
+import { httpRequest } from "../harness/ask.js";
 import { runNode } from "../harness/ended.js";
 import { openGraph } from "../harness/library.js";
 import { NORNICCTL, ROOT, startNornicd } from "../harness/nornicd.js";
@@ -43,7 +43,9 @@ afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
 async function writeAll(url: string): Promise<void> {
   for (const [id, document] of Object.entries(DOCUMENTS)) {
-    const { status, text } = await ask(`${url}/nodes/${id}`, "PUT", { properties: { document } });
+    const { status, text } = await httpRequest(`${url}/nodes/${id}`, "PUT", {
+      properties: { document },
+    });
     expect([id, status], text.slice(0, 500)).toEqual([id, 201]);
   }
 }
@@ -58,7 +60,7 @@ async function changed(read: (id: string) => Promise<unknown>): Promise<readonly
 }
 
 const overHttp = (url: string) => async (id: string) =>
-  (await ask(`${url}/nodes/${id}?consistency=ONE`)).body.properties?.document;
+  (await httpRequest(`${url}/nodes/${id}?consistency=ONE`)).body.properties?.document;
 
 it("HT-27 documents are the same over HTTP, in a backup and through the library", async () => {
   const node = await startNornicd({ dataDir: path.join(folder, "node") });

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { ask } from "../harness/ask.js";
+import { httpRequest } from "../harness/ask.js";
 import { runNode } from "../harness/ended.js";
 import { Machines } from "../harness/machines.js";
 import type { CodeBlock } from "../harness/markdown.js";
@@ -12,12 +12,12 @@ import { Runbook } from "../harness/runbook.js";
 import { until } from "../harness/until.js";
 
 const PAGE = "docs/operations/standby.md";
-/** As `docs/operations/arbiter.md` has it, on a machine of its own. */
+/** The witness settings of `docs/operations/arbiter.md`, for a separate machine. */
 const WITNESS = `witness: true
 data_dir: /var/lib/nornic
 cluster: {bind_addr: "w.db.example:7688", secret_file: /etc/nornic/secret}
 `;
-/** So that a takeover takes a second. */
+/** Shortens failover to about one second. */
 const FAST = "    heartbeat_ms: 200\n    failover_timeout: 1s\n    lease_ttl: 1s\n";
 
 const folder = mkdtempSync(path.join(tmpdir(), "ha-docs-"));
@@ -25,11 +25,11 @@ let machines: Machines;
 let file = "";
 const page = new Runbook(PAGE, {
   cwd: folder,
-  looksMax: 100,
-  places: (step) =>
-    machines.places(step).map((place) => ({
+  attemptsMax: 100,
+  shells: (step) =>
+    machines.shells(step).map((place) => ({
       ...place,
-      swaps: [...(place.swaps ?? []), ...["show", "replay", "discard"].map(named)],
+      swaps: [...(place.substitutions ?? []), ...["show", "replay", "discard"].map(named)],
     })),
 });
 const named = (verb: string) => [`salvage ${verb} ID`, `salvage ${verb} ${file}`] as const;
@@ -46,7 +46,7 @@ afterAll(async () => {
   rmSync(folder, { recursive: true });
 });
 
-/** The settings of a on the page, and the same with names and addresses exchanged. */
+/** Configures node a as on the page, and node b with ids and addresses swapped. */
 function configure(yaml: string): void {
   const own = `${yaml}\n${FAST}`;
   machines.configure("a", own);
@@ -60,18 +60,18 @@ function configure(yaml: string): void {
 
 const url = (id: string) => machines.node(id).url;
 const leads = (id: string) =>
-  until(`${id} is primary`, async () => (await ask(`${url(id)}/primary`)).status === 200);
+  until(`${id} is primary`, async () => (await httpRequest(`${url(id)}/primary`)).status === 200);
 const inSync = (id: string) =>
-  until(`${id} is in sync`, async () => (await ask(`${url(id)}/sync`)).status === 200);
+  until(`${id} is in sync`, async () => (await httpRequest(`${url(id)}/sync`)).status === 200);
 const has = async (id: string, thing: string) =>
-  (await ask(`${url(id)}/nodes/${thing}?consistency=ONE`)).status === 200;
+  (await httpRequest(`${url(id)}/nodes/${thing}?consistency=ONE`)).status === 200;
 
 async function write(id: string, thing: string): Promise<void> {
-  const { status, text } = await ask(`${url(id)}/nodes/${thing}`, "PUT", {});
+  const { status, text } = await httpRequest(`${url(id)}/nodes/${thing}`, "PUT", {});
   expect(status, text).toBe(201);
 }
 
-/** What befalls the pair before commands that contain a text; the page tells of it in prose. */
+/** Setup that the page describes in prose, keyed by a substring of the block that needs it. */
 const BEFORE: readonly (readonly [string, () => Promise<unknown>])[] = [
   ["$A switchover", () => inSync("b")],
   ["# on b\nsystemctl stop", () => inSync("a")],
@@ -88,10 +88,10 @@ const BEFORE: readonly (readonly [string, () => Promise<unknown>])[] = [
   ["# on a and b\nsystemctl restart", beginAlone],
 ];
 
-/** What both nodes have at the end of a section. */
+/** The graph node that both replicas must have at the end of a section. */
 const THEN_BOTH_HAVE: Readonly<Record<string, string>> = {
   "Restore a pair": "saved",
-  "From one node to a pair": "alone",
+  "Convert a single node": "alone",
 };
 
 const order = async (id: string, ...args: string[]) =>
@@ -104,7 +104,7 @@ async function emptyAll(): Promise<void> {
   }
 }
 
-/** A node that was started without a thought of others. */
+/** Starts node a in standalone mode and writes to it, ready for conversion to a pair. */
 async function beginAlone(): Promise<void> {
   await emptyAll();
   machines.configure("a", "data_dir: /var/lib/nornic");
@@ -114,7 +114,7 @@ async function beginAlone(): Promise<void> {
   machines.configure("a", `${settings.text.replace(/^ *node_id: .*$/m, "")}\n${FAST}`);
 }
 
-/** Another pair, in step. */
+/** Replaces the pair with a new one, and waits until the standby is in sync. */
 async function beginAnew(yaml: string): Promise<void> {
   await emptyAll();
   configure(yaml);
@@ -122,7 +122,7 @@ async function beginAnew(yaml: string): Promise<void> {
   await inSync("b");
 }
 
-/** An old primary, a, comes back with a write that the new one never had. */
+/** Makes the former primary rejoin with an unreplicated write, which creates a salvage file. */
 async function loseWrites(): Promise<void> {
   await beginAnew(settings.text);
   await machines.stop("b", "SIGKILL");
@@ -132,13 +132,13 @@ async function loseWrites(): Promise<void> {
   await until("b takes over", () => order("b", "promote", "--force", "--others-stopped"));
   await machines.start("a");
   file = await until("there is a file", async () => {
-    const { files } = (await ask(`${url("a")}/admin/salvage`)).body;
+    const { files } = (await httpRequest(`${url("a")}/admin/salvage`)).body;
     return files[0]?.id;
   });
 }
 
 it.each(page.steps())(
-  `${PAGE}: the commands of line %i do what is said there`,
+  `${PAGE}: runs the commands at line %i`,
   requires("curl"),
   async (_, step) => {
     for (const [text, work] of BEFORE) if (step.text.includes(text)) await work();

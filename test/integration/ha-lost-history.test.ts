@@ -5,7 +5,7 @@ import neo4j from "neo4j-driver";
 import pg from "pg";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { freePorts } from "../../cmd/testing/launcher/free-ports.js";
-import { type Answer, ask } from "../harness/ask.js";
+import { type HttpResponse, httpRequest } from "../harness/ask.js";
 import { runNode } from "../harness/ended.js";
 import { HaPair } from "../harness/ha-pair.js";
 import { NORNICCTL } from "../harness/nornicd.js";
@@ -22,13 +22,13 @@ interface Change {
 }
 
 const http = (at: string, route: string, method?: string, body?: unknown, headers = {}) =>
-  ask(`${pair.node(at).url}${route}`, method, body, headers);
+  httpRequest(`${pair.node(at).url}${route}`, method, body, headers);
 const put = (at: string, id: string, properties: object, headers = {}) =>
   http(at, `/nodes/${id}`, "PUT", { labels: ["Item"], properties }, headers);
-const ifMatch = ({ headers }: Answer) => ({ "if-match": headers.get("etag") as string });
+const ifMatch = ({ headers }: HttpResponse) => ({ "if-match": headers.get("etag") as string });
 const changesAfter = (at: string, after: string | number) =>
   http(at, `/changes?follow=false&after=${after}`);
-const changesOf = ({ text }: Answer): Change[] =>
+const changesOf = ({ text }: HttpResponse): Change[] =>
   text.split("\n").flatMap((line) => (line === "" ? [] : JSON.parse(line)));
 const nornicctl = (at: string, ...args: string[]) =>
   runNode([NORNICCTL, "--endpoint", pair.node(at).url, ...args]);
@@ -56,10 +56,10 @@ async function sql(at: string, text: string) {
 }
 
 /** What clients hold of the entries that both nodes had, and of those that only `a` had. */
-let kept: { put: Answer; change: Change; bookmarks: string[] };
-let lost: { put: Answer; change: Change; bookmarks: string[] };
+let kept: { put: HttpResponse; change: Change; bookmarks: string[] };
+let lost: { put: HttpResponse; change: Change; bookmarks: string[] };
 
-async function held(written: Answer) {
+async function held(written: HttpResponse) {
   const { bookmarks } = await cypher("a", "CREATE (:Event)");
   return {
     put: written,

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { ask } from "../harness/ask.js";
+import { httpRequest } from "../harness/ask.js";
 import { HaPair } from "../harness/ha-pair.js";
 import { NornicdbPeer } from "../harness/nornicdb-peer.js";
 import { until } from "../harness/until.js";
@@ -52,7 +52,7 @@ describe("a NornicDB node that speaks only codes 5 to 12, without correlation id
     const ids = Array.from({ length: 40 }, (_, n) => `x${n}`);
     for (const id of ids) {
       const url = `${pair.node("a").url}/nodes/${id}`;
-      const answer = await ask(url, "PUT", {}, { "idempotency-key": `key-${id}` });
+      const answer = await httpRequest(url, "PUT", {}, { "idempotency-key": `key-${id}` });
       expect(answer.status, answer.text).toBe(201);
     }
     await until("it has all", async () => peer.entries.at(-1)?.requestId === "key-x39");
@@ -60,7 +60,7 @@ describe("a NornicDB node that speaks only codes 5 to 12, without correlation id
     expect(commands.map(({ requestId }) => requestId)).toEqual(ids.map((id) => `key-${id}`));
     const positions = peer.entries.map(({ position }) => position);
     expect(positions).toEqual(positions.map((_, at) => at + (positions[0] as number)));
-    expect(peer.complaints).toEqual([]);
+    expect(peer.violations).toEqual([]);
     await until("its word is counted", async () => {
       return (await pair.health("a")).peers[0].lag === 0;
     });
@@ -71,20 +71,22 @@ describe("a NornicDB node that speaks only codes 5 to 12, without correlation id
     await peer.dial(pair.port("b"));
     expect(await peer.heartbeat(0)).toMatchObject({ Role: "standby", WALPosition: 0, Lag: 0 });
     const batch = [entry(1, "n1"), entry(2, "n2"), entry(3, "n3")];
-    expect(await peer.ask(5, batch)).toMatchObject({ ReceivedPosition: 3 });
+    expect(await peer.request(5, batch)).toMatchObject({ ReceivedPosition: 3 });
     await until("they are durable", async () => (await peer.heartbeat(3)).WALPosition === 3);
-    expect(await peer.ask(5, batch)).toMatchObject({ AckedPosition: 3, ReceivedPosition: 3 });
-    expect(await peer.ask(5, null)).toMatchObject({ AckedPosition: 3 });
-    expect(await peer.ask(5, [entry(9, "gap")])).toMatchObject({ ReceivedPosition: 3 });
-    expect(await peer.ask(5, [entry(4, "n4"), { ...entry(5, ""), Command: null }])).toMatchObject({
+    expect(await peer.request(5, batch)).toMatchObject({ AckedPosition: 3, ReceivedPosition: 3 });
+    expect(await peer.request(5, null)).toMatchObject({ AckedPosition: 3 });
+    expect(await peer.request(5, [entry(9, "gap")])).toMatchObject({ ReceivedPosition: 3 });
+    expect(
+      await peer.request(5, [entry(4, "n4"), { ...entry(5, ""), Command: null }]),
+    ).toMatchObject({
       ReceivedPosition: 5,
     });
     expect(await peer.heartbeat(9)).toMatchObject({ Role: "standby", WALPosition: 5, Lag: 4 });
     for (const id of ["n1", "n2", "n3", "n4"]) await until(`${id} is there`, () => has(id));
     expect(await has("gap")).toBe(false);
-    expect(await peer.ask(11, { Reason: "manual_failover" })).toEqual({ Ready: false });
+    expect(await peer.request(11, { Reason: "manual_failover" })).toEqual({ Ready: false });
     const fence = { Reason: "standby_promotion", RequestID: "fence-1767193757123456789" };
-    expect(await peer.ask(9, fence)).toEqual({ Fenced: true });
+    expect(await peer.request(9, fence)).toEqual({ Fenced: true });
     expect(await pair.health("b")).toMatchObject({ role: "standby", in_sync: false });
   });
 
@@ -93,11 +95,11 @@ describe("a NornicDB node that speaks only codes 5 to 12, without correlation id
     await pair.start("a", "primary");
     await pair.leads("a");
     await peer.dial(pair.port("a"));
-    expect(await peer.ask(9, { Reason: "standby_promotion", RequestID: "f" })).toEqual({
+    expect(await peer.request(9, { Reason: "standby_promotion", RequestID: "f" })).toEqual({
       Fenced: false,
     });
     expect(await peer.heartbeat(50)).toMatchObject({ Role: "primary" });
-    expect(await peer.ask(11, { Reason: "" })).toEqual({ Ready: true });
+    expect(await peer.request(11, { Reason: "" })).toEqual({ Ready: true });
     expect((await pair.write("a", "still")).status).toBe(201);
   });
 });

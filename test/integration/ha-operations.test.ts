@@ -2,10 +2,10 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { ask } from "../harness/ask.js";
+import { httpRequest } from "../harness/ask.js";
 import { runNode } from "../harness/ended.js";
 import { HaPair, type PairOptions } from "../harness/ha-pair.js";
-import { documentedMetrics, shownMetrics } from "../harness/metrics.js";
+import { documentedMetrics, exposedMetrics } from "../harness/metrics.js";
 import { NORNICCTL } from "../harness/nornicd.js";
 import { until } from "../harness/until.js";
 
@@ -29,7 +29,7 @@ function nornicctl(at: string, ...args: string[]) {
   return runNode([NORNICCTL, "--endpoint", pair.node(at).url, ...args]);
 }
 
-const metrics = async (at: string) => (await ask(`${pair.node(at).url}/metrics`)).text;
+const metrics = async (at: string) => (await httpRequest(`${pair.node(at).url}/metrics`)).text;
 
 interface Lag {
   readonly entries: number;
@@ -60,7 +60,7 @@ describe("what a pair tells its operators", () => {
   it("metrics are those of the page, and the lag of a frozen standby shows in entries, bytes and time", async () => {
     await running({ environment: { NORNICDB_CLUSTER_HA_SYNC_MODE: "async" }, witness: true });
     const told = ["Metrics", "Standby metrics", "Peer metrics"].flatMap(documentedMetrics);
-    const shown = shownMetrics(await metrics("a"));
+    const shown = exposedMetrics(await metrics("a"));
     expect(shown.filter((name) => !told.includes(name))).toEqual([]);
     expect(told.filter((name) => !shown.includes(name))).toEqual([]);
 
@@ -173,7 +173,7 @@ describe("what a pair tells its operators", () => {
   it("HB-22 a read at ALL waits for every node, and names the one that does not answer", async () => {
     await running({ environment: { NORNICDB_CLUSTER_HA_SYNC_MODE: "async" }, witness: true });
     const read = (at: string, level: string, id: string) =>
-      ask(`${pair.node(at).url}/nodes/${id}?consistency=${level}`);
+      httpRequest(`${pair.node(at).url}/nodes/${id}?consistency=${level}`);
     for (const [at, id] of [
       ["a", "x"],
       ["b", "y"],

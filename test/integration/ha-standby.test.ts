@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { ask } from "../harness/ask.js";
+import { httpRequest } from "../harness/ask.js";
 import { runNode } from "../harness/ended.js";
 import { HaPair, type PairOptions } from "../harness/ha-pair.js";
 import { NORNICCTL, startNornicd } from "../harness/nornicd.js";
@@ -43,7 +43,7 @@ async function expectAll(at: string, ids: readonly string[]): Promise<void> {
 async function expectNoStandby(at: string): Promise<void> {
   const { status, body } = await pair.write(at, "refused");
   expect([status, body.code, body.outcome]).toEqual([503, "NO_STANDBY", "not_applied"]);
-  expect((await ask(`${pair.node(at).url}/primary`)).status).toBe(503);
+  expect((await httpRequest(`${pair.node(at).url}/primary`)).status).toBe(503);
   expect(await pair.has(at, "refused")).toBe(false);
 }
 
@@ -86,7 +86,7 @@ class Writers {
   async differing(at: string): Promise<readonly string[]> {
     const found: string[] = [];
     for (const [id, version] of this.#stored) {
-      const { body } = await ask(`${pair.node(at).url}/nodes/${id}?consistency=ONE`);
+      const { body } = await httpRequest(`${pair.node(at).url}/nodes/${id}?consistency=ONE`);
       if (body?.version !== version) found.push(`${id}: ${version}, there ${body?.version}`);
     }
     return found;
@@ -107,14 +107,14 @@ describe("a pair of processes", () => {
     const sentOn = await pair.write("b", "y");
     expect(sentOn.status, sentOn.text).toBe(201);
     expect(await pair.has("a", "y")).toBe(true);
-    const elsewhere = await ask(`${pair.node("b").url}/nodes/z?redirect=true`, "PUT", {});
+    const elsewhere = await httpRequest(`${pair.node("b").url}/nodes/z?redirect=true`, "PUT", {});
     expect(elsewhere.status).toBe(307);
     expect(elsewhere.headers.get("location")).toBe(`${pair.node("a").url}/nodes/z`);
     expect(await pair.has("a", "z")).toBe(false);
     const health = await pair.health("b");
     expect(health).toMatchObject({ role: "standby", leader_id: "a", is_leader: false });
     expect(health).toMatchObject({ leader_addr: pair.address("a"), split_brain_possible: false });
-    const status = (url: string, at: string) => ask(`${pair.node(at).url}${url}`);
+    const status = (url: string, at: string) => httpRequest(`${pair.node(at).url}${url}`);
     expect((await status("/sync", "b")).status).toBe(200);
     expect((await status("/primary", "b")).status).toBe(503);
     // The standby's word for the last entries may still be under way.
@@ -239,7 +239,7 @@ describe("a pair of processes", () => {
   it("HA-30, CL-6, HT-19 a write may ask for more than the mode, at either node, as far as somebody can give it", async () => {
     await running({ witness: true, environment: { NORNICDB_CLUSTER_HA_SYNC_MODE: "async" } });
     const write = (at: string, id: string, durability: string) =>
-      ask(`${pair.node(at).url}/nodes/${id}?durability=${durability}`, "PUT", {});
+      httpRequest(`${pair.node(at).url}/nodes/${id}?durability=${durability}`, "PUT", {});
     for (const at of ["a", "b"]) {
       for (const asked of ["local", "received", "persisted"]) {
         const { body, text } = await write(at, `${at}-${asked}`, asked);
@@ -306,7 +306,7 @@ describe("a pair of processes", () => {
         dataDir: pair.folder(id),
         environment: { NORNICDB_CLUSTER_NODE_ID: id },
       });
-      await ask(`${alone.url}/nodes/alone`, "PUT", {});
+      await httpRequest(`${alone.url}/nodes/alone`, "PUT", {});
       await alone.kill("SIGTERM");
     }
     await pair.start("a", "primary");

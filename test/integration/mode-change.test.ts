@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { ask } from "../harness/ask.js";
+import { httpRequest } from "../harness/ask.js";
 import { runNode } from "../harness/ended.js";
 import { HaPair } from "../harness/ha-pair.js";
 import { NORNICCTL, type Nornicd, startNornicd } from "../harness/nornicd.js";
@@ -44,13 +44,13 @@ async function join(id: string, bootstrap: boolean): Promise<Nornicd> {
 }
 
 async function write({ url }: Nornicd, id: string): Promise<string> {
-  const { status, text, body } = await ask(`${url}/nodes/${id}`, "PUT", { labels: ["X"] });
+  const { status, text, body } = await httpRequest(`${url}/nodes/${id}`, "PUT", { labels: ["X"] });
   expect([200, 201], text).toContain(status);
   return body.receipt.durability;
 }
 
 const has = async ({ url }: Nornicd, id: string) =>
-  (await ask(`${url}/nodes/${id}?consistency=ONE`)).status === 200;
+  (await httpRequest(`${url}/nodes/${id}?consistency=ONE`)).status === 200;
 
 it("WI-5 the same directories are served alone, then by a pair, then by a raft cluster, and no write is lost (FC-161)", async () => {
   const alone = await startAs("a", { NORNICDB_CLUSTER_MODE: "standalone" });
@@ -72,7 +72,10 @@ it("WI-5 the same directories are served alone, then by a pair, then by a raft c
   await expect(join("b", true)).rejects.toThrow(/does not belong to the last primary/);
 
   const first = await join("a", true);
-  await until("the founder leads", async () => (await ask(`${first.url}/leader`)).status === 200);
+  await until(
+    "the founder leads",
+    async () => (await httpRequest(`${first.url}/leader`)).status === 200,
+  );
   const second = await join("b", false);
   const added = await runNode([
     ...[NORNICCTL, "--endpoint", first.url],

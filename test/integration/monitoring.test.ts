@@ -7,7 +7,7 @@ import path from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { parse } from "yaml";
 import { freePorts } from "../../cmd/testing/launcher/free-ports.js";
-import { ask } from "../harness/ask.js";
+import { httpRequest } from "../harness/ask.js";
 import { type Nornicd, ROOT, startNornicd } from "../harness/nornicd.js";
 import { requires } from "../harness/prerequisites.js";
 
@@ -61,7 +61,7 @@ describe("examples/monitoring", () => {
     const started = Object.entries(modes).map(async ([name, environment]) => {
       const node = await startNornicd({ dataDir: path.join(folder, name), environment });
       nodes.push(node);
-      return (await ask(`${node.url}/metrics`)).text;
+      return (await httpRequest(`${node.url}/metrics`)).text;
     });
     metrics = (await Promise.all(started)).join("\n");
   });

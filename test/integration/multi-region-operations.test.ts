@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterEach, beforeEach, expect, it } from "vitest";
-import { Counting } from "../harness/counting.js";
+import { CounterWorkload } from "../harness/counting.js";
 import { runNode } from "../harness/ended.js";
 import { NORNICCTL } from "../harness/nornicd.js";
 import { RegionsCluster } from "../harness/regions-cluster.js";
@@ -34,9 +34,9 @@ it("MR-30, MR-31 two regions of three: leaders of both are killed while both cou
   regions = await RegionsCluster.make(folder, { nodes: { eu: 3, us: 3 } });
   await regions.startAll();
   for (const id of ["eu", "us"]) await put("eu1", id, { n: 0 });
-  for (const id of ["eu", "us"]) await regions.sees("us1", id, { n: 0 });
-  const counting = ["eu", "us"].map((region) => new Counting(urlsOf(region), region, 4));
-  const reach = (more: number) => Promise.all(counting.map((one) => one.reach(more)));
+  for (const id of ["eu", "us"]) await regions.waitForProperties("us1", id, { n: 0 });
+  const counting = ["eu", "us"].map((region) => new CounterWorkload(urlsOf(region), region, 4));
+  const reach = (more: number) => Promise.all(counting.map((one) => one.waitForMore(more)));
   await reach(30);
   for (const region of ["eu", "us"]) {
     const leader = await regions.leader(region);
@@ -47,7 +47,8 @@ it("MR-30, MR-31 two regions of three: leaders of both are killed while both cou
   }
   const totals = await Promise.all(counting.map((one) => one.stop()));
   for (const [at, region] of ["eu", "us"].entries()) {
-    for (const id of regions.running()) await regions.sees(id, region, { n: totals[at] });
+    for (const id of regions.running())
+      await regions.waitForProperties(id, region, { n: totals[at] });
   }
   await regions.converged();
   for (const region of ["eu1", "us1"]) {
@@ -94,11 +95,11 @@ it("MR-22 a region with data is copied, and the copy becomes a region of its own
   await regions.leader("eu");
   await put("eu1", "c", { n: 0 });
   for (let n = 0; n < 50; n += 1) await put("eu1", `x${n}`, { n });
-  const counting = new Counting(urlsOf("eu"), "c", 2);
-  await counting.reach(20);
+  const counting = new CounterWorkload(urlsOf("eu"), "c", 2);
+  await counting.waitForMore(20);
   const file = path.join(folder, "copy");
   expect(await regions.ctl("eu1", "snapshot", "save", file)).toMatchObject({ code: 0, err: "" });
-  await counting.reach(20);
+  await counting.waitForMore(20);
   const restored = await runNode(
     [NORNICCTL, "snapshot", "restore", file],
     regions.environment("us1"),
@@ -107,12 +108,12 @@ it("MR-22 a region with data is copied, and the copy becomes a region of its own
   await regions.start("us1");
   await regions.leader("us");
   expect(await regions.ctl("us1", "region", "adopt")).toMatchObject({ code: 0, err: "" });
-  await counting.reach(20);
+  await counting.waitForMore(20);
   await put("us1", "from-us", { v: 1 });
   const n = await counting.stop();
   for (const id of ["eu1", "us1"]) {
-    await regions.sees(id, "c", { n });
-    await regions.sees(id, "from-us", { v: 1 });
+    await regions.waitForProperties(id, "c", { n });
+    await regions.waitForProperties(id, "from-us", { v: 1 });
     expect(await regions.properties(id, "x49")).toEqual({ n: 49 });
   }
   await regions.converged();
@@ -122,7 +123,7 @@ it("MR-50 a region is lost, another one is promoted, and what the lost one alone
   regions = await RegionsCluster.make(folder, { nodes: { eu: 1, us: 1 } });
   await regions.startAll();
   await put("eu1", "x", { v: 1 });
-  await regions.sees("us1", "x", { v: 1 });
+  await regions.waitForProperties("us1", "x", { v: 1 });
   regions.cut();
   await put("eu1", "late", { v: 2 });
   await regions.kill("eu1");
@@ -133,8 +134,8 @@ it("MR-50 a region is lost, another one is promoted, and what the lost one alone
   await put("us1", "x", { v: 3 });
   regions.heal();
   await regions.start("eu1");
-  await regions.sees("us1", "late", { v: 2 });
-  await regions.sees("eu1", "x", { v: 3 });
+  await regions.waitForProperties("us1", "late", { v: 2 });
+  await regions.waitForProperties("eu1", "x", { v: 3 });
   await regions.converged();
   await until("the other one knows it, too", async () => {
     const other = JSON.parse((await regions.ctl("eu1", "--json", "region", "status")).out);

@@ -28,7 +28,7 @@ async function put(at: string, id: string, properties: object = {}): Promise<voi
 }
 
 async function ok(at: string, route: string, method: string, body?: object): Promise<Json> {
-  const answer = await regions.ask(at, route, method, body);
+  const answer = await regions.request(at, route, method, body);
   expect([200, 201], `${method} ${route}: ${answer.text}`).toContain(answer.status);
   return answer.body;
 }
@@ -36,7 +36,7 @@ async function ok(at: string, route: string, method: string, body?: object): Pro
 /** Both write to it while they do not hear each other, `us` the later one; both list the conflict. */
 async function disagree(id: string): Promise<Json> {
   await put("eu1", id, { v: 0 });
-  await regions.sees("us1", id, { v: 0 });
+  await regions.waitForProperties("us1", id, { v: 0 });
   regions.cut();
   await put("eu1", id, { v: 1 });
   await put("us1", id, { v: 2 });
@@ -75,15 +75,18 @@ describe("two regions of one node", () => {
   it("MR-30, MR-36 what is written in one is read in the other, and then there is silence (FC-113, FC-117)", async () => {
     await put("eu1", "x", { v: 1 });
     await put("us1", "y", { v: 2 });
-    await regions.sees("us1", "x", { v: 1 });
-    await regions.sees("eu1", "y", { v: 2 });
+    await regions.waitForProperties("us1", "x", { v: 1 });
+    await regions.waitForProperties("eu1", "y", { v: 2 });
     await ok("us1", "/edges/e", "PUT", { from: "x", to: "y", type: "KNOWS" });
     await until(
       "the edge is there",
-      async () => (await regions.ask("eu1", "/edges/e")).status === 200,
+      async () => (await regions.request("eu1", "/edges/e")).status === 200,
     );
     await ok("eu1", "/nodes/y?detach=true", "DELETE");
-    await until("it is gone", async () => (await regions.ask("us1", "/nodes/y")).status === 404);
+    await until(
+      "it is gone",
+      async () => (await regions.request("us1", "/nodes/y")).status === 404,
+    );
     await regions.converged();
     expect(await regions.conflicts("eu1")).toEqual([]);
     await silence();
@@ -94,26 +97,26 @@ describe("two regions of one node", () => {
     expect(conflict).toMatchObject({ key: "n:c", field: "property:v", kind: "value" });
     expect(conflict.winner).toMatchObject({ origin: "us", value: 2 });
     expect(conflict.losers).toMatchObject([{ origin: "eu", value: 1 }]);
-    await regions.sees("eu1", "c", { v: 2 });
+    await regions.waitForProperties("eu1", "c", { v: 2 });
     const route = `/admin/conflicts/${encodeURIComponent(conflict.id)}`;
     expect(await ok("us1", route, "GET")).toMatchObject(conflict);
     const [{ origin, seq }] = conflict.losers;
     await ok("us1", `${route}/resolve`, "POST", { keep: "loser", origin, seq });
     for (const at of ["eu1", "us1"]) {
-      await regions.sees(at, "c", { v: 1 });
+      await regions.waitForProperties(at, "c", { v: 1 });
       await until("it is decided", async () => (await regions.conflicts(at)).length === 0);
     }
   });
 
   it("MR-6 increments of both add up, each once, and are no conflict (FC-116)", async () => {
     await put("eu1", "i", { n: 100 });
-    await regions.sees("us1", "i", { n: 100 });
+    await regions.waitForProperties("us1", "i", { n: 100 });
     regions.cut();
     for (const by of [1, 2, 3])
       await ok("eu1", "/nodes/i/increment", "POST", { property: "n", by });
     for (const by of [10, -4]) await ok("us1", "/nodes/i/increment", "POST", { property: "n", by });
     regions.heal();
-    for (const at of ["eu1", "us1"]) await regions.sees(at, "i", { n: 112 });
+    for (const at of ["eu1", "us1"]) await regions.waitForProperties(at, "i", { n: 112 });
     await regions.converged();
     expect(await regions.conflicts("us1")).toEqual([]);
   });
@@ -121,7 +124,7 @@ describe("two regions of one node", () => {
   it("MR-39, MR-52 how far another region is behind is told in changes, bytes and time", async () => {
     await put("eu1", "l");
     // Before it was told, the lag is 0 as well; once it is read there, its acknowledgement may be on its way.
-    await regions.sees("us1", "l", {});
+    await regions.waitForProperties("us1", "l", {});
     await caughtUp("eu1", "us");
     regions.cut();
     for (let n = 0; n < 10; n += 1) await put("eu1", `l${n}`, { n });
@@ -131,10 +134,10 @@ describe("two regions of one node", () => {
     });
     expect(behind.lag_bytes).toBeGreaterThan(100);
     await until("the metrics tell it", async () => {
-      const { text } = await regions.ask("eu1", "/metrics");
+      const { text } = await regions.request("eu1", "/metrics");
       return text.includes('nornicdb_region_lag_entries{region="us"} 10\n');
     });
-    expect((await regions.ask("eu1", "/readyz")).status).toBe(200);
+    expect((await regions.request("eu1", "/readyz")).status).toBe(200);
     regions.heal();
     await caughtUp("eu1", "us");
     await regions.converged();
@@ -147,17 +150,17 @@ describe("two regions of one node, with other settings", () => {
   it("MR-5 first_write_wins: the earlier one stays", async () => {
     await running({ environment: { NORNICDB_CLUSTER_CONFLICT_STRATEGY: "first_write_wins" } });
     expect((await disagree("x")).winner).toMatchObject({ origin: "eu", value: 1 });
-    for (const at of ["eu1", "us1"]) await regions.sees(at, "x", { v: 1 });
+    for (const at of ["eu1", "us1"]) await regions.waitForProperties(at, "x", { v: 1 });
   });
 
   it("MR-5, MR-16 manual: both show the same until somebody gives a value", async () => {
     await running({ environment: { NORNICDB_CLUSTER_CONFLICT_STRATEGY: "manual" } });
     const { id, winner } = await disagree("x");
-    for (const at of ["eu1", "us1"]) await regions.sees(at, "x", { v: winner.value });
+    for (const at of ["eu1", "us1"]) await regions.waitForProperties(at, "x", { v: winner.value });
     const decided = await regions.ctl("eu1", "conflicts", "resolve", id, "--value", "12");
     expect(decided).toMatchObject({ code: 0, err: "" });
     for (const at of ["eu1", "us1"]) {
-      await regions.sees(at, "x", { v: 12 });
+      await regions.waitForProperties(at, "x", { v: 12 });
       await until("it is decided", async () => (await regions.conflicts(at)).length === 0);
     }
   });
@@ -179,7 +182,7 @@ describe("two regions of one node, with other settings", () => {
     expect(body.detail).toMatch(/committed in region "eu" and stays there/);
     expect(await regions.properties("eu1", "alone")).toEqual({});
     await regions.start("us1");
-    await regions.sees("us1", "alone", {});
+    await regions.waitForProperties("us1", "alone", {});
     await put("eu1", "again", { v: 1 });
     expect(await regions.properties("us1", "again")).toEqual({ v: 1 });
   });
@@ -190,21 +193,22 @@ describe("two regions of one node, with other settings", () => {
     let v = 0;
     await until("the clock is ahead", async () => {
       await put("us1", "x", { v: ++v });
-      const { text } = await regions.ask("eu1", "/metrics");
+      const { text } = await regions.request("eu1", "/metrics");
       const ahead = /^nornicdb_region_clock_ahead_seconds\{region="us"\} (\S+)$/m.exec(text);
       return Number(ahead?.[1]) > 3_000;
     });
     await until("the log tells it", async () =>
       regions.node("eu1").log().includes("region_clock_ahead"),
     );
-    await regions.sees("eu1", "x", { v });
+    await regions.waitForProperties("eu1", "x", { v });
     // Written in knowledge of it, so that it takes its place whatever the clocks say.
     await put("eu1", "x", { v: "seen" });
-    await regions.sees("us1", "x", { v: "seen" });
-    for (const at of ["eu1", "us1"]) expect((await regions.ask(at, "/readyz")).status).toBe(200);
+    await regions.waitForProperties("us1", "x", { v: "seen" });
+    for (const at of ["eu1", "us1"])
+      expect((await regions.request(at, "/readyz")).status).toBe(200);
     regions.skew("us1", 0);
     await put("us1", "y", { v: 1 });
-    await regions.sees("eu1", "y", { v: 1 });
+    await regions.waitForProperties("eu1", "y", { v: 1 });
     regions.cut();
     await put("us1", "y", { v: 2 });
     await put("eu1", "y", { v: 3 });
@@ -244,7 +248,7 @@ describe("indexes and constraints of two regions", () => {
       { id: "n:b/constraint:named", kind: "not_null_violation" },
     ]);
     await query("us1", "MATCH (n:X) SET n.age = 36");
-    await regions.sees("eu1", "b", { age: 36, email: "x" });
+    await regions.waitForProperties("eu1", "b", { age: 36, email: "x" });
     expect((await regions.put("eu1", "c", { email: "x", name: "Cy" })).status).toBe(409);
     await ok("eu1", "/nodes/b", "PATCH", { properties: { email: "y" } });
     await query("us1", "DROP CONSTRAINT named");

@@ -4,7 +4,7 @@ import { mkdtempSync, readdirSync, renameSync, rmdirSync, rmSync } from "node:fs
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { ask } from "../harness/ask.js";
+import { httpRequest } from "../harness/ask.js";
 import { NodeVolumes } from "../harness/full-disk.js";
 import { Machines } from "../harness/machines.js";
 import type { CodeBlock } from "../harness/markdown.js";
@@ -13,23 +13,24 @@ import { Runbook } from "../harness/runbook.js";
 import { until } from "../harness/until.js";
 
 const PAGE = "docs/operations/troubleshooting.md";
+const BACKUP_PAGE = "docs/operations/backup-restore.md";
 const SLOW_SYNC = ["-e", "trace=fdatasync", "-e", "inject=fdatasync:delay_enter=300000"];
 
 const folder = mkdtempSync(path.join(tmpdir(), "node-docs-"));
 const volumes = new NodeVolumes();
 let machines: Machines;
-const [running, upgrading] = [PAGE, "docs/operations/upgrade.md"].map(
+const [backup, troubleshooting, upgrading] = [BACKUP_PAGE, PAGE, "docs/operations/upgrade.md"].map(
   (page) =>
     new Runbook(page, {
       cwd: folder,
-      looksMax: 100,
-      places: (step) =>
-        machines.places(step).map((place) => ({
+      attemptsMax: 100,
+      shells: (step) =>
+        machines.shells(step).map((place) => ({
           ...place,
           environment: { ...place.environment, NORNICDB_ENDPOINT: machines.node("node").url },
         })),
     }),
-) as [Runbook, Runbook];
+) as [Runbook, Runbook, Runbook];
 
 beforeAll(async () => {
   machines = await Machines.open(folder, ["node"]);
@@ -47,10 +48,10 @@ afterAll(async () => {
 
 async function answerTo(thing: string, method = "GET"): Promise<number> {
   const url = `${machines.node("node").url}/nodes/${thing}`;
-  return (await ask(url, method, method === "PUT" ? {} : undefined)).status;
+  return (await httpRequest(url, method, method === "PUT" ? {} : undefined)).status;
 }
 
-/** What the last restore has set aside takes all the room there is. */
+/** Fills the disk with a file in the `before-restore-*` directory that the runbook deletes. */
 async function fillUp(): Promise<void> {
   const data = machines.dataOf("node");
   const aside = readdirSync(data).find((name) => name.startsWith("before-restore-")) as string;
@@ -67,7 +68,7 @@ async function writeSlowly(): Promise<void> {
   await once(strace, "close");
 }
 
-/** What befalls the node before commands that contain a text; the page tells of it in prose. */
+/** Setup that the page describes in prose, keyed by a substring of the block that needs it. */
 const BEFORE: readonly (readonly [string, () => Promise<unknown>])[] = [
   ["nornicctl status", fillUp],
   ["nornicctl explain writes", writeSlowly],
@@ -86,22 +87,29 @@ const AFTER: readonly (readonly [string, () => Promise<unknown>])[] = [
   ["rm -rf", () => until("writes are taken", async () => (await answerTo("new", "PUT")) === 201)],
 ];
 
-async function follow(step: CodeBlock): Promise<void> {
+async function follow(page: Runbook, step: CodeBlock): Promise<void> {
   for (const [text, work] of BEFORE) if (step.text.includes(text)) await work();
-  await running.follow(step);
+  await page.follow(step);
   for (const [text, work] of AFTER) if (step.text.includes(text)) await work();
 }
 
-const isAboutSlowness = (step: CodeBlock) => running.titleOf(step) === "Slow";
+const isAboutSlowness = (step: CodeBlock) => troubleshooting.titleOf(step) === "Slow writes";
 
-it.each(running.steps((step) => !isAboutSlowness(step)))(
-  `${PAGE}: the commands of line %i do what is said there`,
+it.each(backup.steps())(
+  `${BACKUP_PAGE}: runs the commands at line %i`,
   requires("curl"),
-  (_, step) => follow(step),
+  (_, step) => follow(backup, step),
 );
 
-it(`${PAGE}: a slow disk is named as such`, requires("curl", "strace"), async () => {
-  for (const [, step] of running.steps(isAboutSlowness)) await follow(step);
+it.each(troubleshooting.steps((step) => !isAboutSlowness(step)))(
+  `${PAGE}: runs the commands at line %i`,
+  requires("curl"),
+  (_, step) => follow(troubleshooting, step),
+);
+
+it(`${PAGE}: explain identifies a slow disk`, requires("curl", "strace"), async () => {
+  for (const [, step] of troubleshooting.steps(isAboutSlowness))
+    await follow(troubleshooting, step);
 });
 
 it("docs/operations/upgrade.md: its commands work on a single node", requires("curl"), async () => {

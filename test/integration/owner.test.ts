@@ -12,7 +12,7 @@ import {
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, describe, expect, it } from "vitest";
-import { ask } from "../harness/ask.js";
+import { httpRequest } from "../harness/ask.js";
 import { startContained, twoContainersLoop } from "../harness/containers.js";
 import { runNornicd } from "../harness/ended.js";
 import { ROOT, startNornicd } from "../harness/nornicd.js";
@@ -44,7 +44,7 @@ it(
     chmodSync(folder, 0o755);
     for (const status of [201, 200]) {
       const server = await startContained({ dataDir }, user);
-      expect((await ask(`${server.url}/nodes/a`, "PUT", {})).status).toBe(status);
+      expect((await httpRequest(`${server.url}/nodes/a`, "PUT", {})).status).toBe(status);
       expect(await server.kill("SIGTERM")).toEqual({ code: 0, signal: null });
     }
     expect(statSync(path.join(dataDir, "graph.db")).uid).toBe(Number(user));
@@ -56,7 +56,7 @@ describe("the data folder", () => {
     const dataDir = at("open");
     mkdirSync(dataDir, { mode: 0o755 });
     const server = await startNornicd({ dataDir });
-    expect((await ask(`${server.url}/nodes/a`, "PUT", {})).status).toBe(201);
+    expect((await httpRequest(`${server.url}/nodes/a`, "PUT", {})).status).toBe(201);
     const entries = readdirSync(dataDir, { recursive: true, withFileTypes: true });
     expect(entries.map(({ name }) => name)).toContain("graph.db-wal");
     for (const entry of entries) {

@@ -7,7 +7,7 @@ import { promisify } from "node:util";
 import pg from "pg";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { freePorts } from "../../cmd/testing/launcher/free-ports.js";
-import { certify, makeAuthority } from "../harness/certificates.js";
+import { issueCertificate, makeAuthority } from "../harness/certificates.js";
 import { type Nornicd, startNornicd } from "../harness/nornicd.js";
 import { PYTHON, requires } from "../harness/prerequisites.js";
 import { RaftCluster } from "../harness/raft-cluster.js";
@@ -28,7 +28,7 @@ let port = 0;
 
 beforeAll(async () => {
   const authority = await makeAuthority("clients");
-  const { certificate, key } = await certify(authority, "localhost");
+  const { certificate, key } = await issueCertificate(authority, "localhost");
   const files = { tokens: TOKENS, cert: `${certificate}`, key: `${key}` };
   for (const [name, text] of Object.entries(files)) writeFileSync(path.join(folder, name), text);
   ca = authority.cert;

@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { afterAll, expect, it } from "vitest";
-import { ask } from "../harness/ask.js";
+import { httpRequest } from "../harness/ask.js";
 import { startNornicd } from "../harness/nornicd.js";
 
 const dataDir = mkdtempSync(`${tmpdir()}/queries-`);
@@ -10,7 +10,7 @@ afterAll(() => rmSync(dataDir, { recursive: true }));
 it("QU-21 a query that needs more memory than there is ends, and the node goes on", async () => {
   const environment = { NODE_OPTIONS: "--max-old-space-size=100" };
   const node = await startNornicd({ dataDir, environment });
-  const query = (statement: string) => ask(`${node.url}/query`, "POST", { statement });
+  const query = (statement: string) => httpRequest(`${node.url}/query`, "POST", { statement });
   await query("CREATE (:Thing {n: 1})");
   const large =
     "UNWIND range(1, 9000) AS a WITH collect([x IN range(1, 100000) | x + a]) AS all RETURN size(all)";

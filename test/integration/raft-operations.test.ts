@@ -2,8 +2,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { ask } from "../harness/ask.js";
-import { type Ended, runNode } from "../harness/ended.js";
+import { httpRequest } from "../harness/ask.js";
+import { type ProgramResult, runNode } from "../harness/ended.js";
 import { NORNICCTL } from "../harness/nornicd.js";
 import { RaftCluster } from "../harness/raft-cluster.js";
 import { until } from "../harness/until.js";
@@ -30,24 +30,24 @@ interface Member {
   readonly lag: number | null;
 }
 
-function nornicctl(at: string, ...args: string[]): Promise<Ended> {
+function nornicctl(at: string, ...args: string[]): Promise<ProgramResult> {
   // Nobody listens at the first: the next one is asked.
   const endpoints = `http://127.0.0.1:1,${cluster.node(at).url}`;
   return runNode([NORNICCTL, "--endpoint", endpoints, ...args]);
 }
 
-async function ok(at: string, ...args: string[]): Promise<Ended> {
+async function ok(at: string, ...args: string[]): Promise<ProgramResult> {
   const ended = await nornicctl(at, ...args);
   expect(ended, args.join(" ")).toMatchObject({ code: 0, err: "" });
   return ended;
 }
 
 async function members(at: string): Promise<readonly Member[]> {
-  return (await ask(`${cluster.node(at).url}/cluster/status`)).body.members;
+  return (await httpRequest(`${cluster.node(at).url}/cluster/status`)).body.members;
 }
 
 async function write(at: string, id: string) {
-  const answer = await ask(`${cluster.node(at).url}/nodes/${id}`, "PUT", { labels: ["X"] });
+  const answer = await httpRequest(`${cluster.node(at).url}/nodes/${id}`, "PUT", { labels: ["X"] });
   expect([200, 201], answer.text).toContain(answer.status);
   expect(answer.body.receipt.durability).toBe("quorum");
 }
@@ -58,7 +58,7 @@ const votersNamed = (log: string) =>
     ([, names = ""]) => `${names.split(", ").sort()}`,
   );
 const has = async (at: string, id: string) =>
-  (await ask(`${cluster.node(at).url}/nodes/${id}?consistency=ONE`)).status === 200;
+  (await httpRequest(`${cluster.node(at).url}/nodes/${id}?consistency=ONE`)).status === 200;
 
 describe("a cluster of three", () => {
   it("NC-51 the doctor compares the clocks of the members of a node that runs", async () => {
@@ -84,20 +84,22 @@ describe("a cluster of three", () => {
       expect(seen.map(({ id }) => id).sort()).toEqual(FOUNDERS);
       expect(seen.map(({ role }) => role).sort()).toEqual(["follower", "follower", "leader"]);
       for (const { id, address } of seen) expect(address).toBe(cluster.address(id));
-      expect((await ask(`${cluster.node(at).url}/cluster/health`)).status).toBe(200);
+      expect((await httpRequest(`${cluster.node(at).url}/cluster/health`)).status).toBe(200);
     }
     const statuses = async (route: string) =>
       Promise.all(
-        [leader, follower].map(async (at) => (await ask(`${cluster.node(at).url}${route}`)).status),
+        [leader, follower].map(
+          async (at) => (await httpRequest(`${cluster.node(at).url}${route}`)).status,
+        ),
       );
     expect(await statuses("/leader")).toEqual([200, 503]);
     expect(await statuses("/primary")).toEqual([200, 503]);
     expect(await statuses("/replica?lag=10")).toEqual([503, 200]);
     expect(await statuses("/read-only")).toEqual([200, 200]);
     expect(await statuses("/readyz")).toEqual([200, 200]);
-    const { body } = await ask(`${cluster.node(follower).url}/admin/replication/lag`);
+    const { body } = await httpRequest(`${cluster.node(follower).url}/admin/replication/lag`);
     expect(body.peers).toHaveLength(2);
-    const { text } = await ask(`${cluster.node(leader).url}/metrics`);
+    const { text } = await httpRequest(`${cluster.node(leader).url}/metrics`);
     expect(text).toContain(`nornicdb_peer_healthy{peer="${follower}"} 1`);
     expect(text).toMatch(/nornicdb_cluster_leader_changes_total [1-9]/);
     expect(text).toMatch(/nornicdb_raft_term [1-9]/);
@@ -108,12 +110,12 @@ describe("a cluster of three", () => {
     await write(follower, "forwarded");
     const url = `${cluster.node(follower).url}/nodes/redirected?redirect=true`;
     const answer = await until("the leader's address is known", async () => {
-      const found = await ask(url, "PUT", {});
+      const found = await httpRequest(url, "PUT", {});
       return found.status === 307 && found;
     });
     const location = answer.headers.get("location") as string;
     expect(location).toBe(`${cluster.node(leader).url}/nodes/redirected`);
-    expect([200, 201]).toContain((await ask(location, "PUT", {})).status);
+    expect([200, 201]).toContain((await httpRequest(location, "PUT", {})).status);
   });
 
   it("NC-13 leadership is handed over by a command to any node", async () => {
@@ -161,7 +163,7 @@ describe("a cluster of three", () => {
     const unknown = await nornicctl("n4", "--json", "member", "remove", gone);
     expect([unknown.code, JSON.parse(unknown.err).error.code]).toEqual([1, "NOT_FOUND"]);
     await write("n4", "after-change");
-    expect((await ask(`${cluster.node(gone).url}/leader`)).status).toBe(503);
+    expect((await httpRequest(`${cluster.node(gone).url}/leader`)).status).toBe(503);
     expect(await cluster.kill(gone, "SIGTERM")).toBe(0);
     await cluster.start(gone, FOUNDERS);
     await until("it says what became of it", async () =>
@@ -211,8 +213,8 @@ describe("a cluster of three", () => {
     expect((await ok(at, "lag", "--max", "1000")).out).toContain("this node");
     expect((await ok(at, "history")).out).toContain("leader");
     expect((await ok(at, "status")).out).toContain("mode       raft");
-    const position = await ask(`${cluster.node(at).url}/admin/wal/position`);
-    const kept = await ask(`${cluster.node(at).url}/admin/raft/snapshot`, "POST", {});
+    const position = await httpRequest(`${cluster.node(at).url}/admin/wal/position`);
+    const kept = await httpRequest(`${cluster.node(at).url}/admin/raft/snapshot`, "POST", {});
     expect(kept.status).toBe(200);
     expect(kept.body.index).toBeGreaterThanOrEqual(position.body.applied.index);
     expect(kept.body.first_index).toBeGreaterThanOrEqual(1);

@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, expect, it } from "vitest";
-import { ask } from "../harness/ask.js";
+import { httpRequest } from "../harness/ask.js";
 import { runNode } from "../harness/ended.js";
 import { NORNICCTL, startNornicd } from "../harness/nornicd.js";
 import { RaftCluster } from "../harness/raft-cluster.js";
@@ -18,9 +18,9 @@ afterAll(async () => {
 });
 
 const put = (at: string, id: string, timeout = "10s") =>
-  ask(`${cluster.node(at).url}/nodes/${id}?timeout=${timeout}`, "PUT", {});
+  httpRequest(`${cluster.node(at).url}/nodes/${id}?timeout=${timeout}`, "PUT", {});
 const has = async (at: string, id: string) =>
-  (await ask(`${cluster.node(at).url}/nodes/${id}?consistency=ONE`)).status === 200;
+  (await httpRequest(`${cluster.node(at).url}/nodes/${id}?consistency=ONE`)).status === 200;
 
 it("NC-14 the last node of a lost quorum becomes the only voter with all it has, and the others are taken in again", async () => {
   cluster = await RaftCluster.make(folder, FOUNDERS);
@@ -35,10 +35,10 @@ it("NC-14 the last node of a lost quorum becomes the only voter with all it has,
   await until("the last has it", () => has(last, "kept"));
   for (const id of lost) await cluster.kill(id, "SIGKILL");
   await until("it knows", async () => {
-    const { body } = await ask(`${cluster.node(last).url}/cluster/status`);
+    const { body } = await httpRequest(`${cluster.node(last).url}/cluster/status`);
     return body.write_outage === true;
   });
-  expect((await ask(`${cluster.node(last).url}/health`)).status).toBe(503);
+  expect((await httpRequest(`${cluster.node(last).url}/health`)).status).toBe(503);
   expect((await put(last, "refused", "2s")).body.code).toMatch(/NO_LEADER|COMMIT_UNKNOWN/);
 
   const environment = cluster.environment(last, FOUNDERS);
@@ -70,7 +70,7 @@ it("NC-14 the last node of a lost quorum becomes the only voter with all it has,
     const args = ["--endpoint", cluster.node(last).url, "member", "add", id, cluster.address(id)];
     expect((await runNode([NORNICCTL, ...args])).code).toBe(0);
     await until(`${id} votes and has all`, async () => {
-      const { body } = await ask(`${cluster.node(last).url}/cluster/status`);
+      const { body } = await httpRequest(`${cluster.node(last).url}/cluster/status`);
       const member = body.members.find((one: { id: string }) => one.id === id);
       return member?.role === "follower" && (await has(id, "alone"));
     });
@@ -85,11 +85,11 @@ it("NC-14 a standalone node, and one restored from a snapshot, become a cluster 
   try {
     const dataDir = one.folder("a");
     const alone = await startNornicd({ dataDir, environment: replicationIn(dataDir) });
-    expect((await ask(`${alone.url}/nodes/from-standalone`, "PUT", {})).status).toBe(201);
+    expect((await httpRequest(`${alone.url}/nodes/from-standalone`, "PUT", {})).status).toBe(201);
     const file = path.join(folder, "one.snap");
     const saved = await runNode([NORNICCTL, "--endpoint", alone.url, "snapshot", "save", file]);
     expect(saved.code).toBe(0);
-    expect((await ask(`${alone.url}/nodes/after-copy`, "PUT", {})).status).toBe(201);
+    expect((await httpRequest(`${alone.url}/nodes/after-copy`, "PUT", {})).status).toBe(201);
     expect((await alone.kill("SIGTERM")).code).toBe(0);
 
     const environment = {
@@ -100,13 +100,13 @@ it("NC-14 a standalone node, and one restored from a snapshot, become a cluster 
     expect([recovered.code, recovered.err]).toEqual([0, ""]);
     expect(recovered.out).toContain("it was not in a cluster");
     const first = await startNornicd({ dataDir, environment });
-    await until("it leads", async () => (await ask(`${first.url}/leader`)).status === 200);
-    expect((await ask(`${first.url}/nodes/after-copy`)).status).toBe(200);
+    await until("it leads", async () => (await httpRequest(`${first.url}/leader`)).status === 200);
+    expect((await httpRequest(`${first.url}/nodes/after-copy`)).status).toBe(200);
     await one.start("b", []);
     const add = ["--endpoint", first.url, "member", "add", "b", one.address("b")];
     expect((await runNode([NORNICCTL, ...add])).code).toBe(0);
     await until("b has it all", async () => {
-      const answer = await ask(`${one.node("b").url}/nodes/after-copy?consistency=ONE`);
+      const answer = await httpRequest(`${one.node("b").url}/nodes/after-copy?consistency=ONE`);
       return answer.status === 200;
     });
     await one.close();
@@ -116,10 +116,10 @@ it("NC-14 a standalone node, and one restored from a snapshot, become a cluster 
     expect((await runNode(restore, environment)).code).toBe(0);
     expect((await runNode([NORNICCTL, "recover", "--yes"], environment)).code).toBe(0);
     const again = await startNornicd({ dataDir, environment });
-    await until("it leads", async () => (await ask(`${again.url}/leader`)).status === 200);
-    expect((await ask(`${again.url}/nodes/from-standalone`)).status).toBe(200);
-    expect((await ask(`${again.url}/nodes/after-copy`)).status).toBe(404);
-    const { body } = await ask(`${again.url}/cluster/status`);
+    await until("it leads", async () => (await httpRequest(`${again.url}/leader`)).status === 200);
+    expect((await httpRequest(`${again.url}/nodes/from-standalone`)).status).toBe(200);
+    expect((await httpRequest(`${again.url}/nodes/after-copy`)).status).toBe(404);
+    const { body } = await httpRequest(`${again.url}/cluster/status`);
     expect(body.members).toHaveLength(1);
     await again.kill("SIGKILL");
   } finally {
@@ -135,7 +135,7 @@ it("NC-50 a snapshot begins a cluster of a new name, whose node may have a new n
   try {
     const { url } = await old.start("a", ["a"]);
     await old.leader();
-    expect((await ask(`${url}/nodes/kept`, "PUT", {})).status).toBe(201);
+    expect((await httpRequest(`${url}/nodes/kept`, "PUT", {})).status).toBe(201);
     const file = path.join(folder, "old.snap");
     const saved = await runNode([NORNICCTL, "--endpoint", url, "snapshot", "save", file]);
     expect(saved.code, saved.err).toBe(0);
@@ -152,10 +152,10 @@ it("NC-50 a snapshot begins a cluster of a new name, whose node may have a new n
     const added = await runNode([NORNICCTL, "--endpoint", copy.node("x").url, ...add]);
     expect(added.code, added.err).toBe(0);
     await until("y has it all", async () => {
-      const answer = await ask(`${copy.node("y").url}/nodes/kept?consistency=ONE`);
+      const answer = await httpRequest(`${copy.node("y").url}/nodes/kept?consistency=ONE`);
       return answer.status === 200;
     });
-    expect((await ask(`${url}/cluster/status`)).body.members).toHaveLength(1);
+    expect((await httpRequest(`${url}/cluster/status`)).body.members).toHaveLength(1);
   } finally {
     await old.close();
     await copy.close();

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import Database from "better-sqlite3";
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
-import { ask } from "../harness/ask.js";
+import { httpRequest } from "../harness/ask.js";
 import { runNode } from "../harness/ended.js";
 import { NORNICCTL } from "../harness/nornicd.js";
 import { RaftCluster } from "../harness/raft-cluster.js";
@@ -24,7 +24,9 @@ async function write(): Promise<number> {
     const { url } = cluster.node(await cluster.leader());
     const body = { labels: ["L"], properties: { again: i } };
     const answers = await Promise.all(
-      [`row${150 + (i % 50)}`, `new${i}`].map((id) => ask(`${url}/nodes/${id}`, "PUT", body)),
+      [`row${150 + (i % 50)}`, `new${i}`].map((id) =>
+        httpRequest(`${url}/nodes/${id}`, "PUT", body),
+      ),
     ).catch(() => []);
     written += answers.filter(({ status }) => status < 300).length;
   }
@@ -32,7 +34,7 @@ async function write(): Promise<number> {
 }
 
 async function metric(id: string, name: string): Promise<number> {
-  const { text } = await ask(`${cluster.node(id).url}/metrics`);
+  const { text } = await httpRequest(`${cluster.node(id).url}/metrics`);
   return text
     .split("\n")
     .filter((line) => line.startsWith(name) && !line.startsWith("#"))
@@ -54,11 +56,11 @@ beforeAll(async () => {
     labels: ["L"],
     properties: { i },
   }));
-  expect((await ask(`${url}/commands`, "POST", { commands })).status).toBe(200);
+  expect((await httpRequest(`${url}/commands`, "POST", { commands })).status).toBe(200);
   // A majority is enough for the answer; the node whose file is changed must have them, too.
   for (const id of IDS) {
     const row = `${cluster.node(id).url}/nodes/row${ROWS - 1}?consistency=ONE`;
-    await until(`${id} has all rows`, async () => (await ask(row)).status === 200);
+    await until(`${id} has all rows`, async () => (await httpRequest(row)).status === 200);
   }
 });
 
@@ -95,7 +97,7 @@ describe("rows of a stopped node's SQLite file were changed", () => {
     });
     isWriting = false;
     expect(await writing).toBeGreaterThan(0);
-    const rows = await ask(`${cluster.node(victim).url}/nodes/row0?consistency=QUORUM`);
+    const rows = await httpRequest(`${cluster.node(victim).url}/nodes/row0?consistency=QUORUM`);
     expect(rows.body.properties ?? rows.body.node?.properties).toEqual({ i: 0 });
     const dumps = IDS.flatMap((id) => {
       const found = path.join(cluster.folder(id), "replication", "verification");
@@ -128,7 +130,7 @@ describe("rows of a stopped node's SQLite file were changed", () => {
     expect(log.split("\n").find((line) => line.includes('"how":"sync"'))).toContain(
       "replica_repaired",
     );
-    const row = await ask(`${cluster.node(victim).url}/nodes/row0?consistency=QUORUM`);
+    const row = await httpRequest(`${cluster.node(victim).url}/nodes/row0?consistency=QUORUM`);
     expect(row.status).toBe(200);
     expect(await total(alarms)).toBe(alarmsBefore);
   });

@@ -12,23 +12,23 @@ import { installPrograms, Runbook } from "../harness/runbook.js";
 const PAGE = "docs/operations/regions.md";
 
 const folder = mkdtempSync(path.join(tmpdir(), "regions-docs-"));
-/** Of the node of the new region; all but its folder it is told by the environment. */
+/** The new region's settings file. It sets only the data directory; the rest is in the environment. */
 const SETTINGS = path.join(folder, "asia.yaml");
-/** Copies that cannot become region asia, by why the page says so. */
+/** Phrases that identify the page's table rows on snapshots that `region adopt` refuses. */
 const OLDER = "older than the first step";
 const NAMESAKE = "an earlier region of that name";
 let regions: RegionsCluster;
 const page = new Runbook(PAGE, {
   cwd: folder,
-  // What one region was told another one shows a moment later.
-  looksMax: 10,
-  places: ({ text }) => [
+  // Replication between regions is asynchronous, so a command is retried until its output matches.
+  attemptsMax: 10,
+  shells: ({ text }) => [
     {
       environment: {
         ...Object.fromEntries(running()),
         ...(text.includes("# on asia1") ? regions.environment("asia1") : {}),
       },
-      swaps: [["/etc/nornic/nornicd.yaml", SETTINGS]],
+      substitutions: [["/etc/nornic/nornicd.yaml", SETTINGS]],
     },
   ],
 });
@@ -38,18 +38,18 @@ const running = () =>
     .running()
     .map((id) => [id.replace(/\d+$/, "").toUpperCase(), regions.node(id).url] as const);
 
-/** What befalls the regions before the commands below a heading; the page tells of it in prose. */
+/** Setup that the page describes in prose, keyed by the section that needs it. */
 const EVENTS: Readonly<Record<string, () => Promise<void>>> = {
-  "The link is cut": async () => regions.cut(),
+  "Network partition": async () => regions.cut(),
   Conflicts: async () => {
     regions.heal();
     await regions.conflict("eu1", "ada");
     await regions.converged();
   },
-  "A region is lost": async () => {
+  "Region loss": async () => {
     await regions.kill("eu1");
   },
-  "It comes back": async () => {
+  "Region recovery": async () => {
     await regions.start("eu1", ["us"]);
     await regions.leader("eu");
   },
@@ -81,7 +81,7 @@ afterAll(async () => {
   rmSync(folder, { recursive: true });
 });
 
-it(`${PAGE}: every example of settings is one`, () => {
+it(`${PAGE}: every YAML example is a valid configuration`, () => {
   const examples = page.of("yaml");
   expect(examples.length).toBeGreaterThan(0);
   for (const { text } of examples) {
@@ -90,7 +90,7 @@ it(`${PAGE}: every example of settings is one`, () => {
 });
 
 it.each(page.steps())(
-  `${PAGE}: the commands of line %i print what stands below`,
+  `${PAGE}: the commands at line %i print the output shown`,
   requires("curl"),
   async (_, step) => {
     const title = page.titleOf(step);
@@ -108,13 +108,13 @@ it(
   requires("curl"),
   async () => {
     await regions.put("asia1", "from-asia");
-    await regions.sees("eu1", "from-asia", {});
+    await regions.waitForProperties("eu1", "from-asia", {});
     await regions.converged();
   },
 );
 
 it.each([OLDER, NAMESAKE])(
-  `${PAGE}: a copy is refused with what stands there: %s`,
+  `${PAGE}: region adopt fails with the documented message: %s`,
   requires("curl"),
   async (why) => {
     if (why === NAMESAKE) await copyOfEu(why);

@@ -4,9 +4,9 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import Database from "better-sqlite3";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { ask } from "../harness/ask.js";
+import { httpRequest } from "../harness/ask.js";
 import { NORNICCTL, startNornicd } from "../harness/nornicd.js";
-import { makeStore, tryAlone } from "../harness/rotten.js";
+import { corruptStandalone, makeStore } from "../harness/rotten.js";
 import { until } from "../harness/until.js";
 
 let folder: string;
@@ -18,7 +18,7 @@ afterAll(() => rmSync(folder, { recursive: true }));
 
 test("DG-1 DR-10 a node alone whose data rotted answers right, says what is damaged, or names the way out", async () => {
   for (let seed = 1; seed <= 4; seed += 1) {
-    expect(["refused", "healthy", "known"]).toContain(await tryAlone(folder, seed));
+    expect(["refused", "healthy", "known"]).toContain(await corruptStandalone(folder, seed));
   }
 });
 
@@ -37,7 +37,7 @@ test("DR-10 metrics tell of a thing that is missing, which no check can name", a
   const node = await startNornicd({ dataDir });
   try {
     await until("the damage is counted", async () => {
-      const { text } = await ask(`${node.url}/metrics`);
+      const { text } = await httpRequest(`${node.url}/metrics`);
       return Number(/^nornicdb_storage_damaged_things (\d+)$/m.exec(text)?.[1]) > 0;
     });
   } finally {
@@ -50,9 +50,12 @@ test("DG-6 a write that meets look-ups which contradict the data succeeds, and t
   const dataDir = damaged("INSERT INTO node_labels VALUES ('New', 'k1')");
   const node = await startNornicd({ dataDir });
   try {
-    const put = await ask(`${node.url}/nodes/k1`, "PUT", { labels: ["New"], properties: {} });
+    const put = await httpRequest(`${node.url}/nodes/k1`, "PUT", {
+      labels: ["New"],
+      properties: {},
+    });
     expect(put.status).toBe(200);
-    expect((await ask(`${node.url}/nodes?label=New`)).body.items).toHaveLength(1);
+    expect((await httpRequest(`${node.url}/nodes?label=New`)).body.items).toHaveLength(1);
   } finally {
     await node.kill("SIGTERM");
     rmSync(dataDir, { recursive: true });
@@ -64,7 +67,7 @@ test("DG-1 NC-30 a node alone that cannot apply a write says at each start what 
   const dataDir = damaged(`${wrong}; DELETE FROM applied`);
   try {
     const node = await startNornicd({ dataDir });
-    const patch = await ask(`${node.url}/nodes/k1`, "PATCH", { properties: { late: 1 } });
+    const patch = await httpRequest(`${node.url}/nodes/k1`, "PATCH", { properties: { late: 1 } });
     expect(patch.body).toMatchObject({ code: "COMMIT_UNKNOWN", outcome: "unknown" });
     expect((await node.exited).code).toBe(70);
     const said = /node \\"k1\\" is corrupt.*nornicctl damage repair/;
@@ -73,8 +76,8 @@ test("DG-1 NC-30 a node alone that cannot apply a write says at each start what 
     const text = execFileSync(process.execPath, [NORNICCTL, ...repair], { encoding: "utf8" });
     expect(text).toContain('node "k1"');
     const { url, kill } = await startNornicd({ dataDir });
-    expect((await ask(`${url}/nodes/k1`)).status).toBe(404);
-    expect((await ask(`${url}/nodes/k2`)).status).toBe(200);
+    expect((await httpRequest(`${url}/nodes/k1`)).status).toBe(404);
+    expect((await httpRequest(`${url}/nodes/k2`)).status).toBe(200);
     await kill("SIGTERM");
   } finally {
     rmSync(dataDir, { recursive: true });

@@ -2,8 +2,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { ask, readChanges } from "../harness/ask.js";
-import { documentedMetrics, shownMetrics } from "../harness/metrics.js";
+import { httpRequest, readChanges } from "../harness/ask.js";
+import { documentedMetrics, exposedMetrics } from "../harness/metrics.js";
 import { type Nornicd, startNornicd } from "../harness/nornicd.js";
 
 interface Change {
@@ -36,29 +36,33 @@ describe("a server", () => {
 
   it("HT-1 creates, reads, patches and deletes nodes and edges", async () => {
     const node = { labels: ["Person"], properties: { name: "Ada" } };
-    const created = await ask(`${url}/nodes/ada`, "PUT", node);
+    const created = await httpRequest(`${url}/nodes/ada`, "PUT", node);
     expect(created.status).toBe(201);
     expect(created.body.receipt).toMatchObject({ durability: "local", replayed: false });
-    expect((await ask(`${url}/nodes/ada`)).body).toEqual({ id: "ada", ...node, version: 1 });
-    await ask(`${url}/nodes/ada`, "PATCH", { properties: { born: 1815, name: null } });
-    expect((await ask(`${url}/nodes/ada`)).body.properties).toEqual({ born: 1815 });
-    await ask(`${url}/nodes/bob`, "PUT", {});
+    expect((await httpRequest(`${url}/nodes/ada`)).body).toEqual({
+      id: "ada",
+      ...node,
+      version: 1,
+    });
+    await httpRequest(`${url}/nodes/ada`, "PATCH", { properties: { born: 1815, name: null } });
+    expect((await httpRequest(`${url}/nodes/ada`)).body.properties).toEqual({ born: 1815 });
+    await httpRequest(`${url}/nodes/bob`, "PUT", {});
     const edge = { from: "ada", to: "bob", type: "KNOWS" };
-    expect((await ask(`${url}/edges/e`, "PUT", edge)).status).toBe(201);
-    expect((await ask(`${url}/nodes/ada/edges?direction=out`)).body.items).toHaveLength(1);
-    expect((await ask(`${url}/nodes/ada`, "DELETE")).body.code).toBe("CONFLICT");
-    expect((await ask(`${url}/nodes/ada?detach=true`, "DELETE")).status).toBe(200);
-    expect((await ask(`${url}/edges/e`)).status).toBe(404);
+    expect((await httpRequest(`${url}/edges/e`, "PUT", edge)).status).toBe(201);
+    expect((await httpRequest(`${url}/nodes/ada/edges?direction=out`)).body.items).toHaveLength(1);
+    expect((await httpRequest(`${url}/nodes/ada`, "DELETE")).body.code).toBe("CONFLICT");
+    expect((await httpRequest(`${url}/nodes/ada?detach=true`, "DELETE")).status).toBe(200);
+    expect((await httpRequest(`${url}/edges/e`)).status).toBe(404);
   });
 
   it("HT-2 of several conditional writes on one version exactly one succeeds (FC-153)", async () => {
-    const etag = (await ask(`${url}/nodes/once`, "PUT", {})).headers.get("etag") as string;
+    const etag = (await httpRequest(`${url}/nodes/once`, "PUT", {})).headers.get("etag") as string;
     const writes = [1, 2, 3, 4].map((n) =>
-      ask(`${url}/nodes/once`, "PUT", { properties: { n } }, { "if-match": etag }),
+      httpRequest(`${url}/nodes/once`, "PUT", { properties: { n } }, { "if-match": etag }),
     );
     const statuses = (await Promise.all(writes)).map(({ status }) => status).sort();
     expect(statuses).toEqual([200, 412, 412, 412]);
-    const exists = await ask(`${url}/nodes/once`, "PUT", {}, { "if-none-match": "*" });
+    const exists = await httpRequest(`${url}/nodes/once`, "PUT", {}, { "if-none-match": "*" });
     expect(exists.body).toMatchObject({ code: "VERSION_MISMATCH", outcome: "not_applied" });
   });
 
@@ -81,33 +85,33 @@ describe("a server", () => {
       ["DELETE", "/nodes/none", undefined, 404],
     ];
     for (const [method, at, body, status] of cases) {
-      const answer = await ask(url + at, method, body);
+      const answer = await httpRequest(url + at, method, body);
       const name = `${method} ${at.slice(0, 30)}`;
       expect([name, answer.status]).toEqual([name, status]);
       expect(answer.headers.get("content-type")).toContain("application/problem+json");
       expect(answer.body).toMatchObject({ status, outcome: "not_applied" });
       expect(answer.body.type).toBe(`urn:nornicdb:error:${answer.body.code}`);
     }
-    expect((await ask(`${url}/nodes?lable=x`)).body.hint).toBe("did you mean label?");
+    expect((await httpRequest(`${url}/nodes?lable=x`)).body.hint).toBe("did you mean label?");
     expect(({} as Record<string, unknown>).x).toBeUndefined();
-    expect((await ask(`${url}/readyz`)).status).toBe(200);
+    expect((await httpRequest(`${url}/readyz`)).status).toBe(200);
     expect(server.process.exitCode).toBeNull();
   });
 
   it("a read at a bookmark sees the write; one of the future is LAGGING, not an old value (FC-081)", async () => {
-    const written = await ask(`${url}/nodes/marked`, "PUT", { properties: { n: 1 } });
+    const written = await httpRequest(`${url}/nodes/marked`, "PUT", { properties: { n: 1 } });
     const bookmark = written.headers.get("nornic-bookmark") as string;
-    const read = await ask(`${url}/nodes/marked?after=${bookmark}`);
+    const read = await httpRequest(`${url}/nodes/marked?after=${bookmark}`);
     expect(read.body.properties).toEqual({ n: 1 });
     const [name, index, term] = bookmark.split(":");
     const future = `${name}:${Number.parseInt(index as string, 36) + 1000}:${term}`;
-    const early = await ask(`${url}/nodes/marked?after=${future}&timeout=100ms`);
+    const early = await httpRequest(`${url}/nodes/marked?after=${future}&timeout=100ms`);
     expect([early.status, early.body.code]).toEqual([503, "LAGGING"]);
     expect(early.headers.get("retry-after")).not.toBeNull();
   });
 
   it("changes under load come each once and in order, also over cut streams (FC-157)", async () => {
-    const from = (await ask(`${url}/health`)).body.replication.applied_index as number;
+    const from = (await httpRequest(`${url}/health`)).body.replication.applied_index as number;
     const [writers, each] = [16, 60];
     const sent = new Set<string>();
     const write = async (writer: number) => {
@@ -115,7 +119,7 @@ describe("a server", () => {
         const key = `load-${writer}-${n}`;
         sent.add(key);
         const body = { properties: { n } };
-        const answer = await ask(`${url}/nodes/load-${writer}`, "PUT", body, {
+        const answer = await httpRequest(`${url}/nodes/load-${writer}`, "PUT", body, {
           "idempotency-key": key,
         });
         expect(answer.status).toBeLessThan(300);
@@ -149,13 +153,13 @@ describe("a server", () => {
       { op: "create_index", label: text, property: text },
       { op: "put_edge", id: text, from: text, to: text, type: text },
     ];
-    expect((await ask(`${url}/commands`, "POST", { commands })).status).toBe(200);
+    expect((await httpRequest(`${url}/commands`, "POST", { commands })).status).toBe(200);
     const query = new URLSearchParams({ label: text, [`where.${text}`]: text });
-    const { items } = (await ask(`${url}/nodes?${query}`)).body;
+    const { items } = (await httpRequest(`${url}/nodes?${query}`)).body;
     expect(items).toMatchObject([{ id: text, labels: [text], properties: { [text]: text } }]);
     const at = encodeURIComponent(text);
-    expect((await ask(`${url}/nodes/${at}/edges?type=${at}`)).body.items).toHaveLength(1);
-    expect((await ask(`${url}/admin/verify`, "POST")).body.equal).toBe(true);
+    expect((await httpRequest(`${url}/nodes/${at}/edges?type=${at}`)).body.items).toHaveLength(1);
+    expect((await httpRequest(`${url}/admin/verify`, "POST")).body.equal).toBe(true);
   });
 
   it("a page never shows half of a batch (FC-082, FC-155)", async () => {
@@ -168,14 +172,16 @@ describe("a server", () => {
     let writing = true;
     const write = async () => {
       for (let n = 0; n < 150; n += 1) {
-        await ask(`${url}/commands`, "POST", { commands: [put("pair-a", n), put("pair-z", n)] });
+        await httpRequest(`${url}/commands`, "POST", {
+          commands: [put("pair-a", n), put("pair-z", n)],
+        });
       }
       writing = false;
     };
     const seen = new Set<number>();
     const read = async () => {
       while (writing) {
-        const { items } = (await ask(`${url}/nodes?label=Pair`)).body;
+        const { items } = (await httpRequest(`${url}/nodes?label=Pair`)).body;
         const values = items.map((node: { properties: { n: number } }) => node.properties.n);
         expect(values.length === 0 || values[0] === values[1]).toBe(true);
         if (values.length > 0) seen.add(values[0]);
@@ -186,7 +192,7 @@ describe("a server", () => {
   });
 
   it("HT-13 /openapi.json is OpenAPI 3.1 whose references resolve, and has every documented route", async () => {
-    const { body } = await ask(`${url}/openapi.json`);
+    const { body } = await httpRequest(`${url}/openapi.json`);
     expect(body.openapi).toBe("3.1.0");
     expect(body.info).toMatchObject({ title: expect.any(String), version: expect.any(String) });
     const references = [...JSON.stringify(body).matchAll(/"\$ref":"([^"]+)"/g)].map(([, to]) => to);
@@ -213,10 +219,10 @@ describe("a server", () => {
   });
 
   it("/readyz?verbose names its checks, one can be asked alone, an unknown one is refused", async () => {
-    const { text } = await ask(`${url}/readyz?verbose`);
+    const { text } = await httpRequest(`${url}/readyz?verbose`);
     expect(text).toBe("[+] loop ok\n[+] storage ok\n[+] log ok\n[+] disk ok\n[+] leader ok\n");
-    expect((await ask(`${url}/readyz/log`)).status).toBe(200);
-    const unknown = await ask(`${url}/readyz/lgo`);
+    expect((await httpRequest(`${url}/readyz/log`)).status).toBe(200);
+    const unknown = await httpRequest(`${url}/readyz/lgo`);
     expect([unknown.status, unknown.body.code]).toEqual([400, "INVALID"]);
   });
 
@@ -228,13 +234,14 @@ describe("a server", () => {
           .find((line) => line.startsWith(`${name} `))
           ?.split(" ")[1],
       );
-    const before = (await ask(`${url}/metrics`)).text;
+    const before = (await httpRequest(`${url}/metrics`)).text;
     expect(METRICS).toContain("nornicdb_wal_batch_entries");
-    expect(METRICS.filter((name) => !shownMetrics(before).includes(name))).toEqual([]);
-    expect(shownMetrics(before).filter((name) => !METRICS.includes(name))).toEqual([]);
-    for (let n = 0; n < 5; n += 1) await ask(`${url}/nodes/metric`, "PUT", { properties: { n } });
-    await ask(`${url}/nodes/metric`, "PUT", "{");
-    const after = (await ask(`${url}/metrics`)).text;
+    expect(METRICS.filter((name) => !exposedMetrics(before).includes(name))).toEqual([]);
+    expect(exposedMetrics(before).filter((name) => !METRICS.includes(name))).toEqual([]);
+    for (let n = 0; n < 5; n += 1)
+      await httpRequest(`${url}/nodes/metric`, "PUT", { properties: { n } });
+    await httpRequest(`${url}/nodes/metric`, "PUT", "{");
+    const after = (await httpRequest(`${url}/metrics`)).text;
     const grown = (name: string) => value(after, name) - value(before, name);
     expect(grown("nornicdb_replication_commit_index")).toBe(5);
     expect(grown("nornicdb_wal_position")).toBe(5);
@@ -251,7 +258,9 @@ describe("a server that is started again", () => {
     const write = async (writer: number) => {
       for (let n = 0; ; n += 1) {
         const id = `k${writer}-${n}`;
-        const answer = await ask(`${first.url}/nodes/${id}`, "PUT", {}).catch(() => undefined);
+        const answer = await httpRequest(`${first.url}/nodes/${id}`, "PUT", {}).catch(
+          () => undefined,
+        );
         if (answer?.status !== 201) return;
         acknowledged.add(id);
         if (acknowledged.size === 300) first.process.kill("SIGKILL");
@@ -260,10 +269,12 @@ describe("a server that is started again", () => {
     await Promise.all(Array.from({ length: 8 }, (_, at) => write(at)));
     const second = await start("killed");
     expect(acknowledged.size).toBeGreaterThanOrEqual(300);
-    const found = (await ask(`${second.url}/nodes?limit=10000`)).body.items as { id: string }[];
+    const found = (await httpRequest(`${second.url}/nodes?limit=10000`)).body.items as {
+      id: string;
+    }[];
     const there = new Set(found.map(({ id }) => id));
     expect([...acknowledged].filter((id) => !there.has(id))).toEqual([]);
-    expect((await ask(`${second.url}/admin/verify`, "POST")).body.equal).toBe(true);
+    expect((await httpRequest(`${second.url}/admin/verify`, "POST")).body.equal).toBe(true);
     expect((await second.kill("SIGTERM")).code).toBe(0);
   });
 
@@ -271,22 +282,22 @@ describe("a server that is started again", () => {
     const first = await start("again");
     const key = { "idempotency-key": "only-once" };
     const body = { properties: { n: 1 } };
-    const before = await ask(`${first.url}/nodes/a`, "PUT", body, key);
-    await ask(`${first.url}/nodes/b`, "PUT", {});
-    const { node_id: nodeId } = (await ask(`${first.url}/health`)).body.replication;
+    const before = await httpRequest(`${first.url}/nodes/a`, "PUT", body, key);
+    await httpRequest(`${first.url}/nodes/b`, "PUT", {});
+    const { node_id: nodeId } = (await httpRequest(`${first.url}/health`)).body.replication;
     expect((await first.kill("SIGTERM")).code).toBe(0);
 
     const second = await start("again");
-    expect((await ask(`${second.url}/health`)).body.replication.node_id).toBe(nodeId);
-    const repeated = await ask(`${second.url}/nodes/a`, "PUT", body, key);
+    expect((await httpRequest(`${second.url}/health`)).body.replication.node_id).toBe(nodeId);
+    const repeated = await httpRequest(`${second.url}/nodes/a`, "PUT", body, key);
     expect(repeated.body).toEqual({
       ...before.body,
       receipt: { ...before.body.receipt, ...repeated.body.receipt, replayed: true },
     });
-    expect((await ask(`${second.url}/nodes/a`)).body.version).toBe(1);
+    expect((await httpRequest(`${second.url}/nodes/a`)).body.version).toBe(1);
     const bookmark = before.headers.get("nornic-bookmark");
-    expect((await ask(`${second.url}/nodes/a?after=${bookmark}`)).status).toBe(200);
-    await ask(`${second.url}/nodes/c`, "PUT", {});
+    expect((await httpRequest(`${second.url}/nodes/a?after=${bookmark}`)).status).toBe(200);
+    await httpRequest(`${second.url}/nodes/c`, "PUT", {});
     const formats: readonly Record<string, string>[] = [
       {},
       { accept: "text/event-stream", "last-event-id": String(before.body.receipt.index) },

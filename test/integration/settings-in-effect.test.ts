@@ -3,7 +3,7 @@ import { type AddressInfo, connect, createServer } from "node:net";
 import { describe, expect, it, onTestFinished } from "vitest";
 import type { Mode, ReplicationError, Replicator } from "../../pkg/api/index.js";
 import { NO_POSITION } from "../../pkg/base/index.js";
-import { ask } from "../harness/ask.js";
+import { httpRequest } from "../harness/ask.js";
 import { clusterEnvironments, type Environment } from "../harness/embedded-cluster.js";
 import { startNornicd } from "../harness/nornicd.js";
 import { put, replicators, type TestNode, WAIT } from "../harness/replicators.js";
@@ -214,7 +214,7 @@ it("GET / reports the advertised SQL and Bolt addresses", async () => {
   const dataDir = environment?.NORNICDB_DATA_DIR as string;
   const node = await startNornicd({ dataDir, environment: { ...environment } });
   onTestFinished(async () => void (await node.kill("SIGKILL")));
-  expect((await ask(`${node.url}/`)).body).toMatchObject({
+  expect((await httpRequest(`${node.url}/`)).body).toMatchObject({
     sql: "postgresql://localhost:15432",
     bolt: "bolt://localhost:17687",
   });

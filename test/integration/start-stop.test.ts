@@ -5,7 +5,7 @@ import { connect, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, describe, expect, it } from "vitest";
-import { ask } from "../harness/ask.js";
+import { httpRequest } from "../harness/ask.js";
 import { runNornicd } from "../harness/ended.js";
 import { NORNICD, type Nornicd, startNornicd } from "../harness/nornicd.js";
 
@@ -38,7 +38,7 @@ describe("a start that cannot be", () => {
     expect(second.out).toBe("");
     expect(second.err).toContain(at("locked"));
     expect(second.err).toMatch(/another process|in use|locked/i);
-    expect((await ask(`${first.url}/nodes/a`, "PUT", {})).status).toBe(201);
+    expect((await httpRequest(`${first.url}/nodes/a`, "PUT", {})).status).toBe(201);
     expect((await first.kill("SIGTERM")).code).toBe(0);
   });
 
@@ -127,11 +127,11 @@ describe("an error that nobody expected", () => {
     ];
     writeFileSync(surprise, lines.join("\n"));
     const server = await start("surprised", { NODE_OPTIONS: `--import ${surprise}` });
-    expect((await ask(`${server.url}/nodes/a`, "PUT", {})).status).toBe(201);
+    expect((await httpRequest(`${server.url}/nodes/a`, "PUT", {})).status).toBe(201);
     expect(await server.kill("SIGUSR2")).toEqual({ code: 70, signal: null });
     expect(server.log()).toContain('"event":"internal_error","msg":"Error: surprise');
     const again = await start("surprised");
-    expect((await ask(`${again.url}/nodes/a`)).status).toBe(200);
+    expect((await httpRequest(`${again.url}/nodes/a`)).status).toBe(200);
     expect((await again.kill("SIGTERM")).code).toBe(0);
   });
 });
@@ -152,9 +152,9 @@ describe("output that nobody reads", () => {
         if (found !== undefined) resolve(found);
       });
     });
-    expect((await ask(`${url}/nodes/a`, "PUT", {})).status).toBe(201);
+    expect((await httpRequest(`${url}/nodes/a`, "PUT", {})).status).toBe(201);
     node.stderr.destroy();
-    expect((await ask(`${url}/nodes/b`, "PUT", {})).status).toBe(201);
+    expect((await httpRequest(`${url}/nodes/b`, "PUT", {})).status).toBe(201);
     node.kill("SIGTERM");
     expect(await exited).toEqual([0, null]);
   });
@@ -169,7 +169,7 @@ describe("a stop", () => {
       const slow = connect(Number(port), hostname);
       slow.write("PUT /nodes/slow HTTP/1.1\r\nhost: x\r\ncontent-type: application/json\r\n");
       slow.write("content-length: 2\r\n\r\n{");
-      await ask(`${server.url}/nodes/before`, "PUT", {});
+      await httpRequest(`${server.url}/nodes/before`, "PUT", {});
       const ended = server.kill(signal);
       while (!server.log().includes('"stopping"')) await once(server.process.stderr!, "data");
       slow.write("}");
@@ -178,7 +178,7 @@ describe("a stop", () => {
       expect(await ended).toEqual({ code: 0, signal: null });
       const again = await start(`stop-${signal}`);
       for (const id of ["before", "slow"]) {
-        expect((await ask(`${again.url}/nodes/${id}`)).status).toBe(200);
+        expect((await httpRequest(`${again.url}/nodes/${id}`)).status).toBe(200);
       }
       await again.kill("SIGTERM");
     },
@@ -190,7 +190,9 @@ describe("a stop", () => {
     const write = async (writer: number) => {
       for (let n = 0; ; n += 1) {
         const id = `w${writer}-${n}`;
-        const answer = await ask(`${server.url}/nodes/${id}`, "PUT", {}).catch(() => undefined);
+        const answer = await httpRequest(`${server.url}/nodes/${id}`, "PUT", {}).catch(
+          () => undefined,
+        );
         if (answer === undefined) return;
         if (answer.status !== 201) {
           expect(["SHUTTING_DOWN", "COMMIT_UNKNOWN"]).toContain(answer.body.code);
@@ -203,7 +205,9 @@ describe("a stop", () => {
     await Promise.all(Array.from({ length: 8 }, (_, writer) => write(writer)));
     expect((await server.exited).code).toBe(0);
     const again = await start("loaded");
-    const found = (await ask(`${again.url}/nodes?limit=10000`)).body.items as { id: string }[];
+    const found = (await httpRequest(`${again.url}/nodes?limit=10000`)).body.items as {
+      id: string;
+    }[];
     const there = new Set(found.map(({ id }) => id));
     expect(acknowledged.filter((id) => !there.has(id))).toEqual([]);
     await again.kill("SIGTERM");
@@ -235,7 +239,7 @@ describe("a stop", () => {
       node: expect.any(String),
       mode: "standalone",
     });
-    expect((await ask(`${event.http}/nodes/a`, "PUT", {})).status).toBe(201);
+    expect((await httpRequest(`${event.http}/nodes/a`, "PUT", {})).status).toBe(201);
     child.kill("SIGTERM");
     expect(await once(child, "close")).toEqual([0, null]);
     expect(out.trim().split("\n")).toHaveLength(1);

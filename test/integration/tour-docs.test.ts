@@ -15,7 +15,7 @@ const folder = mkdtempSync(path.join(tmpdir(), "readme-tour-"));
 let server: Nornicd;
 const tour = new Runbook("docs/getting-started.md", {
   cwd: ROOT,
-  places: () => [{ swaps: [["http://127.0.0.1:7474", server.url]] }],
+  shells: () => [{ substitutions: [["http://127.0.0.1:7474", server.url]] }],
 });
 
 beforeAll(async () => {
@@ -29,18 +29,18 @@ afterAll(async () => {
   rmSync(folder, { recursive: true });
 });
 
-describe("the tour", () => {
+describe("docs/getting-started.md", () => {
   it.each(tour.steps())(
-    "the commands of line %i print what stands below them",
+    "the commands at line %i print the output shown",
     requires("curl"),
     async (_, step) => {
       expect(await tour.follow(step)).not.toBe("");
     },
   );
 
-  it("shows something of everything: each step that a reader would try has its output", () => {
+  it("has expected output for its commands", () => {
     const steps = tour.steps();
-    const shown = steps.filter(([, step]) => tour.shownBelow(step) !== undefined);
+    const shown = steps.filter(([, step]) => tour.expectedOutput(step) !== undefined);
     expect(shown.length).toBeGreaterThanOrEqual(steps.length - 1);
   });
 });
@@ -60,17 +60,17 @@ describe("the README", () => {
     }
   }
 
-  it("its driver example runs as it stands", async () => {
+  it("its driver example runs unchanged", async () => {
     const line = /Bolt at bolt:\/\/127\.0\.0\.1:(\d+)/;
     const port = await until("the log names it", async () => line.exec(server.log())?.at(1));
     expect(await runExample("neo4j.driver(", (text) => text.replace("7687", port))).toBe("Ada");
   });
 
-  it("its library example runs as it stands, in plain JavaScript", async () => {
+  it("its library example runs unchanged, in plain JavaScript", async () => {
     expect(await runExample("openGraph(")).toBe("[ { name: 'Ada' } ]");
   });
 
-  it("its Replicator example runs as it stands", async () => {
+  it("its Replicator example runs unchanged", async () => {
     expect(await runExample("openReplicator(")).toBe("Ada");
   });
 });

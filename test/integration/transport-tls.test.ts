@@ -1,7 +1,7 @@
 import { connect, createServer, type Server } from "node:net";
 import { afterEach, beforeAll, describe, expect, it } from "vitest";
 import type { TlsOptions } from "../../pkg/runtime/index.js";
-import { type Authority, certify, makeAuthority } from "../harness/certificates.js";
+import { type Authority, issueCertificate, makeAuthority } from "../harness/certificates.js";
 import { type PeerOptions, type PeerState, TransportPeer } from "../harness/transport-peer.js";
 
 const limits = { handshakeTimeoutMs: 2000, pingIntervalMs: 200, backoffMaxMs: 100 };
@@ -23,8 +23,8 @@ let b: TlsOptions;
 beforeAll(async () => {
   ours = await makeAuthority("cluster authority");
   foreign = await makeAuthority("another authority");
-  a = await certify(ours, "a");
-  b = await certify(ours, "b");
+  a = await issueCertificate(ours, "a");
+  b = await issueCertificate(ours, "b");
 });
 
 const count = (state: PeerState, reason: string) => state.rejected[reason] ?? 0;
@@ -48,13 +48,19 @@ describe("mutual TLS between two processes", () => {
   });
 
   it("TR-30 a name that binds node and cluster fits only both (FC-170)", async () => {
-    const bound = await certify(ours, "b", "nornic://c1/b");
+    const bound = await issueCertificate(ours, "b", "nornic://c1/b");
     const server = await start({ nodeId: "b", tls: bound });
-    const client = await start({ nodeId: "a", tls: await certify(ours, "a", "nornic://c1/a") });
+    const client = await start({
+      nodeId: "a",
+      tls: await issueCertificate(ours, "a", "nornic://c1/a"),
+    });
     await client.connect(server.port, "b");
     expect(await client.burst({ count: 10, inFlight: 1 })).toMatchObject({ right: 10 });
 
-    const other = await start({ nodeId: "a", tls: await certify(ours, "a", "nornic://c2/a") });
+    const other = await start({
+      nodeId: "a",
+      tls: await issueCertificate(ours, "a", "nornic://c2/a"),
+    });
     await other.connect(server.port, "b");
     const { failed } = await other.burst({ count: 1, inFlight: 1 });
     expect(failed).toEqual({ "REFUSED wrong_certificate": 1 });
@@ -86,7 +92,7 @@ describe("mutual TLS between two processes", () => {
   });
 
   it("TR-30 a server of another authority is refused by the dialler, and hears of it", async () => {
-    const server = await start({ nodeId: "b", tls: await certify(foreign, "b") });
+    const server = await start({ nodeId: "b", tls: await issueCertificate(foreign, "b") });
     const client = await start({ nodeId: "a", tls: a });
     await client.connect(server.port, "b");
     const { failed, message } = await client.burst({ count: 1, inFlight: 1 });
@@ -104,7 +110,7 @@ describe("mutual TLS between two processes", () => {
       const given =
         kind === "that signed itself"
           ? { ...a, certificate: own.cert, key: own.key }
-          : { ...(await certify(foreign, "a")), authority: ours.cert };
+          : { ...(await issueCertificate(foreign, "a")), authority: ours.cert };
       const client = await start({ nodeId: "a", tls: given });
       await client.connect(server.port, "b");
       const { right, failed, message } = await client.burst({ count: 1, inFlight: 1 });
@@ -149,16 +155,16 @@ describe("mutual TLS between two processes", () => {
     await client.connect(server.port, "b");
     await client.untilConnected();
     await expect(server.updateTls({ ...b, key: "no key" })).rejects.toThrow("INVALID");
-    const late = await start({ nodeId: "c", tls: await certify(ours, "c") });
+    const late = await start({ nodeId: "c", tls: await issueCertificate(ours, "c") });
     await late.connect(server.port, "b");
     expect(await late.burst({ count: 5, inFlight: 1 })).toMatchObject({ right: 5 });
 
-    await server.updateTls({ ...(await certify(foreign, "b")), authority: foreign.cert });
+    await server.updateTls({ ...(await issueCertificate(foreign, "b")), authority: foreign.cert });
     expect(await client.burst({ count: 5, inFlight: 1 })).toMatchObject({ right: 5, failed: {} });
-    const stale = await start({ nodeId: "d", tls: await certify(ours, "d") });
+    const stale = await start({ nodeId: "d", tls: await issueCertificate(ours, "d") });
     await stale.connect(server.port, "b");
     expect((await stale.burst({ count: 1, inFlight: 1 })).failed).toEqual({ "REFUSED tls": 1 });
-    const fresh = await start({ nodeId: "e", tls: await certify(foreign, "e") });
+    const fresh = await start({ nodeId: "e", tls: await issueCertificate(foreign, "e") });
     await fresh.connect(server.port, "b");
     expect(await fresh.burst({ count: 5, inFlight: 1 })).toMatchObject({ right: 5 });
   });

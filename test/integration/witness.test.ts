@@ -5,8 +5,8 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { type NodeId, parseNodeId, toTerm } from "../../pkg/base/index.js";
 import type { Arbiter } from "../../pkg/replication/ports/index.js";
 import { type ArbiterUnderTest, arbiterContract } from "../contract/arbiter-contract.js";
-import { ask } from "../harness/ask.js";
-import { certify, makeAuthority } from "../harness/certificates.js";
+import { httpRequest } from "../harness/ask.js";
+import { issueCertificate, makeAuthority } from "../harness/certificates.js";
 import { runNornicd } from "../harness/ended.js";
 import { realTime } from "../harness/real-time.js";
 import { WitnessProcess } from "../harness/witness-process.js";
@@ -71,17 +71,18 @@ describe("nornicd --witness", () => {
         .then(({ ok }) => ok),
     );
     const { url } = witness.server;
-    const health = await ask(`${url}/health`);
+    const health = await httpRequest(`${url}/health`);
     expect(health.body).toEqual({
       status: "ok",
       witness: { node_id: "witness", clusters: expect.any(Number) },
     });
-    for (const page of ["livez", "readyz"]) expect((await ask(`${url}/${page}`)).status).toBe(200);
-    const { text } = await ask(`${url}/metrics`);
+    for (const page of ["livez", "readyz"])
+      expect((await httpRequest(`${url}/${page}`)).status).toBe(200);
+    const { text } = await httpRequest(`${url}/metrics`);
     expect(text).toContain('nornicdb_witness_epoch{cluster="told"} 1');
     expect(text).toMatch(/nornicdb_witness_requests_total\{request="acquire",result="ok"\} \d+/);
-    expect((await ask(`${url}/nodes`)).status).toBe(404);
-    expect((await ask(`${url}/health`, "POST", {})).status).toBe(404);
+    expect((await httpRequest(`${url}/nodes`)).status).toBe(404);
+    expect((await httpRequest(`${url}/health`, "POST", {})).status).toBe(404);
   });
 
   it("AR-25 asks for credentials where there are any, but for health", async () => {
@@ -137,7 +138,7 @@ describe("nornicd --witness", () => {
 describe("a witness with certificates", () => {
   it("AR-21 a certificate that is bound to a cluster counts in that one only (FC-170)", async () => {
     const authority = await makeAuthority("authority of all pairs");
-    const own = await certify(authority, "witness");
+    const own = await issueCertificate(authority, "witness");
     const folder = mkdtempSync(path.join(tmpdir(), "witness-tls-"));
     const file = (name: string, text: string) => {
       writeFileSync(path.join(folder, name), text);
@@ -150,14 +151,18 @@ describe("a witness with certificates", () => {
       NORNICDB_CLUSTER_TLS_CA_FILE: file("ca.pem", own.authority),
     });
     try {
-      const bound = await certify(authority, "a", "nornic://orders/a");
+      const bound = await issueCertificate(authority, "a", "nornic://orders/a");
       const orders = witness.node("orders", "a", bound);
       await realTime.until(
         async () => (await orders.acquire(claim).catch(() => null))?.ok === true,
       );
       const stocks = witness.node("stocks", "a", bound);
       await expect(stocks.acquire(claim)).rejects.toMatchObject({ code: "REFUSED" });
-      const noNode = await certify(await makeAuthority("another"), "a", "nornic://orders/a");
+      const noNode = await issueCertificate(
+        await makeAuthority("another"),
+        "a",
+        "nornic://orders/a",
+      );
       await expect(witness.node("orders", "a", noNode).read()).rejects.toMatchObject({
         code: expect.stringMatching(/REFUSED|UNREACHABLE/),
       });

@@ -3,7 +3,7 @@ import { type Profiler, Session } from "node:inspector/promises";
 import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { modeEnvironment } from "../../cmd/testing/launcher/index.js";
-import { ask } from "../harness/ask.js";
+import { httpRequest } from "../harness/ask.js";
 import { until } from "../harness/until.js";
 import { World } from "./world.js";
 
@@ -54,7 +54,7 @@ it("a write passes through every function that the overview names, and those are
   expect(way.length).toBeLessThanOrEqual(CALLS_MAX);
   const leader = await until("one leads", async () => {
     for (const { url } of world.members()) {
-      if ((await ask(`${url}/health`)).body.replication.is_leader) return url;
+      if ((await httpRequest(`${url}/health`)).body.replication.is_leader) return url;
     }
     return undefined;
   });
@@ -64,7 +64,7 @@ it("a write passes through every function that the overview names, and those are
     await session.post("Profiler.enable");
     await session.post("Profiler.startPreciseCoverage", { callCount: true, detailed: false });
     for (let n = 0; n < WRITES; n += 1) {
-      const answer = await ask(`${leader}/nodes/n${n}`, "PUT", {});
+      const answer = await httpRequest(`${leader}/nodes/n${n}`, "PUT", {});
       expect(answer.body.receipt, answer.text).toMatchObject({ durability: "quorum" });
     }
     const { result } = await session.post("Profiler.takePreciseCoverage");

@@ -48,11 +48,11 @@ export async function startEtcd(directory: string): Promise<EtcdCluster | undefi
   try {
     const leaderUrl = await waitFor("an etcd leader", async () => {
       for (const { client } of members) {
-        const answer = await fetch(`${client}/v3/maintenance/status`, {
+        const response = await fetch(`${client}/v3/maintenance/status`, {
           method: "POST",
           body: "{}",
         });
-        const status = (await answer.json()) as EtcdStatus;
+        const status = (await response.json()) as EtcdStatus;
         if (status.leader === status.header.member_id) return client;
       }
       return undefined;

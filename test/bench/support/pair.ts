@@ -24,7 +24,7 @@ export interface LoadShape {
   readonly keys: number;
 }
 
-export const USUAL: LoadShape = { bytes: 256, keys: 100_000 };
+export const DEFAULT_LOAD: LoadShape = { bytes: 256, keys: 100_000 };
 
 /** An embedded primary with a standby in a child process. */
 export interface Pair extends Library {
@@ -38,7 +38,7 @@ export function pairCluster(directory: string, more: Environment = {}): Promise<
 
 export async function openLibrary(
   env: Environment,
-  shape = USUAL,
+  shape = DEFAULT_LOAD,
   openStorage: typeof openSqliteStorage = openSqliteStorage,
 ): Promise<Library> {
   const { config } = loadConfig({ env });

@@ -47,14 +47,14 @@ export function cpuSeconds(child: ChildProcess): number {
 
 export async function waitFor<T>(
   what: string,
-  look: () => Promise<T | undefined>,
-  patienceMs = 30_000,
+  probe: () => Promise<T | undefined>,
+  timeoutMs = 30_000,
 ): Promise<T> {
-  const untilMs = performance.now() + patienceMs;
+  const untilMs = performance.now() + timeoutMs;
   while (performance.now() < untilMs) {
-    const found = await look().catch(() => undefined);
+    const found = await probe().catch(() => undefined);
     if (found !== undefined) return found;
     await new Promise((resolve) => setTimeout(resolve, 50));
   }
-  throw new Error(`timed out after ${patienceMs} ms waiting for ${what}`);
+  throw new Error(`timed out after ${timeoutMs} ms waiting for ${what}`);
 }

@@ -1,5 +1,5 @@
 import { openRegionStorage } from "../../../pkg/storage/index.js";
-import { type Library, openLibrary, USUAL } from "./pair.js";
+import { DEFAULT_LOAD, type Library, openLibrary } from "./pair.js";
 import { benchCluster, type Environment, type LocalCluster } from "./processes.js";
 
 /** Two regions of one node each. Benchmarks run `eu` in this process and launch `us`. */
@@ -8,8 +8,8 @@ export function regionPair(directory: string): Promise<LocalCluster> {
   return benchCluster(directory, ["eu", "us"], { mode: "multi_region", regions });
 }
 
-export function openRegion(environment: Environment, keys = USUAL.keys): Promise<Library> {
-  return openLibrary(environment, { ...USUAL, keys }, openRegionStorage);
+export function openRegion(environment: Environment, keys = DEFAULT_LOAD.keys): Promise<Library> {
+  return openLibrary(environment, { ...DEFAULT_LOAD, keys }, openRegionStorage);
 }
 
 /** The remote region's lag in entries, as this region reports it; undefined while not streaming. */

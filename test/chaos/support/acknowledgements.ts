@@ -1,6 +1,6 @@
 import type { AcknowledgedWrite } from "./clients.js";
 
-interface Reign {
+interface EpochWrites {
   /** Request ids by log index. */
   readonly writes: Map<number, string>;
   firstAckMs: number;
@@ -9,10 +9,10 @@ interface Reign {
 
 /** Records acknowledged writes by epoch, to detect split brain and lost writes. */
 export class Acknowledgements {
-  readonly #reigns = new Map<number, Reign>();
+  readonly #epochs = new Map<number, EpochWrites>();
   readonly #lastMs = new Map<string, number>();
   #writes: AcknowledgedWrite[] = [];
-  readonly #doubled: string[] = [];
+  readonly #collisions: string[] = [];
 
   /** Replayed writes are not recorded: an earlier attempt logged them, possibly on another node. */
   add(write: AcknowledgedWrite): void {
@@ -20,16 +20,16 @@ export class Acknowledgements {
     if (write.replayed) return;
     this.#writes.push(write);
     const { term, index, requestId, sentMs, atMs } = write;
-    const reign = this.#reigns.get(term);
-    if (reign === undefined) {
+    const record = this.#epochs.get(term);
+    if (record === undefined) {
       const writes = new Map([[index, requestId]]);
-      this.#reigns.set(term, { writes, firstAckMs: atMs, lastSentMs: sentMs });
+      this.#epochs.set(term, { writes, firstAckMs: atMs, lastSentMs: sentMs });
       return;
     }
-    const before = reign.writes.get(index) ?? requestId;
-    if (before !== requestId) this.#doubled.push(`${before} and ${requestId} in epoch ${term}`);
-    reign.writes.set(index, requestId);
-    reign.lastSentMs = Math.max(reign.lastSentMs, sentMs);
+    const before = record.writes.get(index) ?? requestId;
+    if (before !== requestId) this.#collisions.push(`${before} and ${requestId} in epoch ${term}`);
+    record.writes.set(index, requestId);
+    record.lastSentMs = Math.max(record.lastSentMs, sentMs);
   }
 
   /** The writes of earlier epochs that were truncated when `epoch` began at `firstIndex`. */
@@ -38,13 +38,13 @@ export class Acknowledgements {
   }
 
   get epochs(): number {
-    return this.#reigns.size;
+    return this.#epochs.size;
   }
 
   /** The nodes that acknowledged a write after this time. */
   since(momentMs: number): readonly string[] {
-    const spoke = [...this.#lastMs].filter(([, atMs]) => atMs > momentMs);
-    return spoke.map(([node]) => node).sort();
+    const acknowledging = [...this.#lastMs].filter(([, atMs]) => atMs > momentMs);
+    return acknowledging.map(([node]) => node).sort();
   }
 
   /** Drops the writes of earlier epochs from later `lostTo` checks. */
@@ -57,15 +57,15 @@ export class Acknowledgements {
    * acknowledged although it was sent after a later epoch had begun.
    */
   problems(): readonly string[] {
-    const found = this.#doubled.map((writes) => `same log index: ${writes}`);
-    let later: readonly [epoch: number, reign: Reign] | undefined;
-    for (const [epoch, reign] of [...this.#reigns].sort(([a], [b]) => b - a)) {
-      if (later !== undefined && reign.lastSentMs > later[1].firstAckMs) {
+    const found = this.#collisions.map((writes) => `same log index: ${writes}`);
+    let later: readonly [epoch: number, reign: EpochWrites] | undefined;
+    for (const [epoch, record] of [...this.#epochs].sort(([a], [b]) => b - a)) {
+      if (later !== undefined && record.lastSentMs > later[1].firstAckMs) {
         found.push(
           `epoch ${epoch} acknowledged a write that was sent after epoch ${later[0]} had begun`,
         );
       }
-      later = [epoch, reign];
+      later = [epoch, record];
     }
     return found;
   }

@@ -133,12 +133,12 @@ export class Clients {
   }
 
   /** Reads a node's data: the result of the set check, and a string for comparing replicas. */
-  async look(node: RaftNode): Promise<{ readonly set: PresenceReport; readonly all: string }> {
+  async inspect(node: RaftNode): Promise<{ readonly set: PresenceReport; readonly all: string }> {
     const elements = await readNodes(node.pool, ELEMENT);
     const registers = await readNodes(node.pool, REGISTER);
     const { acknowledged, unknown } = this;
     const set = checkPresence({ acknowledged, unknown, found: elements.map(({ id }) => id) });
-    const all = JSON.stringify([elements, registers].map((nodes) => nodes.map(briefly)));
+    const all = JSON.stringify([elements, registers].map((nodes) => nodes.map(idAndVersion)));
     return { set, all };
   }
 
@@ -216,11 +216,11 @@ export class Clients {
     const { recorder, key } = register;
     if (seen.kind === "failed") return;
     const value = client.nextId();
-    const isThere = seen.kind === "value";
-    const headers: Record<string, string> = isThere
+    const exists = seen.kind === "value";
+    const headers: Record<string, string> = exists
       ? { "if-match": `"${seen.version}"` }
       : { "if-none-match": "*" };
-    const expect = isThere ? { version: seen.version } : { exists: false };
+    const expect = exists ? { version: seen.version } : { exists: false };
     const pending = recorder.cas(client.name, key, expect, value);
     const body = { labels: [REGISTER], properties: { value } };
     const write = { method: "PUT", id: key, requestId: value, headers, body } as const;
@@ -264,8 +264,8 @@ export class Clients {
       }
       if (reply.kind === "unknown") client.isInDoubt = true;
       await this.#failed(client, `${reply.kind} ${reply.reason}`);
-      const goesOn = client.isInDoubt && !givesUp && attempt < ATTEMPTS_MAX && !this.#isStopped;
-      if (!goesOn) return { kind: client.isInDoubt ? "unknown" : "refused", reason: reply.reason };
+      const retries = client.isInDoubt && !givesUp && attempt < ATTEMPTS_MAX && !this.#isStopped;
+      if (!retries) return { kind: client.isInDoubt ? "unknown" : "refused", reason: reply.reason };
     }
   }
 
@@ -297,27 +297,27 @@ interface Register {
   readonly key: string;
 }
 
-function briefly({ id, version }: StoredNode): string {
+function idAndVersion({ id, version }: StoredNode): string {
   return `${id} ${version}`;
 }
 
 class Client {
   isInDoubt = false;
-  #place: number;
-  #lives = 0;
+  #nodeIndex: number;
+  #incarnation = 0;
   #calls = 0;
   readonly #id: string;
   readonly random: SeededRandom;
 
   constructor(id: string, at: number, random: SeededRandom) {
     this.#id = id;
-    this.#place = at;
+    this.#nodeIndex = at;
     this.random = random;
   }
 
   /** The process name in the history. It changes after an operation that may still be in flight. */
   get name(): string {
-    return `c${this.#id}.${this.#lives}`;
+    return `c${this.#id}.${this.#incarnation}`;
   }
 
   nextId(): string {
@@ -326,15 +326,15 @@ class Client {
   }
 
   node(nodes: readonly RaftNode[]): RaftNode {
-    return nodes[this.#place % nodes.length] as RaftNode;
+    return nodes[this.#nodeIndex % nodes.length] as RaftNode;
   }
 
   moveOn(): void {
-    this.#place += 1;
+    this.#nodeIndex += 1;
   }
 
   ended(reply: WriteReply): void {
-    if (reply.kind === "unknown") this.#lives += 1;
+    if (reply.kind === "unknown") this.#incarnation += 1;
     this.isInDoubt = false;
   }
 }

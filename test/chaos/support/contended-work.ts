@@ -1,20 +1,20 @@
 import type { Driver, QueryConfig } from "neo4j-driver";
 
 /** The size of the contended workload. */
-export interface Amounts {
+export interface WorkloadSize {
   readonly jobs: number;
   readonly additions: number;
   readonly things: number;
 }
 
 /** Adds a request id, so that retrying a transaction after a lost response is idempotent. */
-const named = (requestId: string): QueryConfig => ({
+const withRequestId = (requestId: string): QueryConfig => ({
   transactionConfig: { metadata: { requestId } },
 });
 
 /** The number of transactions completed so far. */
 export interface Progress {
-  answered: number;
+  completed: number;
 }
 
 /**
@@ -23,12 +23,12 @@ export interface Progress {
  */
 export async function contend(
   driver: Driver,
-  { jobs, additions, things }: Amounts,
+  { jobs, additions, things }: WorkloadSize,
   progress: Progress,
 ) {
   const change = async (text: string, parameters: Record<string, unknown>, requestId: string) => {
-    const { records } = await driver.executeQuery(text, parameters, named(requestId));
-    progress.answered += 1;
+    const { records } = await driver.executeQuery(text, parameters, withRequestId(requestId));
+    progress.completed += 1;
     return records;
   };
   await driver.executeQuery("CREATE CONSTRAINT FOR (t:Thing) REQUIRE t.number IS UNIQUE");

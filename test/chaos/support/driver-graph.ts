@@ -37,9 +37,9 @@ export async function graphOf(driver: Driver): Promise<ScenarioGraph> {
     inventory: async () => {
       const nodes = (await run("MATCH (n) RETURN n")).rows as [NodeValue][];
       const edges = (await run("MATCH ()-[r]->() RETURN r")).rows as [EdgeValue][];
-      const properties = [...nodes, ...edges].flatMap(([thing]) =>
-        [...thing.properties].map(
-          ([key, value]) => `${thing.constructor.name} ${thing.id} ${key} ${canonical(value)}`,
+      const properties = [...nodes, ...edges].flatMap(([entity]) =>
+        [...entity.properties].map(
+          ([key, value]) => `${entity.constructor.name} ${entity.id} ${key} ${canonical(value)}`,
         ),
       );
       return {
@@ -66,19 +66,19 @@ function read(value: unknown): Value {
   if (typeof value === "number") return float(value);
   if (neo4j.isInt(value as object)) return integer((value as { toBigInt(): bigint }).toBigInt());
   if (Array.isArray(value)) return value.map(read);
-  const thing = value as object;
-  if (neo4j.isNode(thing)) return node(thing);
-  if (neo4j.isRelationship(thing)) return edge(thing);
-  if (neo4j.isPath(thing)) {
-    const { start, segments } = thing;
+  const entity = value as object;
+  if (neo4j.isNode(entity)) return node(entity);
+  if (neo4j.isRelationship(entity)) return edge(entity);
+  if (neo4j.isPath(entity)) {
+    const { start, segments } = entity;
     return new PathValue(
       [node(start), ...segments.map(({ end }) => node(end))],
       segments.map(({ relationship }) => edge(relationship)),
     );
   }
-  const kind = TEMPORAL.find(([, is]) => is(thing))?.[0];
+  const kind = TEMPORAL.find(([, is]) => is(entity))?.[0];
   // The driver formats a duration without a time part with a trailing T.
-  return kind === undefined ? map(thing) : parseTemporal(kind, String(thing).replace(/T$/, ""));
+  return kind === undefined ? map(entity) : parseTemporal(kind, String(entity).replace(/T$/, ""));
 }
 
 const map = (object: object): ValueMap =>

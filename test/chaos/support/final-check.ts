@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Clients } from "./clients.js";
-import type { HttpAnswer, RaftCluster, RaftNode } from "./raft-cluster.js";
+import type { JsonResponse, RaftCluster, RaftNode } from "./raft-cluster.js";
 
 const TRIES_MAX = 20;
 const TRY_MS = 250;
@@ -25,7 +25,7 @@ export async function finalCheck(cluster: RaftCluster, clients: Clients): Promis
   const contents = new Set<string>();
   let found = 0;
   for (const node of cluster.running()) {
-    const { set, all } = await clients.look(node);
+    const { set, all } = await clients.inspect(node);
     contents.add(all);
     found = set.found;
     if (!set.ok) problems.push(`${node.id}: ${set.text}`);
@@ -47,7 +47,7 @@ export async function finalCheck(cluster: RaftCluster, clients: Clients): Promis
 }
 
 /** Retries while the result is `unknown`, which a node returns when it has no leader. */
-export async function verify(node: RaftNode): Promise<HttpAnswer> {
+export async function verify(node: RaftNode): Promise<JsonResponse> {
   for (let tries = 1; ; tries += 1) {
     const verified = await node.post("/admin/verify", {});
     if (verified.body.replicas?.result !== "unknown" || tries === TRIES_MAX) return verified;

@@ -38,7 +38,7 @@ const SECRET = "a secret of one pair";
 const MEMBERS = ["n1", "n2"];
 const POLL_MS = 20;
 /** How long to wait for the standby before checking again which node is primary. */
-const WHOLE_LOOK_MS = 2_000;
+const SYNC_WAIT_MS = 2_000;
 const STREAMS_MS_MAX = 60_000;
 
 export function skipWithoutArbiter(context: TestContext, kind: ArbiterKind): void {
@@ -117,14 +117,16 @@ export class HaPair extends RaftCluster {
   /**
    * Waits until one node is primary and the other in sync, allowing for a promotion in progress.
    */
-  async whole(timeoutMs = STREAMS_MS_MAX): Promise<RaftNode> {
+  async waitUntilInSync(timeoutMs = STREAMS_MS_MAX): Promise<RaftNode> {
     const untilMs = performance.now() + timeoutMs;
     for (;;) {
-      const led = await this.leader();
-      const found = await this.streams(this.other(led), WHOLE_LOOK_MS).catch((error: unknown) => {
-        if (performance.now() >= untilMs) throw error;
-      });
-      if (found !== undefined) return led;
+      const primary = await this.leader();
+      const found = await this.streams(this.other(primary), SYNC_WAIT_MS).catch(
+        (error: unknown) => {
+          if (performance.now() >= untilMs) throw error;
+        },
+      );
+      if (found !== undefined) return primary;
     }
   }
 

@@ -1,6 +1,6 @@
 import type { Pool } from "undici";
 
-const ANSWER_MS_MAX = 12_000;
+const RESPONSE_TIMEOUT_MS = 12_000;
 const WRITE_TIMEOUT = "5s";
 const NOT_SENT = new Set(["ECONNREFUSED", "ENOENT", "UND_ERR_CONNECT_TIMEOUT"]);
 
@@ -43,7 +43,7 @@ export interface WriteRequest {
 export async function sendWrite(pool: Pool, write: WriteRequest): Promise<WriteReply> {
   const { method, id, requestId, headers, body, redirect = false } = write;
   try {
-    const answer = await pool.request({
+    const response = await pool.request({
       method,
       path: `/nodes/${id}?timeout=${WRITE_TIMEOUT}&redirect=${redirect}`,
       headers: {
@@ -52,10 +52,10 @@ export async function sendWrite(pool: Pool, write: WriteRequest): Promise<WriteR
         ...headers,
       },
       ...(body === undefined ? {} : { body: JSON.stringify(body) }),
-      headersTimeout: ANSWER_MS_MAX,
-      bodyTimeout: ANSWER_MS_MAX,
+      headersTimeout: RESPONSE_TIMEOUT_MS,
+      bodyTimeout: RESPONSE_TIMEOUT_MS,
     });
-    return toWriteReply(answer.statusCode, await answer.body.text());
+    return toWriteReply(response.statusCode, await response.body.text());
   } catch (error) {
     const reason = reasonOf(error);
     return { kind: NOT_SENT.has(reason) ? "refused" : "unknown", reason };
@@ -95,22 +95,22 @@ function versionOf(
 /** Reads the `value` property of a graph node at a consistency level. */
 export async function sendRead(pool: Pool, id: string, level: string): Promise<ReadReply> {
   try {
-    const answer = await pool.request({
+    const response = await pool.request({
       method: "GET",
       path: `/nodes/${id}?consistency=${level}`,
-      headersTimeout: ANSWER_MS_MAX,
-      bodyTimeout: ANSWER_MS_MAX,
+      headersTimeout: RESPONSE_TIMEOUT_MS,
+      bodyTimeout: RESPONSE_TIMEOUT_MS,
     });
-    const body = JSON.parse(await answer.body.text()) as {
+    const body = JSON.parse(await response.body.text()) as {
       readonly code?: string;
       readonly version: number;
       readonly properties: { readonly value: string };
     };
-    if (answer.statusCode === 200) {
+    if (response.statusCode === 200) {
       return { kind: "value", value: body.properties.value, version: body.version };
     }
     if (body.code === "NOT_FOUND") return { kind: "absent" };
-    return { kind: "failed", reason: body.code ?? String(answer.statusCode) };
+    return { kind: "failed", reason: body.code ?? String(response.statusCode) };
   } catch (error) {
     return { kind: "failed", reason: reasonOf(error) };
   }
@@ -122,15 +122,16 @@ export async function readNodes(pool: Pool, label: string): Promise<StoredNode[]
   let cursor: string | undefined;
   do {
     const after = cursor === undefined ? "" : `&cursor=${encodeURIComponent(cursor)}`;
-    const answer = await pool.request({
+    const response = await pool.request({
       method: "GET",
       path: `/nodes?label=${label}&limit=1000&consistency=ONE${after}`,
     });
-    const page = (await answer.body.json()) as {
+    const page = (await response.body.json()) as {
       readonly items: readonly StoredNode[];
       readonly cursor?: string;
     };
-    if (answer.statusCode !== 200) throw new Error(`${answer.statusCode} ${JSON.stringify(page)}`);
+    if (response.statusCode !== 200)
+      throw new Error(`${response.statusCode} ${JSON.stringify(page)}`);
     nodes.push(...page.items);
     cursor = page.cursor;
   } while (cursor !== undefined);

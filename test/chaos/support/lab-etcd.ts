@@ -6,22 +6,22 @@ import path from "node:path";
 import { Pool } from "undici";
 import { realTime } from "../../harness/real-time.js";
 import type { ArbiterProcess } from "./ha-pair.js";
-import type { NetworkLab, Place } from "./network-lab.js";
+import type { LabHost, NetworkLab } from "./network-lab.js";
 
 const CLIENT_PORT = 2379;
 
 /** A single etcd member in the last namespace of a lab. */
 export class LabEtcd implements ArbiterProcess {
   readonly addresses: readonly string[];
-  readonly #place: Place;
+  readonly #host: LabHost;
   readonly #httpAddress: string;
   readonly #folder = mkdtempSync(path.join(tmpdir(), "nornic-arbiter-"));
   #process: ChildProcess | undefined;
 
-  private constructor({ httpAddress, places }: NetworkLab) {
-    this.#place = places.at(-1) as Place;
+  private constructor({ httpAddress, hosts: places }: NetworkLab) {
+    this.#host = places.at(-1) as LabHost;
     this.#httpAddress = httpAddress;
-    this.addresses = [`${this.#place.address}:${CLIENT_PORT}`];
+    this.addresses = [`${this.#host.address}:${CLIENT_PORT}`];
   }
 
   static async start(lab: NetworkLab): Promise<LabEtcd> {
@@ -45,7 +45,7 @@ export class LabEtcd implements ArbiterProcess {
   }
 
   async start(): Promise<void> {
-    const { address, wrapper, socketPath } = this.#place;
+    const { address, wrapper, socketPath } = this.#host;
     const client = `http://${address}:${CLIENT_PORT}`;
     const peer = `http://${address}:2380`;
     const flags: Readonly<Record<string, string>> = {
@@ -65,9 +65,9 @@ export class LabEtcd implements ArbiterProcess {
     const pool = new Pool(`http://${this.#httpAddress}`, { connect: { socketPath } });
     await realTime.until(async () => {
       const request = { method: "POST", path: "/v3/kv/range", body: '{"key":"AA=="}' } as const;
-      const answer = await pool.request(request).catch(() => undefined);
-      await answer?.body.dump();
-      return answer?.statusCode === 200;
+      const response = await pool.request(request).catch(() => undefined);
+      await response?.body.dump();
+      return response?.statusCode === 200;
     });
     await pool.destroy();
   }

@@ -8,7 +8,7 @@ export interface LeaderLosses {
   /** From the signal to the first acknowledged write of a later term, in milliseconds. */
   readonly gapsMs: number[];
   /** The longest interval without an acknowledgement in each round. */
-  readonly silencesMs: number[];
+  readonly pausesMs: number[];
   readonly violations: string[];
   operations: number;
 }
@@ -22,7 +22,7 @@ export async function loseLeaders(options: {
   readonly log?: (line: string) => void;
 }): Promise<LeaderLosses> {
   const { cluster, clients, rounds, signal } = options;
-  const losses: LeaderLosses = { gapsMs: [], silencesMs: [], violations: [], operations: 0 };
+  const losses: LeaderLosses = { gapsMs: [], pausesMs: [], violations: [], operations: 0 };
   for (let round = 1; round <= rounds; round += 1) {
     const leader = await cluster.leader();
     const term = await cluster.term([leader]);
@@ -33,7 +33,7 @@ export async function loseLeaders(options: {
     losses.gapsMs.push((await next).atMs - startMs);
     await ended;
     await sleep(SETTLE_MS / 2);
-    losses.silencesMs.push(clients.longestGapMs);
+    losses.pausesMs.push(clients.longestGapMs);
     await leader.start();
     await sleep(SETTLE_MS);
     const report = await clients.nextEpoch();

@@ -8,10 +8,10 @@ import { fileURLToPath } from "node:url";
 const RELAY = fileURLToPath(new URL("socket-relay.mjs", import.meta.url));
 const HTTP_ADDRESS = "127.0.0.1:7474";
 const NAMES = "nornic-lab-";
-const MAC_OF_NOBODY = "02:00:00:00:00:ff";
+const UNUSED_MAC = "02:00:00:00:00:ff";
 
 /** The network namespace of one node. */
-export interface Place {
+export interface LabHost {
   readonly address: string;
   /** A Unix socket that reaches the node's HTTP port during any partition. */
   readonly socketPath: string;
@@ -25,7 +25,7 @@ export interface Place {
  * only. Needs Linux and root.
  */
 export class NetworkLab implements AsyncDisposable {
-  readonly places: readonly Place[];
+  readonly hosts: readonly LabHost[];
   readonly httpAddress = HTTP_ADDRESS;
   readonly #names: readonly string[];
   readonly #relays: readonly ChildProcess[];
@@ -33,12 +33,12 @@ export class NetworkLab implements AsyncDisposable {
 
   private constructor(
     names: readonly string[],
-    places: readonly Place[],
+    hosts: readonly LabHost[],
     relays: readonly ChildProcess[],
     directory: string,
   ) {
     this.#names = names;
-    this.places = places;
+    this.hosts = hosts;
     this.#relays = relays;
     this.#directory = directory;
   }
@@ -53,20 +53,20 @@ export class NetworkLab implements AsyncDisposable {
     ip("-n", hub, "link", "add", "bridge0", "type", "bridge");
     ip("-n", hub, "link", "set", "bridge0", "up");
     for (const [at, own] of names.entries()) addNode(hub, own, at);
-    const places = names.map((own, at) => ({
+    const hosts = names.map((own, at) => ({
       address: addressOf(at),
       socketPath: path.join(directory, `${at}.sock`),
       wrapper: ["ip", "netns", "exec", own],
     }));
-    const relays = await Promise.all(places.map(startRelay));
-    const lab = new NetworkLab([hub, ...names], places, relays, directory);
+    const relays = await Promise.all(hosts.map(startRelay));
+    const lab = new NetworkLab([hub, ...names], hosts, relays, directory);
     lab.healAll();
     return lab;
   }
 
   /** Drops all packets from node `from` to node `to`. */
   cutOneWay(from: number, to: number): void {
-    this.#neighbour(from, to, MAC_OF_NOBODY);
+    this.#neighbour(from, to, UNUSED_MAC);
   }
 
   cut(a: number, b: number): void {
@@ -85,8 +85,8 @@ export class NetworkLab implements AsyncDisposable {
   }
 
   healAll(): void {
-    for (const from of this.places.keys()) {
-      for (const to of this.places.keys()) {
+    for (const from of this.hosts.keys()) {
+      for (const to of this.hosts.keys()) {
         if (from !== to) this.#neighbour(from, to, macOf(to));
       }
     }
@@ -115,7 +115,7 @@ function addNode(hub: string, own: string, at: number): void {
   ip("-n", own, "link", "set", "eth0", "up");
 }
 
-async function startRelay({ socketPath, wrapper }: Place): Promise<ChildProcess> {
+async function startRelay({ socketPath, wrapper }: LabHost): Promise<ChildProcess> {
   const [program, ...args] = [...wrapper, process.execPath, RELAY, socketPath, HTTP_ADDRESS];
   const child = spawn(program as string, args, { stdio: ["pipe", "pipe", "inherit"] });
   for await (const _ of createInterface({ input: child.stdout })) return child;

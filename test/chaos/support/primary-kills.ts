@@ -74,7 +74,7 @@ export async function losePrimaries(options: {
     losses.rposMs.push(Math.max(0, ...lost.map(({ atMs }) => startMs - atMs)));
     losses.lost += lost.length;
     clients.forget(lost.map(({ requestId }) => requestId));
-    for (const id of notSetAside(old, lost)) {
+    for (const id of notSalvaged(old, lost)) {
       losses.problems.push(`${round}: ${id} was acknowledged, is lost and is in no salvage file`);
     }
     acknowledgements.settle(epoch);
@@ -106,13 +106,13 @@ export function killAtAck(clients: Clients, ...nodes: readonly RaftNode[]) {
 /** The index of the first entry of an epoch, parsed from its primary's server log. */
 export function firstEntryOf(primary: RaftNode, epoch: number): number {
   const line = new RegExp(`^.*"event":"primary_ready".*"term":${epoch}\\b.*$`, "m");
-  const said = /"reason":"from entry (\d+) on/.exec(line.exec(primary.log())?.[0] ?? "");
-  if (said === null) throw new Error(`${primary.id} did not log the start of epoch ${epoch}`);
-  return Number(said[1]);
+  const match = /"reason":"from entry (\d+) on/.exec(line.exec(primary.log())?.[0] ?? "");
+  if (match === null) throw new Error(`${primary.id} did not log the start of epoch ${epoch}`);
+  return Number(match[1]);
 }
 
 /** The request ids of those writes that are in none of the node's salvage files. */
-export function notSetAside(
+export function notSalvaged(
   node: RaftNode,
   writes: readonly AcknowledgedWrite[],
 ): readonly string[] {
@@ -122,7 +122,7 @@ export function notSetAside(
   return writes.map(({ requestId }) => requestId).filter((id) => !kept.has(id));
 }
 
-export async function setAside(node: RaftNode): Promise<ReadonlySet<string>> {
+export async function salvagedRequestIds(node: RaftNode): Promise<ReadonlySet<string>> {
   const { files } = (await node.get("/admin/salvage")) as { files: readonly { id: string }[] };
   const kept = new Set<string>();
   for (const { id } of files) {
@@ -148,9 +148,9 @@ const PROMOTE_MS_MAX = 30_000;
 export async function promoted(node: RaftNode, flags: Readonly<Record<string, boolean>>) {
   const untilMs = performance.now() + PROMOTE_MS_MAX;
   for (;;) {
-    const answer = await node.post("/admin/promote", flags);
-    if (answer.status === 200) return;
-    if (performance.now() > untilMs) throw new Error(`not promoted: ${JSON.stringify(answer)}`);
+    const response = await node.post("/admin/promote", flags);
+    if (response.status === 200) return;
+    if (performance.now() > untilMs) throw new Error(`not promoted: ${JSON.stringify(response)}`);
     await sleep(SETTLE_MS);
   }
 }

@@ -5,16 +5,16 @@ import { availableParallelism, loadavg } from "node:os";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { freePorts } from "../../../cmd/testing/launcher/free-ports.js";
-import { ask } from "../../harness/ask.js";
+import { httpRequest } from "../../harness/ask.js";
 import { ROOT } from "../../harness/nornicd.js";
 
 const RULES = path.join(ROOT, "examples/monitoring/nornicdb.rules.yml");
-const LOOK_MS = 500;
+const POLL_MS = 500;
 /** The scrape interval and timeout. A scrape takes 2 s when the node's storage hangs. */
 const INTERVAL = "3s";
-const LOOKS_MAX = 1_200;
+const POLLS_MAX = 1_200;
 /** Alerts that may legitimately fire at any time on a loaded host. */
-const OF_MACHINE = /^Nornic(SlowDisk|SlowWrites|BusyThread|UnknownOutcomes)\b/;
+const LOAD_ALERTS = /^Nornic(SlowDisk|SlowWrites|BusyThread|UnknownOutcomes)\b/;
 /** The load average per core above which the host counts as loaded. */
 const BUSY_LOAD = 1.5;
 
@@ -77,9 +77,11 @@ export class Prometheus {
       { stdio: ["ignore", "ignore", "inherit"] },
     );
     const prometheus = new Prometheus(`http://${address}`, targets, child);
-    while ((await ask(`http://${address}/-/ready`).catch(() => undefined))?.status !== 200) {
+    while (
+      (await httpRequest(`http://${address}/-/ready`).catch(() => undefined))?.status !== 200
+    ) {
       if (child.exitCode !== null) throw new Error(`Prometheus exited with ${child.exitCode}`);
-      await sleep(LOOK_MS);
+      await sleep(POLL_MS);
     }
     return prometheus;
   }
@@ -97,11 +99,11 @@ export class Prometheus {
   }
 
   /** Waits for the first scrape of a node. Prometheus cannot see counter increases before it. */
-  async knows(instance: string): Promise<void> {
+  async waitForScrape(instance: string): Promise<void> {
     const query = encodeURIComponent(`nornicdb_node_info{instance="${instance}"}`);
     const found = async () =>
       (await this.#get(`query?query=${query}`)) as { readonly result: readonly unknown[] };
-    while ((await found()).result.length === 0) await sleep(LOOK_MS);
+    while ((await found()).result.length === 0) await sleep(POLL_MS);
   }
 
   /**
@@ -110,7 +112,7 @@ export class Prometheus {
    * @param also - alerts that may fire too, in addition to those of earlier calls
    * @throws Error if any other alert fires, or on timeout
    */
-  async says(
+  async waitForAlerts(
     cluster: string,
     wanted: readonly string[],
     also: readonly string[] = [],
@@ -119,14 +121,14 @@ export class Prometheus {
     const known = [...(this.#known.get(cluster) ?? []), ...patterns, ...also.map(toPattern)];
     this.#known.set(cluster, known);
     const seen = new Set<string>();
-    for (let looks = 0; looks < LOOKS_MAX; looks += 1) {
+    for (let polls = 0; polls < POLLS_MAX; polls += 1) {
       for (const line of await this.#firing(cluster)) {
         seen.add(line);
-        if (OF_MACHINE.test(line) || known.some((pattern) => pattern.test(line))) continue;
+        if (LOAD_ALERTS.test(line) || known.some((pattern) => pattern.test(line))) continue;
         throw new Error(`unexpected alert: ${line}`);
       }
       if (patterns.every((pattern) => [...seen].some((line) => pattern.test(line)))) return;
-      await sleep(LOOK_MS);
+      await sleep(POLL_MS);
     }
     throw new Error(
       `expected these alerts:\n${wanted.join("\n")}\nbut saw:\n${[...seen].join("\n")}`,
@@ -152,7 +154,7 @@ export class Prometheus {
     const isBusy = loadavg().some((load) => load > BUSY_LOAD * availableParallelism());
     return result
       .map(({ metric }) => `${metric.alertname} ${JSON.stringify(metric)}`)
-      .filter((line) => !isBusy || !OF_MACHINE.test(line));
+      .filter((line) => !isBusy || !LOAD_ALERTS.test(line));
   }
 
   /** Rules that Prometheus could not evaluate. */
@@ -173,7 +175,7 @@ export class Prometheus {
   }
 
   async #get(what: string): Promise<unknown> {
-    const { status, text, body } = await ask(`${this.#url}/api/v1/${what}`);
+    const { status, text, body } = await httpRequest(`${this.#url}/api/v1/${what}`);
     if (status !== 200) throw new Error(text);
     return body.data;
   }

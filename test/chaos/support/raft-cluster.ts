@@ -47,7 +47,7 @@ export interface NodesOptions {
 export interface RaftClusterOptions extends NodesOptions {
   readonly nodes: number;
   /** How many of the nodes bootstrap the cluster. The test adds the others. */
-  readonly founders?: number;
+  readonly initialVoters?: number;
 }
 
 const CONNECTIONS = 64;
@@ -57,7 +57,7 @@ const POLL_MS = 20;
 const LEADER_MS_MAX = 30_000;
 
 /** The log messages that mark the start of a leadership, in `raft` and `ha_standby` mode. */
-const LEADS = ["Transitioning to LEADER state", "Promoting to PRIMARY role"];
+const LEADERSHIP_MESSAGES = ["Transitioning to LEADER state", "Promoting to PRIMARY role"];
 
 /** A term and the node that led it. */
 export type Leadership = readonly [term: number, node: string];
@@ -151,24 +151,24 @@ export class RaftNode {
 
   /** Returns the JSON body, regardless of the status. */
   async get(requestPath: string, timeoutMs = 5_000): Promise<unknown> {
-    const answer = await this.pool.request({
+    const response = await this.pool.request({
       method: "GET",
       path: requestPath,
       signal: AbortSignal.timeout(timeoutMs),
     });
-    return answer.body.json();
+    return response.body.json();
   }
 
-  async post(requestPath: string, body: unknown, timeoutMs = 30_000): Promise<HttpAnswer> {
-    const answer = await this.pool.request({
+  async post(requestPath: string, body: unknown, timeoutMs = 30_000): Promise<JsonResponse> {
+    const response = await this.pool.request({
       method: "POST",
       path: requestPath,
       headers: { "content-type": "application/json" },
       body: JSON.stringify(body),
       signal: AbortSignal.timeout(timeoutMs),
     });
-    const text = await answer.body.text();
-    return { status: answer.statusCode, body: text === "" ? null : JSON.parse(text) };
+    const text = await response.body.text();
+    return { status: response.statusCode, body: text === "" ? null : JSON.parse(text) };
   }
 
   log(): string {
@@ -179,7 +179,7 @@ export class RaftNode {
   leaderships(): Leadership[] {
     const found: Leadership[] = [];
     for (const line of this.log().split("\n")) {
-      if (!LEADS.some((text) => line.includes(text))) continue;
+      if (!LEADERSHIP_MESSAGES.some((text) => line.includes(text))) continue;
       const { term } = JSON.parse(line) as { term: number };
       found.push([term, this.id]);
     }
@@ -198,7 +198,7 @@ export class RaftNode {
   }
 }
 
-export interface HttpAnswer {
+export interface JsonResponse {
   readonly status: number;
   // biome-ignore lint/suspicious/noExplicitAny: tests inspect responses field by field
   readonly body: any;
@@ -219,7 +219,7 @@ export async function createNodes(
   const { lab, dataDirs = {}, connections = CONNECTIONS } = options;
   const ports = lab === undefined ? await freePorts(2 * ids.length) : [];
   const hosts = ids.map((id, at) => {
-    const host = lab?.places[at];
+    const host = lab?.hosts[at];
     if (lab !== undefined && host !== undefined) {
       const address = `${host.address}:${LAB_CLUSTER_PORT}`;
       return { ...host, id, address, httpAddress: lab.httpAddress };
@@ -273,7 +273,7 @@ export class RaftCluster implements AsyncDisposable {
   /** Starts the initial members and waits for a leader. */
   static async start(options: RaftClusterOptions): Promise<RaftCluster> {
     const ids = numberedIds(options.nodes);
-    const voters = ids.slice(0, options.founders);
+    const voters = ids.slice(0, options.initialVoters);
     const cluster = new RaftCluster(await createNodes(ids, { mode: "raft", voters }, options));
     try {
       await Promise.all(voters.map((id) => cluster.node(id).start()));
@@ -304,8 +304,8 @@ export class RaftCluster implements AsyncDisposable {
     const untilMs = performance.now() + timeoutMs;
     let seen: readonly (NodeHealth | undefined)[] = [];
     while (performance.now() < untilMs) {
-      const asked = nodes ?? this.running();
-      seen = await Promise.all(asked.map((node) => node.health()));
+      const candidates = nodes ?? this.running();
+      seen = await Promise.all(candidates.map((node) => node.health()));
       const leaders = seen.filter((health) => health?.is_leader === true);
       const newest = leaders.sort((a, b) => (b?.term ?? 0) - (a?.term ?? 0))[0];
       if (newest !== undefined) return this.node(newest.node_id);

@@ -32,7 +32,7 @@ export class RegionWriters {
   readonly #startMs = performance.now();
   /** The interval between two writes of one writer. */
   readonly #everyMs: number;
-  #goesOn = true;
+  #isRunning = true;
 
   constructor(region: LabRegion, options: RegionWritersOptions) {
     const { writers, writesPerSecond } = options;
@@ -43,14 +43,14 @@ export class RegionWriters {
   }
 
   async stop(): Promise<void> {
-    this.#goesOn = false;
+    this.#isRunning = false;
     await Promise.all(this.#writing);
   }
 
   async #run(at: number): Promise<void> {
     const { shares } = this.#options;
     const name = `${this.#region.name}-${shares ? "both" : "own"}`;
-    for (let n = 0; this.#goesOn; n += 1) {
+    for (let n = 0; this.#isRunning; n += 1) {
       await sleep(Math.max(0, this.#startMs + n * this.#everyMs - performance.now()));
       const value = `${name}-${at}-${n}`;
       const isShared = shares && n % SHARED_EACH === 0;

@@ -1,7 +1,7 @@
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type SeededRandom, seededRandom } from "../../support/index.js";
-import type { HttpAnswer, RaftNode } from "./raft-cluster.js";
+import type { JsonResponse, RaftNode } from "./raft-cluster.js";
 
 const KEYS_PER_CLIENT = 50;
 const REQUEST_TIMEOUT_MS = 5_000;
@@ -38,9 +38,9 @@ export class SoakClients {
   async #run(client: number, random: SeededRandom): Promise<void> {
     const ids = Array.from({ length: KEYS_PER_CLIENT }, (_, at) => `c${client}-${at}`);
     const write = async (...commands: object[]) => {
-      const answer = await this.#send(random, "/commands", { requestId: randomUUID(), commands });
+      const response = await this.#send(random, "/commands", { requestId: randomUUID(), commands });
       this.writes += 1;
-      return answer.body.results;
+      return response.body.results;
     };
     await write(...ids.map((id) => ({ op: "put_node", id, labels: ["C"], properties: { n: 0 } })));
     for (const id of ids) this.counters.set(id, 0);
@@ -72,14 +72,14 @@ export class SoakClients {
       throw new Error(`${id} is ${found} after ${expected} acknowledged increments`);
   }
 
-  async #send(random: SeededRandom, route: string, body: object): Promise<HttpAnswer> {
+  async #send(random: SeededRandom, route: string, body: object): Promise<JsonResponse> {
     for (const endMs = performance.now() + UNAVAILABLE_MS_MAX; ; await sleep(20)) {
       const node = random.pick(this.#nodes);
-      const answer = await node.post(route, body, REQUEST_TIMEOUT_MS).catch(() => undefined);
-      if (answer?.status === 200) return answer;
-      const isRetryable = answer === undefined || [423, 429, 503, 504].includes(answer.status);
+      const response = await node.post(route, body, REQUEST_TIMEOUT_MS).catch(() => undefined);
+      if (response?.status === 200) return response;
+      const isRetryable = response === undefined || [423, 429, 503, 504].includes(response.status);
       if (!isRetryable || performance.now() > endMs) {
-        throw new Error(`${node.id}: ${route} returned ${JSON.stringify(answer)}`);
+        throw new Error(`${node.id}: ${route} returned ${JSON.stringify(response)}`);
       }
     }
   }

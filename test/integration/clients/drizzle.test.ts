@@ -16,7 +16,7 @@ import {
 } from "drizzle-orm/pg-core";
 import pg from "pg";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { arrived, type Database, startDatabase } from "../../harness/sql-database.js";
+import { type Database, replicated, startDatabase } from "../../harness/sql-database.js";
 
 const writers = pgTable("writers", {
   id: integer("id").primaryKey().generatedAlwaysAsIdentity(),
@@ -197,7 +197,7 @@ it("SQ-13 SQ-14 PW-21 takes transactions back, whole and in parts", async () => 
 it("PW-18 reads on a follower", async () => {
   const other = new pg.Pool({ connectionString: database.followerUrl });
   const follower = drizzle(other, { schema });
-  await arrived(async () => (await follower.$count(writers)) === 4);
+  await replicated(async () => (await follower.$count(writers)) === 4);
   if (database.isOurs)
     await expect(follower.delete(writers)).rejects.toMatchObject(failure({ code: "25006" }));
   await other.end();

@@ -1,6 +1,6 @@
 import knex, { type Knex } from "knex";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { arrived, type Database, startDatabase } from "../../harness/sql-database.js";
+import { type Database, replicated, startDatabase } from "../../harness/sql-database.js";
 
 interface Shop {
   readonly id?: number;
@@ -253,7 +253,7 @@ it("SQ-10 streams rows, and reads on a follower", async () => {
   for await (const { id } of rows) ids.push(id);
   expect(ids.length).toBe(34);
   const follower = connect(database.followerUrl);
-  await arrived(async () => (await follower("stores").pluck("id")).length === 34);
+  await replicated(async () => (await follower("stores").pluck("id")).length === 34);
   if (database.isOurs)
     await expect(follower("stores").del()).rejects.toMatchObject({ code: "25006" });
   await follower.destroy();

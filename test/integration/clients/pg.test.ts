@@ -3,7 +3,7 @@ import pg from "pg";
 import Cursor from "pg-cursor";
 import QueryStream from "pg-query-stream";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { arrived, type Database, startDatabase } from "../../harness/sql-database.js";
+import { type Database, replicated, startDatabase } from "../../harness/sql-database.js";
 
 let database: Database;
 let pool: pg.Pool;
@@ -192,7 +192,7 @@ it("PW-18 PW-20 reads on a follower what the leader took", async () => {
   const follower = new pg.Client(database.followerUrl);
   await follower.connect();
   const text = "SELECT count(*)::int AS n FROM authors WHERE name LIKE 'kept%'";
-  await arrived(async () => (await follower.query(text)).rows[0].n === 2);
+  await replicated(async () => (await follower.query(text)).rows[0].n === 2);
   const standby = (await follower.query("SELECT pg_is_in_recovery() AS standby")).rows;
   expect(standby).toEqual([{ standby: database.isOurs }]);
   if (database.isOurs)

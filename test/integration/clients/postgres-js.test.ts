@@ -2,7 +2,7 @@ import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import postgres from "postgres";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { arrived, type Database, startDatabase } from "../../harness/sql-database.js";
+import { type Database, replicated, startDatabase } from "../../harness/sql-database.js";
 
 /** Numbers of 64 bits as they are. */
 const types = { bigint: postgres.BigInt };
@@ -161,7 +161,7 @@ it("PW-9 PW-16 PW-23 reads with cursors, and copies in and out", async () => {
 
 it("PW-18 PW-20 reads on a follower", async () => {
   const follower = open(database.followerUrl);
-  await arrived(
+  await replicated(
     async () => (await follower`SELECT count(*)::int AS n FROM copied`)[0]?.n === 1_000,
   );
   if (database.isOurs)

@@ -5,7 +5,7 @@ import path from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { requires } from "../../harness/prerequisites.js";
-import { arrived, type Database, startDatabase } from "../../harness/sql-database.js";
+import { type Database, replicated, startDatabase } from "../../harness/sql-database.js";
 
 const run = promisify(execFile);
 const folder = mkdtempSync(path.join(tmpdir(), "psql-"));
@@ -191,6 +191,6 @@ describe("psql", requires("psql"), () => {
   it("PW-18 reads on a follower", async () => {
     const ask = () =>
       psql(`SELECT title FROM old ORDER BY 1 \\g (format=csv)`, database.followerUrl);
-    expect(await arrived(async () => (await ask()) === "title\nMore\nNotes\nOwn")).toBe(true);
+    expect(await replicated(async () => (await ask()) === "title\nMore\nNotes\nOwn")).toBe(true);
   });
 });

@@ -1,6 +1,6 @@
 import { DataTypes, Op, QueryTypes, Sequelize } from "sequelize";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { arrived, type Database, startDatabase } from "../../harness/sql-database.js";
+import { type Database, replicated, startDatabase } from "../../harness/sql-database.js";
 
 let database: Database;
 let db: Sequelize;
@@ -194,7 +194,7 @@ describe("sequelize", () => {
   it("PW-18 reads on a follower", async () => {
     const other = new Sequelize(database.followerUrl, { logging: false });
     const { Author } = define(other, 60);
-    const found = await arrived(() =>
+    const found = await replicated(() =>
       Author.findOne({ where: { name: "outer" } }).then((a) => a ?? undefined),
     );
     expect(found.get("active")).toBe(true);

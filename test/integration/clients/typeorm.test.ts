@@ -11,7 +11,7 @@ import {
   TableForeignKey,
 } from "typeorm";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { arrived, type Database, startDatabase } from "../../harness/sql-database.js";
+import { type Database, replicated, startDatabase } from "../../harness/sql-database.js";
 
 interface Author {
   id: number;
@@ -253,7 +253,7 @@ describe("typeorm", () => {
   it("PW-18 reads on a follower", async () => {
     const other = await open(database.followerUrl, [authors(), Books]);
     const all = other.getRepository("Author");
-    expect(await arrived(() => all.existsBy({ name: "outer" }))).toBe(true);
+    expect(await replicated(() => all.existsBy({ name: "outer" }))).toBe(true);
     if (database.isOurs)
       await expect(all.insert({ name: "late" })).rejects.toMatchObject({ code: "25006" });
     await other.destroy();
