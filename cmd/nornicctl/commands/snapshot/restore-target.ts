@@ -5,8 +5,8 @@ import type { FileLock, FileSystem } from "../../../../pkg/runtime/index.js";
 import { type DataDirectories, databaseFile, walDirectory } from "../../../../pkg/wiring/index.js";
 
 const IDENTITY = "node.json";
-/** Stored in node.json, so the text must not change. */ const RESTORE_MARKER =
-  "a restore is under way";
+/** Stored in node.json, so the text must not change. */
+const RESTORE_MARKER = "a restore is under way";
 const STAGE = "restoring.tmp";
 
 /** One directory of the node and the entries in it that a restore replaces. */
