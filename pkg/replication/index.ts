@@ -35,7 +35,7 @@ export {
 } from "./errors.js";
 export { checkLimits, DEFAULT_LIMITS, type ReplicationLimits } from "./limits.js";
 export { type PackedPayloads, PayloadPacker, unpackPayloads } from "./payload.js";
-export type { PeerCredentials } from "./peer-proof.js";
+export type { PeerCredentials } from "./peer-credentials.js";
 export {
   type ApplyOptions,
   DURABILITIES,

@@ -9,7 +9,7 @@ import {
   toLogIndex,
   toTerm,
 } from "../../pkg/base/index.js";
-import { Scrubber } from "../../pkg/replication/driver/scrubbing.js";
+import { Scrubber } from "../../pkg/replication/driver/scrubber.js";
 import { ReplicationError } from "../../pkg/replication/index.js";
 import {
   damageText,

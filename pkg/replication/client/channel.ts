@@ -3,7 +3,7 @@ import type { AdminCommand } from "../driver/mode.js";
 import type { ReadRequest } from "../driver/waiting-reads.js";
 import type { ErrorData } from "../errors.js";
 import type { PackedPayloads } from "../payload.js";
-import type { PeerCredentials } from "../peer-proof.js";
+import type { PeerCredentials } from "../peer-credentials.js";
 import type { Durability, Health, ReplicatorEvent } from "../replicator.js";
 
 /**

@@ -7,7 +7,7 @@ import {
 } from "../driver/node.js";
 import { type ErrorData, ReplicationError, toErrorData } from "../errors.js";
 import { unpackPayloads } from "../payload.js";
-import type { PeerCredentials } from "../peer-proof.js";
+import type { PeerCredentials } from "../peer-credentials.js";
 import { LogError, StateMachineError } from "../ports/index.js";
 import type { FromNode, ToNode, WriteResultData } from "./channel.js";
 

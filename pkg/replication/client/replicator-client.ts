@@ -16,7 +16,7 @@ import type { AdminCommand } from "../driver/mode.js";
 import { type ErrorData, fromErrorData, ReplicationError } from "../errors.js";
 import type { ReplicationLimits } from "../limits.js";
 import { toTimestamp } from "../payload.js";
-import type { PeerCredentials } from "../peer-proof.js";
+import type { PeerCredentials } from "../peer-credentials.js";
 import type {
   ApplyOptions,
   Health,
@@ -28,11 +28,11 @@ import type {
   ReplicatorEvent,
   WriteOptions,
 } from "../replicator.js";
-import { applyHealthEvent } from "./changed-health.js";
 import type { FromNode, NodeChannel, OpenChannel, ToNode, WriteResultData } from "./channel.js";
 import { durabilityRefusal } from "./durability.js";
-import { WriteBatcher } from "./gathered-writes.js";
+import { applyHealthEvent } from "./health-events.js";
 import { PendingWrites } from "./pending-writes.js";
+import { WriteBatcher } from "./write-batcher.js";
 import { WriteConsistency, type WritePolicy } from "./write-consistency.js";
 
 export interface ClientDeps {

@@ -1,5 +1,5 @@
 import type { LogIndex, Position } from "../../base/index.js";
-import { type DiskConditions, diskPressureReason } from "../driver/obstacles.js";
+import { type DiskConditions, diskPressureReason } from "../driver/disk-conditions.js";
 import type { PendingBatch } from "./state.js";
 import { type LogTurn, note } from "./turn.js";
 

@@ -1,6 +1,6 @@
 import { invariant, type LogIndex, type Position, type Term } from "../../base/index.js";
+import { FULL } from "../driver/disk-conditions.js";
 import type { Proposal } from "../driver/effects.js";
-import { FULL } from "../driver/obstacles.js";
 import type { Entry, EntryKind, HardState } from "../ports/index.js";
 import { appended, lastPosition, type TermRun, truncated } from "../progress/index.js";
 import { setDiskConditions } from "./applying.js";

@@ -1,6 +1,6 @@
 import { type LogIndex, NO_POSITION, type NodeId, type Term } from "../../base/index.js";
+import { DISK_OK, type DiskConditions } from "../driver/disk-conditions.js";
 import type { Effect } from "../driver/effects.js";
-import { DISK_OK, type DiskConditions } from "../driver/obstacles.js";
 import type { HardState } from "../ports/index.js";
 import type { LogTerms } from "../progress/index.js";
 

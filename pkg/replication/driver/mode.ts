@@ -4,7 +4,7 @@ import type { ReplicationError } from "../errors.js";
 import type { ContentCheck, Entry } from "../ports/index.js";
 import type { Health, ReadLevel, ReplicatorEvent } from "../replicator.js";
 import type { Core, CoreView, Input } from "./effects.js";
-import type { LatencyMinute } from "./pace.js";
+import type { LatencyMinute } from "./latency-history.js";
 import type { TicketBook, Write } from "./tickets.js";
 
 /** Completes a read with the position that it must see, or with an error. */

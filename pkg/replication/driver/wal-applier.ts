@@ -14,7 +14,7 @@ import {
   type StateMachine,
   StateMachineError,
 } from "../ports/index.js";
-import type { FormatLevelCache } from "../upgrade/level-in-force.js";
+import type { FormatLevelCache } from "../upgrade/format-level-cache.js";
 import { ApplyBatchSize } from "./apply-batch-size.js";
 import type { Input } from "./effects.js";
 

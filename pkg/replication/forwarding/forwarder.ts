@@ -2,7 +2,7 @@ import type { NodeId } from "../../base/index.js";
 import type { Clock } from "../../runtime/index.js";
 import type { Write, WriteResult } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
-import { toLeaderCallError } from "../no-answer.js";
+import { toLeaderCallError } from "../leader-call-error.js";
 
 export interface ForwarderDeps {
   readonly clock: Clock;

@@ -7,4 +7,4 @@
 
 export { decodeForwardResponse, forwardedWrites, forwardMessage } from "./forward-wire.js";
 export type { ForwardedWrite } from "./forwarder.js";
-export { WriteRouter, type WriteRouterDeps } from "./writes.js";
+export { WriteRouter, type WriteRouterDeps } from "./write-router.js";

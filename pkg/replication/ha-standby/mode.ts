@@ -4,9 +4,8 @@ import {
   CLUSTER_DIAGNOSTICS_ACTION,
   DIAGNOSTICS_ACTION,
   toClusterDiagnostics,
-} from "../accounts.js";
+} from "../diagnostics.js";
 import type { Core } from "../driver/effects.js";
-import { FrontEnds } from "../driver/front-ends.js";
 import type {
   AdminCommand,
   Mode,
@@ -14,7 +13,8 @@ import type {
   SettleAdminCommand,
   SettleRead,
 } from "../driver/mode.js";
-import { PeerMode } from "../driver/peer-mode.js";
+import { FrontEnds } from "../driver/peers/front-ends.js";
+import { PeerMode } from "../driver/peers/peer-mode.js";
 import type { Write } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
 import { MessageType, type PeerConnection, type PeerMessage } from "../ports/index.js";

@@ -1,7 +1,7 @@
 import type { NodeId, Term } from "../../base/index.js";
 import type { Clock } from "../../runtime/index.js";
-import { EMPTY_ACK, PendingPeerRequests } from "../driver/open-questions.js";
-import { InFlightBytes } from "../driver/unanswered.js";
+import { InFlightBytes } from "../driver/peers/in-flight-bytes.js";
+import { EMPTY_ACK, PendingPeerRequests } from "../driver/peers/pending-requests.js";
 import { ReplicationError } from "../errors.js";
 import type { PeerConnection, PeerMessage, Transport } from "../ports/index.js";
 import { MessageType, TransportError } from "../ports/index.js";

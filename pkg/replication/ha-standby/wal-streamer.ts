@@ -1,7 +1,7 @@
 import type { LogIndex, NodeId } from "../../base/index.js";
 import type { Cancel, Timers } from "../../runtime/index.js";
 import type { SendEntries } from "../core/sending.js";
-import { type EntriesReceiver, sendEntries } from "../driver/send-entries.js";
+import { type EntriesReceiver, sendEntries } from "../driver/peers/send-entries.js";
 import type { Write } from "../driver/tickets.js";
 import type { Entry, LogStore } from "../ports/index.js";
 import type { HaInput } from "./core/effects.js";

@@ -8,7 +8,7 @@ import type {
   SettleAdminCommand,
   SettleRead,
 } from "../driver/mode.js";
-import { TickClock } from "../driver/tick-clock.js";
+import { TickClock } from "../driver/peers/tick-clock.js";
 import type { Write } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
 import type { ContentCheck, Entry, RegionInfo } from "../ports/index.js";

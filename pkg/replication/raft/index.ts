@@ -42,13 +42,13 @@ export { RULES, type Rules } from "./core/rules.js";
 export type { RaftState } from "./core/state.js";
 export { createRaftCore, type RaftCore } from "./core/step.js";
 export type { PeerView, RaftView } from "./core/view.js";
-export { MembersFile } from "./members-file.js";
-export type { RaftMessage } from "./messages.js";
-export type { RaftMode, RaftOwnEffect } from "./mode.js";
-export { type OpenRaftDeps, openRaft, type RaftSettings, raftTickMs } from "./open-raft.js";
 export {
   forceSingleVoter,
   type RecoveryInfo,
   type RecoveryInfoDeps,
   readRecoveryInfo,
-} from "./recover-alone.js";
+} from "./force-recovery.js";
+export { MembersFile } from "./membership/members-file.js";
+export type { RaftMessage } from "./messages.js";
+export type { RaftMode, RaftOwnEffect } from "./mode.js";
+export { type OpenRaftDeps, openRaft, type RaftSettings, raftTickMs } from "./open-raft.js";

@@ -5,7 +5,7 @@ import type { PeerHealth, ReplicatorEvent } from "../replicator.js";
 import { type Membership, memberIds } from "./core/membership.js";
 import type { RaftState } from "./core/state.js";
 import type { RaftView } from "./core/view.js";
-import type { RaftTiming } from "./mode-parts.js";
+import type { RaftTiming } from "./mode-deps.js";
 
 export interface ModeHealthDeps {
   readonly view: RaftView;

@@ -4,7 +4,7 @@ import {
   CLUSTER_DIAGNOSTICS_ACTION,
   DIAGNOSTICS_ACTION,
   toClusterDiagnostics,
-} from "../accounts.js";
+} from "../diagnostics.js";
 import type {
   AdminCommand,
   Mode,
@@ -12,8 +12,8 @@ import type {
   SettleAdminCommand,
   SettleRead,
 } from "../driver/mode.js";
-import { PeerMode } from "../driver/peer-mode.js";
-import { sendEntries } from "../driver/send-entries.js";
+import { PeerMode } from "../driver/peers/peer-mode.js";
+import { sendEntries } from "../driver/peers/send-entries.js";
 import type { Write } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
 import { WriteRouter } from "../forwarding/index.js";
@@ -27,27 +27,27 @@ import { lagBytes } from "../progress/index.js";
 import type { ReadLevel } from "../replicator.js";
 import { Upgrade } from "../upgrade/index.js";
 import { VERIFY_LIMITS, type Verification } from "../verification/index.js";
+import { RaftAdminCommands, toId } from "./admin-commands.js";
 import { CommitTimes } from "./commit-times.js";
 import type { RaftEffect, RaftInput } from "./core/effects.js";
 import { type ConfigEntry, isJoint, type Membership, memberIds } from "./core/membership.js";
 import type { RaftState } from "./core/state.js";
 import type { RaftCore } from "./core/step.js";
 import { isChanging } from "./core/view.js";
-import { MembershipCheckpoint } from "./kept-members.js";
-import { LeaderWrites } from "./leader-writes.js";
-import { LearnerSetting } from "./learner-setting.js";
+import { MembershipCheckpoint } from "./membership/checkpoint.js";
+import { LearnerSetting } from "./membership/learner-setting.js";
+import { MemberDirectory } from "./membership/member-directory.js";
 import { toAppend } from "./messages.js";
+import type { RaftModeDeps } from "./mode-deps.js";
 import { membersEvent, modeHealth, replicaPosition, silentMs } from "./mode-health.js";
-import type { RaftModeDeps } from "./mode-parts.js";
-import { noLeader } from "./no-leader.js";
 import { HISTORY_EVENTS, NOTES } from "./notes.js";
-import { RaftAdminCommands, toId } from "./orders.js";
 import { RaftPeers } from "./peers.js";
-import { READ_HERE, ReadLevels } from "./read-levels.js";
-import { RaftReads } from "./reads.js";
 import { recoveredInput } from "./recovered.js";
+import { LeaderWrites } from "./requests/leader-writes.js";
+import { noLeader } from "./requests/no-leader.js";
+import { READ_HERE, ReadLevels } from "./requests/read-levels.js";
+import { RaftReads } from "./requests/reads.js";
 import type { RaftSnapshots } from "./snapshots.js";
-import { MemberDirectory } from "./whereabouts.js";
 
 type SharedKind = "persist" | "apply" | "answer" | "refuse" | "note";
 /** The Raft-specific effects, which the shared driver does not handle. */

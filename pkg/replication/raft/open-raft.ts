@@ -13,12 +13,12 @@ import { FailoverLog } from "../failover-log.js";
 import type { LogStore, StateMachine, Transport } from "../ports/index.js";
 import type { FormatLevelCache } from "../upgrade/index.js";
 import { Verification } from "../verification/index.js";
-import type { KeysOf } from "./blocked-keys.js";
 import { DEFAULT_RAFT_LIMITS, type RaftLimits, type RaftTicks } from "./core/options.js";
 import { createRaftCore } from "./core/step.js";
-import { MembersFile } from "./members-file.js";
+import { MembersFile } from "./membership/members-file.js";
 import { RaftMode } from "./mode.js";
-import type { RaftModeDeps, RaftTiming } from "./mode-parts.js";
+import type { RaftModeDeps, RaftTiming } from "./mode-deps.js";
+import type { KeysOf } from "./requests/blocked-keys.js";
 import { RaftSnapshots } from "./snapshots.js";
 
 /** Operator settings. Times are in milliseconds. */

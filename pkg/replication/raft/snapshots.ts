@@ -12,7 +12,7 @@ import {
 import type { IncomingSnapshot } from "../verification/index.js";
 import type { RaftInput } from "./core/effects.js";
 import { type ConfigEntry, encodeMembership } from "./core/membership.js";
-import { type MembersFile, neededFrom, toConfigEntry } from "./members-file.js";
+import { type MembersFile, neededFrom, toConfigEntry } from "./membership/members-file.js";
 
 export interface RaftSnapshotsDeps extends SnapshotTransfersDeps {
   readonly log: LogStore;

@@ -1,5 +1,5 @@
 import { type LogIndex, type NodeId, type Position, unreachable } from "../../base/index.js";
-import { CLUSTER_DIAGNOSTICS_ACTION, toClusterDiagnostics } from "../accounts.js";
+import { CLUSTER_DIAGNOSTICS_ACTION, toClusterDiagnostics } from "../diagnostics.js";
 import type {
   AdminCommand,
   Mode,

@@ -4,5 +4,5 @@
  * their apply behavior at the same log index.
  */
 
-export { FormatLevelCache } from "./level-in-force.js";
+export { FormatLevelCache } from "./format-level-cache.js";
 export { type LinkedClusters, type MemberResponse, Upgrade, type UpgradeDeps } from "./upgrade.js";

@@ -4,7 +4,7 @@ import type { JsonValue, NodeId } from "../../base/index.js";
 import type { Write } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
 import { decodeLevel, type FormatInfo } from "../ports/index.js";
-import { FormatLevelCache } from "./level-in-force.js";
+import { FormatLevelCache } from "./format-level-cache.js";
 import { Upgrade } from "./upgrade.js";
 
 const NEW = { level: 1, newest: 2 };

@@ -3,7 +3,7 @@ import type { AdminCommand } from "../driver/mode.js";
 import type { Write, WriteResult } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
 import { encodeLevel, FIRST_FORMAT, type FormatInfo, toFormat } from "../ports/index.js";
-import type { FormatLevelCache } from "./level-in-force.js";
+import type { FormatLevelCache } from "./format-level-cache.js";
 
 export interface MemberResponse {
   readonly node: NodeId;

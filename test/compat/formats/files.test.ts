@@ -10,7 +10,7 @@ import {
   encodeMembership,
   type Membership,
 } from "../../../pkg/replication/raft/core/membership.js";
-import { MembersFile } from "../../../pkg/replication/raft/members-file.js";
+import { MembersFile } from "../../../pkg/replication/raft/membership/members-file.js";
 import { encodeSnapshot } from "../../../pkg/replication/snapshot/container.js";
 import { StagedFile } from "../../../pkg/replication/snapshot/staged-file.js";
 import type { Marker } from "../../../pkg/replication/verification/core/messages.js";

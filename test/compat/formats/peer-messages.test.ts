@@ -10,8 +10,8 @@ import {
 import {
   callAdminCommand,
   handleAdminCommand,
-} from "../../../pkg/replication/driver/node-orders.js";
-import { EMPTY_ACK } from "../../../pkg/replication/driver/open-questions.js";
+} from "../../../pkg/replication/driver/peers/admin-rpc.js";
+import { EMPTY_ACK } from "../../../pkg/replication/driver/peers/pending-requests.js";
 import { ReplicationError } from "../../../pkg/replication/errors.js";
 import {
   decodeForwardResponse,

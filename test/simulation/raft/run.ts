@@ -2,9 +2,9 @@ import { NO_POSITION } from "../../../pkg/base/index.js";
 import { delay } from "../../../pkg/runtime/index.js";
 import { checkLinearizability, checkPresence } from "../../support/linearizability/index.js";
 import { Cluster } from "./cluster.js";
+import { FaultInjector } from "./fault-injector.js";
 import type { Machine } from "./machine.js";
 import { type Swarm, swarmOf } from "./swarm.js";
-import { FaultInjector } from "./trouble.js";
 import { Violation } from "./violation.js";
 
 export interface Report {

@@ -1,7 +1,7 @@
 import type { LogIndex, NodeId, Term } from "../../../base/index.js";
 import { beginTurn } from "../../core/turn.js";
+import { diskPressureReason } from "../../driver/disk-conditions.js";
 import type { CoreView } from "../../driver/effects.js";
-import { diskPressureReason } from "../../driver/obstacles.js";
 import { hasAuthority } from "./failover/authority.js";
 import { type Stage, stageOf } from "./standby/stage.js";
 import type { HaState } from "./state.js";

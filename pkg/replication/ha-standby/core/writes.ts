@@ -1,8 +1,8 @@
 import { setDiskConditions } from "../../core/applying.js";
 import { logWrites } from "../../core/log.js";
 import { note, refuse } from "../../core/turn.js";
+import { afterDiskCheck, diskFullReason } from "../../driver/disk-conditions.js";
 import type { Proposal } from "../../driver/effects.js";
-import { afterDiskCheck, diskFullReason } from "../../driver/obstacles.js";
 import { advanceCommit, releaseReadyReads } from "./commit.js";
 import type { HaEffect, HaInput } from "./effects.js";
 import { startAutomaticSwitchover } from "./failover/admin-commands.js";

@@ -1,7 +1,7 @@
 import type { LogIndex, Term } from "../../../base/index.js";
 import { markPersisted, recoverLog, refuseTail } from "../../core/log.js";
 import { leadershipOf, note, refuse, releaseHeld, setPeer } from "../../core/turn.js";
-import { FULL } from "../../driver/obstacles.js";
+import { FULL } from "../../driver/disk-conditions.js";
 import { onTruncated } from "../../progress/index.js";
 import { advanceCommit, applyCommitted } from "./commit.js";
 import type { RaftInput } from "./effects.js";

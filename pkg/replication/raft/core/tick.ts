@@ -1,9 +1,9 @@
 import { formatList } from "../../../base/index.js";
 import { inSeconds, leadershipOf, setLead } from "../../core/turn.js";
-import { reconcileMembership } from "./changes.js";
 import { onElectionTimeout } from "./election.js";
 import { hearsQuorum } from "./leader-quorum.js";
 import { broadcastHeartbeat } from "./leadership.js";
+import { reconcileMembership } from "./membership-changes.js";
 import { expireForwarded } from "./reads.js";
 import { becomeFollower, ELECTION_BACKOFF_MAX, restartElectionTimer } from "./roles.js";
 import { expireTransfer, transferIfDiskFull } from "./transfer.js";

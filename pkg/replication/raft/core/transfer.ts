@@ -1,6 +1,6 @@
 import type { NodeId } from "../../../base/index.js";
 import { leadershipOf, note, refuse, send, setLead } from "../../core/turn.js";
-import { diskPressureReason } from "../../driver/obstacles.js";
+import { diskPressureReason } from "../../driver/disk-conditions.js";
 import type { RaftInput } from "./effects.js";
 import { isActive } from "./leader-quorum.js";
 import { becomeFollower } from "./roles.js";

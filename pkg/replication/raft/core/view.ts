@@ -1,7 +1,7 @@
 import type { LogIndex, NodeId, Term } from "../../../base/index.js";
 import { beginTurn } from "../../core/turn.js";
+import { diskPressureReason } from "../../driver/disk-conditions.js";
 import type { CoreView } from "../../driver/effects.js";
-import { diskPressureReason } from "../../driver/obstacles.js";
 import { hearsQuorum, holdsLease, quorumSilence } from "./leader-quorum.js";
 import { findVoter, isJoint, type Member, type Membership } from "./membership.js";
 import type { RaftState } from "./state.js";

@@ -1,7 +1,7 @@
 import { setDiskConditions } from "../../core/applying.js";
 import { logWrites } from "../../core/log.js";
 import { note, refuse } from "../../core/turn.js";
-import { afterDiskCheck, diskFullReason } from "../../driver/obstacles.js";
+import { afterDiskCheck, diskFullReason } from "../../driver/disk-conditions.js";
 import { advanceCommit } from "./commit.js";
 import type { RaftEffect, RaftInput } from "./effects.js";
 import { replicateAll } from "./leadership.js";

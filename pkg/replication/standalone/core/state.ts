@@ -1,5 +1,5 @@
 import { invariant, type LogIndex, type Term } from "../../../base/index.js";
-import { DISK_OK, type DiskConditions } from "../../driver/obstacles.js";
+import { DISK_OK, type DiskConditions } from "../../driver/disk-conditions.js";
 
 /** A batch of pending writes. `tickets[i]` waits for entry `first + i`. */
 export interface PendingBatch {

@@ -1,12 +1,12 @@
 import { invariant, type LogIndex, type Term, unreachable } from "../../../base/index.js";
-import type { Core, CoreView, Effect, Input, Proposal, Step } from "../../driver/effects.js";
 import {
   afterDiskCheck,
   type DiskConditions,
   diskFullReason,
   diskPressureReason,
   FULL,
-} from "../../driver/obstacles.js";
+} from "../../driver/disk-conditions.js";
+import type { Core, CoreView, Effect, Input, Proposal, Step } from "../../driver/effects.js";
 import { type Entry, encodeLevel } from "../../ports/index.js";
 import type { StandaloneInput } from "./inputs.js";
 import {

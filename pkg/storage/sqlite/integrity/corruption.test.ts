@@ -6,7 +6,7 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import { Entries } from "../../../../test/contract/entries.js";
 import { VirtualTime } from "../../../../test/support/index.js";
 import { NO_POSITION } from "../../../base/index.js";
-import { Scrubber } from "../../../replication/driver/scrubbing.js";
+import { Scrubber } from "../../../replication/driver/scrubber.js";
 import { type ContentCheck, isValidContent } from "../../../replication/ports/index.js";
 import { noMetrics } from "../../../runtime/index.js";
 import { openSqliteStorage } from "../../open-sqlite-storage.js";

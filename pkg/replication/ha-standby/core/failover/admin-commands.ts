@@ -1,6 +1,6 @@
 import { formatList, type NodeId } from "../../../../base/index.js";
 import { leadershipOf, note, refuse, send, setLead } from "../../../core/turn.js";
-import { diskPressureReason } from "../../../driver/obstacles.js";
+import { diskPressureReason } from "../../../driver/disk-conditions.js";
 import { lastPosition } from "../../../progress/index.js";
 import type { Promote } from "../../messages.js";
 import type { HaInput } from "../effects.js";

@@ -1,18 +1,18 @@
-import type { JsonValue, LogIndex, NodeId, Position } from "../../base/index.js";
-import type { Cancel, Clock, Timers } from "../../runtime/index.js";
-import type { NodeDiagnostics } from "../accounts.js";
-import type { LogState } from "../core/state.js";
-import { ReplicationError } from "../errors.js";
-import type { FailoverLog } from "../failover-log.js";
-import type { ContentCheck, Entry, PeerConnection, PeerMessage } from "../ports/index.js";
-import { CatchUp, type ReplicaPosition } from "../progress/index.js";
-import type { SnapshotTransfers } from "../snapshot/index.js";
-import type { Upgrade } from "../upgrade/index.js";
-import type { Verification, VerificationHost } from "../verification/index.js";
-import type { AdminCommand, ModeHost, SettleAdminCommand } from "./mode.js";
-import type { AdminResult } from "./node-orders.js";
+import type { JsonValue, LogIndex, NodeId, Position } from "../../../base/index.js";
+import type { Cancel, Clock, Timers } from "../../../runtime/index.js";
+import type { LogState } from "../../core/state.js";
+import type { NodeDiagnostics } from "../../diagnostics.js";
+import { ReplicationError } from "../../errors.js";
+import type { FailoverLog } from "../../failover-log.js";
+import type { ContentCheck, Entry, PeerConnection, PeerMessage } from "../../ports/index.js";
+import { CatchUp, type ReplicaPosition } from "../../progress/index.js";
+import type { SnapshotTransfers } from "../../snapshot/index.js";
+import type { Upgrade } from "../../upgrade/index.js";
+import type { Verification, VerificationHost } from "../../verification/index.js";
+import type { AdminCommand, ModeHost, SettleAdminCommand } from "../mode.js";
+import type { CoreRequest, Refusal, Write } from "../tickets.js";
+import type { AdminResult } from "./admin-rpc.js";
 import { TickClock } from "./tick-clock.js";
-import type { CoreRequest, Refusal, Write } from "./tickets.js";
 
 /** Interval of snapshot, verification and request housekeeping, in milliseconds. */
 const SLOW_TICK_MS = 100;

@@ -1,9 +1,9 @@
-import type { JsonValue } from "../../base/index.js";
-import { type ErrorData, fromErrorData, ReplicationError, toErrorData } from "../errors.js";
-import { toLeaderCallError } from "../no-answer.js";
-import { MessageType, type PeerMessage, type PeerPayload } from "../ports/index.js";
-import { PayloadFields } from "../wire/index.js";
-import type { AdminCommand } from "./mode.js";
+import type { JsonValue } from "../../../base/index.js";
+import { type ErrorData, fromErrorData, ReplicationError, toErrorData } from "../../errors.js";
+import { toLeaderCallError } from "../../leader-call-error.js";
+import { MessageType, type PeerMessage, type PeerPayload } from "../../ports/index.js";
+import { PayloadFields } from "../../wire/index.js";
+import type { AdminCommand } from "../mode.js";
 
 export type AdminResult = JsonValue | ReplicationError;
 

@@ -1,9 +1,9 @@
-import type { LogIndex } from "../../base/index.js";
-import type { Write } from "../driver/tickets.js";
-import type { LogStore } from "../ports/index.js";
+import type { LogIndex } from "../../../base/index.js";
+import type { Write } from "../../driver/tickets.js";
+import type { LogStore } from "../../ports/index.js";
+import type { RaftState } from "../core/state.js";
 import type { KeysOf } from "./blocked-keys.js";
 import { BlockedWrites } from "./blocked-writes.js";
-import type { RaftState } from "./core/state.js";
 
 export interface LeaderWritesDeps {
   readonly log: LogStore;

@@ -1,7 +1,7 @@
-import type { LogIndex, NodeId } from "../../base/index.js";
-import type { EntriesSent, SendEntries } from "../core/sending.js";
-import type { Entry, LogStore } from "../ports/index.js";
-import { payloadBytes } from "./unanswered.js";
+import type { LogIndex, NodeId } from "../../../base/index.js";
+import type { EntriesSent, SendEntries } from "../../core/sending.js";
+import type { Entry, LogStore } from "../../ports/index.js";
+import { payloadBytes } from "./in-flight-bytes.js";
 
 export interface EntriesReceiver<Message> {
   /** False while the limit of in-flight bytes to the peer is reached. */

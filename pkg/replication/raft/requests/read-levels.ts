@@ -1,8 +1,8 @@
-import type { JsonValue, NodeId, Position } from "../../base/index.js";
-import type { AdminCommand, SettleRead } from "../driver/mode.js";
-import { ReplicationError } from "../errors.js";
-import type { ReadLevel } from "../replicator.js";
-import type { Membership } from "./core/membership.js";
+import type { JsonValue, NodeId, Position } from "../../../base/index.js";
+import type { AdminCommand, SettleRead } from "../../driver/mode.js";
+import { ReplicationError } from "../../errors.js";
+import type { ReadLevel } from "../../replicator.js";
+import type { Membership } from "../core/membership.js";
 import type { RaftReads } from "./reads.js";
 
 /** The admin action that makes a voter run a quorum read and return its position. */

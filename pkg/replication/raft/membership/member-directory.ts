@@ -1,11 +1,11 @@
-import type { JsonValue, NodeId } from "../../base/index.js";
-import { FrontEnds } from "../driver/front-ends.js";
-import type { AdminCommand } from "../driver/mode.js";
-import type { ReplicationError } from "../errors.js";
-import type { PeerMessage } from "../ports/index.js";
-import type { Health } from "../replicator.js";
-import { type Membership, memberIds } from "./core/membership.js";
-import { AddressAnnouncer } from "./own-address.js";
+import type { JsonValue, NodeId } from "../../../base/index.js";
+import type { AdminCommand } from "../../driver/mode.js";
+import { FrontEnds } from "../../driver/peers/front-ends.js";
+import type { ReplicationError } from "../../errors.js";
+import type { PeerMessage } from "../../ports/index.js";
+import type { Health } from "../../replicator.js";
+import { type Membership, memberIds } from "../core/membership.js";
+import { AddressAnnouncer } from "./address-announcer.js";
 
 export interface MemberDirectoryDeps {
   readonly self: { readonly id: NodeId; readonly address: string };

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import type { NodeId } from "../../base/index.js";
-import type { Membership } from "./core/membership.js";
+import type { NodeId } from "../../../base/index.js";
+import type { Membership } from "../core/membership.js";
 import { noLeader } from "./no-leader.js";
 
 const member = (id: string) => ({ id: id as NodeId, address: `${id}:1`, disk: id });

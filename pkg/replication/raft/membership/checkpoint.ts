@@ -1,7 +1,7 @@
-import type { LogIndex } from "../../base/index.js";
-import type { LogStore } from "../ports/index.js";
-import type { ConfigEntry } from "./core/membership.js";
-import type { RaftState } from "./core/state.js";
+import type { LogIndex } from "../../../base/index.js";
+import type { LogStore } from "../../ports/index.js";
+import type { ConfigEntry } from "../core/membership.js";
+import type { RaftState } from "../core/state.js";
 import { type MembersFile, neededFrom } from "./members-file.js";
 
 /** Saves to the members file the configurations that log compaction would remove. */

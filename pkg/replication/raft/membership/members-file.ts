@@ -1,8 +1,8 @@
-import type { JsonValue, LogIndex, Position } from "../../base/index.js";
-import { isSafeCount, toLogIndex, toTerm } from "../../base/index.js";
-import type { FileSystem } from "../../runtime/index.js";
-import { ReplicationError } from "../errors.js";
-import { type ConfigEntry, encodeMembership, toMembership } from "./core/membership.js";
+import type { JsonValue, LogIndex, Position } from "../../../base/index.js";
+import { isSafeCount, toLogIndex, toTerm } from "../../../base/index.js";
+import type { FileSystem } from "../../../runtime/index.js";
+import { ReplicationError } from "../../errors.js";
+import { type ConfigEntry, encodeMembership, toMembership } from "../core/membership.js";
 
 const FILE = "members.json";
 const FORMAT = 1;

@@ -1,7 +1,7 @@
-import type { JsonValue, NodeId } from "../../base/index.js";
-import type { AdminCommand } from "../driver/mode.js";
-import type { ReplicationError } from "../errors.js";
-import type { Membership } from "./core/membership.js";
+import type { JsonValue, NodeId } from "../../../base/index.js";
+import type { AdminCommand } from "../../driver/mode.js";
+import type { ReplicationError } from "../../errors.js";
+import type { Membership } from "../core/membership.js";
 
 export interface AddressAnnouncerDeps {
   readonly self: { readonly id: NodeId; readonly address: string };

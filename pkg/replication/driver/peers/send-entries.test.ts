@@ -1,9 +1,9 @@
 import { describe, expect, it } from "vitest";
-import type { LogIndex, NodeId, Term } from "../../base/index.js";
-import { toWalBatch, type WalBatch } from "../ha-standby/messages.js";
-import type { Entry, LogStore } from "../ports/index.js";
+import type { LogIndex, NodeId, Term } from "../../../base/index.js";
+import { toWalBatch, type WalBatch } from "../../ha-standby/messages.js";
+import type { Entry, LogStore } from "../../ports/index.js";
+import { IN_FLIGHT_BYTES_MAX, InFlightBytes } from "./in-flight-bytes.js";
 import { sendEntries } from "./send-entries.js";
-import { IN_FLIGHT_BYTES_MAX, InFlightBytes } from "./unanswered.js";
 
 const MIB = 1024 * 1024;
 const to = "b" as NodeId;

@@ -8,7 +8,7 @@ import {
   encodeMembership,
   type Member,
 } from "./core/membership.js";
-import { MembersFile } from "./members-file.js";
+import { MembersFile } from "./membership/members-file.js";
 
 /** The log state of a stopped node, from which a forced recovery would continue. */
 export interface RecoveryInfo {

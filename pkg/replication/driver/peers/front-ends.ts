@@ -1,7 +1,7 @@
-import type { JsonValue, NodeId } from "../../base/index.js";
-import { MessageType, type PeerMessage } from "../ports/index.js";
-import { PayloadFields } from "../wire/index.js";
-import type { AdminCommand } from "./mode.js";
+import type { JsonValue, NodeId } from "../../../base/index.js";
+import { MessageType, type PeerMessage } from "../../ports/index.js";
+import { PayloadFields } from "../../wire/index.js";
+import type { AdminCommand } from "../mode.js";
 
 export interface FrontEndsDeps {
   readonly self: NodeId;

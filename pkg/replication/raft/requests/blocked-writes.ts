@@ -1,9 +1,9 @@
-import type { LogIndex } from "../../base/index.js";
-import type { Write } from "../driver/tickets.js";
-import { ReplicationError } from "../errors.js";
-import type { LogStore } from "../ports/index.js";
+import type { LogIndex } from "../../../base/index.js";
+import type { Write } from "../../driver/tickets.js";
+import { ReplicationError } from "../../errors.js";
+import type { LogStore } from "../../ports/index.js";
+import type { RaftState } from "../core/state.js";
 import { BlockedKeys, type KeysOf } from "./blocked-keys.js";
-import type { RaftState } from "./core/state.js";
 
 export interface BlockedWritesDeps {
   readonly log: LogStore;

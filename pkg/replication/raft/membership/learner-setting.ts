@@ -1,8 +1,8 @@
-import type { NodeId } from "../../base/index.js";
-import type { Logger } from "../../runtime/index.js";
-import type { AdminCommand, SettleAdminCommand } from "../driver/mode.js";
-import { ReplicationError } from "../errors.js";
-import { findVoter, isJoint, type Membership } from "./core/membership.js";
+import type { NodeId } from "../../../base/index.js";
+import type { Logger } from "../../../runtime/index.js";
+import type { AdminCommand, SettleAdminCommand } from "../../driver/mode.js";
+import { ReplicationError } from "../../errors.js";
+import { findVoter, isJoint, type Membership } from "../core/membership.js";
 
 export interface LearnerSettingDeps {
   readonly self: NodeId;

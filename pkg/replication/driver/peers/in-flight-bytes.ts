@@ -1,5 +1,5 @@
-import type { NodeId } from "../../base/index.js";
-import type { Entry } from "../ports/index.js";
+import type { NodeId } from "../../../base/index.js";
+import type { Entry } from "../../ports/index.js";
 
 /**
  * Maximum unacknowledged payload per peer. Twice the core's window, to allow for a retransmission

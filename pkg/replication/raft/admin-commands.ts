@@ -7,7 +7,7 @@ import {
   callLeaderCommand,
   handleAdminCommand,
   toReplicationError,
-} from "../driver/node-orders.js";
+} from "../driver/peers/admin-rpc.js";
 import type { CoreRequest, Refusal } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
 import type { PeerMessage } from "../ports/index.js";

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import type { NodeId } from "../base/index.js";
-import { type NodeDiagnostics, toClusterDiagnostics } from "./accounts.js";
+import { type NodeDiagnostics, toClusterDiagnostics } from "./diagnostics.js";
 import { ReplicationError } from "./errors.js";
 
 it("reports a member without diagnostics as unreachable or as an older version", () => {

@@ -1,8 +1,8 @@
-import type { LogIndex, NodeId, Position, Term } from "../../base/index.js";
-import type { Clock } from "../../runtime/index.js";
-import type { SettleRead } from "../driver/mode.js";
-import type { Refusal } from "../driver/tickets.js";
-import { ReplicationError } from "../errors.js";
+import type { LogIndex, NodeId, Position, Term } from "../../../base/index.js";
+import type { Clock } from "../../../runtime/index.js";
+import type { SettleRead } from "../../driver/mode.js";
+import type { Refusal } from "../../driver/tickets.js";
+import { ReplicationError } from "../../errors.js";
 
 export interface RaftReadsDeps {
   readonly clock: Clock;

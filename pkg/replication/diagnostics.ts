@@ -1,5 +1,5 @@
 import type { JsonValue, NodeId } from "../base/index.js";
-import type { LatencyMinute } from "./driver/pace.js";
+import type { LatencyMinute } from "./driver/latency-history.js";
 import { ReplicationError } from "./errors.js";
 import type { FailoverEvent } from "./failover-log.js";
 import type { Health } from "./replicator.js";

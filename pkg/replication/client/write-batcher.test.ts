@@ -3,7 +3,7 @@ import { VirtualTime } from "../../../test/support/index.js";
 import type { RequestId } from "../../base/index.js";
 import { DEFAULT_LIMITS } from "../limits.js";
 import type { ToNode } from "./channel.js";
-import { WriteBatcher } from "./gathered-writes.js";
+import { WriteBatcher } from "./write-batcher.js";
 
 const TWO_IN_FLIGHT = { ...DEFAULT_LIMITS, messagesUnderWayMax: 2 };
 

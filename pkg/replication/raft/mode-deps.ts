@@ -5,10 +5,10 @@ import type { FailoverLog } from "../failover-log.js";
 import type { LogStore, Transport } from "../ports/index.js";
 import type { FormatLevelCache, LinkedClusters } from "../upgrade/index.js";
 import type { Verification, VerificationHost } from "../verification/index.js";
-import type { KeysOf } from "./blocked-keys.js";
 import type { ConfigEntry } from "./core/membership.js";
 import type { RaftCore } from "./core/step.js";
-import type { MembersFile } from "./members-file.js";
+import type { MembersFile } from "./membership/members-file.js";
+import type { KeysOf } from "./requests/blocked-keys.js";
 import type { RaftSnapshots, SnapshotsHost } from "./snapshots.js";
 import type { WireSender } from "./wire/index.js";
 

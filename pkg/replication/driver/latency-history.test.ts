@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { VirtualTime } from "../../../test/support/index.js";
-import { LatencyHistory } from "./pace.js";
+import { LatencyHistory } from "./latency-history.js";
 
 const MINUTE_MS = 60_000;
 
