@@ -41,10 +41,10 @@ const OWN_BUNDLES = [
   { "own-objects": "examples/objects/main.ts" },
   { "own-files": "examples/files/main.ts" },
   { "own-key-value": "examples/key-value/main.ts" },
-  { "own-key-value-load": "test/harness/key-value-load.ts" },
+  { "own-key-value-load": "test/harness/workloads/key-value-load.ts" },
   { "own-launcher": "cmd/testing/launcher/index.ts" },
   { "own-people": "examples/people/main.ts" },
-  { "own-transport-peer": "test/harness/transport-peer-process.ts" },
+  { "own-transport-peer": "test/harness/peers/transport-peer-process.ts" },
 ];
 
 /** The stable paths under `dist` that users and service units run. */

@@ -3,10 +3,10 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, it } from "vitest";
+import { loopVolume, memoryVolume } from "../harness/faults/volumes.js";
 import { startNornicd } from "../harness/nornicd.js";
-import { checkPairs, PairWriters, verifyDigest } from "../harness/pair-writers.js";
 import { requires } from "../harness/prerequisites.js";
-import { loopVolume, memoryVolume } from "../harness/volumes.js";
+import { checkPairs, PairWriters, verifyDigest } from "../harness/workloads/pair-writers.js";
 
 const MIB = 1024 * 1024;
 

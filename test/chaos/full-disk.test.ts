@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { fullDiskLoop } from "../harness/full-disk.js";
+import { fullDiskLoop } from "../harness/faults/full-disk.js";
 import { requires } from "../harness/prerequisites.js";
 
 const ROUNDS = Number(process.env.CHAOS_ROUNDS ?? 50);

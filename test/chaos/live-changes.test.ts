@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { KINDS, LiveChanges } from "../harness/live-changes.js";
 import { requires } from "../harness/prerequisites.js";
+import { KINDS, LiveChanges } from "../harness/runbooks/live-changes.js";
 
 const ROUNDS = Number(process.env.CHAOS_ROUNDS ?? 3);
 /** To each group of nodes that hold the same data. */

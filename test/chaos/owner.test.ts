@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, describe, expect, it } from "vitest";
-import { twoContainersLoop } from "../harness/containers.js";
+import { twoContainersLoop } from "../harness/faults/containers.js";
 import { requires } from "../harness/prerequisites.js";
 
 const ROUNDS = Number(process.env.CHAOS_ROUNDS ?? 100);

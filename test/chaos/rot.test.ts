@@ -2,15 +2,15 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { httpRequest } from "../harness/ask.js";
-import { RaftCluster } from "../harness/raft-cluster.js";
 import {
   commands,
   corruptFollower,
   corruptStandalone,
   makeStore,
   type Outcome,
-} from "../harness/rotten.js";
+} from "../harness/faults/corruption.js";
+import { httpRequest } from "../harness/http-request.js";
+import { RaftCluster } from "../harness/raft-cluster.js";
 
 const ROUNDS = Number(process.env.CHAOS_ROUNDS ?? 60);
 const FIRST = Number(process.env.CHAOS_SEED ?? 1);

@@ -3,16 +3,16 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, afterEach, beforeAll, expect, it } from "vitest";
 import { LEVEL_NEWEST } from "../../pkg/storage/index.js";
-import { httpRequest } from "../harness/ask.js";
-import { runNode } from "../harness/ended.js";
 import { HaPair } from "../harness/ha-pair.js";
+import { httpRequest } from "../harness/http-request.js";
 import { NORNICCTL } from "../harness/nornicd.js";
 import { requires } from "../harness/prerequisites.js";
 import { RaftCluster } from "../harness/raft-cluster.js";
 import { RegionsCluster } from "../harness/regions-cluster.js";
 import { buildReleased } from "../harness/released.js";
+import { runNode } from "../harness/run-program.js";
 import { until } from "../harness/until.js";
-import { replicasConverge, writeEveryKind } from "../harness/upgrade-workload.js";
+import { replicasConverge, writeEveryKind } from "../harness/workloads/upgrade-workload.js";
 
 /** Members of the released version and of this one, under writes, before and after the format level is raised. */
 const folder = mkdtempSync(path.join(tmpdir(), "mixed-versions-"));

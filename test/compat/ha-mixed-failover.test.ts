@@ -2,12 +2,12 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterEach, beforeEach, it } from "vitest";
-import { httpRequest } from "../harness/ask.js";
-import { runNode } from "../harness/ended.js";
 import { HaPair } from "../harness/ha-pair.js";
+import { httpRequest } from "../harness/http-request.js";
 import { NORNICCTL } from "../harness/nornicd.js";
 import { requires } from "../harness/prerequisites.js";
 import { buildReleased } from "../harness/released.js";
+import { runNode } from "../harness/run-program.js";
 
 let folder: string;
 let pair: HaPair | undefined;

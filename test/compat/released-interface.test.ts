@@ -6,11 +6,15 @@ import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
 import { run } from "../../cmd/nornicctl/testing.js";
 import { loadConfig } from "../../pkg/config/index.js";
 import { environmentName, SETTING_NAMES } from "../../pkg/config/settings.js";
-import { httpRequest } from "../harness/ask.js";
-import { runNode, runNornicd } from "../harness/ended.js";
+import { httpRequest } from "../harness/http-request.js";
 import { type Nornicd, ROOT, startNornicd } from "../harness/nornicd.js";
-import { BOLT_AND_SQL, listenersOf, runRecordedQueries } from "../harness/recorded-queries.js";
 import { RELEASES, releasedFile } from "../harness/released-files.js";
+import { runNode, runNornicd } from "../harness/run-program.js";
+import {
+  BOLT_AND_SQL,
+  listenersOf,
+  runRecordedQueries,
+} from "../harness/workloads/recorded-queries.js";
 
 /** The public interface of the releases, one name per line. None may be removed. */
 const LINES = [

@@ -2,10 +2,8 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, afterEach, describe, expect, it } from "vitest";
-import { httpRequest } from "../harness/ask.js";
-import { runNode } from "../harness/ended.js";
+import { httpRequest } from "../harness/http-request.js";
 import { NORNICCTL, type Nornicd, startNornicd } from "../harness/nornicd.js";
-import { BOLT_AND_SQL, listenersOf, runRecordedQueries } from "../harness/recorded-queries.js";
 import {
   RELEASES,
   type Release,
@@ -13,7 +11,13 @@ import {
   releasedJson,
   unpackReleased,
 } from "../harness/released-files.js";
+import { runNode } from "../harness/run-program.js";
 import { until } from "../harness/until.js";
+import {
+  BOLT_AND_SQL,
+  listenersOf,
+  runRecordedQueries,
+} from "../harness/workloads/recorded-queries.js";
 
 const PAGE = 1_000;
 const CATCH_UP = { timeout: 120_000, interval: 200 };

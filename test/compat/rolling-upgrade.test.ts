@@ -3,14 +3,14 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { LEVEL_NEWEST } from "../../pkg/storage/index.js";
-import { httpRequest } from "../harness/ask.js";
-import { CounterWorkload } from "../harness/counting.js";
-import { runNode } from "../harness/ended.js";
+import { httpRequest } from "../harness/http-request.js";
 import { NORNICCTL } from "../harness/nornicd.js";
 import { requires } from "../harness/prerequisites.js";
 import { RaftCluster } from "../harness/raft-cluster.js";
 import { buildReleased } from "../harness/released.js";
-import { replicasConverge, writeEveryKind } from "../harness/upgrade-workload.js";
+import { runNode } from "../harness/run-program.js";
+import { CounterWorkload } from "../harness/workloads/counter-workload.js";
+import { replicasConverge, writeEveryKind } from "../harness/workloads/upgrade-workload.js";
 
 const IDS = ["n1", "n2", "n3"];
 

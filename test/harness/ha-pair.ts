@@ -3,7 +3,7 @@ import {
   LocalCluster,
   loopbackAddresses,
 } from "../../cmd/testing/launcher/index.js";
-import { httpRequest } from "./ask.js";
+import { httpRequest } from "./http-request.js";
 import { NORNICD, type Nornicd } from "./nornicd.js";
 import { until } from "./until.js";
 

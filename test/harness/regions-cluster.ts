@@ -8,10 +8,10 @@ import {
   numberedIds,
   type Topology,
 } from "../../cmd/testing/launcher/index.js";
-import { type HttpResponse, httpRequest } from "./ask.js";
-import { type ProgramResult, runNode } from "./ended.js";
+import { RegionProxy } from "./faults/region-proxy.js";
+import { type HttpResponse, httpRequest } from "./http-request.js";
 import { NORNICCTL, NORNICD, type Nornicd } from "./nornicd.js";
-import { RegionProxy } from "./region-door.js";
+import { type ProgramResult, runNode } from "./run-program.js";
 import { until } from "./until.js";
 
 const SKEWED_CLOCK = new URL("skewed-clock.mjs", import.meta.url);

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import pg from "pg";
-import { httpRequest } from "./ask.js";
+import { httpRequest } from "./http-request.js";
 import { RaftCluster } from "./raft-cluster.js";
 import { until } from "./until.js";
 

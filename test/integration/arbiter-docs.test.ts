@@ -17,11 +17,11 @@ import {
   systemTimers,
 } from "../../pkg/runtime/node/index.js";
 import { createTransport } from "../../pkg/transport/index.js";
-import { EtcdProcess } from "../harness/etcd-process.js";
-import type { CodeBlock } from "../harness/markdown.js";
+import { EtcdProcess } from "../harness/peers/etcd-process.js";
 import { requires } from "../harness/prerequisites.js";
 import { realTime } from "../harness/real-time.js";
-import { installPrograms, Runbook } from "../harness/runbook.js";
+import type { CodeBlock } from "../harness/runbooks/markdown.js";
+import { installPrograms, Runbook } from "../harness/runbooks/runbook.js";
 
 const PAGE = "docs/operations/arbiter.md";
 const SECRET = "the secret of all pairs";

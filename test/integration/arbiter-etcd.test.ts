@@ -8,7 +8,7 @@ import type { TlsOptions } from "../../pkg/runtime/index.js";
 import { nodeHttpClient, systemTimers } from "../../pkg/runtime/node/index.js";
 import { type ArbiterUnderTest, arbiterContract } from "../contract/arbiter-contract.js";
 import { issueCertificate, makeAuthority } from "../harness/certificates.js";
-import { EtcdProcess } from "../harness/etcd-process.js";
+import { EtcdProcess } from "../harness/peers/etcd-process.js";
 import { requires } from "../harness/prerequisites.js";
 import { realTime } from "../harness/real-time.js";
 

@@ -6,8 +6,8 @@ import path from "node:path";
 import neo4j, { type Driver } from "neo4j-driver";
 import { afterAll, expect, it } from "vitest";
 import { freePorts } from "../../cmd/testing/launcher/free-ports.js";
-import { httpRequest } from "../harness/ask.js";
 import { rowsOf } from "../harness/cypher-server.js";
+import { httpRequest } from "../harness/http-request.js";
 import { NORNICD, ROOT } from "../harness/nornicd.js";
 import { until } from "../harness/until.js";
 

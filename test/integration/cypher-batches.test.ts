@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { type SeededRandom, seededRandom } from "../../pkg/simulation/seeded-random.js";
-import { httpRequest } from "../harness/ask.js";
 import { useCypherServer } from "../harness/cypher-server.js";
+import { httpRequest } from "../harness/http-request.js";
 import { until } from "../harness/until.js";
 
 const { rows, value, clear, dump, driver, url } = useCypherServer();

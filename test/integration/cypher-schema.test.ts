@@ -3,8 +3,8 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { encodeOperations } from "../../pkg/storage/index.js";
-import { httpRequest } from "../harness/ask.js";
 import { useCypherServer } from "../harness/cypher-server.js";
+import { httpRequest } from "../harness/http-request.js";
 import { openGraph } from "../harness/library.js";
 import { until } from "../harness/until.js";
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { httpRequest } from "../harness/ask.js";
 import { useCypherServer } from "../harness/cypher-server.js";
+import { httpRequest } from "../harness/http-request.js";
 import { openGraph } from "../harness/library.js";
 
 const { rows, value, driver, url } = useCypherServer({ NODE_OPTIONS: "--max-old-space-size=150" });

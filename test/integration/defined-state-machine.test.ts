@@ -13,10 +13,10 @@ import {
   type LogLine,
   recordingLogger,
 } from "../harness/embedded-cluster.js";
-import { writeKillAndCount } from "../harness/key-value-run.js";
 import { createReplicator, loadConfig, openStateMachine } from "../harness/library.js";
-import { codeBlocks } from "../harness/markdown.js";
 import { ROOT } from "../harness/nornicd.js";
+import { codeBlocks } from "../harness/runbooks/markdown.js";
+import { writeKillAndCount } from "../harness/workloads/key-value-run.js";
 import { CounterMachine } from "../support/counter-machine.js";
 
 const WAIT = { timeout: 30_000, interval: 50 };

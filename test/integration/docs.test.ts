@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { describe, expect, it } from "vitest";
 import { CYPHER_LIMITS } from "../../pkg/cypher/limits.js";
@@ -23,9 +23,9 @@ import { STORAGE_LIMITS } from "../../pkg/storage/limits.js";
 import { OBJECT_LIMITS } from "../../pkg/storage/objects/limits.js";
 import { DEFAULT_LIMITS as TRANSPORT_LIMITS } from "../../pkg/transport/tcp/options.js";
 import { LOG_LIMITS } from "../../pkg/wal/limits.js";
-import { runNode } from "../harness/ended.js";
-import { anchors, commandTexts } from "../harness/markdown.js";
 import { NORNICCTL, NORNICD, ROOT } from "../harness/nornicd.js";
+import { runNode } from "../harness/run-program.js";
+import { anchors, commandTexts } from "../harness/runbooks/markdown.js";
 
 const read = (file: string): string => readFileSync(path.join(ROOT, file), "utf8");
 
@@ -48,20 +48,16 @@ const rows = (page: string): string[][] =>
   );
 
 describe("pages", () => {
-  it.each(pages)("%s: every link inside the project leads somewhere", (page) => {
+  it.each(pages)("%s: has no broken links", (page) => {
     const text = read(page).replace(/^```[\s\S]*?^```/gm, "");
     const broken: string[] = [];
     for (const [, target] of text.matchAll(/\]\(([^)\s]+)\)/g)) {
       const [file, anchor] = (target as string).split("#") as [string, string?];
       if (/^[a-z]+:/.test(file)) continue;
       const at = file === "" ? page : path.join(path.dirname(page), file);
-      try {
-        const linked = at.endsWith(".md") || anchor !== undefined ? read(at) : "";
-        if (linked === "") readdirSync(path.dirname(path.join(ROOT, at)));
-        if (anchor !== undefined && !anchors(linked).has(anchor)) broken.push(target as string);
-      } catch {
-        broken.push(target as string);
-      }
+      const isValid =
+        existsSync(path.join(ROOT, at)) && (anchor === undefined || anchors(read(at)).has(anchor));
+      if (!isValid) broken.push(target as string);
     }
     expect(broken).toEqual([]);
   });
@@ -79,12 +75,12 @@ describe("pages", () => {
     expect(unknown).toEqual([]);
   });
 
-  it("every verb of nornicd and nornicctl that a page names exists", async () => {
+  it("every subcommand of nornicd and nornicctl that a page names exists", async () => {
     const used = new Map<string, Set<string>>();
-    const verb = /\b(nornicctl|nornicd|npm start)(?: --)? ((?:[a-z]+)(?: [a-z]+)?)/g;
+    const invocation = /\b(nornicctl|nornicd|npm start)(?: --)? ((?:[a-z]+)(?: [a-z]+)?)/g;
     for (const page of pages) {
       for (const text of commandTexts(read(page))) {
-        for (const [, program, words] of text.matchAll(verb)) {
+        for (const [, program, words] of text.matchAll(invocation)) {
           const name = program === "nornicctl" ? "nornicctl" : "nornicd";
           used.set(name, (used.get(name) ?? new Set()).add(words as string));
         }
@@ -93,12 +89,12 @@ describe("pages", () => {
     const unknown: string[] = [];
     for (const [name, all] of used) {
       const program = name === "nornicctl" ? NORNICCTL : NORNICD;
-      const known = await verbs(program, []);
+      const known = await subcommands(program, []);
       for (const words of all) {
         const [first, second] = words.split(" ") as [string, string?];
         if (!known.has(first)) unknown.push(`${name} ${first}`);
         else if (second !== undefined) {
-          const below = await verbs(program, [first]);
+          const below = await subcommands(program, [first]);
           if (below.size > 0 && !below.has(second)) unknown.push(`${name} ${words}`);
         }
       }
@@ -115,7 +111,10 @@ it("nornicd --help names every mode", async () => {
 });
 
 /** The commands that a program's help lists. */
-async function verbs(program: string, below: readonly string[]): Promise<ReadonlySet<string>> {
+async function subcommands(
+  program: string,
+  below: readonly string[],
+): Promise<ReadonlySet<string>> {
   const { out } = await runNode([program, ...below, "--help"]);
   const [, list = ""] = out.split(/^Commands:$/m);
   const names = [...list.matchAll(/^ {2}(\w+)/gm)].map(([, name]) => name as string);
@@ -159,7 +158,7 @@ describe("docs/architecture/limits.md", () => {
     ["Object catalogue (part of the format)", OBJECT_LIMITS],
     ["Log", LOG_LIMITS],
     ["State machines of applications", MACHINE_LIMITS],
-  ])("%s: every limit has the number that the code has, and there is no other", (title, limits) => {
+  ])("%s: lists exactly the limits in the code", (title, limits) => {
     const [, section = ""] = read(page).split(`\n## ${title}\n`);
     const [own = ""] = section.split("\n## ");
     const shown = [...own.matchAll(/^\| `([a-z]\w+)` \| ([\d,]+) \|/gm)];
@@ -167,7 +166,7 @@ describe("docs/architecture/limits.md", () => {
     expect(Object.fromEntries(numbers)).toEqual({ ...limits });
   });
 
-  it("fixed numbers are those of the files named", () => {
+  it("lists constants with the values in their source files", () => {
     const fixed = rows(page).filter(([name]) => /^`[A-Z_]+`$/.test(name as string));
     expect(fixed.length).toBeGreaterThan(3);
     for (const [name, value = "", , , file = ""] of fixed) {
@@ -194,7 +193,7 @@ describe("docs/architecture/failure-cases.md", () => {
   }
   const shown = (name: string) => [...(tested.get(name) ?? [])].map((at) => `\`${at}\``).join(", ");
 
-  it("has every case once, and knows each that a test title names", () => {
+  it("lists every case once, with the tests that name it", () => {
     if (process.env.UPDATE === "1") {
       const line = /^\| (FC-\d{3}) \| (.+?) \| (.+) \|$/gm;
       const update = (whole: string, name: string, what: string) =>

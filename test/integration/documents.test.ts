@@ -3,11 +3,11 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
-import { httpRequest } from "../harness/ask.js";
-import { runNode } from "../harness/ended.js";
+import { httpRequest } from "../harness/http-request.js";
 import { openGraph } from "../harness/library.js";
 import { NORNICCTL, ROOT, startNornicd } from "../harness/nornicd.js";
 import { RegionsCluster } from "../harness/regions-cluster.js";
+import { runNode } from "../harness/run-program.js";
 import { until } from "../harness/until.js";
 
 const installed = (file: string): unknown =>

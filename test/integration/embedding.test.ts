@@ -7,9 +7,9 @@ import pg from "pg";
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import type { Logger, Network, OpenGraphOptions } from "../../pkg/api/index.js";
 import { clusterEnvironments } from "../harness/embedded-cluster.js";
-import { runNode } from "../harness/ended.js";
 import { loadConfig, openGraph, openReplicator, storage } from "../harness/library.js";
 import { ROOT } from "../harness/nornicd.js";
+import { runNode } from "../harness/run-program.js";
 
 let folder: string;
 beforeEach(() => {

@@ -6,9 +6,9 @@ import path from "node:path";
 import { createInterface } from "node:readline";
 import neo4j from "neo4j-driver";
 import { afterEach, beforeEach, expect, it } from "vitest";
-import { runNode } from "../harness/ended.js";
-import { codeBlocks } from "../harness/markdown.js";
 import { ROOT } from "../harness/nornicd.js";
+import { runNode } from "../harness/run-program.js";
+import { codeBlocks } from "../harness/runbooks/markdown.js";
 
 let folder: string;
 beforeEach(() => {

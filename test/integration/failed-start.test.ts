@@ -16,10 +16,10 @@ import { build } from "esbuild";
 import pg from "pg";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { directoryHashes } from "../harness/directory-hashes.js";
-import { runNornicd } from "../harness/ended.js";
 import { ROOT, startNornicd } from "../harness/nornicd.js";
-import { BOLT_AND_SQL, listenersOf } from "../harness/recorded-queries.js";
 import { unpackReleased } from "../harness/released-files.js";
+import { runNornicd } from "../harness/run-program.js";
+import { BOLT_AND_SQL, listenersOf } from "../harness/workloads/recorded-queries.js";
 
 const folder = mkdtempSync(path.join(tmpdir(), "failed-start-"));
 const at = (name: string) => path.join(folder, name);

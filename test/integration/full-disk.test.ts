@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, describe, expect, it } from "vitest";
-import { fullDiskLoop, longestPause, NodeVolumes } from "../harness/full-disk.js";
+import { fullDiskLoop, longestPause, NodeVolumes } from "../harness/faults/full-disk.js";
 import { HaPair } from "../harness/ha-pair.js";
 import { requires } from "../harness/prerequisites.js";
 import { RaftCluster } from "../harness/raft-cluster.js";

@@ -2,13 +2,13 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { httpRequest } from "../harness/ask.js";
-import { runNode } from "../harness/ended.js";
-import { Machines } from "../harness/machines.js";
-import type { CodeBlock } from "../harness/markdown.js";
+import { httpRequest } from "../harness/http-request.js";
 import { NORNICCTL } from "../harness/nornicd.js";
 import { requires } from "../harness/prerequisites.js";
-import { Runbook } from "../harness/runbook.js";
+import { runNode } from "../harness/run-program.js";
+import { Machines } from "../harness/runbooks/machines.js";
+import type { CodeBlock } from "../harness/runbooks/markdown.js";
+import { Runbook } from "../harness/runbooks/runbook.js";
 import { until } from "../harness/until.js";
 
 const PAGE = "docs/operations/standby.md";

@@ -5,10 +5,10 @@ import neo4j from "neo4j-driver";
 import pg from "pg";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { freePorts } from "../../cmd/testing/launcher/free-ports.js";
-import { type HttpResponse, httpRequest } from "../harness/ask.js";
-import { runNode } from "../harness/ended.js";
 import { HaPair } from "../harness/ha-pair.js";
+import { type HttpResponse, httpRequest } from "../harness/http-request.js";
 import { NORNICCTL } from "../harness/nornicd.js";
+import { runNode } from "../harness/run-program.js";
 import { until } from "../harness/until.js";
 
 const folder = mkdtempSync(path.join(tmpdir(), "ha-lost-history-"));

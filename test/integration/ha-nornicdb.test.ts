@@ -2,9 +2,9 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { httpRequest } from "../harness/ask.js";
 import { HaPair } from "../harness/ha-pair.js";
-import { NornicdbPeer } from "../harness/nornicdb-peer.js";
+import { httpRequest } from "../harness/http-request.js";
+import { NornicdbPeer } from "../harness/peers/nornicdb-peer.js";
 import { until } from "../harness/until.js";
 
 let folder: string;

@@ -2,11 +2,11 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { httpRequest } from "../harness/ask.js";
-import { runNode } from "../harness/ended.js";
 import { HaPair, type PairOptions } from "../harness/ha-pair.js";
-import { documentedMetrics, exposedMetrics } from "../harness/metrics.js";
+import { httpRequest } from "../harness/http-request.js";
 import { NORNICCTL } from "../harness/nornicd.js";
+import { runNode } from "../harness/run-program.js";
+import { documentedMetrics, exposedMetrics } from "../harness/runbooks/metrics.js";
 import { until } from "../harness/until.js";
 
 let folder: string;

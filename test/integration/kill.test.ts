@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, describe, expect, it } from "vitest";
-import { killLoop } from "../harness/kill-loop.js";
+import { killLoop } from "../harness/faults/kill-loop.js";
 
 const dataDir = mkdtempSync(path.join(tmpdir(), "nornic-kill-"));
 afterAll(() => rmSync(dataDir, { recursive: true, force: true }));

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, it } from "vitest";
-import { KINDS, LiveChanges } from "../harness/live-changes.js";
 import { requires } from "../harness/prerequisites.js";
+import { KINDS, LiveChanges } from "../harness/runbooks/live-changes.js";
 
 describe.each(KINDS)(
   "docs/operations/security.md: in $name, under writes,",
@@ -11,13 +11,13 @@ describe.each(KINDS)(
     afterAll(() => changes[Symbol.asyncDispose]());
 
     it.each(changes.steps)(
-      "TR-49 CF-24 the commands of line %i let writes go on",
+      "TR-49 CF-24 the commands at line %i do not interrupt writes",
       async (_, step) => {
         await changes.follow(step);
       },
     );
 
-    it("the old secret, certificate and token open nothing any more", async () => {
+    it("rejects the old secret, certificate and token", async () => {
       await changes.expectOldRefused();
     });
   },

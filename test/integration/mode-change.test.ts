@@ -2,10 +2,10 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { httpRequest } from "../harness/ask.js";
-import { runNode } from "../harness/ended.js";
 import { HaPair } from "../harness/ha-pair.js";
+import { httpRequest } from "../harness/http-request.js";
 import { NORNICCTL, type Nornicd, startNornicd } from "../harness/nornicd.js";
+import { runNode } from "../harness/run-program.js";
 import { until } from "../harness/until.js";
 
 const folder = mkdtempSync(path.join(tmpdir(), "mode-change-"));

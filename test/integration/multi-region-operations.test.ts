@@ -2,11 +2,11 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterEach, beforeEach, expect, it } from "vitest";
-import { CounterWorkload } from "../harness/counting.js";
-import { runNode } from "../harness/ended.js";
 import { NORNICCTL } from "../harness/nornicd.js";
 import { RegionsCluster } from "../harness/regions-cluster.js";
+import { runNode } from "../harness/run-program.js";
 import { until } from "../harness/until.js";
+import { CounterWorkload } from "../harness/workloads/counter-workload.js";
 
 let folder: string;
 let regions: RegionsCluster;

@@ -4,12 +4,12 @@ import { mkdtempSync, readdirSync, renameSync, rmdirSync, rmSync } from "node:fs
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { httpRequest } from "../harness/ask.js";
-import { NodeVolumes } from "../harness/full-disk.js";
-import { Machines } from "../harness/machines.js";
-import type { CodeBlock } from "../harness/markdown.js";
+import { NodeVolumes } from "../harness/faults/full-disk.js";
+import { httpRequest } from "../harness/http-request.js";
 import { requires } from "../harness/prerequisites.js";
-import { Runbook } from "../harness/runbook.js";
+import { Machines } from "../harness/runbooks/machines.js";
+import type { CodeBlock } from "../harness/runbooks/markdown.js";
+import { Runbook } from "../harness/runbooks/runbook.js";
 import { until } from "../harness/until.js";
 
 const PAGE = "docs/operations/troubleshooting.md";

@@ -5,9 +5,9 @@ import { afterAll, describe, expect, it } from "vitest";
 import { loopbackAddresses, modeEnvironment } from "../../cmd/testing/launcher/index.js";
 import type { Replicator } from "../../pkg/api/index.js";
 import type { ObjectOperation, SqliteObjectCatalogue } from "../../pkg/storage/index.js";
-import { runNode } from "../harness/ended.js";
 import { createReplicator, loadConfig, storage } from "../harness/library.js";
 import { ROOT } from "../harness/nornicd.js";
+import { runNode } from "../harness/run-program.js";
 import { until } from "../harness/until.js";
 
 const { encodeObjectOperation, openObjectCatalogue } = storage;

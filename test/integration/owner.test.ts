@@ -12,12 +12,12 @@ import {
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, describe, expect, it } from "vitest";
-import { httpRequest } from "../harness/ask.js";
-import { startContained, twoContainersLoop } from "../harness/containers.js";
-import { runNornicd } from "../harness/ended.js";
+import { startContained, twoContainersLoop } from "../harness/faults/containers.js";
+import { memoryVolume } from "../harness/faults/volumes.js";
+import { httpRequest } from "../harness/http-request.js";
 import { ROOT, startNornicd } from "../harness/nornicd.js";
 import { requires } from "../harness/prerequisites.js";
-import { memoryVolume } from "../harness/volumes.js";
+import { runNornicd } from "../harness/run-program.js";
 
 const folder = mkdtempSync(path.join(tmpdir(), "nornic-owner-"));
 const at = (name: string) => path.join(folder, name);

@@ -4,8 +4,13 @@ import path from "node:path";
 import { createInterface } from "node:readline";
 import { Readable } from "node:stream";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import {
+  PROXY_NAMES,
+  type ProxyName,
+  type RunningProxy,
+  startProxy,
+} from "../harness/peers/proxies.js";
 import { requires } from "../harness/prerequisites.js";
-import { PROXY_NAMES, type ProxyName, type RunningProxy, startProxy } from "../harness/proxies.js";
 import { RaftCluster } from "../harness/raft-cluster.js";
 import { until } from "../harness/until.js";
 

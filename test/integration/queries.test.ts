@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { afterAll, expect, it } from "vitest";
-import { httpRequest } from "../harness/ask.js";
+import { httpRequest } from "../harness/http-request.js";
 import { startNornicd } from "../harness/nornicd.js";
 
 const dataDir = mkdtempSync(`${tmpdir()}/queries-`);

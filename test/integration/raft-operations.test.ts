@@ -2,10 +2,10 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { httpRequest } from "../harness/ask.js";
-import { type ProgramResult, runNode } from "../harness/ended.js";
+import { httpRequest } from "../harness/http-request.js";
 import { NORNICCTL } from "../harness/nornicd.js";
 import { RaftCluster } from "../harness/raft-cluster.js";
+import { type ProgramResult, runNode } from "../harness/run-program.js";
 import { until } from "../harness/until.js";
 
 const FOUNDERS = ["n1", "n2", "n3"];

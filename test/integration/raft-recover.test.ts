@@ -2,10 +2,10 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, expect, it } from "vitest";
-import { httpRequest } from "../harness/ask.js";
-import { runNode } from "../harness/ended.js";
+import { httpRequest } from "../harness/http-request.js";
 import { NORNICCTL, startNornicd } from "../harness/nornicd.js";
 import { RaftCluster } from "../harness/raft-cluster.js";
+import { runNode } from "../harness/run-program.js";
 import { until } from "../harness/until.js";
 
 const FOUNDERS = ["n1", "n2", "n3"];

@@ -3,10 +3,10 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import Database from "better-sqlite3";
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
-import { httpRequest } from "../harness/ask.js";
-import { runNode } from "../harness/ended.js";
+import { httpRequest } from "../harness/http-request.js";
 import { NORNICCTL } from "../harness/nornicd.js";
 import { RaftCluster } from "../harness/raft-cluster.js";
+import { runNode } from "../harness/run-program.js";
 import { until } from "../harness/until.js";
 
 const IDS = ["n1", "n2", "n3"];

@@ -6,9 +6,9 @@ import { run } from "../../cmd/nornicctl/testing.js";
 import { openGraph, type ReplicationError } from "../../pkg/api/index.js";
 import { inspectStore, openRegionStorage } from "../../pkg/storage/index.js";
 import { directoryHashes } from "../harness/directory-hashes.js";
-import { runNode, runNornicd } from "../harness/ended.js";
 import { NORNICCTL, ROOT, startNornicd } from "../harness/nornicd.js";
 import { unpackReleased } from "../harness/released-files.js";
+import { runNode, runNornicd } from "../harness/run-program.js";
 import { until } from "../harness/until.js";
 
 /*
@@ -145,7 +145,7 @@ it("a region whose bootstrap is only in the log counts as one", async () => {
 });
 
 it("survives a kill before any rename or removal", async () => {
-  const preload = path.join(ROOT, "test/harness/kill-at-step.mjs");
+  const preload = path.join(ROOT, "test/harness/faults/kill-at-step.mjs");
   for (let step = 1; ; step += 1) {
     const dataDir = unpack("converted-then-region");
     const args = [

@@ -3,11 +3,11 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { loadConfig } from "../../pkg/config/index.js";
-import { runNode } from "../harness/ended.js";
 import { NORNICCTL } from "../harness/nornicd.js";
 import { requires } from "../harness/prerequisites.js";
 import { RegionsCluster } from "../harness/regions-cluster.js";
-import { installPrograms, Runbook } from "../harness/runbook.js";
+import { runNode } from "../harness/run-program.js";
+import { installPrograms, Runbook } from "../harness/runbooks/runbook.js";
 
 const PAGE = "docs/operations/regions.md";
 

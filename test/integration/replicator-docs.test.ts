@@ -5,10 +5,10 @@ import { expect, it, onTestFinished, vi } from "vitest";
 import { freePorts } from "../../cmd/testing/launcher/free-ports.js";
 import type { RaftReplicator } from "../../pkg/api/index.js";
 import { clusterEnvironments } from "../harness/embedded-cluster.js";
-import { runNode } from "../harness/ended.js";
 import { openReplicator, storage } from "../harness/library.js";
-import { codeBlocks } from "../harness/markdown.js";
 import { ROOT } from "../harness/nornicd.js";
+import { runNode } from "../harness/run-program.js";
+import { codeBlocks } from "../harness/runbooks/markdown.js";
 
 const read = (file: string) => readFileSync(path.join(ROOT, file), "utf8");
 const example = (call: string) =>

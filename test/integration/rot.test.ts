@@ -4,9 +4,9 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import Database from "better-sqlite3";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { httpRequest } from "../harness/ask.js";
+import { corruptStandalone, makeStore } from "../harness/faults/corruption.js";
+import { httpRequest } from "../harness/http-request.js";
 import { NORNICCTL, startNornicd } from "../harness/nornicd.js";
-import { corruptStandalone, makeStore } from "../harness/rotten.js";
 import { until } from "../harness/until.js";
 
 let folder: string;

@@ -2,9 +2,9 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { httpRequest, readChanges } from "../harness/ask.js";
-import { documentedMetrics, exposedMetrics } from "../harness/metrics.js";
+import { httpRequest, readChanges } from "../harness/http-request.js";
 import { type Nornicd, startNornicd } from "../harness/nornicd.js";
+import { documentedMetrics, exposedMetrics } from "../harness/runbooks/metrics.js";
 
 interface Change {
   readonly index: number;

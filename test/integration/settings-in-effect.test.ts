@@ -3,8 +3,8 @@ import { type AddressInfo, connect, createServer } from "node:net";
 import { describe, expect, it, onTestFinished } from "vitest";
 import type { Mode, ReplicationError, Replicator } from "../../pkg/api/index.js";
 import { NO_POSITION } from "../../pkg/base/index.js";
-import { httpRequest } from "../harness/ask.js";
 import { clusterEnvironments, type Environment } from "../harness/embedded-cluster.js";
+import { httpRequest } from "../harness/http-request.js";
 import { startNornicd } from "../harness/nornicd.js";
 import { put, replicators, type TestNode, WAIT } from "../harness/replicators.js";
 

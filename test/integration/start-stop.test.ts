@@ -5,9 +5,9 @@ import { connect, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, describe, expect, it } from "vitest";
-import { httpRequest } from "../harness/ask.js";
-import { runNornicd } from "../harness/ended.js";
+import { httpRequest } from "../harness/http-request.js";
 import { NORNICD, type Nornicd, startNornicd } from "../harness/nornicd.js";
+import { runNornicd } from "../harness/run-program.js";
 
 const folder = mkdtempSync(path.join(tmpdir(), "nornicd-start-"));
 const running = new Set<Nornicd>();

@@ -1,10 +1,10 @@
 import { readFileSync } from "node:fs";
 import path from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { codeBlocks } from "../harness/markdown.js";
 import { ROOT } from "../harness/nornicd.js";
 import { requires } from "../harness/prerequisites.js";
-import { SystemdMachine } from "../harness/systemd-machine.js";
+import { codeBlocks } from "../harness/runbooks/markdown.js";
+import { SystemdMachine } from "../harness/runbooks/systemd-machine.js";
 import { until } from "../harness/until.js";
 
 const PAGE = "docs/operations/deploy.md";

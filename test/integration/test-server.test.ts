@@ -7,8 +7,8 @@ import path from "node:path";
 import { createInterface } from "node:readline";
 import neo4j, { type Driver } from "neo4j-driver";
 import { afterAll, expect, it } from "vitest";
-import { runNode } from "../harness/ended.js";
 import { NORNICCTL, ROOT } from "../harness/nornicd.js";
+import { runNode } from "../harness/run-program.js";
 
 type Testing = typeof import("../../cmd/testing/index.js");
 

@@ -3,13 +3,15 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, describe, expect, it } from "vitest";
-import { runNode } from "../harness/ended.js";
+import { runNode } from "../harness/run-program.js";
 
 /** How long one side is kept busy without a pause. */
 const BUSY_MS = 5_000;
 /** A loop that waits for the busy side stands for all of that time; other work costs less of it. */
 const STALL_MS = BUSY_MS / 2;
-const application = fileURLToPath(new URL("../harness/busy-application.mjs", import.meta.url));
+const application = fileURLToPath(
+  new URL("../harness/workloads/busy-application.mjs", import.meta.url),
+);
 const folder = mkdtempSync(path.join(tmpdir(), "busy-application-"));
 afterAll(() => rmSync(folder, { recursive: true }));
 

@@ -4,10 +4,10 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { type CodeBlock, codeBlocks } from "../harness/markdown.js";
 import { type Nornicd, ROOT, startNornicd } from "../harness/nornicd.js";
 import { requires } from "../harness/prerequisites.js";
-import { Runbook } from "../harness/runbook.js";
+import { type CodeBlock, codeBlocks } from "../harness/runbooks/markdown.js";
+import { Runbook } from "../harness/runbooks/runbook.js";
 import { until } from "../harness/until.js";
 
 const run = promisify(execFile);

@@ -2,7 +2,11 @@ import { connect, createServer, type Server } from "node:net";
 import { afterEach, beforeAll, describe, expect, it } from "vitest";
 import type { TlsOptions } from "../../pkg/runtime/index.js";
 import { type Authority, issueCertificate, makeAuthority } from "../harness/certificates.js";
-import { type PeerOptions, type PeerState, TransportPeer } from "../harness/transport-peer.js";
+import {
+  type PeerOptions,
+  type PeerState,
+  TransportPeer,
+} from "../harness/peers/transport-peer.js";
 
 const limits = { handshakeTimeoutMs: 2000, pingIntervalMs: 200, backoffMaxMs: 100 };
 const closing: (() => Promise<void>)[] = [];

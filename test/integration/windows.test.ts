@@ -11,7 +11,7 @@ const at = (name: string) => path.join(folder, name);
 afterAll(() => rmSync(folder, { recursive: true }));
 
 function runImitated(args: readonly string[], env: Record<string, string> = {}) {
-  const preload = ["--require", path.join(ROOT, "test/harness/as-windows.cjs")];
+  const preload = ["--require", path.join(ROOT, "test/harness/faults/as-windows.cjs")];
   const options = { cwd: ROOT, encoding: "utf8", env: { ...process.env, ...env } } as const;
   return spawnSync(process.execPath, [...preload, ...args], options);
 }

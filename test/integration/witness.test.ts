@@ -5,11 +5,11 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { type NodeId, parseNodeId, toTerm } from "../../pkg/base/index.js";
 import type { Arbiter } from "../../pkg/replication/ports/index.js";
 import { type ArbiterUnderTest, arbiterContract } from "../contract/arbiter-contract.js";
-import { httpRequest } from "../harness/ask.js";
 import { issueCertificate, makeAuthority } from "../harness/certificates.js";
-import { runNornicd } from "../harness/ended.js";
+import { httpRequest } from "../harness/http-request.js";
+import { WitnessProcess } from "../harness/peers/witness-process.js";
 import { realTime } from "../harness/real-time.js";
-import { WitnessProcess } from "../harness/witness-process.js";
+import { runNornicd } from "../harness/run-program.js";
 
 const KILLS = 8;
 const A = parseNodeId("a") as NodeId;

@@ -3,7 +3,7 @@ import { type Profiler, Session } from "node:inspector/promises";
 import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { modeEnvironment } from "../../cmd/testing/launcher/index.js";
-import { httpRequest } from "../harness/ask.js";
+import { httpRequest } from "../harness/http-request.js";
 import { until } from "../harness/until.js";
 import { World } from "./world.js";
 

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { TestContext } from "vitest";
-import { EtcdProcess } from "../../harness/etcd-process.js";
+import { EtcdProcess } from "../../harness/peers/etcd-process.js";
 import { skipUnless } from "../../harness/prerequisites.js";
 import { LabEtcd } from "./lab-etcd.js";
 import type { NetworkLab } from "./network-lab.js";

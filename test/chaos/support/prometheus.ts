@@ -5,7 +5,7 @@ import { availableParallelism, loadavg } from "node:os";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { freePorts } from "../../../cmd/testing/launcher/free-ports.js";
-import { httpRequest } from "../../harness/ask.js";
+import { httpRequest } from "../../harness/http-request.js";
 import { ROOT } from "../../harness/nornicd.js";
 
 const RULES = path.join(ROOT, "examples/monitoring/nornicdb.rules.yml");

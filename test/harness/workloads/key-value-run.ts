@@ -3,9 +3,9 @@ import { once } from "node:events";
 import path from "node:path";
 import { createInterface } from "node:readline";
 import { expect, onTestFinished } from "vitest";
-import type { Health } from "../../pkg/api/index.js";
-import { clusterEnvironments, type Environment } from "./embedded-cluster.js";
-import { ROOT } from "./nornicd.js";
+import type { Health } from "../../../pkg/api/index.js";
+import { clusterEnvironments, type Environment } from "../embedded-cluster.js";
+import { ROOT } from "../nornicd.js";
 
 const PROGRAM = path.join(ROOT, "dist/lib/own-key-value-load.js");
 

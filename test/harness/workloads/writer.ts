@@ -1,5 +1,5 @@
 import { type Dispatcher, getGlobalDispatcher, request } from "undici";
-import { until } from "./until.js";
+import { until } from "../until.js";
 
 /**
  * A client that writes continuously, fails over to the next server, and records its longest

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import path from "node:path";
-import { ROOT } from "./nornicd.js";
+import { ROOT } from "../nornicd.js";
 
 /** The metric names in one section of docs/operations/monitoring.md. */
 export function documentedMetrics(section: string): readonly string[] {

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { httpRequest } from "./ask.js";
-import { until } from "./until.js";
+import { httpRequest } from "../http-request.js";
+import { until } from "../until.js";
 
 const PAUSE_MS = 20;
 

@@ -2,9 +2,9 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { createServer, type IncomingMessage, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import path from "node:path";
-import { freePorts } from "../../cmd/testing/launcher/free-ports.js";
+import { freePorts } from "../../../cmd/testing/launcher/free-ports.js";
+import { type Nornicd, startNornicd } from "../nornicd.js";
 import type { CodeBlock } from "./markdown.js";
-import { type Nornicd, startNornicd } from "./nornicd.js";
 import { installPrograms, type Shell } from "./runbook.js";
 
 /** The comment that says on which machines a runbook step runs. `each node` means all of them. */

@@ -1,20 +1,25 @@
 // A process with only a cluster transport, controlled by its parent over IPC.
 import { setTimeout as sleep } from "node:timers/promises";
-import type { NodeId } from "../../pkg/base/index.js";
-import type { PeerConnection, PeerMessage } from "../../pkg/replication/ports/index.js";
-import { type Logger, type Metrics, noMetrics, type TlsOptions } from "../../pkg/runtime/index.js";
+import type { NodeId } from "../../../pkg/base/index.js";
+import type { PeerConnection, PeerMessage } from "../../../pkg/replication/ports/index.js";
+import {
+  type Logger,
+  type Metrics,
+  noMetrics,
+  type TlsOptions,
+} from "../../../pkg/runtime/index.js";
 import {
   nodeNetwork,
   systemClock,
   systemRandom,
   systemTimers,
-} from "../../pkg/runtime/node/index.js";
+} from "../../../pkg/runtime/node/index.js";
 import {
   type ClusterTransport,
   createTransport,
   MessageType,
   type TransportOptions,
-} from "../../pkg/transport/index.js";
+} from "../../../pkg/transport/index.js";
 import type { Burst } from "./transport-peer.js";
 
 interface Payload {

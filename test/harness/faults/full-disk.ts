@@ -3,10 +3,10 @@ import { statfsSync, symlinkSync } from "node:fs";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
-import { httpRequest } from "./ask.js";
-import { type Nornicd, startNornicd } from "./nornicd.js";
-import { verifyDigest } from "./pair-writers.js";
-import { until } from "./until.js";
+import { httpRequest } from "../http-request.js";
+import { type Nornicd, startNornicd } from "../nornicd.js";
+import { until } from "../until.js";
+import { verifyDigest } from "../workloads/pair-writers.js";
 import { memoryVolume, type Volume } from "./volumes.js";
 
 const MIB = 1024 * 1024;

@@ -2,9 +2,9 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { chmodSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
-import { freePorts } from "../../cmd/testing/launcher/free-ports.js";
-import { ROOT } from "./nornicd.js";
-import { until } from "./until.js";
+import { freePorts } from "../../../cmd/testing/launcher/free-ports.js";
+import { ROOT } from "../nornicd.js";
+import { until } from "../until.js";
 
 /** For each proxy, its configuration file in `examples/proxies` and its command line. */
 const PROXIES = {

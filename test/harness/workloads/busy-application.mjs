@@ -2,8 +2,8 @@
 // usage: busy-application.mjs DATA_DIR main|writer MILLISECONDS [THREADS]; prints one JSON
 // document.
 import { monitorEventLoopDelay } from "node:perf_hooks";
-import { createReplicator, loadConfig } from "../../dist/lib/index.js";
-import { encodeOperations, openSqliteStorage } from "../../dist/lib/storage.js";
+import { createReplicator, loadConfig } from "../../../dist/lib/index.js";
+import { encodeOperations, openSqliteStorage } from "../../../dist/lib/storage.js";
 
 const NODES = 40_000;
 const [dataDir, what, milliseconds, threads = "worker"] = process.argv.slice(2);
