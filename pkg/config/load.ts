@@ -69,19 +69,24 @@ export function loadConfig(options: LoadOptions = {}): LoadedConfig {
   resolveValueAliases(sources);
   const { values, origins, invalid } = parseAll(sources);
   const spelling = (setting: SettingName) => environmentName(setting);
-  const place = (setting: SettingName) => {
+  const sourceName = (setting: SettingName) => {
     const origin = origins.get(setting)!;
     return origin.source === "default" ? environmentName(setting) : origin.detail;
   };
   for (const violation of checkRules(values, spelling)) {
     if (invalid.has(violation.setting)) continue;
-    const problem = about(violation.setting, place(violation.setting), sources, violation.sentence);
+    const problem = about(
+      violation.setting,
+      sourceName(violation.setting),
+      sources,
+      violation.sentence,
+    );
     (violation.warning ? sources.warnings : sources.problems).push(problem);
   }
   for (const setting of sources.given.keys()) {
     const sentence = invalid.has(setting) ? undefined : whyNoEffect(setting, values);
     if (sentence === undefined) continue;
-    sources.warnings.push(about(setting, place(setting), sources, sentence));
+    sources.warnings.push(about(setting, sourceName(setting), sources, sentence));
   }
   const advertise = advertisedAddress(values, options.interfaces ?? []);
   if (!advertise && values["cluster.mode"] !== "standalone") {

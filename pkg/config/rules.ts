@@ -164,11 +164,11 @@ function checkReachability(v: Values, report: Report, name: (s: SettingName) => 
     !v["cluster.tls.insecure_skip_verify"];
   const secret = v["cluster.secret"] !== null || v["cluster.secret_file"] !== null;
   if (secret && !v["cluster.tls.enabled"]) {
-    const place = v["cluster.secret"] === null ? "cluster.secret_file" : "cluster.secret";
+    const setting = v["cluster.secret"] === null ? "cluster.secret_file" : "cluster.secret";
     const sentence =
       "authenticates peers but encrypts nothing: anyone on the network path can read all " +
       `writes; ${name("cluster.tls.enabled")}=true encrypts them`;
-    report(place, sentence, true);
+    report(setting, sentence, true);
   }
   if (tls || secret || v["cluster.insecure"]) return;
   report(

@@ -135,13 +135,13 @@ function toAddresses(
   response: JsonValue,
   before: ReadonlyMap<string, CachedAddresses>,
 ): Map<string, CachedAddresses> {
-  const answers = new Map(Object.entries(Object(response) as Record<string, unknown>));
+  const responses = new Map(Object.entries(Object(response) as Record<string, unknown>));
   const addresses = new Map<string, CachedAddresses>();
   for (const [id, { missed, ...cached }] of before) {
-    if (!answers.has(id) && missed + 1 < MISSED_MAX)
+    if (!responses.has(id) && missed + 1 < MISSED_MAX)
       addresses.set(id, { ...cached, missed: missed + 1 });
   }
-  for (const [id, frontEnds] of answers) {
+  for (const [id, frontEnds] of responses) {
     const { http, bolt } = Object(frontEnds) as {
       readonly http?: unknown;
       readonly bolt?: unknown;

@@ -70,8 +70,8 @@ export async function prepareNode(
   { listeners, labelsLog, logger: parent = silentLogger, ...options }: PrepareNodeOptions,
 ): Promise<PreparedNode> {
   checkThreadPrograms(loaded);
-  const folders = { dataDir: loaded.dataDir, replicationDir: loaded.cluster.dataDir };
-  const lock = await openDirectories(folders, nodeFileSystem(), parent);
+  const directories = { dataDir: loaded.dataDir, replicationDir: loaded.cluster.dataDir };
+  const lock = await openDirectories(directories, nodeFileSystem(), parent);
   let closeStorage = (): void | PromiseLike<void> => {};
   let closing: Promise<void> | undefined;
   const close = () => {

@@ -41,8 +41,8 @@ export async function openStateMachine<State extends object, Command, Result, Sn
   const { logger = errorsAsWarnings, network = system.network } = options;
   checkConfig(config, system);
   defineStateMachine(definition);
-  const folders = { dataDir: config.dataDir, replicationDir: config.cluster.dataDir };
-  const lock = await openDirectories(folders, system.fileSystem, logger);
+  const directories = { dataDir: config.dataDir, replicationDir: config.cluster.dataDir };
+  const lock = await openDirectories(directories, system.fileSystem, logger);
   let isLocked = true;
   const onClosed = () => {
     if (isLocked) lock.release();

@@ -39,9 +39,9 @@ export async function openStorage(config: Config, logger: Logger): Promise<Sqlit
  * @returns its new path
  */
 export function setAside(path: string, nowMs: number): string {
-  const [folder, name] = [dirname(path), basename(path)];
-  for (const old of readdirSync(folder)) {
-    if (old.startsWith(`${name}.damaged-`)) rmSync(join(folder, old));
+  const [directory, name] = [dirname(path), basename(path)];
+  for (const old of readdirSync(directory)) {
+    if (old.startsWith(`${name}.damaged-`)) rmSync(join(directory, old));
   }
   const kept = `${path}.damaged-${nowMs}`;
   for (const side of ["-wal", "-shm", ""]) {

@@ -41,24 +41,24 @@ export async function damageRepair(
   loaded: LoadedConfig,
   acceptLoss: boolean,
 ): Promise<CommandResult> {
-  const folders = directoriesOf(loaded);
+  const directories = directoriesOf(loaded);
   const outcome = await withStore(loaded, async (storage) => {
     let found = await check(storage);
     if (!isValidContent(found)) await storage.content?.mend?.(found);
     found = await check(storage);
-    if (isValidContent(found) || isLogComplete(folders) || !acceptLoss)
+    if (isValidContent(found) || isLogComplete(directories) || !acceptLoss)
       return toResult(found, [], ACCEPT);
     const lost = await dropCorrupt(storage, found);
     return toResult(await check(storage), lost, RESTORE);
   });
-  if (outcome.exit === EXIT.ok || !isLogComplete(folders)) return outcome;
-  const kept = setAside(databaseFile(folders), systemClock.wallMs());
+  if (outcome.exit === EXIT.ok || !isLogComplete(directories)) return outcome;
+  const kept = setAside(databaseFile(directories), systemClock.wallMs());
   const text = `the log is complete: the next start rebuilds the data from it\nthe corrupt data is kept in ${kept}\n`;
   return { exit: EXIT.ok, json: { sound: false, from_log: true, kept }, text };
 }
 
-function isLogComplete(folders: DataDirectories): boolean {
-  return firstIndexOf({ directory: walDirectory(folders), fileSystem: nodeFileSystem() }) === 1;
+function isLogComplete(directories: DataDirectories): boolean {
+  return firstIndexOf({ directory: walDirectory(directories), fileSystem: nodeFileSystem() }) === 1;
 }
 
 async function check(storage: SqliteStorage): Promise<ContentCheck> {
@@ -112,14 +112,14 @@ async function withStore(
   loaded: LoadedConfig,
   inspect: (storage: SqliteStorage) => Promise<CommandResult>,
 ): Promise<CommandResult> {
-  const folders = directoriesOf(loaded);
-  const path = databaseFile(folders);
+  const directories = directoriesOf(loaded);
+  const path = databaseFile(directories);
   const fileSystem = nodeFileSystem();
   if (!fileSystem.exists(path)) {
     const next = "pass the node's data directory with --data-dir";
     throw new Failure(EXIT.failed, "NO_DATA", `${path} does not exist`, next);
   }
-  const lock = await new RestoreTarget(folders, fileSystem).lock();
+  const lock = await new RestoreTarget(directories, fileSystem).lock();
   try {
     const storage = await openStored(path, loaded.config.cluster.clusterId);
     try {
@@ -129,7 +129,7 @@ async function withStore(
     }
   } catch (error) {
     if (!(error instanceof StateMachineError && error.code === "STORAGE_DAMAGED")) throw error;
-    const next = isLogComplete(folders) ? REPAIR : RESTORE;
+    const next = isLogComplete(directories) ? REPAIR : RESTORE;
     const text = `the data cannot be read: ${error.message}\n${next}\n`;
     return { exit: EXIT.problemFound, json: { sound: false, reason: error.message }, text };
   } finally {

@@ -213,28 +213,30 @@ describe("snapshot restore", () => {
     const ends = new Set<string>();
     for (let steps = 0; !ends.has("new"); steps += 1) {
       const target = await makeNode(["x"]);
-      const folders = { dataDir: target, replicationDir: join(target, "replication") };
+      const directories = { dataDir: target, replicationDir: join(target, "replication") };
       const before = contents(target);
       const { node_id } = identityOf(target);
-      const stage = new RestoreTarget(folders, fileSystem).stage;
+      const stage = new RestoreTarget(directories, fileSystem).stage;
       for (const folder of [stage.dataDir, join(stage.replicationDir, "wal")]) {
         mkdirSync(folder, { recursive: true });
       }
       writeFileSync(join(stage.dataDir, "graph.db"), "new");
       writeFileSync(join(stage.replicationDir, "wal", "new.log"), "new");
       writeFileSync(join(stage.replicationDir, "node.json"), readIdentity(source));
-      const done = await new RestoreTarget(folders, failingAfter(steps)).swap(node_id, "s").then(
-        () => true,
-        () => false,
-      );
+      const done = await new RestoreTarget(directories, failingAfter(steps))
+        .swap(node_id, "s")
+        .then(
+          () => true,
+          () => false,
+        );
       const after = contents(target);
       const wanted = { nodeId: null, clusterId: CLUSTER };
-      const starts = await loadOrCreateIdentity(wanted, folders.replicationDir, PORTS).catch(
+      const starts = await loadOrCreateIdentity(wanted, directories.replicationDir, PORTS).catch(
         () => null,
       );
       if (starts === null) {
         ends.add("closed");
-        expect(new RestoreTarget(folders, fileSystem).nodeId()).toBe(node_id);
+        expect(new RestoreTarget(directories, fileSystem).nodeId()).toBe(node_id);
         const args = ["snapshot", "restore", await snapshotOf(source), "--data-dir", target];
         expect((await run([...args, "--force"])).exit).toBe(0);
         expect(await factsOf(target)).toEqual(await factsOf(source));
@@ -452,10 +454,10 @@ describe("doctor", () => {
     );
     expect(checkOpenFiles("").status).toBe("ok");
     const dataDir = await makeNode(["x"]);
-    const folders = { dataDir, replicationDir: join(dataDir, "replication") };
+    const directories = { dataDir, replicationDir: join(dataDir, "replication") };
     const { mtimeMs } = statSync(join(dataDir, "graph.db"));
-    expect(checkClock(folders, mtimeMs).status).toBe("ok");
-    expect(checkClock(folders, mtimeMs - 60_000).status).toBe("warn");
-    expect(checkClock(folders, 0).status).toBe("fail");
+    expect(checkClock(directories, mtimeMs).status).toBe("ok");
+    expect(checkClock(directories, mtimeMs - 60_000).status).toBe("warn");
+    expect(checkClock(directories, 0).status).toBe("fail");
   });
 });

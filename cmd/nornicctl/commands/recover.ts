@@ -30,17 +30,17 @@ import { requireLog } from "./wal.js";
 export async function recover(loaded: LoadedConfig, yes: boolean): Promise<CommandResult> {
   const { config } = loaded;
   if (config.mode !== "raft") throw notRaft(config.mode);
-  const folders = directoriesOf(loaded);
-  requireLog(walDirectory(folders));
-  if (!existsSync(join(folders.replicationDir, "node.json"))) throw noIdentity(folders);
+  const directories = directoriesOf(loaded);
+  requireLog(walDirectory(directories));
+  if (!existsSync(join(directories.replicationDir, "node.json"))) throw noIdentity(directories);
   const fileSystem = nodeFileSystem();
-  const lock = await new RestoreTarget(folders, fileSystem).lock();
+  const lock = await new RestoreTarget(directories, fileSystem).lock();
   try {
     const wanted = { nodeId: config.nodeId, clusterId: config.cluster.clusterId };
     const ports = { fileSystem, random: systemRandom };
-    const identity = await loadOrCreateIdentity(wanted, folders.replicationDir, ports);
+    const identity = await loadOrCreateIdentity(wanted, directories.replicationDir, ports);
     const log = await openSegmentedLog({
-      directory: walDirectory(folders),
+      directory: walDirectory(directories),
       fileSystem,
       clock: systemClock,
       logger: silentLogger,
@@ -48,7 +48,7 @@ export async function recover(loaded: LoadedConfig, yes: boolean): Promise<Comma
       clusterId: identity.clusterId,
     });
     try {
-      const standing = readRecoveryInfo({ log, directory: folders.replicationDir, fileSystem });
+      const standing = readRecoveryInfo({ log, directory: directories.replicationDir, fileSystem });
       const address = formatHostPort(config.cluster.advertise);
       const self = { id: identity.nodeId, address, disk: identity.diskId };
       const written = yes ? await forceSingleVoter(log, self, systemClock.wallMs()) : null;

@@ -27,7 +27,8 @@ import { saveStorage } from "./snapshot/save.js";
 
 /** Holds the converted copy of a bootstrapped region until it has replaced the old data. */
 const workDirectory = ({ dataDir }: DataDirectories) => join(dataDir, "reverting.tmp");
-const snapshotFile = (folders: DataDirectories) => join(workDirectory(folders), "graph.snapshot");
+const snapshotFile = (directories: DataDirectories) =>
+  join(workDirectory(directories), "graph.snapshot");
 
 /**
  * Converts the directory of a stopped node from a region's format back to a graph's.
@@ -41,18 +42,18 @@ export async function regionRevert(
   force: boolean,
   io: Io,
 ): Promise<CommandResult> {
-  const folders = directoriesOf(loaded);
-  const path = databaseFile(folders);
+  const directories = directoriesOf(loaded);
+  const path = databaseFile(directories);
   const fileSystem = nodeFileSystem();
-  const target = new RestoreTarget(folders, fileSystem);
-  if (!existsSync(path) && !existsSync(snapshotFile(folders))) {
+  const target = new RestoreTarget(directories, fileSystem);
+  if (!existsSync(path) && !existsSync(snapshotFile(directories))) {
     const next = "pass the node's data directory with --data-dir";
     throw new Failure(EXIT.failed, "NO_DATA", `${path} does not exist`, next);
   }
   const lock = await target.lock();
   try {
     if (target.isInterrupted()) {
-      if (existsSync(snapshotFile(folders))) return await install(loaded, target, io);
+      if (existsSync(snapshotFile(directories))) return await install(loaded, target, io);
       const next = "run the same nornicctl snapshot restore again, with --force";
       throw new Failure(
         EXIT.failed,
@@ -61,16 +62,16 @@ export async function regionRevert(
         next,
       );
     }
-    rmSync(workDirectory(folders), { recursive: true, force: true });
+    rmSync(workDirectory(directories), { recursive: true, force: true });
     const store = inspectStore(path);
     if (store?.model !== "region") {
       const text = `${path} is not in the format of a region; nothing was changed\n`;
-      return { exit: EXIT.ok, json: { ...folders, reverted: false, kept: [] }, text };
+      return { exit: EXIT.ok, json: { ...directories, reverted: false, kept: [] }, text };
     }
-    const log = readLog({ directory: walDirectory(folders), fileSystem });
+    const log = readLog({ directory: walDirectory(directories), fileSystem });
     if (!hasRegionHistory(store, log)) {
       await dropRegionTables(path);
-      return reverted(folders, [], "start the node in its previous mode");
+      return reverted(directories, [], "start the node in its previous mode");
     }
     await saveAsGraph({ loaded, target, store, log, force }, io);
     return await install(loaded, target, io);
@@ -95,25 +96,29 @@ async function saveAsGraph(
   { loaded, target, store, log, force }: Conversion,
   io: Io,
 ): Promise<void> {
-  const folders = directoriesOf(loaded);
-  const work = workDirectory(folders);
+  const directories = directoriesOf(loaded);
+  const work = workDirectory(directories);
   if (store.position.index < log.base.index) throw behindLog(store, log);
   mkdirSync(work, { mode: 0o700 });
   try {
     const unapplied = log.batchesAfter(store.position.index);
-    const graph = await copyRegionAsGraph(databaseFile(folders), join(work, "graph.db"), unapplied);
+    const graph = await copyRegionAsGraph(
+      databaseFile(directories),
+      join(work, "graph.db"),
+      unapplied,
+    );
     try {
-      assertOnlyMember(folders, log, target.nodeId());
-      if (!force) throw needsForce(folders);
+      assertOnlyMember(directories, log, target.nodeId());
+      if (!force) throw needsForce(directories);
       const origin = {
         clusterId: store.clusterId ?? loaded.config.cluster.clusterId,
         nodeId: target.nodeId() ?? "unknown",
       };
-      await saveStorage(graph, origin, snapshotFile(folders), io);
+      await saveStorage(graph, origin, snapshotFile(directories), io);
     } finally {
       await graph.close();
     }
-    await nodeFileSystem().syncDirectory(folders.dataDir);
+    await nodeFileSystem().syncDirectory(directories.dataDir);
   } catch (error) {
     rmSync(work, { recursive: true, force: true });
     throw error;
@@ -125,14 +130,14 @@ async function install(
   target: RestoreTarget,
   io: Io,
 ): Promise<CommandResult> {
-  const folders = directoriesOf(loaded);
+  const directories = directoriesOf(loaded);
   // In mode multi_region the restore would convert the snapshot again.
   const standalone = { ...loaded, config: { ...loaded.config, mode: "standalone" as const } };
-  const options = { file: snapshotFile(folders), loaded: standalone, force: true };
+  const options = { file: snapshotFile(directories), loaded: standalone, force: true };
   const { kept } = await restoreLocked(options, target, io);
-  rmSync(workDirectory(folders), { recursive: true });
+  rmSync(workDirectory(directories), { recursive: true });
   return reverted(
-    folders,
+    directories,
     kept,
     "start the node as standalone, or as the first node of a new cluster or pair",
   );
@@ -140,13 +145,13 @@ async function install(
 
 /** With other members, this log may lack committed entries or hold uncommitted ones. */
 function assertOnlyMember(
-  folders: DataDirectories,
+  directories: DataDirectories,
   log: LogView,
   nodeId: string | undefined,
 ): void {
   const { members } = readRecoveryInfo({
     log,
-    directory: folders.replicationDir,
+    directory: directories.replicationDir,
     fileSystem: nodeFileSystem(),
   });
   const { voters = [], outgoing = [], learners = [] } = members?.membership ?? {};
@@ -180,11 +185,15 @@ function behindLog({ position }: StoreInfo, { base }: LogView): Failure {
   );
 }
 
-function reverted(folders: DataDirectories, kept: readonly string[], next: string): CommandResult {
-  const rows = [["reverted", folders.dataDir], ...kept.map((path) => ["old data", path])];
+function reverted(
+  directories: DataDirectories,
+  kept: readonly string[],
+  next: string,
+): CommandResult {
+  const rows = [["reverted", directories.dataDir], ...kept.map((path) => ["old data", path])];
   return {
     exit: EXIT.ok,
-    json: { ...folders, reverted: true, kept },
+    json: { ...directories, reverted: true, kept },
     text: `${table(rows)}next: ${next}\n`,
   };
 }

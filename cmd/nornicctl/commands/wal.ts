@@ -9,8 +9,8 @@ import { bytesText, type CommandResult, rangeText, table } from "../output.js";
 const AFTER_CUT = `next: start the node; if it reports that its storage is ahead of its log:\nnornicctl snapshot save --offline FILE && nornicctl snapshot restore --force FILE\n`;
 
 /** Shows the state and segments of a stopped node's WAL. Read-only. */
-export function walInfo(folders: DataDirectories, io: Io): CommandResult {
-  const info = read(folders, io);
+export function walInfo(directories: DataDirectories, io: Io): CommandResult {
+  const info = read(directories, io);
   const segments = info.segments.map(({ segment, base, sizeBytes }) => [
     segment,
     String(base.index + 1),
@@ -18,15 +18,15 @@ export function walInfo(folders: DataDirectories, io: Io): CommandResult {
   ]);
   return {
     exit: EXIT.ok,
-    json: { directory: walDirectory(folders), ...info },
-    text: `${table(summaryRows(folders, info))}\n${table([["segment", "from", "size"], ...segments])}`,
+    json: { directory: walDirectory(directories), ...info },
+    text: `${table(summaryRows(directories, info))}\n${table([["segment", "from", "size"], ...segments])}`,
   };
 }
 
 /** Verifies every record in a stopped node's WAL; exit 2 if one is corrupt. */
-export function walVerify(folders: DataDirectories, io: Io): CommandResult {
-  const info = read(folders, io);
-  const directory = walDirectory(folders);
+export function walVerify(directories: DataDirectories, io: Io): CommandResult {
+  const info = read(directories, io);
+  const directory = walDirectory(directories);
   const found = info.problems.map(({ segment, offset, reason, kind }) => {
     const next =
       kind === "torn"
@@ -38,13 +38,13 @@ export function walVerify(folders: DataDirectories, io: Io): CommandResult {
   return {
     exit: isValid ? EXIT.ok : EXIT.problemFound,
     json: { directory, ok: isValid, ...info },
-    text: `${table(summaryRows(folders, info))}${found.join("")}${isValid ? "the log is valid\n" : ""}`,
+    text: `${table(summaryRows(directories, info))}${found.join("")}${isValid ? "the log is valid\n" : ""}`,
   };
 }
 
 /** Truncates the WAL at SEGMENT:BYTE, then verifies it. */
 export async function walCut(
-  folders: DataDirectories,
+  directories: DataDirectories,
   location: string,
   io: Io,
 ): Promise<CommandResult> {
@@ -57,11 +57,11 @@ export async function walCut(
       "nornicctl wal verify shows the segment and offset",
     );
   }
-  const directory = walDirectory(folders);
+  const directory = walDirectory(directories);
   requireLog(directory);
   const log = { directory, fileSystem: nodeFileSystem() };
   const kept = await cutLog(log, { segment, offset: Number(digits) });
-  const after = walVerify(folders, io);
+  const after = walVerify(directories, io);
   return {
     exit: after.exit,
     json: { ...after.json, kept },
@@ -69,8 +69,8 @@ export async function walCut(
   };
 }
 
-function read(folders: DataDirectories, io: Io): LogInfo {
-  const directory = walDirectory(folders);
+function read(directories: DataDirectories, io: Io): LogInfo {
+  const directory = walDirectory(directories);
   requireLog(directory);
   return verifyLog({ directory, fileSystem: nodeFileSystem() }, (segment, sizeBytes) =>
     io.progress(`reading ${segment} (${bytesText(sizeBytes)})`),
@@ -90,10 +90,10 @@ export function requireLog(directory: string): void {
   );
 }
 
-function summaryRows(folders: DataDirectories, info: LogInfo): string[][] {
+function summaryRows(directories: DataDirectories, info: LogInfo): string[][] {
   const { hardState, last } = info;
   return [
-    ["directory", walDirectory(folders)],
+    ["directory", walDirectory(directories)],
     ["cluster", info.clusterId ?? "-"],
     ["state", info.state],
     ["entries", rangeText(info.firstIndex, last.index)],

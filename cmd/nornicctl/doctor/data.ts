@@ -48,8 +48,8 @@ function nearestExistingDirectory(directory: string): string {
 }
 
 /** @param reserveBytes - free space below which the node refuses writes */
-export function checkDirectories(folders: DataDirectories, reserveBytes: number): Finding[] {
-  const { dataDir, replicationDir } = folders;
+export function checkDirectories(directories: DataDirectories, reserveBytes: number): Finding[] {
+  const { dataDir, replicationDir } = directories;
   const paths = new Set([dataDir, replicationDir].map(nearestExistingDirectory));
   return [...paths].map((directory) => checkDirectory(directory, reserveBytes));
 }
@@ -118,9 +118,9 @@ async function measureSyncs(fileSystem: FileSystem, directory: string): Promise<
   return times.sort((a, b) => a - b);
 }
 
-export function checkLog(folders: DataDirectories): Finding {
+export function checkLog(directories: DataDirectories): Finding {
   const name = "log";
-  const directory = walDirectory(folders);
+  const directory = walDirectory(directories);
   if (!existsSync(directory)) return { name, status: "ok", detail: "none yet" };
   try {
     const { state, last, sizeBytes, problems } = verifyLog({

@@ -48,12 +48,12 @@ export async function doctor(options: SettingsOptions, io: Io): Promise<CommandR
 }
 
 function checksOf(loaded: LoadedConfig, io: Io): Readonly<Record<string, Check>> {
-  const folders = directoriesOf(loaded);
+  const directories = directoriesOf(loaded);
   return {
-    clock: () => checkClock(folders),
-    folders: () => checkDirectories(folders, loaded.config.diskReserveBytes),
-    sync: () => checkSync(folders),
-    log: () => checkLog(folders),
+    clock: () => checkClock(directories),
+    folders: () => checkDirectories(directories, loaded.config.diskReserveBytes),
+    sync: () => checkSync(directories),
+    log: () => checkLog(directories),
     ports: () => checkPorts(loaded.config),
     clocks: () => clocksOf(loaded, io),
   };

@@ -73,7 +73,7 @@ function processLimits(): string | undefined {
 
 /** The wall clock must not be earlier than the node's last write. */
 export function checkClock(
-  folders: DataDirectories,
+  directories: DataDirectories,
   nowMs: number = systemClock.wallMs(),
 ): Finding {
   const next = "set the machine's clock and keep it synchronized, for example with chrony";
@@ -81,7 +81,7 @@ export function checkClock(
   if (nowMs < WALL_MS_MIN) {
     return { name: "clock", status: "fail", detail: `${detail} is in the past`, next };
   }
-  const written = statSync(databaseFile(folders), { throwIfNoEntry: false })?.mtimeMs ?? 0;
+  const written = statSync(databaseFile(directories), { throwIfNoEntry: false })?.mtimeMs ?? 0;
   if (written > nowMs + CLOCK_TOLERANCE_MS) {
     const behind = `${detail} is before the last write at ${timeText(written)}`;
     return { name: "clock", status: "warn", detail: behind, next };

@@ -11,7 +11,7 @@ const STAGE = "restoring.tmp";
 
 /** One directory of the node and the entries in it that a restore replaces. */
 interface TargetDirectory {
-  readonly folder: string;
+  readonly directory: string;
   readonly names: readonly string[];
 }
 
@@ -24,18 +24,18 @@ interface TargetDirectory {
  */
 export class RestoreTarget {
   readonly #fileSystem: FileSystem;
-  readonly #folders: DataDirectories;
+  readonly #paths: DataDirectories;
   readonly #directories: readonly [TargetDirectory, TargetDirectory];
   readonly #identity: string;
 
-  constructor(folders: DataDirectories, fileSystem: FileSystem) {
-    const { dataDir, replicationDir } = folders;
-    this.#folders = folders;
+  constructor(directories: DataDirectories, fileSystem: FileSystem) {
+    const { dataDir, replicationDir } = directories;
+    this.#paths = directories;
     this.#fileSystem = fileSystem;
     this.#identity = join(replicationDir, IDENTITY);
     this.#directories = [
-      { folder: dataDir, names: ["graph.db", "graph.db-wal", "graph.db-shm"] },
-      { folder: replicationDir, names: ["wal", "members.json"] },
+      { directory: dataDir, names: ["graph.db", "graph.db-wal", "graph.db-shm"] },
+      { directory: replicationDir, names: ["wal", "members.json"] },
     ];
   }
 
@@ -43,15 +43,15 @@ export class RestoreTarget {
   get stage(): DataDirectories {
     const [data, replication] = this.#directories;
     return {
-      dataDir: join(data.folder, STAGE),
-      replicationDir: join(replication.folder, STAGE),
+      dataDir: join(data.directory, STAGE),
+      replicationDir: join(replication.directory, STAGE),
     };
   }
 
   /** The existing files that a restore would replace. */
   contents(): string[] {
-    const all = this.#directories.flatMap(({ folder, names }) =>
-      names.map((name) => join(folder, name)),
+    const all = this.#directories.flatMap(({ directory, names }) =>
+      names.map((name) => join(directory, name)),
     );
     return [...all, this.#identity].filter((path) => this.#fileSystem.exists(path));
   }
@@ -77,12 +77,12 @@ export class RestoreTarget {
 
   /** @throws Error with code `ELOCKED` while a node is running on the directory */
   async lock(): Promise<FileLock> {
-    const { dataDir, replicationDir } = this.#folders;
+    const { dataDir, replicationDir } = this.#paths;
     await this.#fileSystem.makeDirectory(dataDir);
     await this.#fileSystem.makeDirectory(replicationDir);
     const lock = this.#fileSystem.lock(join(dataDir, "LOCK"));
     try {
-      const log = walDirectory(this.#folders);
+      const log = walDirectory(this.#paths);
       if (this.#fileSystem.exists(log)) this.#fileSystem.lock(join(log, "LOCK")).release();
       return lock;
     } catch (error) {
@@ -93,8 +93,8 @@ export class RestoreTarget {
 
   async clearStage(): Promise<void> {
     const { dataDir, replicationDir } = this.stage;
-    for (const folder of [dataDir, replicationDir]) {
-      rmSync(folder, { recursive: true, force: true });
+    for (const directory of [dataDir, replicationDir]) {
+      rmSync(directory, { recursive: true, force: true });
     }
   }
 
@@ -108,32 +108,34 @@ export class RestoreTarget {
     const backup = this.contents().length > 0 ? `before-restore-${suffix}` : undefined;
     if (backup !== undefined) await this.#backUpIdentity(backup);
     await this.#writeMarker(nodeId);
-    for (const { folder, names } of this.#directories) {
+    for (const { directory, names } of this.#directories) {
       for (const name of names) {
-        const path = join(folder, name);
+        const path = join(directory, name);
         if (backup === undefined || !fileSystem.exists(path)) continue;
-        fileSystem.rename(path, join(folder, backup, name));
+        fileSystem.rename(path, join(directory, backup, name));
       }
-      if (backup !== undefined) await fileSystem.syncDirectory(join(folder, backup));
-      await fileSystem.syncDirectory(folder);
+      if (backup !== undefined) await fileSystem.syncDirectory(join(directory, backup));
+      await fileSystem.syncDirectory(directory);
     }
     const { stage } = this;
-    fileSystem.rename(databaseFile(stage), databaseFile(this.#folders));
-    fileSystem.rename(walDirectory(stage), walDirectory(this.#folders));
-    for (const { folder } of this.#directories) await fileSystem.syncDirectory(folder);
+    fileSystem.rename(databaseFile(stage), databaseFile(this.#paths));
+    fileSystem.rename(walDirectory(stage), walDirectory(this.#paths));
+    for (const { directory } of this.#directories) await fileSystem.syncDirectory(directory);
     fileSystem.rename(join(stage.replicationDir, IDENTITY), this.#identity);
-    await fileSystem.syncDirectory(this.#folders.replicationDir);
+    await fileSystem.syncDirectory(this.#paths.replicationDir);
     await this.clearStage();
-    return backup === undefined ? [] : this.#directories.map(({ folder }) => join(folder, backup));
+    return backup === undefined
+      ? []
+      : this.#directories.map(({ directory }) => join(directory, backup));
   }
 
   async #backUpIdentity(backup: string): Promise<void> {
-    for (const { folder } of this.#directories) {
-      mkdirSync(join(folder, backup), { mode: 0o700 });
-      await this.#fileSystem.syncDirectory(folder);
+    for (const { directory } of this.#directories) {
+      mkdirSync(join(directory, backup), { mode: 0o700 });
+      await this.#fileSystem.syncDirectory(directory);
     }
     if (!this.#fileSystem.exists(this.#identity)) return;
-    copyFileSync(this.#identity, join(this.#folders.replicationDir, backup, IDENTITY));
+    copyFileSync(this.#identity, join(this.#paths.replicationDir, backup, IDENTITY));
   }
 
   async #writeMarker(nodeId: NodeId): Promise<void> {
@@ -146,6 +148,6 @@ export class RestoreTarget {
     await file.sync();
     file.close();
     fileSystem.rename(temporary, this.#identity);
-    await fileSystem.syncDirectory(this.#folders.replicationDir);
+    await fileSystem.syncDirectory(this.#paths.replicationDir);
   }
 }

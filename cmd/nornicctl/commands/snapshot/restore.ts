@@ -54,14 +54,14 @@ export interface RestoreOptions {
 export async function snapshotRestore(options: RestoreOptions, io: Io): Promise<CommandResult> {
   const { file, loaded, newCluster } = options;
   if (newCluster !== undefined) checkNewCluster(newCluster, loaded);
-  const folders = directoriesOf(loaded);
+  const directories = directoriesOf(loaded);
   const { manifest } = await verifySnapshotFile(file, io);
   if (manifest.storage !== "sqlite") throw foreign(manifest);
-  const target = new RestoreTarget(folders, nodeFileSystem());
+  const target = new RestoreTarget(directories, nodeFileSystem());
   const lock = await target.lock();
   try {
     const { nodeId, kept } = await restoreLocked(options, target, io);
-    return restored({ folders, manifest, nodeId, kept, loaded, newCluster });
+    return restored({ directories, manifest, nodeId, kept, loaded, newCluster });
   } finally {
     lock.release();
   }
@@ -213,7 +213,7 @@ async function build(
 }
 
 interface Restored {
-  readonly folders: DataDirectories;
+  readonly directories: DataDirectories;
   readonly manifest: SnapshotManifest;
   readonly nodeId: NodeId;
   readonly kept: readonly string[];
@@ -222,11 +222,11 @@ interface Restored {
 }
 
 function restored(done: Restored): CommandResult {
-  const { folders, manifest, nodeId, kept, loaded, newCluster } = done;
+  const { directories, manifest, nodeId, kept, loaded, newCluster } = done;
   const { position } = manifest;
   const clusterId = newCluster ?? manifest.clusterId;
   const rows = [
-    ["restored", folders.dataDir],
+    ["restored", directories.dataDir],
     ["node", nodeId],
     ["cluster", clusterId],
     ["index", String(position.index)],
@@ -245,7 +245,7 @@ function restored(done: Restored): CommandResult {
   ].join("; ");
   return {
     exit: EXIT.ok,
-    json: { ...folders, nodeId, clusterId, position, kept },
+    json: { ...directories, nodeId, clusterId, position, kept },
     text: `${table(rows)}next: ${next}\n`,
   };
 }
@@ -259,11 +259,11 @@ function foreign(manifest: SnapshotManifest): Failure {
   );
 }
 
-function notEmpty(folders: DataDirectories, present: readonly string[]): Failure {
+function notEmpty(directories: DataDirectories, present: readonly string[]): Failure {
   return new Failure(
     EXIT.failed,
     "NOT_EMPTY",
-    `${folders.dataDir} already contains data: ${present.join(", ")}`,
+    `${directories.dataDir} already contains data: ${present.join(", ")}`,
     "pass an empty directory with --data-dir, or add --force, which moves the old data aside",
   );
 }

@@ -34,14 +34,14 @@ export async function snapshotSaveOffline(
   file: string,
   io: Io,
 ): Promise<CommandResult> {
-  const folders = directoriesOf(loaded);
+  const directories = directoriesOf(loaded);
   const fileSystem = nodeFileSystem();
-  const path = databaseFile(folders);
+  const path = databaseFile(directories);
   if (!fileSystem.exists(path)) {
     const next = "pass the node's data directory with --data-dir";
     throw new Failure(EXIT.failed, "NO_DATA", `${path} does not exist`, next);
   }
-  const target = new RestoreTarget(folders, fileSystem);
+  const target = new RestoreTarget(directories, fileSystem);
   const lock = await target.lock();
   try {
     const { clusterId } = loaded.config.cluster;

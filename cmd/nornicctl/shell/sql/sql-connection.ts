@@ -76,8 +76,8 @@ export class SqlConnection {
   /** @throws Failure if no node is reachable or authentication fails */
   static async open(options: SqlConnectionOptions): Promise<SqlConnection> {
     const failures: Failure[] = [];
-    for (const place of options.addresses) {
-      const client = new pg.Client(configOf(place, options));
+    for (const address of options.addresses) {
+      const client = new pg.Client(configOf(address, options));
       client.on("notice", ({ message }) => options.onNotice(`${printableLines(`${message}`)}\n`));
       client.on("notification", ({ channel, payload = "", processId }) =>
         options.onNotice(
@@ -90,7 +90,7 @@ export class SqlConnection {
         await client.connect();
         return new SqlConnection(client);
       } catch (error) {
-        const failure = refused(`${place.host}:${place.port}`, error);
+        const failure = refused(`${address.host}:${address.port}`, error);
         if (failure.exit === EXIT.failed) throw failure;
         failures.push(failure);
       }
@@ -193,11 +193,13 @@ function refused(address: string, error: unknown): Failure {
 function fromSqlState(error: DatabaseError, text: string): Failure {
   const { code = "XX000", detail, hint, position } = error;
   const before = text.slice(0, Number(position ?? 0) - 1).split("\n");
-  const place =
+  const location =
     position === undefined
       ? []
       : [`at line ${before.length}, column ${[...(before.at(-1) ?? "")].length + 1}`];
-  const message = [error.message, ...(detail === undefined ? [] : [detail]), ...place].join("\n");
+  const message = [error.message, ...(detail === undefined ? [] : [detail]), ...location].join(
+    "\n",
+  );
   const [, exit, next] = HINTS.find(([start]) => code.startsWith(start)) ?? DEFAULT_HINT;
   const shownNext = hint === undefined ? next : printable(hint);
   return new Failure(exit, code, printableLines(message), shownNext, { cause: error });
