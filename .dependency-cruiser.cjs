@@ -89,7 +89,7 @@ module.exports = {
           "^pkg/base/",
           "^pkg/replication/(ports|quorum|progress)/",
           "/core/",
-          "^pkg/replication/(errors|driver/(effects|obstacles)|[a-z-]+/messages)",
+          "^pkg/replication/(errors|driver/(effects|disk-conditions)|[a-z-]+/messages)",
         ],
       },
     },
