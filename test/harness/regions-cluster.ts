@@ -14,7 +14,7 @@ import { NORNICCTL, NORNICD, type Nornicd } from "./nornicd.js";
 import { type ProgramResult, runNode } from "./run-program.js";
 import { until } from "./until.js";
 
-const SKEWED_CLOCK = new URL("skewed-clock.mjs", import.meta.url);
+const SKEWED_CLOCK = new URL("./faults/skewed-clock.mjs", import.meta.url);
 const PAGE = 1_000;
 
 /** The shortest timeouts that are stable on a loaded machine with two cores. */
