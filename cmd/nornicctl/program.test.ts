@@ -301,7 +301,7 @@ describe("online subcommands", () => {
     expect(seen).toEqual(["Bearer hidden", basic, undefined]);
     for (const { exit, err } of [first, second]) {
       expect(exit).toBe(1);
-      expect(err).toContain("next: give credentials with --token");
+      expect(err).toContain("next: pass credentials with --token");
       expect(err).not.toContain("hidden");
     }
   });
@@ -377,7 +377,7 @@ describe("cluster admin commands", () => {
     expect(out.split("\n").slice(1)).toEqual([
       "n1      h:1      leader    yes      9    0",
       "n2      h:2      follower  no       -    -",
-      "no leader: writes wait",
+      "no leader: writes are blocked",
       "",
     ]);
   });

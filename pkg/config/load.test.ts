@@ -213,7 +213,7 @@ describe("loadConfig", () => {
       NORNICDB_CLUSTER_BIND_ADDR: "0.0.0.0:7688",
       NORNICDB_CLUSTER_SECRET: "0123456789abcdef",
     };
-    expect(sentences(env)).toContain("NORNICDB_CLUSTER_ADVERTISE_ADDR: names no machine");
+    expect(sentences(env)).toContain("NORNICDB_CLUSTER_ADVERTISE_ADDR: is a wildcard");
     expect(problemsOf({ env, interfaces: ["10.0.0.1", "10.0.0.2"] })).toHaveLength(1);
     const { config } = loadConfig({ env, interfaces: ["10.0.0.1"] });
     expect(config.cluster.advertise).toEqual({ host: "10.0.0.1", port: 7688 });
@@ -285,7 +285,7 @@ describe("loadConfig", () => {
       NORNICDB_CLUSTER_HA_ARBITER_AUTH: "u:p",
     };
     const wrong = sentences({ ...env, ...two, NORNICDB_CLUSTER_HA_ARBITER: "witness" });
-    expect(wrong).toContain("ARBITER_ADDR: names several witnesses");
+    expect(wrong).toContain("ARBITER_ADDR: lists several witnesses");
     expect(wrong).toContain("ARBITER_AUTH: has no effect without");
     expect(sentences({ ...env, ...two, NORNICDB_CLUSTER_HA_ARBITER: "etcd" })).not.toContain(
       "ARBITER",

@@ -208,7 +208,7 @@ describe("a cluster of three", () => {
   it("NC-13 a running node is copied, verified and asked for its lag and history", async () => {
     const at = await cluster.follower();
     const file = path.join(folder, "copy.snap");
-    expect((await ok(at, "snapshot", "save", file)).out).toContain("whole    yes");
+    expect((await ok(at, "snapshot", "save", file)).out).toContain("valid    yes");
     expect((await ok(at, "verify")).out).toMatch(/^equal at .*\nreplicas: equal/);
     expect((await ok(at, "lag", "--max", "1000")).out).toContain("this node");
     expect((await ok(at, "history")).out).toContain("leader");

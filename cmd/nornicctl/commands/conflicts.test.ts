@@ -15,7 +15,7 @@ it("NC-1 lists conflicts with their versions and the next page", async () => {
   const { requests, ctl } = await node({ conflicts: [CONFLICT], after: "n:a/b" });
   const { exit, out } = await ctl("conflicts", "list", "--limit", "1", "--after", "n:a");
   expect(exit).toBe(0);
-  expect(out).toContain(`${ID}  n:a/b  property:x  value  us (see show)  eu (gone)\n`);
+  expect(out).toContain(`${ID}  n:a/b  property:x  value  us (see show)  eu (deleted)\n`);
   expect(out).toContain("next page: --after 'n:a/b'\n");
   await ctl("conflicts", "list", "--ended");
   expect(requests.map(([, url]) => url)).toEqual([
@@ -33,7 +33,7 @@ it("NC-1 shows a conflict with every version and its resolution", async () => {
   expect(requests[0]?.[1]).toBe(`/admin/conflicts/${encodeURIComponent(ID)}`);
   expect(out).toMatch(/state +resolved by eu:7\n/);
   expect(out).toMatch(/winner +us:1 +2\.us +\{"k":"v{50}"\}\n/);
-  expect(out).toMatch(/loser +eu:1 +1\.eu +gone\n/);
+  expect(out).toMatch(/loser +eu:1 +1\.eu +deleted\n/);
 });
 
 it("NC-15 resolve sends exactly one choice", async () => {

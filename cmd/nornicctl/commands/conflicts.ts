@@ -5,7 +5,7 @@ import { Failure } from "../failure.js";
 import { type CommandResult, table } from "../output.js";
 import { list, object, show, unexpected } from "../response-fields.js";
 
-const HEAD = ["id", "thing", "place", "kind", "counts", "instead of"];
+const HEAD = ["id", "entity", "field", "kind", "winner", "losers"];
 
 export interface ListOptions {
   readonly ended?: boolean | undefined;
@@ -48,7 +48,7 @@ function row(conflict: Json): readonly string[] {
 
 /** Formats a region and its value. Long values do not fit in a table row. */
 function versionSummary({ origin, value }: Json): string {
-  if (value === undefined) return `${show(origin)} (gone)`;
+  if (value === undefined) return `${show(origin)} (deleted)`;
   const text = stringifyJson(value);
   return `${show(origin)} ${text.length > 40 ? "(see show)" : text}`;
 }
@@ -58,8 +58,8 @@ export async function conflictShow(client: Client, id: string): Promise<CommandR
   const { how, endedBy } = body;
   const fields = [
     ["id", show(body.id)],
-    ["thing", show(body.key)],
-    ["place", show(body.field)],
+    ["entity", show(body.key)],
+    ["field", show(body.field)],
     ["kind", show(body.kind)],
     ["state", how === undefined ? "open" : `${show(how)} by ${writeId(object(endedBy))}`],
   ];
@@ -76,7 +76,7 @@ export async function conflictShow(client: Client, id: string): Promise<CommandR
 }
 
 function version(one: Json): readonly string[] {
-  const value = one.value === undefined ? "gone" : stringifyJson(one.value);
+  const value = one.value === undefined ? "deleted" : stringifyJson(one.value);
   return [writeId(one), show(one.clock), value];
 }
 

@@ -5,7 +5,7 @@ import { Failure } from "../failure.js";
 import { type CommandResult, table } from "../output.js";
 import { list, object, show, unexpected } from "../response-fields.js";
 
-const MEMBERS_HEAD = ["member", "address", "role", "healthy", "has", "lag"];
+const MEMBERS_HEAD = ["member", "address", "role", "healthy", "match", "lag"];
 
 /** Formats the members as a table; empty if there are fewer than `min`. */
 export function membersText(members: readonly Json[], min = 1): string {

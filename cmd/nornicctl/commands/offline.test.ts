@@ -299,7 +299,7 @@ describe("snapshot save", () => {
     expect(JSON.parse(saved.out)).toMatchObject({ file, fileBytes: good.length });
     const piped = await run(["snapshot", "save", "-", "--endpoint", endpoint]);
     expect([piped.exit, piped.out, piped.bytes.equals(good)]).toEqual([0, "", true]);
-    expect(piped.err).toContain("whole    yes");
+    expect(piped.err).toContain("valid    yes");
     body = good.subarray(0, -5);
     expect((await run(["snapshot", "save", "-", "--endpoint", endpoint])).exit).toBe(1);
     const cut = await save();

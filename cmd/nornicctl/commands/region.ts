@@ -21,7 +21,7 @@ export async function regionStatus(client: Client): Promise<CommandResult> {
     ...(body.obstacle === null ? [] : [["obstacle", show(body.obstacle)]]),
   ];
   const rows = [
-    ["region", "state", "behind", "bytes", "ms", "from it", "missing", "clock", "address"],
+    ["region", "state", "behind", "bytes", "ms", "received", "missing", "clock", "address"],
     ...regions.map((region) => [
       show(region.region),
       show(region.state),

@@ -4,7 +4,7 @@ import { type Client, type Json, SLOW_REQUEST_TIMEOUT_MS } from "../client.js";
 import { bytesText, type CommandResult, rangeText, table, timeText } from "../output.js";
 import { list, object, show, unexpected } from "../response-fields.js";
 
-const HEAD = ["id", "entries", "writes", "size", "set aside", "new primary", "replayed"];
+const HEAD = ["id", "entries", "writes", "size", "salvaged", "new primary", "replayed"];
 
 /** Lists the log tails truncated on the contacted node; exit 2 if one has not been replayed. */
 export async function salvageList(client: Client): Promise<CommandResult> {

@@ -73,8 +73,8 @@ describe("frame parser", () => {
   );
 
   it.each([
-    ["GET / HTTP/1.1", /speaks HTTP/],
-    ["\x16\x03\x01\x02\x00\x01", /speaks TLS/],
+    ["GET / HTTP/1.1", /sent HTTP/],
+    ["\x16\x03\x01\x02\x00\x01", /uses TLS/],
   ])("TR-2 distinguishes another protocol from a corrupt frame: %j", (text, said) => {
     const parser = new FrameParser();
     expect(() => parser.push(Buffer.from(text, "latin1"), () => {})).toThrow(said);

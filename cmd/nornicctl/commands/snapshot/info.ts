@@ -57,10 +57,10 @@ export function snapshotResult(file: string, info: SnapshotInfo): CommandResult 
     ["node", manifest.nodeId],
     ["index", String(manifest.position.index)],
     ["term", String(manifest.position.term)],
-    ["made", timeText(manifest.createdAt)],
+    ["created", timeText(manifest.createdAt)],
     ["format", manifest.storage],
     ["size", bytesText(fileBytes)],
-    ["whole", "yes"],
+    ["valid", "yes"],
   ]);
   return { exit: EXIT.ok, json: { file, ...info }, text };
 }
