@@ -41,15 +41,15 @@ it.each([
     const driver = driverOf(cluster);
     const amounts = { jobs: 10 * ROUNDS, additions: ROUNDS, things: 10 * ROUNDS };
     let isDone = false;
-    const progress = { answered: 0 };
+    const progress = { completed: 0 };
     const work = contend(driver, amounts, progress).finally(() => {
       isDone = true;
     });
     let kills = 0;
     for (; !isDone; kills += 1) {
       await Promise.race([sleep(BETWEEN_KILLS_MS), work]);
-      const enough = progress.answered + BETWEEN;
-      while (!isDone && progress.answered < enough) await sleep(100);
+      const enough = progress.completed + BETWEEN;
+      while (!isDone && progress.completed < enough) await sleep(100);
       const leader = await cluster.leader();
       await leader.kill("SIGKILL");
       await leader.start();

@@ -30,19 +30,19 @@ const SERVES = "nornicd --witness";
 const folder = mkdtempSync(path.join(tmpdir(), "arbiter-docs-"));
 const [A, B] = ["a", "b"].map((name) => parseNodeId(name) as NodeId) as [NodeId, NodeId];
 /** Maps addresses and paths on the page to those of this test. */
-const swaps = new Map<string, string>();
+const substitutions = new Map<string, string>();
 const closing: (() => unknown)[] = [];
-const page = new Runbook(PAGE, { cwd: folder, shells: () => [{ substitutions: swaps }] });
+const page = new Runbook(PAGE, { cwd: folder, shells: () => [{ substitutions }] });
 
 const here = (script: string) =>
-  [...swaps].reduce((now, [shown, real]) => now.replaceAll(shown, real), script);
+  [...substitutions].reduce((now, [shown, real]) => now.replaceAll(shown, real), script);
 
 beforeAll(async () => {
   const [http, cluster] = await freePorts(2);
-  swaps.set("127.0.0.1:7474", `127.0.0.1:${http}`);
-  swaps.set("127.0.0.1:7688", `127.0.0.1:${cluster}`);
-  swaps.set("/var/lib/nornic-witness", path.join(folder, "data"));
-  swaps.set("/etc/nornic/secret", path.join(folder, "secret"));
+  substitutions.set("127.0.0.1:7474", `127.0.0.1:${http}`);
+  substitutions.set("127.0.0.1:7688", `127.0.0.1:${cluster}`);
+  substitutions.set("/var/lib/nornic-witness", path.join(folder, "data"));
+  substitutions.set("/etc/nornic/secret", path.join(folder, "secret"));
   installPrograms(path.join(folder, "bin"));
   writeFileSync(path.join(folder, "secret"), SECRET);
   const [witness] = page.of("yaml");
@@ -120,7 +120,7 @@ describe(PAGE, () => {
     beforeAll(async () => {
       const etcd = await EtcdProcess.start();
       closing.push(() => etcd.close());
-      swaps.set("127.0.0.1:2379", etcd.addresses[0] as string);
+      substitutions.set("127.0.0.1:2379", etcd.addresses[0] as string);
       const transport = transportOf();
       closing.push(() => transport.close());
       await takeLease("etcd", etcd.addresses[0] as string, transport);

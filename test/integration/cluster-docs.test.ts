@@ -26,7 +26,10 @@ const page = new Runbook(PAGE, {
   shells: (step) =>
     machines
       .shells(step)
-      .map((place) => ({ ...place, swaps: [...(place.substitutions ?? []), HOST_OF_CERTIFICATE] })),
+      .map((place) => ({
+        ...place,
+        substitutions: [...(place.substitutions ?? []), HOST_OF_CERTIFICATE],
+      })),
 });
 const [settings] = page.of("yaml") as [CodeBlock];
 

@@ -29,7 +29,7 @@ const page = new Runbook(PAGE, {
   shells: (step) =>
     machines.shells(step).map((place) => ({
       ...place,
-      swaps: [...(place.substitutions ?? []), ...["show", "replay", "discard"].map(named)],
+      substitutions: [...(place.substitutions ?? []), ...["show", "replay", "discard"].map(named)],
     })),
 });
 const named = (verb: string) => [`salvage ${verb} ID`, `salvage ${verb} ${file}`] as const;

@@ -18,8 +18,8 @@ export class LabEtcd implements ArbiterProcess {
   readonly #folder = mkdtempSync(path.join(tmpdir(), "nornic-arbiter-"));
   #process: ChildProcess | undefined;
 
-  private constructor({ httpAddress, hosts: places }: NetworkLab) {
-    this.#host = places.at(-1) as LabHost;
+  private constructor({ httpAddress, hosts }: NetworkLab) {
+    this.#host = hosts.at(-1) as LabHost;
     this.#httpAddress = httpAddress;
     this.addresses = [`${this.#host.address}:${CLIENT_PORT}`];
   }

@@ -210,13 +210,13 @@ export class LiveChanges {
       ["first-token-of-alice", this.#token(this.#tokenRotations)],
       ["second-token-of-alice", this.#token(this.#tokenRotations + 1)],
     ] as const;
-    return this.#running.shells(step).map(({ environment, substitutions: swaps = [] }) => ({
+    return this.#running.shells(step).map(({ environment, substitutions = [] }) => ({
       environment: {
         ...environment,
         A: url,
         NORNICDB_TOKEN: this.#token(this.#tokenRotations),
       },
-      swaps: [...swaps, ...tokens],
+      substitutions: [...substitutions, ...tokens],
     }));
   }
 

@@ -143,7 +143,7 @@ export class Machines {
       .filter((id) => named?.includes(id))
       .map((id) => ({
         environment: { ...environment, MACHINE: `http://127.0.0.1:${port}/${id}` },
-        swaps: this.#substitutionsOf(id),
+        substitutions: this.#substitutionsOf(id),
       }));
   }
 

@@ -87,17 +87,17 @@ export class Runbook {
 
   /** Runs a step in each of its shells and asserts the expected output. */
   async follow(step: CodeBlock): Promise<string> {
-    const { shells: places, attemptsMax: looksMax = 1 } = this.#options;
+    const { shells, attemptsMax = 1 } = this.#options;
     const shown = this.expectedOutput(step);
     let output = "";
-    for (const shell of places?.(step) ?? [{}]) {
+    for (const shell of shells?.(step) ?? [{}]) {
       for (let attempt = 1; ; attempt += 1) {
         try {
           output = await this.#execute(step.text, shell);
           if (shown !== undefined) expectOutput(output, shown);
           break;
         } catch (error) {
-          if (shown === undefined || attempt >= looksMax) throw error;
+          if (shown === undefined || attempt >= attemptsMax) throw error;
         }
         await pause(RETRY_MS);
       }
@@ -106,12 +106,9 @@ export class Runbook {
     return output;
   }
 
-  async #execute(
-    script: string,
-    { environment = {}, substitutions: swaps = [] }: Shell,
-  ): Promise<string> {
+  async #execute(script: string, { environment = {}, substitutions = [] }: Shell): Promise<string> {
     const { cwd } = this.#options;
-    const pairs = [...swaps];
+    const pairs = [...substitutions];
     const typed = pairs.reduce(
       (text, [shown, here]) => text.replaceAll(shown, here),
       `set -euo pipefail\n${this.#exports}${script}`,

@@ -10,7 +10,7 @@ const [dataDir, what, milliseconds, threads = "worker"] = process.argv.slice(2);
 const { config } = loadConfig({ overrides: { data_dir: dataDir, "cluster.threads": threads } });
 // As in the server, the WAL and the state machine share one worker thread.
 const writerProgram =
-  threads === "worker" ? new URL("../../dist/lib/node-worker.js", import.meta.url) : undefined;
+  threads === "worker" ? new URL("../../../dist/lib/node-worker.js", import.meta.url) : undefined;
 const path = `${dataDir}/graph.db`;
 const storage = await openSqliteStorage({ path, threads: "worker", writerProgram });
 const replicator = createReplicator(config, storage);
