@@ -39,8 +39,8 @@ export class NodeHost<State, I extends Kind, E extends Kind> {
       this.#node = await ReplicationNode.start({
         ...this.#deps,
         listener: {
-          onAnswers: (answers) =>
-            deliver({ kind: "answers", answers: answers.map(toWriteResultData) }),
+          onResults: (results) =>
+            deliver({ kind: "answers", answers: results.map(toWriteResultData) }),
           onRead: (call, outcome) => deliver(toReadReply(call, outcome)),
           onAdminResult: (call, outcome) => deliver(toAdminReply(call, outcome)),
           onEvent: (event) => deliver({ kind: "event", event }),
@@ -139,9 +139,9 @@ function toAdminReply(call: number, outcome: JsonValue | ReplicationError): From
     : { kind: "ordered", call, result: outcome };
 }
 
-function toWriteResultData({ call, answer }: ClientResult): WriteResultData {
-  if ("refused" in answer) return { call, error: toErrorData(answer.refused) };
-  const { result, term, durability } = answer;
+function toWriteResultData({ call, result: outcome }: ClientResult): WriteResultData {
+  if ("refused" in outcome) return { call, error: toErrorData(outcome.refused) };
+  const { result, term, durability } = outcome;
   if (result.ok) {
     const { index, replayed, value } = result;
     return { call, index, term, durability, replayed, value };

@@ -41,18 +41,18 @@ async function follower(maxLagEntries: number | null) {
   await client.start();
   const requests = () =>
     sent.flatMap((message) => (message.kind === "read" ? message.request : []));
-  return { client, asked: requests };
+  return { client, requests };
 }
 
 describe("replicator client in a cluster", () => {
   it("CL-4 a read uses the node's maximum lag unless it specifies its own", async () => {
-    const { client, asked: requests } = await follower(50);
+    const { client, requests } = await follower(50);
     await client.read("ONE");
     await client.read("ONE", { maxLagEntries: 3 });
     expect(requests().map(({ maxLagEntries }) => maxLagEntries)).toEqual([50, 3]);
     const open = await follower(null);
     await open.client.read("ONE");
-    expect(open.asked()[0]?.maxLagEntries).toBeNull();
+    expect(open.requests()[0]?.maxLagEntries).toBeNull();
   });
 
   it("CL-7 requests wait for a starting node, up to their timeout", async () => {
@@ -115,7 +115,7 @@ describe("replicator client in a cluster", () => {
       time,
       client,
       sent,
-      fates: outcomes,
+      outcomes,
       deliver: (message: FromNode) => deliver(message),
     };
   }
@@ -133,11 +133,11 @@ describe("replicator client in a cluster", () => {
     expect(stopped.sent.slice(2)).toMatchObject([{ kind: "propose" }, { kind: "stop" }]);
     stopped.deliver({ kind: "stopped" });
     await stop;
-    expect(await Promise.all(stopped.fates)).toEqual(Array(3).fill("COMMIT_UNKNOWN"));
+    expect(await Promise.all(stopped.outcomes)).toEqual(Array(3).fill("COMMIT_UNKNOWN"));
   });
 
   it("CL-5 on node failure, an unsent write is reported as not applied", async () => {
-    const { time, sent, fates: outcomes, deliver } = await busy();
+    const { time, sent, outcomes, deliver } = await busy();
     const error = { code: "STORAGE_FAILED", message: "the disk is gone", details: {} } as const;
     deliver({ kind: "failed", error });
     expect(await Promise.all(outcomes)).toEqual([

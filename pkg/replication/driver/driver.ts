@@ -17,7 +17,7 @@ export type TicketResult = WriteResult & { readonly ticket: number };
  * The driver's callbacks. Notes are delivered as their effect executes; responses after the step.
  */
 export interface DriverListener {
-  onAnswers(results: readonly TicketResult[]): void;
+  onResults(results: readonly TicketResult[]): void;
   onNote(event: string, reason: string): void;
   /** The core's view may have changed. */
   onStep(): void;
@@ -148,7 +148,7 @@ export class Driver<
     if (this.#results.length > 0 && this.#failure === undefined) {
       const results = this.#results;
       this.#results = [];
-      this.#deps.listener.onAnswers(results);
+      this.#deps.listener.onResults(results);
     }
     this.#deps.listener.onStep();
   }

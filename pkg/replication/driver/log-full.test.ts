@@ -39,7 +39,7 @@ async function start() {
     assertInvariants: () => {},
   };
   const listener = {
-    onAnswers: () => {},
+    onResults: () => {},
     onNote: () => {},
     onStep: () => {},
     onSync: () => {},

@@ -64,11 +64,11 @@ export interface ClientWrite extends Pick<Write, "payload" | "durability"> {
 
 export interface ClientResult {
   readonly call: number;
-  readonly answer: WriteResult;
+  readonly result: WriteResult;
 }
 
 export interface NodeListener {
-  onAnswers(results: readonly ClientResult[]): void;
+  onResults(results: readonly ClientResult[]): void;
   onRead(call: number, outcome: Position | ReplicationError): void;
   onAdminResult(call: number, outcome: JsonValue | ReplicationError): void;
   onEvent(event: ReplicatorEvent): void;
@@ -138,7 +138,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       respond: (call, outcome) => deps.listener.onRead(call, outcome),
     });
     const listener = {
-      onAnswers: (results: readonly TicketResult[]) => this.#onResults(results),
+      onResults: (results: readonly TicketResult[]) => this.#onResults(results),
       onNote: (event: string, reason: string) => this.#onNote(event, reason),
       onStep: () => this.#onStep(),
       onSync: (ms: number) => this.#latency.sync(ms),
@@ -147,8 +147,8 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     const carryOut = (effect: E) => mode.carryOut(effect);
     const atMarker = mode.atMarker?.bind(mode);
     const isAwaited = () => this.#isAwaited();
-    const driverParts = { ...deps, listener, carryOut, atMarker, isAwaited };
-    this.#driver = new Driver(mode.core, driverParts, applied);
+    const driverDeps = { ...deps, listener, carryOut, atMarker, isAwaited };
+    this.#driver = new Driver(mode.core, driverDeps, applied);
     this.#lastView = this.#driver.view();
     this.#compactor = new Compactor({
       ...deps,
@@ -215,8 +215,8 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
         this.#respond(call, { refused });
         continue;
       }
-      const onResult = (answer: WriteResult) => {
-        this.#respond(call, answer);
+      const onResult = (result: WriteResult) => {
+        this.#respond(call, result);
         this.#release(bytes, sinceMs);
       };
       accepted.push({ payload, durability, onResult });
@@ -314,26 +314,26 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   }
 
   #onResults(results: readonly TicketResult[]): void {
-    for (const answer of results) this.#tickets.settle(this.#explained(answer));
+    for (const result of results) this.#tickets.settle(this.#explained(result));
     this.#flushResults();
   }
 
-  #explained(answer: TicketResult): TicketResult {
-    const refused = "refused" in answer ? this.#deps.mode.explain?.(answer.refused) : undefined;
-    return refused === undefined ? answer : { ticket: answer.ticket, refused };
+  #explained(result: TicketResult): TicketResult {
+    const refused = "refused" in result ? this.#deps.mode.explain?.(result.refused) : undefined;
+    return refused === undefined ? result : { ticket: result.ticket, refused };
   }
 
   /** Buffers a response. A microtask flushes those from outside the core, such as a leader's. */
-  #respond(call: number, answer: WriteResult): void {
+  #respond(call: number, result: WriteResult): void {
     if (this.#results.length === 0) void Promise.resolve().then(() => this.#flushResults());
-    this.#results.push({ call, answer });
+    this.#results.push({ call, result });
   }
 
   #flushResults(): void {
     const results = this.#results;
     if (results.length === 0) return;
     this.#results = [];
-    this.#deps.listener.onAnswers(results);
+    this.#deps.listener.onResults(results);
   }
 
   /**

@@ -17,7 +17,7 @@ it("DR-14 never delivers a stale response to a later ticket", () => {
   const received: unknown[] = [];
   let retry = 0;
   const first = book.issue(() => {
-    retry = book.issue((answer) => received.push(answer));
+    retry = book.issue((result) => received.push(result));
   });
   book.settle({ ticket: first });
   book.settle({ ticket: first });

@@ -47,7 +47,7 @@ async function start(isAwaited: boolean) {
   });
   const nothing = () => {};
   const listener = {
-    onAnswers: nothing,
+    onResults: nothing,
     onNote: nothing,
     onStep: nothing,
     onSync: nothing,

@@ -28,7 +28,7 @@ export interface RaftModeDeps {
   /** If undefined, no key is ever blocked. */
   readonly keysOf?: KeysOf | undefined;
   /** Resolves additional admin commands for the leader. Returns undefined for an unknown action. */
-  readonly work?: ((order: AdminCommand) => (() => Promise<JsonValue>) | undefined) | undefined;
+  readonly work?: ((command: AdminCommand) => (() => Promise<JsonValue>) | undefined) | undefined;
   /** Clusters that share the format level with this one. */
   readonly neighbours?: LinkedClusters | undefined;
   readonly failovers: FailoverLog;

@@ -147,7 +147,8 @@ export class RaftPeers {
   send(to: NodeId, body: RaftMessage): void {
     const message = toPeerMessage(body, this.#deps.own);
     const isResponse = RESPONSE_KINDS.has(body.kind);
-    if (isResponse && this.#pendingRequests.answer(to, body.kind, message, lastEntry(body))) return;
+    if (isResponse && this.#pendingRequests.respond(to, body.kind, message, lastEntry(body)))
+      return;
     const connection = this.connection(to);
     if (connection === undefined) {
       this.#deps.onUnreachable(to);

@@ -54,15 +54,15 @@ export class StandaloneMode implements Mode<StandaloneState, StandaloneInput, ne
 
   recovered(applied: Position): StandaloneInput {
     const { hardState, last } = this.#deps.log;
-    const newest = this.#deps.level?.facts?.newest;
+    const newest = this.#deps.level?.current?.newest;
     return { kind: "recovered", hard: hardState, last, applied, newest };
   }
 
   /** Reports a new store at the newest level, which its first entry will set. */
-  get facts(): FormatInfo | undefined {
-    const facts = this.#deps.level?.facts;
+  get current(): FormatInfo | undefined {
+    const format = this.#deps.level?.current;
     const isNew = this.#deps.log.last.index === 0;
-    return facts !== undefined && isNew ? { ...facts, level: facts.newest } : facts;
+    return format !== undefined && isNew ? { ...format, level: format.newest } : format;
   }
 
   async started(): Promise<void> {}

@@ -16,7 +16,7 @@ export class FormatLevelCache {
   }
 
   /** Undefined if the state machine has no format levels. */
-  get facts(): FormatInfo | undefined {
+  get current(): FormatInfo | undefined {
     return this.#format;
   }
 

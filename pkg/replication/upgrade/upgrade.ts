@@ -24,7 +24,7 @@ export interface UpgradeDeps {
   /** This node's display name. */
   readonly self: string;
   /** Undefined if the state machine has no format levels. */
-  readonly level: Pick<FormatLevelCache, "facts"> | undefined;
+  readonly level: Pick<FormatLevelCache, "current"> | undefined;
   /** Runs an admin command on every other member and collects the responses. */
   others(command: AdminCommand): Promise<readonly MemberResponse[]>;
   readonly neighbours?: LinkedClusters | undefined;
@@ -67,7 +67,7 @@ export class Upgrade {
 
   /** Answers a peer's format query. Returns undefined for other actions. */
   queryLocal(action: string): JsonValue | undefined {
-    const format = this.#deps.level?.facts;
+    const format = this.#deps.level?.current;
     return action === FORMAT && format !== undefined ? { ...format } : undefined;
   }
 
@@ -88,7 +88,7 @@ export class Upgrade {
     toLeader: (() => Promise<JsonValue>) | undefined,
     args: AdminCommand["args"] = {},
   ): (() => Promise<JsonValue>) | undefined {
-    const format = this.#deps.level?.facts;
+    const format = this.#deps.level?.current;
     if (action === "upgrade status" && args.brief === true && format !== undefined) {
       return async () => ({ ...format });
     }
@@ -99,7 +99,7 @@ export class Upgrade {
 
   /** UP-5: returns the highest level that all members of this cluster support. */
   async survey(): Promise<FormatInfo> {
-    const { facts: format, members } = await this.#queryFormats(0);
+    const { format, members } = await this.#queryFormats(0);
     const newest = Math.min(...members.map((member) => member.newest ?? format.level));
     return { level: format.level, newest };
   }
@@ -120,7 +120,7 @@ export class Upgrade {
   tick(readyIndex: number | null, nowMs: number): void {
     const isFirstLeader = readyIndex !== null && readyIndex <= BOOTSTRAP_INDEX_MAX;
     if (!isFirstLeader) this.#isDeclined = false;
-    const format = this.#deps.level?.facts;
+    const format = this.#deps.level?.current;
     if (readyIndex === null || format === undefined || format.level >= format.newest) return;
     const follows = this.#followed > format.level;
     if (!follows && (!isFirstLeader || this.#isDeclined)) return;
@@ -151,7 +151,7 @@ export class Upgrade {
 
   /** Raises a new cluster to the highest level that all members and linked clusters support. */
   async #raiseNewCluster(): Promise<void> {
-    const { facts: format, members, neighbours } = await this.#queryFormats();
+    const { format, members, neighbours } = await this.#queryFormats();
     const all = [...members, ...neighbours];
     const level = Math.min(...all.map(({ newest }) => newest ?? format.newest));
     if (level > format.level) {
@@ -163,7 +163,7 @@ export class Upgrade {
 
   async #finish(toLeader: (() => Promise<JsonValue>) | undefined): Promise<JsonValue> {
     const survey = await this.#queryFormats();
-    const { facts: format, members, neighbours } = survey;
+    const { format, members, neighbours } = survey;
     if (format.level >= format.newest) return { ...toStatus(survey), raised: false };
     const missing = [...members, ...neighbours].filter(({ state }) => state !== "ready");
     if (missing.length > 0) {
@@ -181,7 +181,7 @@ export class Upgrade {
   }
 
   async #queryFormats(timeoutMs: number = LINKED_TIMEOUT_MS): Promise<FormatSurvey> {
-    const format = this.#deps.level?.facts;
+    const format = this.#deps.level?.current;
     if (format === undefined) {
       throw new ReplicationError("CONFLICT", "this state machine has no format levels");
     }
@@ -192,7 +192,7 @@ export class Upgrade {
     const own: MemberFormat = { node: this.#deps.self, state: "ready", ...format, reason: null };
     const others = responses.map(({ node, response }) => toMember(node, response, format.newest));
     return {
-      facts: format,
+      format,
       members: [own, ...others].sort((a, b) => (a.node < b.node ? -1 : 1)),
       neighbours: linked.map(({ name, response }) => toMember(name, response, format.newest)),
     };
@@ -200,12 +200,12 @@ export class Upgrade {
 }
 
 interface FormatSurvey {
-  readonly facts: FormatInfo;
+  readonly format: FormatInfo;
   readonly members: readonly MemberFormat[];
   readonly neighbours: readonly MemberFormat[];
 }
 
-function toStatus({ facts: format, members, neighbours }: FormatSurvey) {
+function toStatus({ format, members, neighbours }: FormatSurvey) {
   return { ...format, members: [...members, ...neighbours].map((member) => ({ ...member })) };
 }
 

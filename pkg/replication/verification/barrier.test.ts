@@ -67,7 +67,7 @@ test("VF-1 pauses apply until a marker is handled, and answers its proposer", as
       stateMachine: Object.assign(storage, { applyAheadMax: 2 }),
       limits: { ...DEFAULT_LIMITS, applyBatchEntriesMax: 2 },
       listener: {
-        onAnswers: (some) => void answers.push(...some),
+        onResults: (some) => void answers.push(...some),
         onNote: () => {},
         onStep: () => {},
         onSync: () => {},

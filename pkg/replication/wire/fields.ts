@@ -90,7 +90,7 @@ export class PayloadFields {
   /** Reads a possibly empty string of at most `lengthMax` printable ASCII characters. */
   text(name: string, lengthMax: number): string {
     const value = this.value(name);
-    if (typeof value !== "string") throw this.bad(name, "a text");
+    if (typeof value !== "string") throw this.bad(name, "a string");
     if (value.length > lengthMax || !/^[\x20-\x7e]*$/.test(value)) {
       throw this.bad(name, `at most ${lengthMax} printable ASCII characters`);
     }

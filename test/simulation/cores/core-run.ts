@@ -13,7 +13,7 @@ interface ClientRequest<Kind extends string> {
 interface RunWorld<Node, Kind extends string> {
   readonly checker: {
     readonly answers: number;
-    open(ticket: number, one: ClientRequest<Kind>): void;
+    open(ticket: number, request: ClientRequest<Kind>): void;
   };
   compact(node: Node): void;
   wipe(node: Node): void;
@@ -33,7 +33,7 @@ export abstract class CoreRun<
     readonly world: World,
     readonly faults: readonly (Fault | SharedFault)[],
     /** The failover timeout, in time units. */
-    readonly patience: number,
+    readonly failoverTimeout: number,
   ) {}
 
   protected abstract client(): void;
@@ -52,14 +52,14 @@ export abstract class CoreRun<
       this.client();
       world.after(world.random.between(5, world.swarm.clientGapMax), client);
     };
-    const trouble = () => {
+    const fault = () => {
       if (!live) return;
       if (this.faults.length > 0) this.#injectShared(world.random.pick(this.faults));
-      world.after(world.random.between(50, 800), trouble);
+      world.after(world.random.between(50, 800), fault);
     };
     client();
     this.begin(() => live);
-    world.after(faultsAfter, trouble);
+    world.after(faultsAfter, fault);
     while (world.steps < steps && world.turn()) {}
     live = false;
   }
@@ -88,7 +88,7 @@ export abstract class CoreRun<
     const { random } = world;
     const nodes = [...world.nodes.values()];
     const node = random.pick(nodes);
-    const end = world.now + random.between(100, 4 * this.patience);
+    const end = world.now + random.between(100, 4 * this.failoverTimeout);
     if (fault === "crash") world.crash(random.chance(1, 2) ? (this.pickNode() ?? node) : node);
     else if (fault === "restart") for (const one of nodes) world.boot(one);
     else if (fault === "cut") this.#cut();
@@ -126,7 +126,7 @@ export abstract class CoreRun<
   #full(node: Node, which: "logFull" | "storageFull"): void {
     const { world } = this;
     node[which] = true;
-    world.after(world.random.between(100, 2 * this.patience), () => this.#empty(node));
+    world.after(world.random.between(100, 2 * this.failoverTimeout), () => this.#empty(node));
   }
 
   #empty(node: Node): void {

@@ -56,9 +56,13 @@ export class CoreChecker {
       this.#violations.add(`${machine.id} reports a lost log, but its disk lost nothing`);
     if (after.role === "leader" && before.role !== "leader") {
       const { log, hard } = after;
-      this.#history.onLeader(`${machine.id} (life ${machine.incarnation})`, hard.term, (entry) => {
-        return entry.index <= log.base.index || termIn(log, entry.index) === entry.term;
-      });
+      this.#history.onLeader(
+        `${machine.id} (incarnation ${machine.incarnation})`,
+        hard.term,
+        (entry) => {
+          return entry.index <= log.base.index || termIn(log, entry.index) === entry.term;
+        },
+      );
     }
     if (after.hard.commit > before.hard.commit) this.#onCommit(machine, before, after);
   }

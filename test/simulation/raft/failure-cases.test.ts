@@ -116,7 +116,7 @@ describe("raft nodes: scripted failures", () => {
     await script.until("it is in the log", () => stateOf(leader)?.configs.length === 2);
     away.boot();
     const received = () => script.inputs.map(({ input }) => input).find(isReceived);
-    await script.until("a copy arrives", () => received() !== undefined);
+    await script.until("a snapshot arrives", () => received() !== undefined);
     const { configs, hard } = stateOf(leader) ?? expect.fail("it leads");
     expect(configs.at(-1)?.index).toBeGreaterThan(hard.commit);
     const { position, config } = received() ?? expect.fail("it arrived");

@@ -130,7 +130,7 @@ export abstract class PeerMode<State extends PeerState, I> {
   /** Submits a read or an admin request to the core under a new ticket. */
   protected submitRequest<T>(
     request: CoreRequest<I>,
-    callback: (answer: T | Refusal) => void,
+    callback: (result: T | Refusal) => void,
   ): void {
     this.input({ ...request, ticket: this.bound().tickets.issue(callback) } as I);
   }

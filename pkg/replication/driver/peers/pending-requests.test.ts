@@ -20,22 +20,22 @@ describe("PendingPeerRequests", () => {
   it("RB-1 a response completes the oldest request and acknowledges the others it covers", async () => {
     const { open } = setup();
     const responses = [5, 9, 12].map((upTo) => open.add(n1, "append_response", upTo));
-    expect(open.answer(n1, "append_response", message(4), 9)).toBe(true);
+    expect(open.respond(n1, "append_response", message(4), 9)).toBe(true);
     expect(await Promise.all(responses.slice(0, 2))).toEqual([message(4), EMPTY_ACK]);
-    expect(open.answer(n1, "append_response", message(4), 12)).toBe(true);
+    expect(open.respond(n1, "append_response", message(4), 12)).toBe(true);
     expect(await responses[2]).toEqual(message(4));
-    expect(open.answer(n1, "append_response", message(4), 12)).toBe(false);
+    expect(open.respond(n1, "append_response", message(4), 12)).toBe(false);
   });
 
   it("RB-1 a rejection completes one request, and only of the same kind and peer", async () => {
     const { open } = setup();
     const first = open.add(n1, "append_response", 5);
     const second = open.add(n1, "append_response", 9);
-    expect(open.answer(n1, "heartbeat_response", message(4), 9)).toBe(false);
-    expect(open.answer("n2" as NodeId, "append_response", message(4), 9)).toBe(false);
-    expect(open.answer(n1, "append_response", message(7), 0)).toBe(true);
+    expect(open.respond(n1, "heartbeat_response", message(4), 9)).toBe(false);
+    expect(open.respond("n2" as NodeId, "append_response", message(4), 9)).toBe(false);
+    expect(open.respond(n1, "append_response", message(7), 0)).toBe(true);
     expect(await first).toEqual(message(7));
-    open.answer(n1, "append_response", message(8), 0);
+    open.respond(n1, "append_response", message(8), 0);
     expect(await second).toEqual(message(8));
   });
 

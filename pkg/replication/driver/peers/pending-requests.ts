@@ -9,7 +9,7 @@ const PENDING_REQUESTS_MAX = 4_096;
 export const EMPTY_ACK: PeerMessage = { type: MessageType.taken, payload: null };
 
 interface PendingRequest {
-  readonly answer: Deferred<PeerMessage>;
+  readonly response: Deferred<PeerMessage>;
   /** The last index that the request carried; 0 if it had no entries. */
   readonly upTo: number;
   readonly sinceMs: number;
@@ -39,7 +39,7 @@ export class PendingPeerRequests {
     if (requests.length >= PENDING_REQUESTS_MAX)
       drop(requests.shift(), "too many pending requests");
     const response = deferred<PeerMessage>();
-    requests.push({ answer: response, upTo, sinceMs: this.#clock.monotonicMs() });
+    requests.push({ response, upTo, sinceMs: this.#clock.monotonicMs() });
     return response.promise;
   }
 
@@ -48,20 +48,20 @@ export class PendingPeerRequests {
    * covers, since one sync may acknowledge many appends.
    * @returns false if no request was pending
    */
-  answer(to: NodeId, kind: string, message: PeerMessage, upTo: number): boolean {
+  respond(to: NodeId, kind: string, message: PeerMessage, upTo: number): boolean {
     const requests = this.#of(to, kind);
     const oldest = requests?.shift();
-    oldest?.answer.resolve(message);
+    oldest?.response.resolve(message);
     let next = requests?.[0];
     while (next !== undefined && next.upTo > 0 && next.upTo <= upTo) {
-      requests?.shift()?.answer.resolve(EMPTY_ACK);
+      requests?.shift()?.response.resolve(EMPTY_ACK);
       next = requests?.[0];
     }
     return oldest !== undefined;
   }
 
   #of(from: NodeId, kind: string): PendingRequest[] | undefined {
-    return this.#queues.find((one) => one.kind === kind && one.from === from)?.requests;
+    return this.#queues.find((queue) => queue.kind === kind && queue.from === from)?.requests;
   }
 
   /** Fails the requests whose caller has timed out. Call periodically. */
@@ -82,5 +82,5 @@ export class PendingPeerRequests {
 }
 
 function drop(request: PendingRequest | undefined, reason: string): void {
-  request?.answer.reject(new ReplicationError("NO_LEADER", reason));
+  request?.response.reject(new ReplicationError("NO_LEADER", reason));
 }

@@ -76,7 +76,7 @@ function start(disk: Disk, overrides: Partial<RaftOptions> = {}) {
       } else if (effect.kind === "send") contacted.push(effect.to);
     }
   }
-  return { state, written, asked: [...new Set(contacted)] };
+  return { state, written, contacted: [...new Set(contacted)] };
 }
 
 const EMPTY = at(0, 0);
@@ -113,11 +113,10 @@ describe("bootstrap over an existing log", () => {
 
   it("RA-32 does not bootstrap over existing entries with several initial voters", () => {
     const founders = ["n1", "n2", "n3"].map(initialVoter);
-    const {
-      state,
-      written,
-      asked: contacted,
-    } = start({ term: 1, base: EMPTY, last: at(7, 1) }, { founders });
+    const { state, written, contacted } = start(
+      { term: 1, base: EMPTY, last: at(7, 1) },
+      { founders },
+    );
     expect([written, contacted, state.role]).toEqual([[], [], "follower"]);
   });
 
@@ -130,10 +129,7 @@ describe("bootstrap over an existing log", () => {
 
   it("RA-18 bootstraps an existing but empty data directory like a new one", () => {
     const founders = ["n1", "n2", "n3"].map(initialVoter);
-    const { written, asked: contacted } = start(
-      { term: 1, base: EMPTY, last: EMPTY },
-      { founders },
-    );
+    const { written, contacted } = start({ term: 1, base: EMPTY, last: EMPTY }, { founders });
     expect(written).toMatchObject([{ index: 1, term: 1, kind: "config" }]);
     expect(contacted).toEqual(["n2", "n3"]);
   });

@@ -23,7 +23,7 @@ export function assertRaftInvariants(s: RaftState): void {
 function assertConfigs(s: RaftState): void {
   let previous = -1;
   for (const config of s.configs) {
-    invariant(config.index > previous, "memberships ascend");
+    invariant(config.index > previous, "configurations must ascend by index");
     invariant(config.index <= s.log.last, "a configuration index must be within the log");
     invariant(config.membership.voters.length > 0, "a configuration must have a voter");
     previous = config.index;

@@ -319,7 +319,7 @@ describe("raft core: leadership transfer", () => {
     expect(cluster.takeResponses("n1")).toMatchObject([
       {
         code: "NO_QUORUM",
-        reason: "no other voter answers; n1 stays leader",
+        reason: "no other voter is responding; n1 stays leader",
         hint: "start another voter first: nornicctl member list",
       },
     ]);

@@ -5,7 +5,7 @@ import { at, inTerm, name, TestCluster, type TestNode } from "./testing.js";
 const IDS = ["n1", "n2", "n3"];
 
 /** Gives n3 an uncommitted configuration without n2, followed by one more entry. */
-function follower(): { readonly lab: TestCluster; readonly node: TestNode } {
+function follower(): { readonly cluster: TestCluster; readonly node: TestNode } {
   const cluster = new TestCluster(IDS);
   const node = cluster.boot("n3", []);
   const voters = (node.state.configs[0]?.membership.voters ?? []).filter(({ id }) => id !== "n2");
@@ -22,7 +22,7 @@ function follower(): { readonly lab: TestCluster; readonly node: TestNode } {
     commit: at(1),
   });
   expect(node.state.configs.map(({ index }) => index)).toEqual([1, 2]);
-  return { lab: cluster, node };
+  return { cluster, node };
 }
 
 /** Delivers a snapshot at that position, by default with the bootstrap configuration. */
@@ -61,7 +61,7 @@ const append = (cluster: TestCluster, prevIndex: number, prevTerm: number) => {
 
 describe("raft core: snapshot install over an existing log", () => {
   it("RA-21 drops an uncommitted configuration together with the discarded tail (FC-058)", () => {
-    const { lab: cluster, node } = follower();
+    const { cluster, node } = follower();
     receive(cluster, node, 9, 5);
     installed(cluster, 9, 5);
     const [config, ...others] = node.state.configs;
@@ -70,7 +70,7 @@ describe("raft core: snapshot install over an existing log", () => {
   });
 
   it("RA-21 discards the tail if the term at the snapshot index differs (FC-061)", () => {
-    const { lab: cluster, node } = follower();
+    const { cluster, node } = follower();
     receive(cluster, node, 2, 5);
     expect(installs(node)).toMatchObject([{ keepTail: false }]);
     installed(cluster, 2, 5);
@@ -81,7 +81,7 @@ describe("raft core: snapshot install over an existing log", () => {
   });
 
   it("RA-21 keeps the tail if the term at the snapshot index matches (FC-061)", () => {
-    const { lab: cluster, node } = follower();
+    const { cluster, node } = follower();
     receive(cluster, node, 2, 3, 1);
     expect(installs(node)).toMatchObject([{ keepTail: true }]);
     installed(cluster, 2, 3);

@@ -9,7 +9,7 @@ export interface LearnerSettingDeps {
   readonly logger: Logger;
   membership(): Membership;
   /** Sends an admin command to the leader. */
-  sendCommand(order: AdminCommand, settle: SettleAdminCommand): void;
+  sendCommand(command: AdminCommand, settle: SettleAdminCommand): void;
 }
 
 const RETRY_MS = 1_000;
@@ -29,11 +29,11 @@ export class LearnerSetting {
 
   /** Call while a leader is known. */
   tick(nowMs: number): void {
-    const { self, sendCommand: order } = this.#deps;
+    const { self, sendCommand } = this.#deps;
     const membership = this.#deps.membership();
     if (nowMs < this.#nextMs || isJoint(membership) || !findVoter(membership, self)) return;
     this.#nextMs = Number.POSITIVE_INFINITY;
-    order({ action: "demote member", args: { node_id: self } }, (outcome) => {
+    sendCommand({ action: "demote member", args: { node_id: self } }, (outcome) => {
       this.#nextMs = nowMs + RETRY_MS;
       this.#report(outcome instanceof ReplicationError ? outcome.message : undefined);
     });

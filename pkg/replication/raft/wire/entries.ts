@@ -58,7 +58,7 @@ function toEntry(item: PeerPayload, at: number): Entry {
     throw badField(fieldOf(at, ".command"), "bytes or null");
   }
   const needsPayload = kind === undefined || kind === "config" || kind === "level";
-  if (needsPayload && command === null) throw badField(fieldOf(at, ".command"), "there");
+  if (needsPayload && command === null) throw badField(fieldOf(at, ".command"), "present");
   if (kind === "noop" && command !== null)
     throw badField(fieldOf(at, ".command"), "null for a noop");
   return {
