@@ -40,7 +40,7 @@ describe("forwarded write encoding", () => {
 
   it("FW-1 round-trips results and errors", () => {
     const index = 7 as LogIndex;
-    const answers = [
+    const results = [
       {
         result: { index, replayed: true, ok: true as const, value: [{ id: "a" }] },
         term: 3 as Term,
@@ -48,8 +48,8 @@ describe("forwarded write encoding", () => {
       },
       { refused: new ReplicationError("NO_STANDBY", "none is there") },
     ];
-    const arrived = decodeForwardResponse(encodeForwardResponse(answers));
-    expect(arrived[0]).toEqual(answers[0]);
+    const arrived = decodeForwardResponse(encodeForwardResponse(results));
+    expect(arrived[0]).toEqual(results[0]);
     expect(arrived[1]).toMatchObject({ refused: { code: "NO_STANDBY", message: "none is there" } });
   });
 

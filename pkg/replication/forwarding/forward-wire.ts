@@ -59,7 +59,7 @@ export function forwardedWrites(payload: PeerPayload): ForwardedWrite[] {
 function readDurabilities(fields: PayloadFields, count: number): (readonly [number, Durability])[] {
   return fields.list("wants", count).map((item) => {
     const [at, requested] = Array.isArray(item) ? (item as readonly PeerPayload[]) : [];
-    const durability = DURABILITIES.find((one) => one === requested);
+    const durability = DURABILITIES.find((level) => level === requested);
     if (durability === undefined || !isSafeCount(at) || at >= count) {
       throw fields.bad("wants", "pairs of a write index and a durability");
     }
@@ -67,11 +67,11 @@ function readDurabilities(fields: PayloadFields, count: number): (readonly [numb
   });
 }
 
-export function encodeForwardResponse(answers: readonly WriteResult[]): PeerMessage {
-  const list = answers.map((answer) =>
-    "refused" in answer
-      ? { error: toErrorData(answer.refused) }
-      : { result: answer.result, term: answer.term, durability: answer.durability },
+export function encodeForwardResponse(results: readonly WriteResult[]): PeerMessage {
+  const list = results.map((outcome) =>
+    "refused" in outcome
+      ? { error: toErrorData(outcome.refused) }
+      : { result: outcome.result, term: outcome.term, durability: outcome.durability },
   );
   const payload = JSON.parse(JSON.stringify({ answers: list })) as PeerPayload;
   return { type: MessageType.forwardResponse, payload };

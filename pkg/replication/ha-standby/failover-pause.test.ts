@@ -13,7 +13,7 @@ async function world() {
   await disk.makeDirectory("/data");
   const deps = { fileSystem: disk, directory: "/data", clock: time, logger: silentLogger };
   const open = (
-    answer: Awaited<ReturnType<FailoverPauseHost["others"]>>[number]["answer"] = null,
+    answer: Awaited<ReturnType<FailoverPauseHost["others"]>>[number]["response"] = null,
   ) => {
     const pause = FailoverPause.open({ ...deps, metrics: noMetrics });
     const held: boolean[] = [];

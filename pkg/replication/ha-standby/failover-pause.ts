@@ -25,7 +25,7 @@ export interface FailoverPauseHost {
   /** Sends the admin command to every other node. */
   others(
     command: AdminCommand,
-  ): Promise<readonly { readonly node: NodeId; readonly answer: JsonValue | ReplicationError }[]>;
+  ): Promise<readonly { readonly node: NodeId; readonly response: JsonValue | ReplicationError }[]>;
 }
 
 /** HB-70: an operator's pause of automatic failover. It has a deadline and survives restarts. */
@@ -106,8 +106,10 @@ export class FailoverPause {
     if (host === undefined) throw new ReplicationError("NO_LEADER", "the node is starting");
     const others = await host.others({ action: PAUSE_LOCAL_ACTION, args: { until_ms: untilMs } });
     await this.#set(untilMs);
-    const failed = others.flatMap(({ node, answer }) =>
-      answer instanceof ReplicationError ? [{ node: node as string, reason: answer.message }] : [],
+    const failed = others.flatMap(({ node, response }) =>
+      response instanceof ReplicationError
+        ? [{ node: node as string, reason: response.message }]
+        : [],
     );
     return { until: untilMs === 0 ? null : untilMs, failed };
   }

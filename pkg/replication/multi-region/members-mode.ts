@@ -6,7 +6,7 @@ import type { RaftMode } from "../raft/index.js";
  * mode. @returns undefined when all others run this one
  */
 export async function objectionOf(raft: Pick<RaftMode, "askMembers">): Promise<string | undefined> {
-  const answers = await raft.askMembers({ action: "describe", args: {} });
+  const answers = await raft.callMembers({ action: "describe", args: {} });
   const objections = answers.flatMap(({ node, response: answer }) => {
     if (answer instanceof ReplicationError) return [`${node} does not say so (${answer.message})`];
     const mode = (answer as { readonly mode?: unknown } | null)?.mode;

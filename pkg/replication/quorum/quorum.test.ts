@@ -23,8 +23,8 @@ describe("quorum", () => {
     fc.assert(
       fc.property(members, members, chosen, chosen, (voters, outgoing, a, b) => {
         const electorate = { voters, outgoing };
-        const both = [a, b].every((set) => hasQuorum(electorate, (one) => set.includes(one)));
-        if (both) expect(a.some((one) => b.includes(one))).toBe(true);
+        const both = [a, b].every((set) => hasQuorum(electorate, (member) => set.includes(member)));
+        if (both) expect(a.some((member) => b.includes(member))).toBe(true);
       }),
     );
   });
@@ -32,10 +32,10 @@ describe("quorum", () => {
   it("RA-17 a joint quorum intersects every quorum of the old and the new voters", () => {
     fc.assert(
       fc.property(members, members, chosen, chosen, (voters, outgoing, a, b) => {
-        if (!hasQuorum({ voters, outgoing }, (one) => a.includes(one))) return;
+        if (!hasQuorum({ voters, outgoing }, (member) => a.includes(member))) return;
         for (const list of [voters, outgoing]) {
-          if (!hasQuorum({ voters: list, outgoing: [] }, (one) => b.includes(one))) continue;
-          expect(a.some((one) => b.includes(one))).toBe(true);
+          if (!hasQuorum({ voters: list, outgoing: [] }, (member) => b.includes(member))) continue;
+          expect(a.some((member) => b.includes(member))).toBe(true);
         }
       }),
     );
@@ -46,11 +46,11 @@ describe("quorum", () => {
     fc.assert(
       fc.property(members, fc.array(vote, { minLength: 10, maxLength: 10 }), (voters, votes) => {
         const electorate = { voters, outgoing: [] };
-        const yes = voters.filter((one) => votes[one] === true).length;
-        const no = voters.filter((one) => votes[one] === false).length;
+        const yes = voters.filter((member) => votes[member] === true).length;
+        const no = voters.filter((member) => votes[member] === false).length;
         const need = majority(voters.length);
         const expected = yes >= need ? "won" : voters.length - no >= need ? "pending" : "lost";
-        expect(countVotes(electorate, (one) => votes[one])).toBe(expected);
+        expect(countVotes(electorate, (member) => votes[member])).toBe(expected);
       }),
     );
   });

@@ -150,7 +150,7 @@ export class RaftMode
     this.upgrade = new Upgrade({
       self: own.id,
       level: deps.level,
-      others: (command) => this.askMembers(command),
+      others: (command) => this.callMembers(command),
       neighbours: deps.neighbours,
       append: (write) => this.append([write]),
     });
@@ -206,7 +206,7 @@ export class RaftMode
       restored: (position) => host.restored(position),
       exclusively: (body) => host.exclusively(body),
       fail: (error) => host.fail(error),
-      takeForced: (copy) => this.verification.acceptSnapshot(copy),
+      takeForced: (snapshot) => this.verification.acceptSnapshot(snapshot),
     });
     await this.#peers.listen();
     this.begin();
@@ -255,7 +255,7 @@ export class RaftMode
     }
     if (command.action === CLUSTER_DIAGNOSTICS_ACTION) {
       const { id } = this.#deps.own;
-      void this.askMembers({ action: DIAGNOSTICS_ACTION, args: {} }).then((others) =>
+      void this.callMembers({ action: DIAGNOSTICS_ACTION, args: {} }).then((others) =>
         settle(toClusterDiagnostics(id, this.diagnostics(), others)),
       );
       return;
@@ -287,7 +287,7 @@ export class RaftMode
   }
 
   /** Runs an admin command on every other member and collects the responses. */
-  askMembers(command: AdminCommand) {
+  callMembers(command: AdminCommand) {
     return this.adminCommands.atOthers(memberIds(this.#membership()), command);
   }
 

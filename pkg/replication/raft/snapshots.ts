@@ -27,7 +27,7 @@ export interface SnapshotsHost extends SnapshotTransfersHost {
   exclusively(body: () => Promise<void>): Promise<void>;
   fail(error: unknown): void;
   /** @returns true if verification took over a forced (reseed) snapshot */
-  takeForced(copy: IncomingSnapshot): boolean;
+  takeForced(snapshot: IncomingSnapshot): boolean;
 }
 
 /** Sends snapshots to members that need compacted entries, and installs received snapshots. */

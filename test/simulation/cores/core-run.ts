@@ -140,8 +140,8 @@ export abstract class CoreRun<
   /** Ends all faults: restarts every process and restores disks and links. */
   protected endFaults(): void {
     const { world } = this;
-    world.calm = true;
-    world.calmSince = world.now;
+    world.faultsEnded = true;
+    world.faultsEndedAt = world.now;
     this.heal();
     for (const node of world.nodes.values()) {
       node.pausedUntil = Math.min(node.pausedUntil, world.now);

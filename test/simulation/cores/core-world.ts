@@ -36,8 +36,8 @@ export abstract class CoreWorld<K extends SimKind, Node extends SimProcess<K>> {
   readonly cuts = new Set<string>();
   readonly notes = new Map<string, number>();
   steps = 0;
-  calm = false;
-  calmSince = 0;
+  faultsEnded = false;
+  faultsEndedAt = 0;
   trace = 0;
 
   readonly ids: readonly NodeId[];
@@ -250,12 +250,14 @@ export abstract class CoreWorld<K extends SimKind, Node extends SimProcess<K>> {
     const { swarm, random } = this;
     const from = node.id;
     if (!this.nodes.has(to)) return;
-    const copies = !this.calm && random.chance(...swarm.duplicate) ? 2 : 1;
+    const copies = !this.faultsEnded && random.chance(...swarm.duplicate) ? 2 : 1;
     for (let copy = 0; copy < copies; copy += 1) {
-      if (!this.calm && random.chance(...swarm.loss)) continue;
-      const spike = !this.calm && random.chance(...swarm.spike) ? random.below(swarm.spikeMax) : 0;
+      if (!this.faultsEnded && random.chance(...swarm.loss)) continue;
+      const spike =
+        !this.faultsEnded && random.chance(...swarm.spike) ? random.below(swarm.spikeMax) : 0;
       this.after(random.between(2, swarm.delayMax) + spike, () => {
-        const stuck = this.calm && spike > 0 && this.now > this.calmSince + STUCK_TICKS * TICK;
+        const stuck =
+          this.faultsEnded && spike > 0 && this.now > this.faultsEndedAt + STUCK_TICKS * TICK;
         if (stuck || this.cuts.has(`${from}>${to}`)) return;
         const target = this.node(to);
         if (target.up) this.external(target, { kind: "message", from, body });

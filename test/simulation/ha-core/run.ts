@@ -73,7 +73,7 @@ class Run extends CoreRun<HaKind, SimNode, World, OwnFault, "write" | "read" | "
   /** @returns how many command bursts hit a serving cluster; it must serve again after each */
   runCommands(): number {
     const { world } = this;
-    world.calm = true;
+    world.faultsEnded = true;
     this.until(
       "a primary after bootstrap",
       60 * FAILOVER,
@@ -207,7 +207,7 @@ class Run extends CoreRun<HaKind, SimNode, World, OwnFault, "write" | "read" | "
     world.after(40 * TICK - 1, () => {
       if (node.incarnation === incarnation && node.state.claim?.othersStopped === true)
         world.crash(node);
-      if (world.calm) world.boot(node);
+      if (world.faultsEnded) world.boot(node);
     });
   }
 
@@ -226,7 +226,7 @@ class Run extends CoreRun<HaKind, SimNode, World, OwnFault, "write" | "read" | "
     world.external(node, { kind: "stop" });
     world.after(world.random.between(100, 2500), () => {
       if (node.incarnation === incarnation) world.crash(node);
-      if (world.calm) world.boot(node);
+      if (world.faultsEnded) world.boot(node);
     });
   }
 
@@ -249,7 +249,7 @@ class Run extends CoreRun<HaKind, SimNode, World, OwnFault, "write" | "read" | "
     }
     if (random.chance(1, 2)) {
       world.after(random.between(FAILOVER / 2, 3 * FAILOVER), () => {
-        if (!world.calm) this.heal();
+        if (!world.faultsEnded) this.heal();
       });
     }
   }

@@ -164,9 +164,10 @@ export class World extends CoreWorld<HaKind, SimNode> {
   #callArbiter(node: SimNode, { id, request }: Of<"ask_arbiter">): void {
     const { random, swarm } = this;
     const lost = () =>
-      this.cutOff.has(node.id) || (!this.calm && random.chance(...swarm.arbiterLoss));
+      this.cutOff.has(node.id) || (!this.faultsEnded && random.chance(...swarm.arbiterLoss));
     const delay = () => {
-      const spike = !this.calm && random.chance(...swarm.arbiterSpike) ? random.below(3000) : 0;
+      const spike =
+        !this.faultsEnded && random.chance(...swarm.arbiterSpike) ? random.below(3000) : 0;
       return random.between(2, swarm.delayMax) + spike;
     };
     const answer = (outcome: Extract<HaInput, { kind: "arbiter" }>["answer"]) => {
@@ -174,7 +175,12 @@ export class World extends CoreWorld<HaKind, SimNode> {
     };
     const { incarnation } = node;
     const [often] = swarm.recordStray;
-    if (request.op === "record" && often > 0 && !this.calm && random.chance(...swarm.recordStray)) {
+    if (
+      request.op === "record" &&
+      often > 0 &&
+      !this.faultsEnded &&
+      random.chance(...swarm.recordStray)
+    ) {
       this.after(random.below(40 * TICK), () => void this.arbiter.handle(node.id, request));
       return;
     }
@@ -220,7 +226,7 @@ export class World extends CoreWorld<HaKind, SimNode> {
       const source = this.node(from);
       const cut = this.cuts.has(`${from}>${node.id}`) || this.cuts.has(`${node.id}>${from}`);
       const leads = source.up && source.state.lead !== null && source.state.hard.term === epoch;
-      const fails = cut || !leads || (!this.calm && this.random.chance(1, 5));
+      const fails = cut || !leads || (!this.faultsEnded && this.random.chance(1, 5));
       if (node.incarnation !== incarnation) return;
       if (fails) {
         this.external(node, { kind: "copy_failed", from, epoch });

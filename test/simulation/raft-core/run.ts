@@ -94,7 +94,7 @@ class Run extends CoreRun<RaftKind, SimNode, World, OwnFault, "write" | "read" |
     if (leader === undefined) return;
     if (random.chance(1, 2)) this.#transferLeadership(true, leader);
     world.after(random.below(150), () => {
-      if (world.calm) return;
+      if (world.faultsEnded) return;
       const shape = random.below(6);
       const challenger = random.pick(world.ids);
       if (shape === 5) leader.pausedUntil = world.now + random.between(ELECTION, 4 * ELECTION);
@@ -113,7 +113,7 @@ class Run extends CoreRun<RaftKind, SimNode, World, OwnFault, "write" | "read" |
     const { world } = this;
     const { random } = world;
     const others = world.ids.filter((id) => id !== leader && id !== challenger);
-    if (world.calm || others.length === 0 || times === 0) return;
+    if (world.faultsEnded || others.length === 0 || times === 0) return;
     const node = world.node(random.pick(others));
     world.crash(node);
     world.after(random.between(5, 250), () => world.boot(node));

@@ -127,13 +127,13 @@ export class World extends CoreWorld<RaftKind, SimNode> {
     const config = node.live.configs(node.applied).at(-1);
     this.#app?.copied(node);
     const delay = this.random.between(50, 600);
-    const fails = config === undefined || (!this.calm && this.random.chance(1, 5));
+    const fails = config === undefined || (!this.faultsEnded && this.random.chance(1, 5));
     const from = node.id;
     this.after(delay, () => {
       const target = this.nodes.get(to);
       if (target?.up !== true || fails || this.cuts.has(`${from}>${to}`)) return;
       this.#deliverSnapshot(target, from, { position, config, term });
-      if (this.calm || !this.random.chance(1, 2)) return;
+      if (this.faultsEnded || !this.random.chance(1, 2)) return;
       this.after(this.random.below(3000), () => {
         if (target.up) this.#deliverSnapshot(target, from, { position, config, term });
       });

@@ -84,7 +84,7 @@ export class Cluster {
       witness: {
         onStep: this.core.onStep.bind(this.core),
         onLine: this.#onLine.bind(this),
-        storageOf: (machine: Machine) => this.state.witness(machine.id),
+        storageOf: (machine: Machine) => this.state.observer(machine.id),
         onFailure: (machine: Machine, reason: string) => this.#onFailure(machine, reason),
       },
     };

@@ -54,7 +54,7 @@ export interface SimulationDeps {
   readonly network: SimNetwork;
   readonly random: SeededRandom;
   readonly swarm: Swarm;
-  readonly witness: Observer;
+  readonly observer: Observer;
   readonly calls: () => CallFaults;
   readonly callHits: CallHits;
 }
@@ -145,7 +145,7 @@ export class Machine {
   boot(): void {
     if (this.process !== undefined) return;
     this.#incarnations += 1;
-    const { time, witness } = this.#deps;
+    const { time, observer } = this.#deps;
     const clock = time.clock({ ratePpm: this.#ratePpm, skewMs: this.#skewMs });
     const process: NodeProcess = {
       clock,
@@ -161,14 +161,14 @@ export class Machine {
     this.process = process;
     process.client.onEvent((event) => {
       if (event.kind !== "state" || event.state !== "failed") return;
-      if (this.process === process) witness.onFailure(this, event.reason ?? "");
+      if (this.process === process) observer.onFailure(this, event.reason ?? "");
     });
     process.client.start().then(
       () => {
         process.started = true;
       },
       (error: Error) => {
-        if (this.process === process) witness.onFailure(this, `start failed: ${error.message}`);
+        if (this.process === process) observer.onFailure(this, `start failed: ${error.message}`);
       },
     );
   }
@@ -214,7 +214,7 @@ export class Machine {
     const random = this.#random.fork(`life-${this.#incarnations}`);
     const logger: Logger = {
       log: (_level, event, message, fields = {}) => {
-        if (this.process === process) this.#deps.witness.onLine(this, event, message, fields);
+        if (this.process === process) this.#deps.observer.onLine(this, event, message, fields);
       },
       child: () => logger,
     };
@@ -235,7 +235,7 @@ export class Machine {
     });
     const storage = await SurvivingStorage.open({
       file: this.#file,
-      witness: this.#deps.witness.storageOf(this),
+      witness: this.#deps.observer.storageOf(this),
       timers: clock,
       random: random.fork("storage"),
     });
@@ -298,14 +298,14 @@ export class Machine {
   }
 
   #observed(process: NodeProcess, core: RaftCore): RaftCore {
-    const { witness } = this.#deps;
+    const { observer } = this.#deps;
     return {
       ...core,
       step: (state, input) => {
         const step = core.step(state, input);
         if (this.process !== process) return step;
         process.core = { core, state: step.state };
-        witness.onStep(this, state, input, step);
+        observer.onStep(this, state, input, step);
         return step;
       },
     };

@@ -83,7 +83,7 @@ export class Script {
           core.onStep(...seen);
           this.inputs.push({ node: seen[0].id, atMs: time.monotonicMs(), input: seen[2] });
         },
-        storageOf: (machine: Machine) => state.witness(machine.id),
+        storageOf: (machine: Machine) => state.observer(machine.id),
         onLine: ({ id }: Machine, event: string) => void this.lines.push({ node: id, event }),
         onFailure: ({ id }: Machine, reason: string) =>
           void this.failures.set(id, { atMs: time.monotonicMs(), reason }),

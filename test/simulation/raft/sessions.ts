@@ -197,7 +197,7 @@ class Session {
   #lastOwn: string | undefined;
 
   #put(key: string, value: string) {
-    const ballast = "x".repeat(this.#random.below(this.#deps.swarm.ballastBytesMax + 1));
+    const ballast = "x".repeat(this.#random.below(this.#deps.swarm.paddingBytesMax + 1));
     return { op: "put_node", id: key, properties: { value, ballast } } as const;
   }
 

@@ -23,7 +23,7 @@ export class StateChecker {
     this.#core = core;
   }
 
-  witness(node: string): StorageObserver {
+  observer(node: string): StorageObserver {
     return {
       onApplied: (entries, results, digest) => {
         this.#onApplied(node, entries, results);

@@ -81,7 +81,7 @@ export interface Swarm {
   /** Maximum think time between two operations of a session. */
   readonly thinkMsMax: number;
   /** Maximum padding per write, in bytes. */
-  readonly ballastBytesMax: number;
+  readonly paddingBytesMax: number;
   /** The relative probability of each fault. */
   readonly faults: Readonly<Record<Fault, number>>;
 }
@@ -129,7 +129,7 @@ export function swarmOf(seed: number): Swarm {
     sessions: random.between(2, 6),
     keys: random.between(1, 5),
     thinkMsMax: random.pick([10, 50, 200]),
-    ballastBytesMax: random.pick([0, 100, 2_000]),
+    paddingBytesMax: random.pick([0, 100, 2_000]),
     faults: faultsOf(random),
   };
 }

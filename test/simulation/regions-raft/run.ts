@@ -204,8 +204,8 @@ class Run {
     this.#link.calm = true;
     for (const cluster of this.#left) {
       const { world, nodes } = cluster;
-      world.calm = true;
-      world.calmSince = world.now;
+      world.faultsEnded = true;
+      world.faultsEndedAt = world.now;
       world.cuts.clear();
       cluster.skewMs.clear();
       for (const { node } of nodes) {

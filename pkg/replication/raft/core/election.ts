@@ -33,8 +33,8 @@ export function mayCampaign(turn: Turn): boolean {
   const since = committedConfig(s)?.index ?? 0;
   const activeConfigs = s.configs.filter((config) => config.index >= since);
   if (activeConfigs.some((item) => isVoter(item.membership, options.id, options.disk))) return true;
-  const founder = findVoter(membershipOf(s), options.id);
-  return options.bootstrap && isBootstrapLog(s) && founder !== undefined && founder.disk === null;
+  const self = findVoter(membershipOf(s), options.id);
+  return options.bootstrap && isBootstrapLog(s) && self !== undefined && self.disk === null;
 }
 
 /** Starts a pre-vote after an election timeout without leader contact (Raft paper, section 5.2). */

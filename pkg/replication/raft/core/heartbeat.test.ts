@@ -68,8 +68,10 @@ function leaderWithShortLog(): RaftMessage[] {
 
 function granted(request: Extract<RaftMessage, { kind: "vote_request" }>): RaftInput[] {
   const { forTerm, preVote, term } = request;
-  const answer = { kind: "vote_response", term, forTerm, preVote, granted: true } as const;
-  return [{ kind: "message", from: id("n2"), body: { ...answer, refusal: null, disk: "disk-n2" } }];
+  const response = { kind: "vote_response", term, forTerm, preVote, granted: true } as const;
+  return [
+    { kind: "message", from: id("n2"), body: { ...response, refusal: null, disk: "disk-n2" } },
+  ];
 }
 
 describe("heartbeats", () => {

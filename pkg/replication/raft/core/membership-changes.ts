@@ -106,13 +106,13 @@ function planChange(current: Membership, change: MemberChange): Planned {
   if (change.kind === "address") return { membership: withAddress(current, id, change.address) };
   if (change.kind === "promote") {
     if (isVoter) return { code: "CONFLICT", reason: `${id} is already a voter` };
-    const learners = current.learners.map((one) =>
-      one.id === id ? { ...one, promote: true } : one,
+    const learners = current.learners.map((entry) =>
+      entry.id === id ? { ...entry, promote: true } : entry,
     );
     return { membership: { ...current, learners } };
   }
   if (!isVoter) {
-    const others = current.learners.filter((one) => one.id !== id);
+    const others = current.learners.filter((entry) => entry.id !== id);
     if (change.kind === "remove") return { membership: { ...current, learners: others } };
     return { code: "CONFLICT", reason: `${id} is already a learner` };
   }
@@ -129,7 +129,7 @@ function withoutVote(
   asLearner: { readonly promote: boolean } | null,
 ): Membership {
   const voters = current.voters.filter((member) => member.id !== id);
-  const member = current.voters.find((one) => one.id === id) as Member;
+  const member = current.voters.find((entry) => entry.id === id) as Member;
   const learner = asLearner === null ? [] : [{ ...member, disk: null, ...asLearner }];
   return { voters, outgoing: current.voters, learners: [...current.learners, ...learner] };
 }
@@ -254,7 +254,7 @@ function promoteCaughtUpLearner(turn: Turn, membership: Membership): AutomaticCh
   const planned: Membership = {
     voters: [...membership.voters, member],
     outgoing: membership.voters,
-    learners: membership.learners.filter((one) => one.id !== id),
+    learners: membership.learners.filter((entry) => entry.id !== id),
   };
   return { membership: planned, reason: `${id} has caught up` };
 }

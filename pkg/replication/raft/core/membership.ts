@@ -88,7 +88,7 @@ export function encodeMembership(membership: Membership): Uint8Array {
     JSON.stringify({
       voters: membership.voters.map(member),
       outgoing: membership.outgoing.map(member),
-      learners: membership.learners.map((one) => ({ ...member(one), promote: one.promote })),
+      learners: membership.learners.map((item) => ({ ...member(item), promote: item.promote })),
     }),
   );
 }
@@ -124,8 +124,8 @@ function toList<T extends Member>(
 ): readonly T[] | undefined {
   if (!Array.isArray(value) || value.length > MEMBERS_MAX) return undefined;
   const list: T[] = [];
-  for (const one of value as readonly JsonValue[]) {
-    const member = parseMember(one);
+  for (const item of value as readonly JsonValue[]) {
+    const member = parseMember(item);
     if (member === undefined || list.some((other) => other.id === member.id)) return undefined;
     list.push(member);
   }

@@ -49,9 +49,9 @@ export function onInstalled(turn: Turn, input: Of<"installed">): void {
   const { index } = position;
   s.installing = null;
   s.log = keepTail ? compacted(s.log, position) : { base: position, runs: [], last: index };
-  const later = keepTail ? s.configs.filter((one) => one.index > index) : [];
+  const later = keepTail ? s.configs.filter((item) => item.index > index) : [];
   s.configs = [config, ...later];
-  s.persists = s.persists.map((one) => (keepTail ? one : { ...one, last: index }));
+  s.persists = s.persists.map((item) => (keepTail ? item : { ...item, last: index }));
   s.durable = (keepTail ? Math.max(s.durable, index) : index) as LogIndex;
   s.applied = index;
   s.applying = index;

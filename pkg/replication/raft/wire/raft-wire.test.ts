@@ -402,9 +402,9 @@ describe("raft message validation", () => {
       kind: "append",
       entries: [],
     });
-    const answer = { term: 4, success: false, match_index: 0, responder_id: "n1" };
+    const response = { term: 4, success: false, match_index: 0, responder_id: "n1" };
     expect(
-      read(MessageType.appendEntriesResponse, { ...answer, conflict_index: 3, conflict_term: 0 }),
+      read(MessageType.appendEntriesResponse, { ...response, conflict_index: 3, conflict_term: 0 }),
     ).toMatchObject({ conflictIndex: 3, conflictTerm: null, disk: "" });
   });
 });

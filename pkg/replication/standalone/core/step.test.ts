@@ -188,7 +188,7 @@ class ModelDriver {
   synced = 0;
   applying: { upTo: number } | undefined;
   appliedTo = 0;
-  readonly answers = new Map<number, number>();
+  readonly responseCounts = new Map<number, number>();
   readonly proposed = new Set<number>();
   nextTicket = 1;
 
@@ -204,11 +204,11 @@ class ModelDriver {
       }
       if (effect.kind === "answer") {
         expect(effect.index).toBeLessThanOrEqual(this.appliedTo);
-        this.answers.set(effect.ticket, (this.answers.get(effect.ticket) ?? 0) + 1);
+        this.responseCounts.set(effect.ticket, (this.responseCounts.get(effect.ticket) ?? 0) + 1);
       }
       if (effect.kind === "refuse") {
         for (const ticket of effect.tickets)
-          this.answers.set(ticket, (this.answers.get(ticket) ?? 0) + 1);
+          this.responseCounts.set(ticket, (this.responseCounts.get(ticket) ?? 0) + 1);
       }
     }
   }
@@ -251,8 +251,10 @@ describe("standalone core: any order of events", () => {
           driver.act(6);
           if (driver.applying !== undefined) driver.finishApply(driver.applying.upTo);
         }
-        expect([...driver.answers.keys()].sort((a, b) => a - b)).toEqual([...driver.proposed]);
-        expect([...driver.answers.values()].every((times) => times === 1)).toBe(true);
+        expect([...driver.responseCounts.keys()].sort((a, b) => a - b)).toEqual([
+          ...driver.proposed,
+        ]);
+        expect([...driver.responseCounts.values()].every((times) => times === 1)).toBe(true);
       }),
       { numRuns: 2_000 },
     );
