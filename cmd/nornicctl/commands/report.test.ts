@@ -14,7 +14,7 @@ const SETTINGS = {
 
 describe("nornicctl report", () => {
   it("NC-51 contains diagnostics and settings, but no secrets or user data", async () => {
-    const reason = 'damaged: node "Ada \\"Lovelace\\"", edge "e\\\\"; 3 things are not found';
+    const reason = 'damaged: node "Ada \\"Lovelace\\"", edge "e\\\\"; 3 records are missing';
     const { url } = await stubNode({ status: "unhealthy", reason });
     const file = join(mkdtempSync(join(tmpdir(), "report-")), "report.json");
     const data = ["--data-dir", mkdtempSync(join(tmpdir(), "report-data-"))];
@@ -24,7 +24,7 @@ describe("nornicctl report", () => {
     const text = readFileSync(file, "utf8");
     expect(text).not.toMatch(/Seeded|Lovelace/);
     const { pages, settings, doctor, metrics, version } = JSON.parse(text);
-    expect(pages["/health"].reason).toBe('damaged: node "…", edge "…"; 3 things are not found');
+    expect(pages["/health"].reason).toBe('damaged: node "…", edge "…"; 3 records are missing');
     expect(settings.config).toMatchObject({ mode: "standalone", cluster: { secret: "(set)" } });
     expect(doctor.findings.length).toBeGreaterThan(3);
     expect([metrics, version]).toEqual([[], expect.stringMatching(/^\d/)]);

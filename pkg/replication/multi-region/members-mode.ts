@@ -5,7 +5,9 @@ import type { RaftMode } from "../raft/index.js";
  * Why a region may not be founded on these members: one of them does not answer, or runs another
  * mode. @returns undefined when all others run this one
  */
-export async function objectionOf(raft: Pick<RaftMode, "askMembers">): Promise<string | undefined> {
+export async function objectionOf(
+  raft: Pick<RaftMode, "callMembers">,
+): Promise<string | undefined> {
   const answers = await raft.callMembers({ action: "describe", args: {} });
   const objections = answers.flatMap(({ node, response: answer }) => {
     if (answer instanceof ReplicationError) return [`${node} does not say so (${answer.message})`];

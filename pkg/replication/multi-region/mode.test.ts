@@ -293,7 +293,7 @@ test("MR-53 a region is not founded, and takes no write, before all its members 
 
 test("MR-53 a member in another mode is named", async () => {
   const answer = { mode: "raft" };
-  const raft = { askMembers: async () => [{ node: "n2" as never, response: answer }] };
+  const raft = { callMembers: async () => [{ node: "n2" as never, response: answer }] };
   expect(await objectionOf(raft)).toMatch(/n2 runs mode raft/);
   answer.mode = "multi_region";
   expect(await objectionOf(raft)).toBeUndefined();

@@ -77,7 +77,7 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
     this.core = this.#raft.core;
     this.#seldomMs = clock.monotonicMs();
     this.#ticks = new TickClock({ clock, tickMs: parts.tickMs, stallMs: Number.MAX_SAFE_INTEGER });
-    this.#formats = new RegionFormats(() => parts.level?.facts);
+    this.#formats = new RegionFormats(() => parts.level?.current);
     this.#links = new RegionLinks({
       ...parts,
       remarks: () => this.#remarks(),
@@ -135,7 +135,7 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
       facts: () => this.#facts,
       isLeading: () => this.#streamer.isLeading,
       take: (message) => this.#streamer.request(message),
-      format: () => this.#parts.level?.facts,
+      format: () => this.#parts.level?.current,
       surveyFormat: () => this.#raft.surveyFormat(),
       followFormat: (level) => this.#raft.followFormat(level),
       note: (region, reason) => this.#note("region_disagrees", region, reason),
@@ -389,7 +389,7 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
   #remarks(): RegionRemarks {
     const { settings } = this.#parts;
     const agreement = { strategy: settings.strategy, regions: allRegions(settings) };
-    const format = this.#parts.level?.facts;
+    const format = this.#parts.level?.current;
     return { agreement, promotion: this.#facts?.promotion, format };
   }
 

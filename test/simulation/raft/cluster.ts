@@ -81,7 +81,7 @@ export class Cluster {
       swarm,
       callHits,
       calls: () => this.#calls,
-      witness: {
+      observer: {
         onStep: this.core.onStep.bind(this.core),
         onLine: this.#onLine.bind(this),
         storageOf: (machine: Machine) => this.state.observer(machine.id),

@@ -78,7 +78,7 @@ export class Script {
       swarm,
       calls: () => NO_CALL_FAULTS,
       callHits: { lost_question: 0, lost_answer: 0, doubled: 0, late: 0 },
-      witness: {
+      observer: {
         onStep: (...seen: Parameters<CoreChecker["onStep"]>) => {
           core.onStep(...seen);
           this.inputs.push({ node: seen[0].id, atMs: time.monotonicMs(), input: seen[2] });
