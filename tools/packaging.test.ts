@@ -91,6 +91,36 @@ it("counts passed, failed and skipped tests of a vitest run", async () => {
   expect(countTests(undefined, 1)).toEqual({ passed: 0, failed: 1, skipped: 0 });
 });
 
+describe("a test with a missing prerequisite", () => {
+  async function run(required: string) {
+    const prerequisites = JSON.stringify(path.join(ROOT, "test/harness/prerequisites.ts"));
+    write({
+      "a.test.js": `import { requires, skipUnless } from ${prerequisites};
+        describe("a", requires("tck"), () => { it("b", () => {}); it("c", () => {}); });
+        it("d", (context) => skipUnless(context, "tck")); it("e", () => {});`,
+    });
+    const vitest = (await tool("programs")).toolScript(ROOT, "vitest");
+    const reporter = `--reporter=${path.join(ROOT, "tools/summary-reporter.mjs")}`;
+    const env = { ...process.env, TCK_DIR: folder, TEST_REQUIRE: required };
+    const args = [vitest, "run", "--globals", "--reporter=dot", reporter];
+    return spawnSync(process.execPath, args, { cwd: folder, env, encoding: "utf8" });
+  }
+
+  it("is skipped and listed with its reason", async () => {
+    const { status, stdout } = await run("all -tck");
+    expect(status).toBe(0);
+    expect(stdout).toMatch(
+      /Skipped tests: 3\n {2}needs the openCypher TCK .*\n {4}a.test.js \(3\)\n$/,
+    );
+  });
+
+  it("fails if TEST_REQUIRE covers the prerequisite", async () => {
+    const { status, stderr } = await run("all");
+    expect(status).toBe(1);
+    expect(stderr).toContain("TEST_REQUIRE forbids skipping a test that needs the openCypher TCK");
+  });
+});
+
 describe("on Windows", () => {
   it("npm is started as a script, because npm.cmd needs a shell", async () => {
     const { npmCommand } = await tool("programs");

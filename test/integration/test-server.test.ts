@@ -107,6 +107,19 @@ it("a cluster with a folder goes on with what it had", async () => {
   rmSync(dataDir, { recursive: true });
 });
 
+it("a cluster starts from a snapshot, and its first node can be restarted", async () => {
+  const snapshot = path.join(mkdtempSync(path.join(tmpdir(), "snapshot-")), "graph.snap");
+  await using source = await startTestServer({ cypher: ["CREATE (:Restored)"] });
+  await runNode([NORNICCTL, "snapshot", "save", snapshot, "--endpoint", source.http]);
+  await using cluster = await startTestServer({ nodes: 3, snapshot });
+  await cluster.kill("n1");
+  await cluster.heal();
+  expect(await (await fetch(`${cluster.http}/counts`)).json()).toEqual({ nodes: 1, edges: 0 });
+  await expect(startTestServer({ nodes: 3, snapshot: `${snapshot}.missing` })).rejects.toThrow(
+    /the test server cannot start: .*graph\.snap\.missing/,
+  );
+});
+
 it("from a shell it prints its addresses, and Ctrl-C ends it", async () => {
   const dataDir = mkdtempSync(path.join(tmpdir(), "test-server-"));
   const program = path.join(ROOT, "dist/cmd/testing/main.js");
