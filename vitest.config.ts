@@ -36,9 +36,17 @@ const processes = (include: string[], exclude: string[] = []) =>
   lane("process", include, { exclude });
 
 /** Integration tests that need no cluster. */
-const ONE_NODE = ["docs", "monitoring", "nornicctl", "server", "storage-worker", "wiring"].map(
-  (name) => `test/integration/${name}.test.ts`,
-);
+const ONE_NODE = [
+  "docs",
+  "limits-page",
+  "monitoring",
+  "nornicctl",
+  "server",
+  "storage-worker",
+  "wiring",
+].map((name) => `test/integration/${name}.test.ts`);
+/** The quick lane runs only a sample of the storage contract on worker threads. */
+const QUICK_ONLY = ONE_NODE.filter((file) => !file.includes("storage-worker"));
 const PROCESSES = ["test/integration/**/*.test.ts", "test/compat/*.test.ts"];
 
 /**
@@ -47,7 +55,7 @@ const PROCESSES = ["test/integration/**/*.test.ts", "test/compat/*.test.ts"];
  */
 const LANES = {
   quick: [units, contracts, simulations, processes(ONE_NODE)],
-  slow: [scenarios, simulations, processes(PROCESSES, ONE_NODE)],
+  slow: [scenarios, simulations, processes(PROCESSES, QUICK_ONLY)],
   all: [units, contracts, scenarios, simulations, processes(PROCESSES)],
 };
 

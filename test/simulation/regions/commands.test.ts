@@ -1,9 +1,10 @@
 import { describe, expect, it } from "vitest";
 import type { RegionRules } from "../../../pkg/storage/crdt/rules.js";
+import { runsOf, someOf } from "../../support/lane-sampling.js";
 import { type CommandOptions, CommandWorld, LARGEST } from "./command-world.js";
 
 /** Histories of each strategy; 10000 is the full size. */
-const RUNS = Number(process.env.SIM_COUNT ?? 60);
+const RUNS = runsOf(60);
 const FROM = Number(process.env.SIM_SEED ?? 0);
 const STEPS = 90;
 const STRATEGIES = ["last_write_wins", "first_write_wins", "manual", "resolver"] as const;
@@ -60,7 +61,7 @@ const PLANTED: readonly (readonly [string, Partial<RegionRules>])[] = [
   ["MR-14 a tombstone that goes while a region has not seen it", { mayForget: () => true }],
 ];
 
-it.each(PLANTED)(
+it.each(someOf(PLANTED))(
   "%s is found",
   (name, rules) => {
     for (let run = 0; run < 500; run += 1) {

@@ -2,6 +2,7 @@ import { expect, it } from "vitest";
 import { type JsonValue, parseRegionId, type RegionId } from "../../../pkg/base/index.js";
 import { closedName } from "../../../pkg/storage/crdt/closed-conflicts.js";
 import { type SeededRandom, seededRandom } from "../../support/index.js";
+import { runsOf } from "../../support/lane-sampling.js";
 import { pureOutcome, type RegionOutcome } from "./pure-outcome.js";
 import { NODE_IDS, randomOperations } from "./random-operations.js";
 import {
@@ -12,7 +13,7 @@ import {
 } from "./schema-model.js";
 import { StoredRegion } from "./stored-region.js";
 
-const RUNS = Number(process.env.SIM_COUNT ?? 6);
+const RUNS = runsOf(6);
 const FROM = Number(process.env.SIM_SEED ?? 0);
 const STEPS = 160;
 const START_MS = 1_700_000_000_000;

@@ -1,9 +1,10 @@
 import { describe, expect, it } from "vitest";
 import { join } from "../../../pkg/replication/multi-region/core/vectors.js";
+import { runsOf, someOf } from "../../support/lane-sampling.js";
 import { type StreamOptions, StreamWorld } from "./stream-world.js";
 
 /** Seeds of each strategy and number of regions; 350 is the full size. */
-const RUNS = Number(process.env.SIM_COUNT ?? 8);
+const RUNS = runsOf(8);
 const FROM = Number(process.env.SIM_SEED ?? 0);
 const STRATEGIES = ["last_write_wins", "first_write_wins", "manual"] as const;
 
@@ -53,7 +54,7 @@ const PLANTED: readonly (readonly [string, Partial<StreamOptions>])[] = [
   ],
 ];
 
-it.each(PLANTED)(
+it.each(someOf(PLANTED))(
   "%s is found",
   (name, planted) => {
     for (let run = 0; run < 500; run += 1) {
