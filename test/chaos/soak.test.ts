@@ -37,10 +37,17 @@ async function injectFault(cluster: RaftCluster, random: SeededRandom): Promise<
 
 /** The highest value of any node, in each third of the run. */
 const peaks = Object.entries(RESOURCES).map(([name, read]) => ({ name, read, thirds: [0, 0, 0] }));
-let writesInFirstThird = 0;
+
+/** Memory and disk grow until the idempotency cache and the change stream retain their maximum. */
+async function fillRetention(clients: SoakClients): Promise<void> {
+  while (clients.writes <= STORAGE_LIMITS.rememberedRequestsMax && clients.problems.length === 0) {
+    await sleep(SAMPLE_MS);
+  }
+}
 
 /** @returns the number of faults */
 async function soak(cluster: RaftCluster, clients: SoakClients): Promise<number> {
+  await fillRetention(clients);
   const random = seededRandom(1);
   const startMs = performance.now();
   let faults = 0;
@@ -48,7 +55,6 @@ async function soak(cluster: RaftCluster, clients: SoakClients): Promise<number>
     await sleep(SAMPLE_MS);
     const third = Math.floor((3 * (performance.now() - startMs)) / DURATION_MS);
     if (third > 2) break;
-    if (third === 0) writesInFirstThird = clients.writes;
     for (const { read, thirds } of peaks) {
       thirds[third] = Math.max(thirds[third] as number, ...cluster.nodes.map(read));
     }
@@ -60,7 +66,7 @@ async function soak(cluster: RaftCluster, clients: SoakClients): Promise<number>
   return faults;
 }
 
-const timeout = DURATION_MS + 600_000;
+const timeout = DURATION_MS + 1_800_000;
 
 it(`${MINUTES} minutes of load and faults on ${NODES} nodes lose nothing`, {
   timeout,
@@ -80,14 +86,11 @@ it(`${MINUTES} minutes of load and faults on ${NODES} nodes lose nothing`, {
   expect(cluster.leaderships().doubled).toEqual([]);
 });
 
-it("resources in the last third stay within 10 % of their peaks in the middle third", ({
-  skip,
-}) => {
+it("resources in the last third stay within 10 % of their peaks in the middle third", () => {
   for (const { name, thirds } of peaks)
     console.log(`${name}: ${thirds.map(Math.round).join(", ")}`);
-  const isFull = writesInFirstThird > STORAGE_LIMITS.rememberedRequestsMax;
-  skip(!isFull, "retention was not full after the first third: raise CHAOS_MINUTES");
   for (const { name, thirds } of peaks) {
+    expect(thirds[2], name).toBeGreaterThan(0);
     expect(thirds[2], name).toBeLessThanOrEqual(GROWTH_MAX * (thirds[1] as number));
   }
 });
