@@ -225,7 +225,7 @@ describe("operators", () => {
     replicator.health = () => new Promise(() => {});
     const asked = service.checks(["loop", "storage"]);
     expect(await time.run(asked, { ticksMax: 100 })).toEqual([
-      { name: "loop", ok: false, reason: "no answer within 2 s" },
+      { name: "loop", ok: false, reason: "no response within 2 s" },
       { name: "storage", ok: true, reason: null },
     ]);
   });

@@ -17,11 +17,11 @@ describe("points", () => {
 
   it.each<[Readonly<Record<string, Value>>, string]>([
     [{ x: 1 }, "needs x and y"],
-    [{ x: 1, y: 2, crs: "mars" }, "there are cartesian (7203)"],
+    [{ x: 1, y: 2, crs: "mars" }, "use cartesian (7203)"],
     [{ x: 1, y: 2, srid: 9157 }, "cartesian-3d has 3 coordinates"],
     [{ longitude: 1, latitude: 91 }, "latitude 91"],
     [{ x: "1", y: 2 }, "x must be a number"],
-    [{ x: 1, y: 2, hight: 3 }, "no 'hight'"],
+    [{ x: 1, y: 2, hight: 3 }, "no field 'hight'"],
   ])("VL-12 of %j is refused", (fields, message) => {
     expect(() => point(fields)).toThrow(message);
   });

@@ -20,7 +20,7 @@ async function serve() {
   const { queries } = fixture;
   const routes = () => ({ writer: null, readers: [], ttlSeconds: 10 });
   const port = await listen(new QuerySessions({ queries, routes }));
-  return { room: fixture, port, connect: (token?: string) => connectTo(port, token) };
+  return { fixture, port, connect: (token?: string) => connectTo(port, token) };
 }
 
 async function listen(runner: QueryRunner): Promise<number> {
@@ -80,7 +80,7 @@ async function droppingProxy(port: number) {
 
 describe("Bolt over real transactions", () => {
   it("BO-22 commits, rolls back, and reads at a bookmark", async () => {
-    const { room: fixture, connect } = await serve();
+    const { fixture, connect } = await serve();
     const driver = connect();
     const { records, summary } = await driver.executeQuery(
       "CREATE (n:Person {name: $name}) RETURN n, date('1815-12-10') AS born",
@@ -101,7 +101,7 @@ describe("Bolt over real transactions", () => {
   });
 
   it("BO-23 concurrent increments add up despite write conflicts", async () => {
-    const { room: fixture, connect } = await serve();
+    const { fixture, connect } = await serve();
     const driver = connect();
     await driver.executeQuery("CREATE (:Counter {n: 0})");
     let refusals = 0;
@@ -118,7 +118,7 @@ describe("Bolt over real transactions", () => {
   });
 
   it("BO-23 a conflict that reaches the driver leaves its connection usable (FC-148)", async () => {
-    const { room: fixture, connect } = await serve();
+    const { fixture, connect } = await serve();
     const session = connect().session();
     await session.run("CREATE (:Job {owner: 'nobody'})");
     const tx = session.beginTransaction();
@@ -175,7 +175,7 @@ describe("Bolt over real transactions", () => {
   });
 
   it("BO-26 a commit whose response is lost is applied once under its request id (FC-147)", async () => {
-    const { room: fixture, port } = await serve();
+    const { fixture, port } = await serve();
     const cut = await droppingProxy(port);
     const session = connectTo(cut.port).session();
     let tries = 0;
@@ -193,7 +193,7 @@ describe("Bolt over real transactions", () => {
   });
 
   it("BO-26 a commit with an unknown outcome is applied once under its request id", async () => {
-    const { room: fixture, connect } = await serve();
+    const { fixture, connect } = await serve();
     const session = connect().session();
     const create = { text: "CREATE (o:Order) RETURN 1 AS one" };
     fixture.dropNextResponse();

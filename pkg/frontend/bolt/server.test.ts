@@ -258,10 +258,10 @@ describe("failures", () => {
     runner.refusal = new ReplicationError("VERSION_MISMATCH", "too late");
     await create();
     expect(tries).toBe(2);
-    runner.refusal = new ReplicationError("COMMIT_UNKNOWN", "no answer in time");
+    runner.refusal = new ReplicationError("COMMIT_UNKNOWN", "the commit timed out");
     await expect(create()).rejects.toMatchObject({
       code: "Neo.DatabaseError.Transaction.TransactionCommitFailed",
-      message: "no answer in time",
+      message: "the commit timed out",
     });
     expect(tries).toBe(3);
   });

@@ -87,7 +87,7 @@ it("HT-17 new connections use reloaded certificates, open ones continue, and pla
   expect(await rest(plain)).toContain("use an https:// URL");
   const unreadable: TLSSocket = connectTls({ port, host: "127.0.0.1", rejectUnauthorized: false });
   unreadable.write("no request\r\n\r\n");
-  expect(await rest(unreadable), "over TLS the answer is encrypted").toMatch(/^HTTP\/1.1 400 /);
+  expect(await rest(unreadable), "over TLS the response is encrypted").toMatch(/^HTTP\/1.1 400 /);
 });
 
 it("HT-17 refuses a client without a certificate if one is required", async () => {

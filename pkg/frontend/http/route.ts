@@ -156,7 +156,7 @@ export function toCredentials(header: string | undefined): Credentials {
 }
 
 const responseSchema = (types: readonly string[], schema: Schema) => ({
-  description: "The answer",
+  description: "The response",
   content: Object.fromEntries(types.map((type) => [type, { schema }])),
 });
 const PROBLEM = {

@@ -273,7 +273,7 @@ describe("bad requests", () => {
     const type = await ask("PUT", "/nodes/a", "{}", { "content-type": "text/plain" });
     expect(type).toMatchObject({ status: 415, body: { field: "content-type" } });
     expect((await ask("GET", "/nothing")).status).toBe(404);
-    expect((await ask("POST", "/nodes/a", {})).body.hint).toBe("it takes GET, PUT, PATCH, DELETE");
+    expect((await ask("POST", "/nodes/a", {})).body.hint).toBe("use GET, PUT, PATCH, DELETE");
     expect((await ask("GET", "/livez")).status).toBe(200);
   });
 

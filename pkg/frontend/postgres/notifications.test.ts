@@ -25,7 +25,7 @@ async function signedIn(node: { isLeader?: boolean; hasTables?: boolean } = {}) 
     await peer.send(...texts);
     return received();
   };
-  return { ...peer, say, heard: received };
+  return { ...peer, say, received };
 }
 
 it("PW-24 delivers a client's own notifications before its statement ends, and others on arrival", async () => {
@@ -33,24 +33,24 @@ it("PW-24 delivers a client's own notifications before its statement ends, and o
   expect(await a.say("listen x")).toBe("C ZI");
   expect(await a.say("notify x, 'own'")).toBe("C x:own ZI");
   expect(await b.say("notify x, 'p'", "notify X", "notify y")).toBe("C ZI C ZI C ZI");
-  expect(a.heard()).toBe("x:p x:");
+  expect(a.received()).toBe("x:p x:");
   expect(await a.say("listen x; notify x, 'multi'; select 1")).toBe("C C T D C x:multi ZI");
   expect(await a.say("unlisten y", "unlisten x", "notify x")).toBe("C ZI C ZI C ZI");
   expect(await a.say("listen x", "discard all", "notify x")).toBe("C ZI C ZI C ZI");
-  expect(b.heard()).toBe("");
+  expect(b.received()).toBe("");
 });
 
 it("PW-24 sends at COMMIT, deduplicated, and omits rolled-back notifications", async () => {
   const [a, b] = [await signedIn(), await signedIn()];
   await a.say("listen x");
   await b.say("begin; notify x, '2'; notify x, '1'; notify x, '2'");
-  expect(a.heard()).toBe("");
+  expect(a.received()).toBe("");
   await b.say("commit", "begin; notify x, 'gone'; rollback");
-  expect(a.heard()).toBe("x:2 x:1");
+  expect(a.received()).toBe("x:2 x:1");
   await b.say("begin; notify x, '1'; savepoint s; notify x, '2'; rollback to s; notify x; commit");
-  expect(a.heard()).toBe("x:1 x:");
+  expect(a.received()).toBe("x:1 x:");
   await b.say("notify x, 'gone'; select 1/0");
-  expect(a.heard()).toBe("");
+  expect(a.received()).toBe("");
 });
 
 it("PW-24 waits for the end of the listener's transaction", async () => {
@@ -71,10 +71,10 @@ it("PW-24 LISTEN and UNLISTEN take effect at commit", async () => {
     "C C T D C C ZI",
   );
   await b.say("notify y, 'still'");
-  expect(a.heard()).toBe("y:still");
+  expect(a.received()).toBe("y:still");
   expect(await a.say("listen z; select 1/0")).toBe("C E22012 ZI");
   await b.say("notify z");
-  expect(a.heard()).toBe("");
+  expect(a.received()).toBe("");
 });
 
 it("PW-24 pg_notify sends once per row, also in a write statement", async () => {
@@ -83,15 +83,15 @@ it("PW-24 pg_notify sends once per row, also in a write statement", async () => 
   expect(await b.say("select pg_notify('x', n::text) from generate_series(1, 2) n")).toBe(
     "T D D C ZI",
   );
-  expect(a.heard()).toBe("x:1 x:2");
+  expect(a.received()).toBe("x:1 x:2");
   expect(await a.say("insert into sent values (3) returning pg_notify('x', n::text)")).toBe(
     "T D C x:3 ZI",
   );
   expect(await b.say("begin read only; select pg_notify('x', null); commit")).toBe("C T D C C ZI");
-  expect(a.heard()).toBe("x:");
+  expect(a.received()).toBe("x:");
   const long = "select pg_notify('x', repeat('ä', 3999))";
   expect(await b.say(long)).toBe("T D C ZI");
-  expect(a.heard()).toHaveLength("x:".length + 3_999);
+  expect(a.received()).toHaveLength("x:".length + 3_999);
   for (const wrong of ["'x', repeat('ä', 4000)", "'', 'a'", "repeat('c', 64), 'a'"])
     expect(await b.say(`select pg_notify(${wrong})`)).toBe("E22023 ZI");
   expect(await b.say("declare c cursor for select pg_notify('x', 'a')")).toMatch(/^E/);

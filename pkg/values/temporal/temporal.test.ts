@@ -102,7 +102,9 @@ describe("parsing", () => {
     ["duration", "PT"],
     ["duration", "P1DT"],
   ] as const)("TE-4 %s('%s') is refused", (kind, from) => {
-    expect(() => make(kind, from)).toThrow(/no (date|local time|time|datetime|duration)|zone/);
+    expect(() => make(kind, from)).toThrow(
+      /not a valid (date|local time|time|datetime|duration)|zone/,
+    );
   });
 });
 

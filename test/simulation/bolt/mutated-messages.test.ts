@@ -57,7 +57,7 @@ it(`BO-20 ${COUNT} corrupted messages each get a response or a closed connection
       if (random.chance(1, 3)) await new Promise<void>((done) => systemTimers.soon(done));
     }
     await settle();
-    expect(loggedErrors, `seed ${SEED}, damage ${damages}`).toEqual([]);
+    expect(loggedErrors, `seed ${SEED}, mutation ${damages}`).toEqual([]);
     for (const answer of received) seen.set(answer, (seen.get(answer) ?? 0) + 1);
     connection.stop();
   }

@@ -133,7 +133,7 @@ it(`PW-10 ${COUNT} corrupted messages each get a response or a closed connection
         if (random.chance(1, 3)) await settle();
       }
       await settle();
-      const place = `seed ${SEED}, damage ${damages}`;
+      const place = `seed ${SEED}, mutation ${damages}`;
       expect(peer.loggedErrors, place).toEqual([]);
       for (const { type } of peer.received) seen.add(type);
       peer.connection.close();

@@ -119,7 +119,7 @@ describe("linearizable histories", () => {
       [write([1, 2], "a", done(3)), write([3, 4], "a", done()), read([5, 6], "a", 3)],
     ],
     [
-      "LN-1 a write and a delete in the order that lets the next find something",
+      "LN-1 a write and a delete ordered so that the next operation finds a value",
       [
         write([1, 2], "p", done()),
         write([3, 5], "a", done()),
@@ -137,7 +137,7 @@ describe("linearizable histories", () => {
         read([10, 11], "w"),
       ],
     ],
-    ["LN-7 equal order numbers overlap", [write([1, 5], "a", done()), read([5, 6], null)]],
+    ["LN-7 equal timestamps are concurrent", [write([1, 5], "a", done()), read([5, 6], null)]],
   ];
   it.each(accepted)("%s", (_, history) => {
     const report = checkLinearizability(history);
@@ -222,7 +222,7 @@ describe("non-linearizable histories", () => {
       3,
     ],
     [
-      "LN-2 reads that go back while the write is under way",
+      "LN-2 non-monotonic reads during a write",
       [
         write([1, 2], "a", done()),
         write([3, 20], "b", done()),
@@ -231,7 +231,7 @@ describe("non-linearizable histories", () => {
       ],
       3,
     ],
-    ["LN-2 a value that nobody wrote", [write([1, 2], "a", done()), read([3, 4], "z")], 1],
+    ["LN-2 a value that was never written", [write([1, 2], "a", done()), read([3, 4], "z")], 1],
     ["LN-4 a refused write that appears", [write([1, 2], "a", refused), read([3, 4], "a")], 1],
     [
       "LN-4 a refused delete that happened",
@@ -249,7 +249,7 @@ describe("non-linearizable histories", () => {
       1,
     ],
     [
-      "LN-5 a delete that says there was nothing",
+      "LN-5 a delete that wrongly reports an absent key",
       [write([1, 2], "a", done()), remove([3, 4], { kind: "done", existed: false })],
       2,
     ],
@@ -288,7 +288,7 @@ describe("non-linearizable histories", () => {
       2,
     ],
     [
-      "LN-6 a version that leaves no room for the write between",
+      "LN-6 a version that leaves no gap for an intervening write",
       [write([1, 2], "a", done(3)), write([3, 4], "b", done()), write([5, 6], "c", done(4))],
       3,
     ],

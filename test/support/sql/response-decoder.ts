@@ -8,7 +8,7 @@ export interface DecodedMessage {
   readonly message: BackendMessage;
 }
 
-/** Splits and decodes a server's bytes with node-postgres's parser, so that tests do not share the server's mistakes. */
+/** Splits and decodes a server's bytes with node-postgres's parser, so that tests do not share the server's bugs. */
 export class ResponseDecoder {
   readonly #parser = new Parser();
   #pending: Buffer = Buffer.alloc(0);
