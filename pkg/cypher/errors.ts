@@ -71,7 +71,7 @@ export class CypherError extends Error {
   /** The message without the position. */
   readonly reason: string;
   readonly at: number | undefined;
-  place: SourcePosition | undefined;
+  position: SourcePosition | undefined;
 
   constructor(
     readonly kind: ErrorKind,
@@ -88,9 +88,9 @@ export class CypherError extends Error {
 
   /** Appends the position and the offending line to the message. Later calls have no effect. */
   locate(text: string): this {
-    if (this.at === undefined || this.place !== undefined) return this;
-    this.place = positionOf(text, this.at);
-    this.message = `${this.reason} (${describePosition(text, this.place)}`;
+    if (this.at === undefined || this.position !== undefined) return this;
+    this.position = positionOf(text, this.at);
+    this.message = `${this.reason} (${describePosition(text, this.position)}`;
     return this;
   }
 }

@@ -373,10 +373,10 @@ describe("errors", () => {
   it("CY-20 an error shows its position and has Neo4j's code", () => {
     const error = refusal(having(), "MATCH (n:Person)\nWHERE m.age > 5\nRETURN n");
     expect(error.code).toBe("Neo.ClientError.Statement.SyntaxError");
-    expect(error.place).toEqual({ offset: 23, line: 2, column: 7 });
+    expect(error.position).toEqual({ offset: 23, line: 2, column: 7 });
     expect(error.message).toContain('"WHERE m.age > 5"\n       ^');
     const later = refusal(having("CREATE (:N {v: 'x'})"), "MATCH (n:N)\nRETURN n.v - 1");
-    expect([later.code, later.phase, later.place?.line]).toEqual([
+    expect([later.code, later.phase, later.position?.line]).toEqual([
       "Neo.ClientError.Statement.TypeError",
       "runtime",
       2,

@@ -15,7 +15,7 @@ afterEach(async () => {
   for (const one of close.splice(0)) await one();
 });
 
-async function world() {
+async function setUp() {
   const folder = mkdtempSync(join(tmpdir(), "conflicts-"));
   const storage = await openRegionStorage({ path: join(folder, "graph.db") });
   close.push(
@@ -30,7 +30,7 @@ async function world() {
   await replicator.apply(encodeRegionOperation({ op: "settle", settings }));
   let received = 0;
   /** Writes the node concurrently in both regions. */
-  const disagree = async (id: string) => {
+  const writeConcurrently = async (id: string) => {
     await service.write([{ op: "put_node", id, properties: { x: "eu" } }]);
     received += 1;
     const text = JSON.stringify({
@@ -45,12 +45,12 @@ async function world() {
     const receive = { op: "receive", from: US, upTo: received, contains, texts: [text] } as const;
     await replicator.apply(encodeRegionOperation(receive));
   };
-  return { service, time, metrics, disagree };
+  return { service, time, metrics, disagree: writeConcurrently };
 }
 
 it("SV-15 a listener receives each new conflict once, and no earlier ones", async () => {
-  const { service, time, disagree } = await world();
-  await disagree("before");
+  const { service, time, disagree: writeConcurrently } = await setUp();
+  await writeConcurrently("before");
   const events: ServiceEvent[] = [];
   const stop = service.onEvent((event) => events.push(event));
   const poll = async () => {
@@ -59,7 +59,7 @@ it("SV-15 a listener receives each new conflict once, and no earlier ones", asyn
     await time.run(service.health(), { ticksMax: 100 });
   };
   await poll();
-  await disagree("a");
+  await writeConcurrently("a");
   await service.write([{ op: "put_node", id: "calm" }]);
   await poll();
   await poll();
@@ -69,14 +69,14 @@ it("SV-15 a listener receives each new conflict once, and no earlier ones", asyn
 });
 
 it("SV-15 conflicts are counted by strategy, each once", async () => {
-  const { service, metrics, disagree } = await world();
+  const { service, metrics, disagree: writeConcurrently } = await setUp();
   const counted = async () => {
     await service.refreshMetrics();
     return /nornicdb_conflicts_total\{strategy="manual"\} (\d+)/.exec(await metrics.text())?.[1];
   };
   expect(await counted()).toBe("0");
-  await disagree("a");
-  await disagree("b");
+  await writeConcurrently("a");
+  await writeConcurrently("b");
   expect(await counted()).toBe("2");
   await service.write([{ op: "put_node", id: "a", properties: { x: 1 } }]);
   expect(await counted()).toBe("2");

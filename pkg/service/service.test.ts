@@ -10,8 +10,8 @@ import { createTestService } from "./testing.js";
 import { parseTimeoutMs } from "./timeout.js";
 
 const time = new VirtualTime();
-const world = (parts: Partial<Parameters<typeof createTestService>[0]> = {}) =>
-  createTestService({ clock: time, timers: time, ...parts });
+const setUp = (deps: Partial<Parameters<typeof createTestService>[0]> = {}) =>
+  createTestService({ clock: time, timers: time, ...deps });
 const put = (id: string) => [{ op: "put_node", id }];
 const code = (run: () => unknown) => {
   try {
@@ -24,7 +24,7 @@ const code = (run: () => unknown) => {
 
 describe("writes and reads", () => {
   it("SV-1 a write is validated, applied once under its id, and read at its bookmark", async () => {
-    const { service } = world();
+    const { service } = setUp();
     await expect(service.write([{ op: "put_node" }])).rejects.toMatchObject({
       code: "INVALID",
       details: { field: "ops[0].id" },
@@ -80,7 +80,7 @@ describe("writes and reads", () => {
   });
 
   it("SV-4 returns OVERLOADED at its limits, and recovers afterwards", async () => {
-    const { service, replicator } = world({ limits: { requestsInFlightMax: 1 } });
+    const { service, replicator } = setUp({ limits: { requestsInFlightMax: 1 } });
     const release = replicator.hold();
     const write = service.write(put("a"));
     await expect(service.write(put("b"))).rejects.toMatchObject({ code: "OVERLOADED" });
@@ -97,7 +97,7 @@ describe("writes and reads", () => {
 describe("large writes", () => {
   it("SV-16 queue in order, let small writes pass, and are refused at their timeout", async () => {
     const limits = { largeCommandBytes: 1000, largeCommandsBytesMax: 2500 };
-    const { service, replicator } = world({ limits });
+    const { service, replicator } = setUp({ limits });
     const large = (id: string) => [{ op: "put_node", id, properties: { x: "x".repeat(1000) } }];
     const release = replicator.hold();
     const done: string[] = [];
@@ -118,7 +118,7 @@ describe("large writes", () => {
 
 describe("changes", () => {
   it("SV-5 a stream yields each change once, waits, and resumes at a position (FC-157)", async () => {
-    const { service } = world();
+    const { service } = setUp();
     for (const id of ["a", "b", "c"]) await service.write(put(id));
     const { signal } = new AbortController();
     const request = { after: toLogIndex(1), follow: true, signal };
@@ -152,13 +152,13 @@ describe("changes", () => {
   });
 
   it("SV-5 an abort ends the wait, and polling finds writes that bypassed the service", async () => {
-    const { service, replicator } = world();
+    const { service, replicator } = setUp();
     const abort = new AbortController();
     const request = { after: toLogIndex(0), follow: true, signal: abort.signal };
     const batches = (await service.changes(request))[Symbol.asyncIterator]();
     const next = batches.next();
     await settle();
-    const { service: other } = world({ replicator, storage: replicator.storage });
+    const { service: other } = setUp({ replicator, storage: replicator.storage });
     await other.write(put("a"));
     expect((await time.run(next, { ticksMax: 100 })).value).toMatchObject([{ index: 1 }]);
     const last = batches.next();
@@ -171,7 +171,7 @@ describe("changes", () => {
 describe("authentication", () => {
   it("SV-6 a tokens file assigns roles, reports bad lines by number, and leaks no secret (FC-172)", () => {
     const policy = parseTokens("admin ops 0123456789abcdef # ops\nread app fedcba9876543210\n");
-    const { service } = world({ authentication: policy });
+    const { service } = setUp({ authentication: policy });
     const { authenticator } = service;
     const ops = authenticator.authenticate({ kind: "bearer", token: "0123456789abcdef" }, "x");
     const app = { kind: "basic", user: "any", password: "fedcba9876543210" } as const;
@@ -189,7 +189,7 @@ describe("authentication", () => {
 
   it("SV-7 rate limits a guessing address, but not others, and the limit expires (FC-171, FC-176)", async () => {
     const clock = { now: 0, monotonicMs: () => clock.now, wallMs: () => 0 };
-    const { service } = world({
+    const { service } = setUp({
       clock,
       authentication: parseTokens("write app 0123456789abcdef"),
     });
@@ -206,7 +206,7 @@ describe("authentication", () => {
 
   it("SV-7 a client that repeats a stale token locks out no other client", async () => {
     const authentication = parseTokens("monitor probe 0123456789abcdef");
-    const { service } = world({ authentication });
+    const { service } = setUp({ authentication });
     const sign = (token: string) =>
       service.authenticator.authenticate({ kind: "bearer", token }, "proxy");
     for (let n = 0; n < 100; n += 1) expect(code(() => sign("old"))).toBe("UNAUTHENTICATED");
@@ -218,7 +218,7 @@ describe("authentication", () => {
 
 describe("operators", () => {
   it("SV-8 each health check gives its reason, also on a timeout", async () => {
-    const { service, replicator } = world({ freeBytes: () => 1 });
+    const { service, replicator } = setUp({ freeBytes: () => 1 });
     replicator.healthOverride = { leaderId: null };
     const failed = (await service.checks()).filter(({ ok }) => !ok).map(({ name }) => name);
     expect(failed).toEqual(["disk", "leader"]);
@@ -231,7 +231,7 @@ describe("operators", () => {
   });
 
   it("SV-9 history keeps the newest events, and listeners get each one", async () => {
-    const { service, replicator } = world({ limits: { historyEventsMax: 2 } });
+    const { service, replicator } = setUp({ limits: { historyEventsMax: 2 } });
     const received: unknown[] = [];
     const stop = service.onEvent((event) => received.push(event));
     for (const term of [1, 2, 3]) {
@@ -243,22 +243,22 @@ describe("operators", () => {
   });
 
   it("SV-10 verify matches the incremental digest against the rows; commands of other modes are refused", async () => {
-    const { service, replicator } = world();
+    const { service, replicator } = setUp();
     await service.write(put("a"));
     expect(await service.verify()).toMatchObject({ equal: true, differing: [] });
     const { storage } = replicator;
     const digest = storage.digest();
     const wrong = { ...digest, shards: digest.shards.map((sum, at) => (at === 7 ? sum + 1 : sum)) };
-    const damaged = world({ storage: Object.assign(storage, { recomputeDigest: () => wrong }) });
+    const damaged = setUp({ storage: Object.assign(storage, { recomputeDigest: () => wrong }) });
     expect(await damaged.service.verify()).toMatchObject({ equal: false, differing: [7] });
     const apart = { equal: false, result: "different" };
-    const replicated = world({ verifyReplicas: async () => apart });
+    const replicated = setUp({ verifyReplicas: async () => apart });
     expect(await replicated.service.verify()).toMatchObject({
       equal: false,
       differing: [],
       replicas: apart,
     });
-    const leaderless = world({
+    const leaderless = setUp({
       verifyReplicas: async () => {
         throw new ReplicationError("NO_LEADER", "no leader is known");
       },
@@ -276,7 +276,7 @@ describe("operators", () => {
   });
 
   it("SV-10 a running verification reports progress, and concurrent callers share its report", async () => {
-    const { service: writer, replicator } = world();
+    const { service: writer, replicator } = setUp();
     await writer.write(put("a"));
     const { storage } = replicator;
     const [reading, through] = [deferred(), deferred()];
@@ -288,7 +288,7 @@ describe("operators", () => {
       await through.promise;
       return storage.digest();
     };
-    const { service } = world({ storage: Object.assign(storage, { recomputeDigest }) });
+    const { service } = setUp({ storage: Object.assign(storage, { recomputeDigest }) });
     expect(await service.verification()).toEqual({ running: false });
     const reports = [service.verify(), service.verify()];
     await reading.promise;
@@ -300,11 +300,11 @@ describe("operators", () => {
   });
 
   it("SV-10 verify gives no verdict if writes interrupt every attempt (FC-123, FC-124)", async () => {
-    const { service, replicator } = world();
+    const { service, replicator } = setUp();
     await service.write(put("a"));
     const { storage } = replicator;
     let writes = 0;
-    const busy = world({
+    const busy = setUp({
       storage: Object.assign(storage, {
         recomputeDigest: async () => {
           const digest = storage.digest();
@@ -320,7 +320,7 @@ describe("operators", () => {
 
   it("SV-11 counts writes by outcome, and records the latency of acknowledged ones", async () => {
     const metrics = prometheusMetrics();
-    const { service, replicator } = world({ metrics });
+    const { service, replicator } = setUp({ metrics });
     await service.write(put("a"), { requestId: "r" });
     await service.write(put("a"), { requestId: "r" });
     await expect(service.write([{ op: "no" }])).rejects.toThrow();
@@ -338,7 +338,7 @@ describe("operators", () => {
 
   it("SV-12 metrics follow the node's state; a node with a full disk does not count as writable (FC-100)", async () => {
     const metrics = prometheusMetrics();
-    const { service, replicator } = world({ metrics });
+    const { service, replicator } = setUp({ metrics });
     const peer = {
       id: "n2",
       address: "n2:1",
@@ -373,7 +373,7 @@ describe("operators", () => {
 
   it("SV-12 metrics promptly report an unresponsive store or node, and keep the last known values", async () => {
     const metrics = prometheusMetrics();
-    const { service, replicator } = world({ metrics });
+    const { service, replicator } = setUp({ metrics });
     replicator.healthOverride = { term: toTerm(4) };
     await service.refreshMetrics();
     const scrape = async () => {
@@ -395,7 +395,7 @@ describe("operators", () => {
 
   it("SV-13 counts a leader change once per leader and term", async () => {
     const metrics = prometheusMetrics();
-    const { replicator } = world({ metrics });
+    const { replicator } = setUp({ metrics });
     const tell = (leaderId: string | null, term: number) =>
       replicator.emit({
         kind: "leader",
@@ -418,7 +418,7 @@ describe("operators", () => {
 
   it("SV-14 cluster health comes from the leader, or from this node if the leader does not respond", async () => {
     let silent = false;
-    const { service, replicator } = world({
+    const { service, replicator } = setUp({
       leaderHealth: async () => {
         if (silent) throw new ReplicationError("COMMIT_UNKNOWN", "no answer");
         return { ...(await replicator.health()), nodeId: "n2" as NodeId };
@@ -435,7 +435,7 @@ describe("operators", () => {
   });
 
   it("SV-9 listeners receive lag changes; a listener beyond the limit gets OVERLOADED", async () => {
-    const { service, replicator } = world({ limits: { eventListenersMax: 1, lagPollMs: 10 } });
+    const { service, replicator } = setUp({ limits: { eventListenersMax: 1, lagPollMs: 10 } });
     const lags: number[] = [];
     const stop = service.onEvent((event) => {
       if (event.kind === "lag") lags.push(event.lagEntries);
@@ -451,7 +451,7 @@ describe("operators", () => {
   });
 
   it("SV-5 a stream beyond the limit gets OVERLOADED, and ending one frees its slot", async () => {
-    const { service } = world({ limits: { changeStreamsMax: 1 } });
+    const { service } = setUp({ limits: { changeStreamsMax: 1 } });
     const { signal } = new AbortController();
     const request = { after: toLogIndex(0), follow: false, signal };
     const open = (await service.changes(request))[Symbol.asyncIterator]();

@@ -126,7 +126,7 @@ async function answer<T>(run: () => Promise<T>): Promise<Answer<T>> {
 }
 
 function failureOf(error: CypherError): FailedQuery {
-  const { kind, detail, code, phase, message, reason, place } = error;
+  const { kind, detail, code, phase, message, reason, position: place } = error;
   return { kind, detail, code, phase, message, reason, place };
 }
 

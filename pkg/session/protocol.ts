@@ -113,7 +113,7 @@ export interface FailedQuery {
   readonly phase: CypherError["phase"];
   readonly message: string;
   readonly reason: string;
-  readonly place?: CypherError["place"];
+  readonly place?: CypherError["position"];
 }
 
 export interface Replayed {

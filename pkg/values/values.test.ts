@@ -109,8 +109,8 @@ describe("JavaScript", () => {
     expect(String(fromPlain(new Date(1500)))).toBe("1970-01-01T00:00:01.5Z");
     expect(() => fromPlain({ a: [() => 1] })).toThrow("the parameter.a[0] is a function");
     expect(() => fromPlain({ a: new WeakMap() })).toThrow("the parameter.a is a WeakMap");
-    const circle: unknown[] = [];
-    circle.push(circle);
-    expect(() => fromPlain(circle)).toThrow("has a cycle");
+    const cyclic: unknown[] = [];
+    cyclic.push(cyclic);
+    expect(() => fromPlain(cyclic)).toThrow("has a cycle");
   });
 });

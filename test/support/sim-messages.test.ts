@@ -4,7 +4,7 @@ import { seededRandom } from "../../pkg/simulation/seeded-random.js";
 import { VirtualTime } from "../../pkg/simulation/virtual-time.js";
 import { type MessageLink, SimMessages } from "./sim-messages.js";
 
-function world(defaults: Partial<MessageLink> = {}, seed = 1) {
+function setUp(defaults: Partial<MessageLink> = {}, seed = 1) {
   const time = new VirtualTime();
   const messages = new SimMessages({ time, random: seededRandom(seed), defaults });
   const got: JsonValue[] = [];
@@ -14,7 +14,7 @@ function world(defaults: Partial<MessageLink> = {}, seed = 1) {
 
 describe("SimMessages", () => {
   test("RT-30 a healthy link delivers all in order, as copies", async () => {
-    const { time, messages, got } = world();
+    const { time, messages, got } = setUp();
     const message = { n: [1, 2] };
     messages.send("a", "b", message);
     messages.send("a", "b", "é");
@@ -24,7 +24,7 @@ describe("SimMessages", () => {
   });
 
   test("RT-31 injects and counts loss, duplication, reordering and spikes at their rates", async () => {
-    const { time, messages, got } = world({
+    const { time, messages, got } = setUp({
       drop: [1, 5],
       duplicate: [1, 4],
       delayMsMin: 0,
@@ -48,7 +48,7 @@ describe("SimMessages", () => {
   });
 
   test("RT-32 a cut blocks one direction, including messages in flight, until it is healed", async () => {
-    const { time, messages, got } = world({ delayMsMin: 5, delayMsMax: 5 });
+    const { time, messages, got } = setUp({ delayMsMin: 5, delayMsMax: 5 });
     const back: JsonValue[] = [];
     messages.attach("a", (_from, message) => back.push(message));
     messages.send("a", "b", 1);
@@ -67,7 +67,7 @@ describe("SimMessages", () => {
 
   test("RT-24 the same seed gives the same trace, and another seed a different one", async () => {
     const run = async (seed: number) => {
-      const { time, messages } = world({ delayMsMin: 0, delayMsMax: 9, drop: [1, 3] }, seed);
+      const { time, messages } = setUp({ delayMsMin: 0, delayMsMax: 9, drop: [1, 3] }, seed);
       for (let i = 0; i < 50; i += 1) messages.send("a", "b", i);
       await time.advance(10);
       return time.trace.digest();

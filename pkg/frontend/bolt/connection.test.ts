@@ -10,17 +10,17 @@ import {
 import type { BoltLimits } from "./limits.js";
 import { negotiateVersion } from "./versions.js";
 
-async function signedIn(limits: Partial<BoltLimits> = {}) {
+async function connectAuthenticated(limits: Partial<BoltLimits> = {}) {
   const peer = openConnection(limits);
   peer.stream.push(Buffer.concat([HANDSHAKE, MANIFEST_CHOICE, bytesOf("hello", "logon")]));
   await settle();
   expect(peer.received.splice(0)).toEqual(["SUCCESS", "SUCCESS"]);
-  const ask = async (...steps: readonly Step[]) => {
+  const exchange = async (...steps: readonly Step[]) => {
     peer.stream.push(bytesOf(...steps));
     await settle();
     return peer.received.splice(0).join(" ");
   };
-  return { ...peer, ask };
+  return { ...peer, ask: exchange };
 }
 
 describe("handshake and framing", () => {
@@ -46,10 +46,10 @@ describe("handshake and framing", () => {
     ["00020205 00020404 00000104 00000003", "00000205"],
     ["000001ff 00080805 00020404 00000003", "000001ff0300020805000404050000040400"],
     ["00000001 00000003 00000006 00000000", "00000000"],
-  ])("BO-13 for the proposals %s it negotiates %s", (proposals, answer) => {
+  ])("BO-13 for the proposals %s it negotiates %s", (proposals, response) => {
     expect(
       negotiateVersion(Buffer.from(proposals.replaceAll(" ", ""), "hex")).response.toString("hex"),
-    ).toBe(answer);
+    ).toBe(response);
   });
 
   it("BO-13 closes a connection that does not speak Bolt", async () => {
@@ -62,28 +62,28 @@ describe("handshake and framing", () => {
 
 describe("requests", () => {
   it("BO-14 ignores all requests after a failure until RESET", async () => {
-    const { ask } = await signedIn();
-    expect(await ask("commit", "run", "pull")).toBe("FAILURE IGNORED IGNORED");
-    expect(await ask("reset", "run", "discard")).toBe("SUCCESS SUCCESS SUCCESS");
+    const { ask: exchange } = await connectAuthenticated();
+    expect(await exchange("commit", "run", "pull")).toBe("FAILURE IGNORED IGNORED");
+    expect(await exchange("reset", "run", "discard")).toBe("SUCCESS SUCCESS SUCCESS");
   });
 
   it("BO-15 RESET cancels the request in flight, and queued requests are ignored", async () => {
-    const { ask, session } = await signedIn();
-    expect(await ask("begin", "endless")).toBe("SUCCESS");
-    expect(await ask("pull", "commit")).toBe("");
-    expect(await ask("reset", "run", "pull")).toBe(
+    const { ask: exchange, session } = await connectAuthenticated();
+    expect(await exchange("begin", "endless")).toBe("SUCCESS");
+    expect(await exchange("pull", "commit")).toBe("");
+    expect(await exchange("reset", "run", "pull")).toBe(
       "FAILURE IGNORED IGNORED SUCCESS SUCCESS RECORD SUCCESS",
     );
     expect(session.resets).toBeGreaterThan(0);
   });
 
   it("BO-15 pulling a result that RESET discarded succeeds with no rows", async () => {
-    const { ask } = await signedIn();
-    await ask("run");
-    expect(await ask("reset", "pull", "begin", "run", "pull")).toBe(
+    const { ask: exchange } = await connectAuthenticated();
+    await exchange("run");
+    expect(await exchange("reset", "pull", "begin", "run", "pull")).toBe(
       "SUCCESS SUCCESS SUCCESS SUCCESS RECORD SUCCESS",
     );
-    expect(await ask("rollback", "pull")).toBe("SUCCESS FAILURE");
+    expect(await exchange("rollback", "pull")).toBe("SUCCESS FAILURE");
   });
 
   it.each([
@@ -98,8 +98,8 @@ describe("requests", () => {
     ["logoff logon run", "SUCCESS SUCCESS SUCCESS"],
     ["route run discard route", "SUCCESS SUCCESS SUCCESS SUCCESS"],
   ])("BO-16 the requests %s get the responses %s", async (steps, answers) => {
-    const { ask } = await signedIn();
-    expect(await ask(...(steps.split(" ") as Step[]))).toBe(answers);
+    const { ask: exchange } = await connectAuthenticated();
+    expect(await exchange(...(steps.split(" ") as Step[]))).toBe(answers);
   });
 
   it("BO-16 a request before authentication fails and closes the connection", async () => {
@@ -113,20 +113,24 @@ describe("requests", () => {
 
 describe("limits", () => {
   it("BO-17 drops an oversized message and keeps the connection open", async () => {
-    const { ask } = await signedIn({ messageBytesMax: 4096 });
-    expect(await ask("large")).toBe("FAILURE");
-    expect(await ask("reset", "run")).toBe("SUCCESS SUCCESS");
+    const { ask: exchange } = await connectAuthenticated({ messageBytesMax: 4096 });
+    expect(await exchange("large")).toBe("FAILURE");
+    expect(await exchange("reset", "run")).toBe("SUCCESS SUCCESS");
   });
 
   it("BO-18 stops reading while the request queue is full", async () => {
-    const { ask, stream, session } = await signedIn({ waitingMessagesMax: 4 });
-    await ask("begin", "endless", "pull", "pull", "pull", "pull");
+    const {
+      ask: exchange,
+      stream,
+      session,
+    } = await connectAuthenticated({ waitingMessagesMax: 4 });
+    await exchange("begin", "endless", "pull", "pull", "pull", "pull");
     expect(stream.isPaused()).toBe(true);
     stream.push(bytesOf("reset"));
     await session.reset();
     await settle();
     expect(stream.isPaused()).toBe(false);
-    expect(await ask("run")).toBe("FAILURE IGNORED IGNORED IGNORED IGNORED SUCCESS SUCCESS");
+    expect(await exchange("run")).toBe("FAILURE IGNORED IGNORED IGNORED IGNORED SUCCESS SUCCESS");
   });
 
   it("BO-19 enforces the authentication, idle and send timeouts", async () => {
@@ -136,13 +140,13 @@ describe("limits", () => {
     late.connection.check(11);
     expect(late.connection.isClosed).toBe(true);
 
-    const silent = await signedIn({ idleTimeoutMs: 100, stallTimeoutMs: 10 });
+    const silent = await connectAuthenticated({ idleTimeoutMs: 100, stallTimeoutMs: 10 });
     silent.connection.check(100);
     expect(silent.connection.isClosed).toBe(false);
     silent.connection.check(101);
     expect(silent.connection.isClosed).toBe(true);
 
-    const stuck = await signedIn({ stallTimeoutMs: 10, sendBytes: 1 });
+    const stuck = await connectAuthenticated({ stallTimeoutMs: 10, sendBytes: 1 });
     stuck.stopReading();
     await stuck.ask(...Array<Step[]>(3000).fill(["run", "pull"]).flat());
     stuck.connection.check(10);
@@ -152,8 +156,14 @@ describe("limits", () => {
   });
 
   it("BO-21 sends keep-alives during a long request", async () => {
-    const { ask, connection, received, clock, session } = await signedIn({ keepAliveMs: 10 });
-    expect(await ask("endless")).toBe("");
+    const {
+      ask: exchange,
+      connection,
+      received,
+      clock,
+      session,
+    } = await connectAuthenticated({ keepAliveMs: 10 });
+    expect(await exchange("endless")).toBe("");
     for (clock.nowMs = 1; clock.nowMs <= 25; clock.nowMs += 1) connection.check(clock.nowMs);
     await session.reset();
     await settle();

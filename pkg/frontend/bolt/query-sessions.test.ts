@@ -362,7 +362,7 @@ it("BO-31 notifications report likely mistakes in a query", async () => {
   const { connect } = await serve();
   const driver = connect();
   await driver.executeQuery("CREATE (:Person)");
-  const told = async (query: string, config = {}) => {
+  const sequence = async (query: string, config = {}) => {
     const session = driver.session(config);
     const { notifications } = (await session.run(query)).summary;
     return notifications.map(
@@ -370,12 +370,12 @@ it("BO-31 notifications report likely mistakes in a query", async () => {
     );
   };
   const query = "MATCH (a:Person), (b:Persn) RETURN a, b";
-  expect(await told(query)).toEqual(["UnknownLabelWarning 21", "CartesianProduct 0"]);
+  expect(await sequence(query)).toEqual(["UnknownLabelWarning 21", "CartesianProduct 0"]);
   const only = { notificationFilter: { minimumSeverityLevel: "WARNING" } };
-  expect(await told(query, only)).toEqual(["UnknownLabelWarning 21"]);
+  expect(await sequence(query, only)).toEqual(["UnknownLabelWarning 21"]);
   const others = { notificationFilter: { disabledCategories: ["UNRECOGNIZED"] } };
-  expect(await told(query, others)).toEqual(["CartesianProduct 0"]);
-  expect(await told("MATCH (a:Person) MATCH (a)-->(b), (c)<--(b) RETURN a, c")).toEqual([]);
+  expect(await sequence(query, others)).toEqual(["CartesianProduct 0"]);
+  expect(await sequence("MATCH (a:Person) MATCH (a)-->(b), (c)<--(b) RETURN a, c")).toEqual([]);
   await driver.executeQuery("CREATE (:Persn)");
-  expect(await told(query)).toEqual(["CartesianProduct 0"]);
+  expect(await sequence(query)).toEqual(["CartesianProduct 0"]);
 });

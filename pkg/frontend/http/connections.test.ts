@@ -22,15 +22,15 @@ async function serve(
   parts: Pick<Partial<HttpServerDeps>, "limits" | "tls">,
   storage?: Parameters<typeof createTestService>[1],
 ) {
-  const world = createTestService({ clock: systemClock, timers: systemTimers }, storage);
-  ({ replicator, service } = world);
+  const fixture = createTestService({ clock: systemClock, timers: systemTimers }, storage);
+  ({ replicator, service } = fixture);
   lines = [];
   const logger: Logger = {
     log: (_level, event) => void lines.push(event),
     child: () => logger,
   };
   server = await createHttpServer({
-    service: world.service,
+    service: fixture.service,
     address: { host: "127.0.0.1", port: 0 },
     timers: systemTimers,
     random: systemRandom,
@@ -129,9 +129,9 @@ it("HT-18 incomplete headers or bodies time out with a response and a disconnect
   const body = await open();
   body.write("PUT /nodes/a HTTP/1.1\r\nhost: x\r\ncontent-type: application/json\r\n");
   body.write("content-length: 5\r\n\r\n{");
-  for (const answer of await Promise.all([rest(headers), rest(body)])) {
-    expect(answer).toMatch(/^HTTP\/1.1 408 /);
-    expect(answer).toContain('"code":"INVALID"');
+  for (const response of await Promise.all([rest(headers), rest(body)])) {
+    expect(response).toMatch(/^HTTP\/1.1 408 /);
+    expect(response).toContain('"code":"INVALID"');
   }
 });
 
@@ -149,12 +149,12 @@ it("HT-10 disconnects a stalled listener at eventBytesMax without affecting othe
   const gone = once(slow, "close");
   slow.pause();
   const reason = "x".repeat(256 * 1024);
-  let told = 0;
-  for (; told < 400; told += 1) {
-    replicator.emit({ kind: "state", state: "ready", reason, at: told });
-    while (received === told) await once(quick, "message");
+  let sequence = 0;
+  for (; sequence < 400; sequence += 1) {
+    replicator.emit({ kind: "state", state: "ready", reason, at: sequence });
+    while (received === sequence) await once(quick, "message");
   }
-  expect(told).toBe(400);
+  expect(sequence).toBe(400);
   slow.resume();
   expect((await gone)[0]).toBe(1006);
   quick.close();
@@ -220,8 +220,8 @@ it("HT-6 a client that keeps sending an oversized body still gets the response (
   const bytes = 32 * 1024 * 1024;
   socket.write("PUT /nodes/a HTTP/1.1\r\nhost: x\r\ncontent-type: application/json\r\n");
   socket.write(`content-length: ${bytes}\r\n\r\n`);
-  const [answer] = (await once(socket, "data")) as [Buffer];
-  expect(answer.toString()).toMatch(/^HTTP\/1.1 413 /);
+  const [response] = (await once(socket, "data")) as [Buffer];
+  expect(response.toString()).toMatch(/^HTTP\/1.1 413 /);
   await new Promise((resolve) => socket.write(Buffer.alloc(bytes, "y"), resolve));
   socket.write("GET /livez HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n");
   expect(await rest(socket)).toMatch(/^HTTP\/1.1 200 /);

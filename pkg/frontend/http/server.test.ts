@@ -60,18 +60,18 @@ interface Described {
   readonly properties?: Record<string, Described>;
 }
 
-interface Answer {
+interface TestResponse {
   status: number;
   headers: Headers;
   body: { readonly [key: string]: unknown };
 }
 
-async function ask(
+async function httpRequest(
   method: string,
   path: string,
   body?: unknown,
   headers: Record<string, string> = {},
-): Promise<Answer> {
+): Promise<TestResponse> {
   const response = await fetch(base + path, {
     method,
     redirect: "manual",
@@ -93,7 +93,7 @@ afterEach(() => server.close());
 describe("nodes and edges", () => {
   it("HT-1 PUT returns 201, then 200, with a receipt, ETag and bookmark", async () => {
     const node = { labels: ["P"], properties: { age: 1 } };
-    const first = await ask("PUT", "/nodes/a", node);
+    const first = await httpRequest("PUT", "/nodes/a", node);
     expect(first.status).toBe(201);
     expect(first.body).toEqual({
       id: "a",
@@ -104,32 +104,36 @@ describe("nodes and edges", () => {
     expect(first.headers.get("etag")).toBe('"1"');
     expect(first.headers.get("nornic-served-by")).toBe("n1");
     const bookmark = first.headers.get("nornic-bookmark")!;
-    expect((await ask("PUT", "/nodes/a", node)).body).toMatchObject({ outcome: "unchanged" });
-    const read = await ask("GET", `/nodes/a?after=${bookmark}&consistency=leader`);
+    expect((await httpRequest("PUT", "/nodes/a", node)).body).toMatchObject({
+      outcome: "unchanged",
+    });
+    const read = await httpRequest("GET", `/nodes/a?after=${bookmark}&consistency=leader`);
     expect(read.body).toEqual({ id: "a", ...node, version: 1 });
   });
 
   it("HT-1 PATCH merges, null deletes, DELETE refuses while there are edges", async () => {
-    await ask("PUT", "/nodes/a", { properties: { x: 1, y: 2 } });
-    await ask("PUT", "/nodes/b", {});
-    await ask("PATCH", "/nodes/a", { properties: { x: null, z: 3 } });
-    expect((await ask("GET", "/nodes/a")).body.properties).toEqual({ y: 2, z: 3 });
-    expect((await ask("PUT", "/edges/e", { from: "a", to: "b", type: "T" })).status).toBe(201);
-    const missingEnd = await ask("PUT", "/edges/f", { from: "a", to: "no", type: "T" });
+    await httpRequest("PUT", "/nodes/a", { properties: { x: 1, y: 2 } });
+    await httpRequest("PUT", "/nodes/b", {});
+    await httpRequest("PATCH", "/nodes/a", { properties: { x: null, z: 3 } });
+    expect((await httpRequest("GET", "/nodes/a")).body.properties).toEqual({ y: 2, z: 3 });
+    expect((await httpRequest("PUT", "/edges/e", { from: "a", to: "b", type: "T" })).status).toBe(
+      201,
+    );
+    const missingEnd = await httpRequest("PUT", "/edges/f", { from: "a", to: "no", type: "T" });
     expect(missingEnd).toMatchObject({ status: 409, body: { code: "CONFLICT" } });
-    expect((await ask("PATCH", "/edges/e", { properties: { w: 1 } })).status).toBe(200);
-    expect((await ask("GET", "/edges/e")).body).toMatchObject({ properties: { w: 1 } });
-    expect((await ask("DELETE", "/nodes/a")).status).toBe(409);
-    expect((await ask("DELETE", "/nodes/a?detach=true")).status).toBe(200);
-    expect((await ask("GET", "/edges/e")).status).toBe(404);
-    expect((await ask("GET", "/nodes/a")).status).toBe(404);
+    expect((await httpRequest("PATCH", "/edges/e", { properties: { w: 1 } })).status).toBe(200);
+    expect((await httpRequest("GET", "/edges/e")).body).toMatchObject({ properties: { w: 1 } });
+    expect((await httpRequest("DELETE", "/nodes/a")).status).toBe(409);
+    expect((await httpRequest("DELETE", "/nodes/a?detach=true")).status).toBe(200);
+    expect((await httpRequest("GET", "/edges/e")).status).toBe(404);
+    expect((await httpRequest("GET", "/nodes/a")).status).toBe(404);
   });
 
   it("HT-21 POST increment adds and returns the new value", async () => {
-    await ask("PUT", "/nodes/a", { properties: { n: 1 } });
-    await ask("PUT", "/edges/e", { from: "a", to: "a", type: "T" });
+    await httpRequest("PUT", "/nodes/a", { properties: { n: 1 } });
+    await httpRequest("PUT", "/edges/e", { from: "a", to: "a", type: "T" });
     const add = (path: string, body: unknown, headers = {}) =>
-      ask("POST", `${path}/increment`, body, headers);
+      httpRequest("POST", `${path}/increment`, body, headers);
     const once = { "idempotency-key": "once" };
     const first = await add("/nodes/a", { property: "n", by: 41 }, once);
     expect(first).toMatchObject({ status: 200, body: { id: "a", outcome: "updated", value: 42 } });
@@ -148,31 +152,33 @@ describe("nodes and edges", () => {
       expect(await add("/nodes/a", body)).toMatchObject({ status: 400, body: { field } });
     }
     expect((await add("/nodes/no", { property: "n", by: 1 })).status).toBe(404);
-    expect((await ask("GET", "/nodes/a")).body.properties).toEqual({ n: 42 });
+    expect((await httpRequest("GET", "/nodes/a")).body.properties).toEqual({ n: 42 });
   });
 
   it("HT-2 a failed precondition returns 412 and changes nothing (FC-153)", async () => {
-    await ask("PUT", "/nodes/a", { properties: { n: 0 } });
+    await httpRequest("PUT", "/nodes/a", { properties: { n: 0 } });
     const writes = [1, 2, 3].map((n) =>
-      ask("PUT", "/nodes/a", { properties: { n } }, { "if-match": '"1"' }),
+      httpRequest("PUT", "/nodes/a", { properties: { n } }, { "if-match": '"1"' }),
     );
     const statuses = (await Promise.all(writes)).map(({ status }) => status).sort();
     expect(statuses).toEqual([200, 412, 412]);
-    const again = await ask("PUT", "/nodes/a", {}, { "if-none-match": "*" });
+    const again = await httpRequest("PUT", "/nodes/a", {}, { "if-none-match": "*" });
     expect(again).toMatchObject({ status: 412, body: { code: "VERSION_MISMATCH" } });
-    expect((await ask("PUT", "/nodes/b", {}, { "if-match": "*" })).status).toBe(412);
-    expect((await ask("PUT", "/nodes/a", {}, { "if-match": "1" })).status).toBe(400);
-    const etag = (await ask("GET", "/nodes/a")).headers.get("etag")!;
-    expect((await ask("GET", "/nodes/a", undefined, { "if-none-match": etag })).status).toBe(304);
+    expect((await httpRequest("PUT", "/nodes/b", {}, { "if-match": "*" })).status).toBe(412);
+    expect((await httpRequest("PUT", "/nodes/a", {}, { "if-match": "1" })).status).toBe(400);
+    const etag = (await httpRequest("GET", "/nodes/a")).headers.get("etag")!;
+    expect(
+      (await httpRequest("GET", "/nodes/a", undefined, { "if-none-match": etag })).status,
+    ).toBe(304);
   });
 
   it("HT-3 ids of any characters work when percent-encoded", async () => {
     for (const id of ["a/b", "ü ñ", "%", "?#&", "日本", "..", "a".repeat(400)]) {
       const path = `/nodes/${id === ".." ? "%2E%2E%2F" : encodeURIComponent(id)}`;
-      expect((await ask("PUT", path, {})).status).toBe(201);
-      expect((await ask("GET", path)).body.id).toBe(id === ".." ? "../" : id);
+      expect((await httpRequest("PUT", path, {})).status).toBe(201);
+      expect((await httpRequest("GET", path)).body.id).toBe(id === ".." ? "../" : id);
     }
-    expect(await ask("GET", "/nodes/%E0%A4%A")).toMatchObject({
+    expect(await httpRequest("GET", "/nodes/%E0%A4%A")).toMatchObject({
       status: 400,
       body: { code: "INVALID", field: "path" },
     });
@@ -185,59 +191,72 @@ describe("nodes and edges", () => {
       labels: ["L"],
       properties: { even: n % 2 === 0, n, text: `${n}` },
     }));
-    await ask("POST", "/commands", { commands });
-    const even = await ask("GET", "/nodes?label=L&where.even=true");
+    await httpRequest("POST", "/commands", { commands });
+    const even = await httpRequest("GET", "/nodes?label=L&where.even=true");
     expect((even.body.items as { id: string }[]).map(({ id }) => id)).toEqual(["n2", "n4"]);
-    expect((await ask("GET", "/nodes?where.text=1")).body.items).toHaveLength(1);
-    expect((await ask("GET", "/nodes?where.n=%221%22")).body.items).toEqual([]);
-    expect((await ask("GET", "/nodes?where.text=%221%22")).body.items).toHaveLength(1);
-    expect((await ask("GET", "/nodes?where.n=1&where.n=2")).body.items).toEqual([]);
-    const within = await ask("GET", "/nodes?gte.n=2&lt.n=4&orderBy=n&descending&limit=1&count");
+    expect((await httpRequest("GET", "/nodes?where.text=1")).body.items).toHaveLength(1);
+    expect((await httpRequest("GET", "/nodes?where.n=%221%22")).body.items).toEqual([]);
+    expect((await httpRequest("GET", "/nodes?where.text=%221%22")).body.items).toHaveLength(1);
+    expect((await httpRequest("GET", "/nodes?where.n=1&where.n=2")).body.items).toEqual([]);
+    const within = await httpRequest(
+      "GET",
+      "/nodes?gte.n=2&lt.n=4&orderBy=n&descending&limit=1&count",
+    );
     expect(within.body).toMatchObject({ items: [{ id: "n3" }], total: 2 });
     const next = `&cursor=${within.body.cursor}`;
-    const last = await ask("GET", `/nodes?gte.n=2&lt.n=4&orderBy=n&descending&limit=1${next}`);
+    const last = await httpRequest(
+      "GET",
+      `/nodes?gte.n=2&lt.n=4&orderBy=n&descending&limit=1${next}`,
+    );
     expect(last.body).toEqual({ items: [expect.objectContaining({ id: "n2" })] });
-    const named = await ask("GET", "/nodes?id=n4&id=gone&id=n1");
+    const named = await httpRequest("GET", "/nodes?id=n4&id=gone&id=n1");
     expect((named.body.items as { id: string }[]).map(({ id }) => id)).toEqual(["n4", "n1"]);
-    expect((await ask("GET", "/nodes?descending=true")).status).toBe(400);
-    const page = await ask("GET", "/nodes?label=L&limit=3");
-    const rest = await ask("GET", `/nodes?label=L&limit=3&cursor=${page.body.cursor}`);
+    expect((await httpRequest("GET", "/nodes?descending=true")).status).toBe(400);
+    const page = await httpRequest("GET", "/nodes?label=L&limit=3");
+    const rest = await httpRequest("GET", `/nodes?label=L&limit=3&cursor=${page.body.cursor}`);
     expect(rest.body.items).toHaveLength(1);
     expect(rest.body.cursor).toBeUndefined();
-    expect((await ask("GET", "/nodes/n1/edges?direction=out")).body.items).toEqual([]);
-    expect((await ask("GET", "/nodes/none/edges")).status).toBe(404);
-    expect((await ask("GET", "/counts")).body).toEqual({ nodes: 4, edges: 0 });
+    expect((await httpRequest("GET", "/nodes/n1/edges?direction=out")).body.items).toEqual([]);
+    expect((await httpRequest("GET", "/nodes/none/edges")).status).toBe(404);
+    expect((await httpRequest("GET", "/counts")).body).toEqual({ nodes: 4, edges: 0 });
   });
 
   it("HT-4 finds a string that looks like a number or a JSON literal", async () => {
     const texts = ["12345", "true", "null", "-5", "1.10", "12e4567", "01234"];
-    for (const zip of texts) await ask("PUT", `/nodes/${zip}`, { properties: { zip } });
+    for (const zip of texts) await httpRequest("PUT", `/nodes/${zip}`, { properties: { zip } });
     const found = async () =>
       Promise.all(
         texts.map(async (zip) => {
-          const { items } = (await ask("GET", `/nodes?label=L&where.zip=${zip}`)).body;
+          const { items } = (await httpRequest("GET", `/nodes?label=L&where.zip=${zip}`)).body;
           return (items as { id: string }[]).map(({ id }) => id).join();
         }),
       );
     expect(await found()).toEqual(texts.map(() => ""));
-    for (const zip of texts) await ask("PATCH", `/nodes/${zip}`, { labels: ["L"] });
+    for (const zip of texts) await httpRequest("PATCH", `/nodes/${zip}`, { labels: ["L"] });
     expect(await found()).toEqual(texts);
   });
 
   it("HT-5 a batch is atomic, and is applied once per idempotency key (FC-155)", async () => {
     const put = { op: "put_node", id: "a" };
     const bad = { op: "put_edge", id: "e", from: "a", to: "none", type: "T" };
-    expect((await ask("POST", "/commands", { commands: [put, bad] })).status).toBe(409);
-    expect((await ask("GET", "/nodes/a")).status).toBe(404);
+    expect((await httpRequest("POST", "/commands", { commands: [put, bad] })).status).toBe(409);
+    expect((await httpRequest("GET", "/nodes/a")).status).toBe(404);
     const key = { "idempotency-key": "once" };
-    const first = await ask("POST", "/commands", { commands: [put] }, key);
-    const again = await ask("POST", "/commands", { commands: [put] }, key);
+    const first = await httpRequest("POST", "/commands", { commands: [put] }, key);
+    const again = await httpRequest("POST", "/commands", { commands: [put] }, key);
     expect(again.body).toMatchObject({ results: first.body.results, receipt: { replayed: true } });
-    const both = await ask("POST", "/commands", { requestId: "other", commands: [put] }, key);
+    const both = await httpRequest(
+      "POST",
+      "/commands",
+      { requestId: "other", commands: [put] },
+      key,
+    );
     expect(both).toMatchObject({ status: 400, body: { field: "requestId" } });
     const index = { op: "create_index", label: "L", property: "p" };
-    await ask("POST", "/commands", { commands: [index] });
-    expect((await ask("GET", "/indexes")).body.items).toEqual([{ label: "L", property: "p" }]);
+    await httpRequest("POST", "/commands", { commands: [index] });
+    expect((await httpRequest("GET", "/indexes")).body.items).toEqual([
+      { label: "L", property: "p" },
+    ]);
   });
 });
 
@@ -260,34 +279,36 @@ describe("bad requests", () => {
       ["PUT", "/nodes/a?timeout=5", {}, "timeout"],
     ];
     for (const [method, path, body, field] of cases) {
-      const answer = await ask(method, path, body);
-      expect([path, answer.status, answer.body.code, answer.body.field]).toEqual([
+      const response = await httpRequest(method, path, body);
+      expect([path, response.status, response.body.code, response.body.field]).toEqual([
         path,
         400,
         "INVALID",
         field,
       ]);
-      expect(answer.headers.get("content-type")).toContain("application/problem+json");
+      expect(response.headers.get("content-type")).toContain("application/problem+json");
     }
-    expect((await ask("GET", "/nodes?lable=x")).body.hint).toBe("did you mean label?");
-    const type = await ask("PUT", "/nodes/a", "{}", { "content-type": "text/plain" });
+    expect((await httpRequest("GET", "/nodes?lable=x")).body.hint).toBe("did you mean label?");
+    const type = await httpRequest("PUT", "/nodes/a", "{}", { "content-type": "text/plain" });
     expect(type).toMatchObject({ status: 415, body: { field: "content-type" } });
-    expect((await ask("GET", "/nothing")).status).toBe(404);
-    expect((await ask("POST", "/nodes/a", {})).body.hint).toBe("use GET, PUT, PATCH, DELETE");
-    expect((await ask("GET", "/livez")).status).toBe(200);
+    expect((await httpRequest("GET", "/nothing")).status).toBe(404);
+    expect((await httpRequest("POST", "/nodes/a", {})).body.hint).toBe(
+      "use GET, PUT, PATCH, DELETE",
+    );
+    expect((await httpRequest("GET", "/livez")).status).toBe(200);
   });
 
   it("HT-6 a body over the limit is 413 (FC-164)", async () => {
     await serve({ http: { bodyBytesMax: 1000 } });
-    const answer = await ask("PUT", "/nodes/a", { properties: { x: "y".repeat(2000) } });
-    expect(answer).toMatchObject({ status: 413, body: { code: "TOO_LARGE" } });
+    const response = await httpRequest("PUT", "/nodes/a", { properties: { x: "y".repeat(2000) } });
+    expect(response).toMatchObject({ status: 413, body: { code: "TOO_LARGE" } });
   });
 
   it("HT-7 survives connection resets and non-HTTP input (FC-182)", async () => {
     const broken = connect(port, "127.0.0.1");
     broken.end("nonsense\r\n\r\n");
-    const [answer] = (await once(broken, "data")) as [Buffer];
-    expect(answer.toString()).toContain("400");
+    const [response] = (await once(broken, "data")) as [Buffer];
+    expect(response.toString()).toContain("400");
     const release = replicator.hold();
     const gone = connect(port, "127.0.0.1");
     gone.on("error", () => {});
@@ -297,7 +318,7 @@ describe("bad requests", () => {
     gone.resetAndDestroy();
     while (service.admission.requests > 0) await new Promise(setImmediate);
     release();
-    expect((await ask("GET", "/livez")).status).toBe(200);
+    expect((await httpRequest("GET", "/livez")).status).toBe(200);
   });
 
   it("HT-8 errors carry the code, outcome, retry delay and leader; a redirect is 307 (FC-154)", async () => {
@@ -305,7 +326,7 @@ describe("bad requests", () => {
       leader: { id: "n2" as never, address: "n2:7688" },
       retryAfterMs: 1500,
     });
-    const refused = await ask("PUT", "/nodes/a", {});
+    const refused = await httpRequest("PUT", "/nodes/a", {});
     expect(refused.status).toBe(503);
     expect(refused.headers.get("retry-after")).toBe("2");
     expect(refused.body).toMatchObject({
@@ -313,58 +334,64 @@ describe("bad requests", () => {
       outcome: "not_applied",
       leader: { id: "n2", http: "http://n2.example:7474" },
     });
-    const redirected = await ask("PUT", "/nodes/a?redirect=true", {});
+    const redirected = await httpRequest("PUT", "/nodes/a?redirect=true", {});
     expect(redirected.status).toBe(307);
     expect(redirected.headers.get("location")).toBe("http://n2.example:7474/nodes/a");
     replicator.refuse = undefined;
     replicator.healthOverride = { isLeader: false, leaderId: "n2" as never };
-    expect((await ask("PUT", "/nodes/a?redirect=true", {})).status).toBe(307);
+    expect((await httpRequest("PUT", "/nodes/a?redirect=true", {})).status).toBe(307);
     const credentials = { authorization: "Bearer x" };
-    expect((await ask("PUT", "/nodes/c?redirect=true", {}, credentials)).status).toBe(201);
-    expect((await ask("PUT", "/nodes/a", {})).status).toBe(201);
+    expect((await httpRequest("PUT", "/nodes/c?redirect=true", {}, credentials)).status).toBe(201);
+    expect((await httpRequest("PUT", "/nodes/a", {})).status).toBe(201);
     replicator.healthOverride = { isLeader: false, leaderId: "n3" as never };
-    expect((await ask("PUT", "/nodes/b?redirect=true", {})).status).toBe(201);
+    expect((await httpRequest("PUT", "/nodes/b?redirect=true", {})).status).toBe(201);
     replicator.healthOverride = {};
     replicator.refuse = new ReplicationError("COMMIT_UNKNOWN", "nobody knows");
-    const unknown = await ask("PUT", "/nodes/a", {});
+    const unknown = await httpRequest("PUT", "/nodes/a", {});
     expect(unknown).toMatchObject({ status: 504, body: { outcome: "unknown" } });
   });
 
   it("HT-8 redirects at most once, and never to the node itself (FC-151)", async () => {
     replicator.healthOverride = { isLeader: false, leaderId: "n2" as never };
-    const { status, headers } = await ask("PUT", "/nodes/a%20b?redirect=true&timeout=2s", {});
+    const { status, headers } = await httpRequest(
+      "PUT",
+      "/nodes/a%20b?redirect=true&timeout=2s",
+      {},
+    );
     expect(status).toBe(307);
     const location = headers.get("location") as string;
     expect(location).toBe("http://n2.example:7474/nodes/a%20b?timeout=2s");
-    const there = await ask("PUT", location.slice("http://n2.example:7474".length), {});
+    const there = await httpRequest("PUT", location.slice("http://n2.example:7474".length), {});
     expect(there).toMatchObject({ status: 201, body: { id: "a b" } });
     replicator.healthOverride = { isLeader: false, leaderId: "n1" as never };
-    expect((await ask("PUT", "/nodes/c?redirect=true", {})).status).toBe(201);
+    expect((await httpRequest("PUT", "/nodes/c?redirect=true", {})).status).toBe(201);
   });
 });
 
 describe("ordinary clients and proxies", () => {
   it("HT-22 HEAD is GET without a body; OPTIONS and 405 list the allowed methods", async () => {
-    await ask("PUT", "/nodes/a", {});
+    await httpRequest("PUT", "/nodes/a", {});
     for (const path of ["/readyz", "/health", "/metrics", "/nodes/a", "/nodes", "/changes"]) {
-      const head = await ask("HEAD", path);
+      const head = await httpRequest("HEAD", path);
       expect([path, head.status, head.body]).toEqual([path, 200, { text: "" }]);
     }
-    expect((await ask("HEAD", "/nodes/b")).status).toBe(404);
-    expect((await ask("OPTIONS", "/")).status).toBe(204);
-    const options = await ask("OPTIONS", "/nodes/a");
+    expect((await httpRequest("HEAD", "/nodes/b")).status).toBe(404);
+    expect((await httpRequest("OPTIONS", "/")).status).toBe(204);
+    const options = await httpRequest("OPTIONS", "/nodes/a");
     expect(options.headers.get("allow")).toBe("GET, HEAD, PUT, PATCH, DELETE, OPTIONS");
-    const wrong = await ask("POST", "/nodes/a", {});
+    const wrong = await httpRequest("POST", "/nodes/a", {});
     expect(wrong).toMatchObject({ status: 405, body: { status: 405, code: "NOT_FOUND" } });
     expect(wrong.headers.get("allow")).toContain("PATCH");
   });
 
   it("HT-23 allows CORS requests only from the configured origins", async () => {
     const origin = "https://app.example";
-    expect((await ask("GET", "/counts", undefined, { origin })).headers.get("vary")).toBeNull();
+    expect(
+      (await httpRequest("GET", "/counts", undefined, { origin })).headers.get("vary"),
+    ).toBeNull();
     await serve({ parts: { corsOrigins: [origin] } });
     const allowed = async (from: string, method = "GET", path = "/counts") => {
-      const { headers } = await ask(method, path, undefined, {
+      const { headers } = await httpRequest(method, path, undefined, {
         origin: from,
         "access-control-request-method": "PUT",
         "access-control-request-headers": "if-match",
@@ -383,13 +410,14 @@ describe("ordinary clients and proxies", () => {
   });
 
   it("HT-2 accepts weak ETags and ETag lists from proxies and caches", async () => {
-    await ask("PUT", "/nodes/a", { properties: { n: 0 } });
-    const known = (tags: string) => ask("GET", "/nodes/a", undefined, { "if-none-match": tags });
+    await httpRequest("PUT", "/nodes/a", { properties: { n: 0 } });
+    const known = (tags: string) =>
+      httpRequest("GET", "/nodes/a", undefined, { "if-none-match": tags });
     const statuses = async (...tags: string[]) =>
       Promise.all(tags.map(async (tag) => (await known(tag)).status));
     expect(await statuses('W/"1"', '"x", "1"', "*", '"2"', "?")).toEqual([304, 304, 304, 200, 200]);
     const write = (tags: string) =>
-      ask("PATCH", "/nodes/a", { properties: { n: 1 } }, { "if-match": tags });
+      httpRequest("PATCH", "/nodes/a", { properties: { n: 1 } }, { "if-match": tags });
     expect((await write('W/"1"')).status).toBe(200);
     expect((await write('"1", "2"')).status).toBe(200);
     expect((await write('"7", "1"')).status).toBe(412);
@@ -413,7 +441,7 @@ describe("ordinary clients and proxies", () => {
     ];
     for (const [id, body, headers] of good) {
       expect([id, ...(await put(id, body, headers))]).toEqual([id, 201, undefined]);
-      expect((await ask("GET", `/nodes/${id}`)).body.properties).toEqual({ n: "Müller" });
+      expect((await httpRequest("GET", `/nodes/${id}`)).body.properties).toEqual({ n: "Müller" });
     }
     const latin = Buffer.from(text, "latin1");
     expect(await put("l", latin)).toEqual([400, "body"]);
@@ -433,28 +461,30 @@ describe("ordinary clients and proxies", () => {
   });
 
   it("HT-3, HT-4 refuses a query string that is not UTF-8", async () => {
-    const latin = await ask("GET", "/nodes?where.name=M%FCller");
+    const latin = await httpRequest("GET", "/nodes?where.name=M%FCller");
     expect(latin).toMatchObject({ status: 400, body: { field: "query" } });
-    expect((await ask("GET", "/nodes?where.name=100%")).status).toBe(200);
+    expect((await httpRequest("GET", "/nodes?where.name=100%")).status).toBe(200);
     const raw = connect(port, "127.0.0.1");
     raw.end("GET /nodes?where.name=Zoë HTTP/1.1\r\nhost: x\r\n\r\n");
-    const [answer] = (await once(raw, "data")) as [Buffer];
-    expect(answer.toString()).toContain("percent-encode");
+    const [response] = (await once(raw, "data")) as [Buffer];
+    expect(response.toString()).toContain("percent-encode");
   });
 
   it("HT-25 an entity can be written back as it was read, and null fields count as omitted", async () => {
-    await ask("PUT", "/nodes/a", { labels: ["L"], properties: { n: 1 } });
-    await ask("PUT", "/edges/e", { from: "a", to: "a", type: "T", properties: null });
+    await httpRequest("PUT", "/nodes/a", { labels: ["L"], properties: { n: 1 } });
+    await httpRequest("PUT", "/edges/e", { from: "a", to: "a", type: "T", properties: null });
     for (const path of ["/nodes/a", "/edges/e"]) {
-      const { body } = await ask("GET", path);
-      expect((await ask("PUT", path, body)).body).toMatchObject({ outcome: "unchanged" });
+      const { body } = await httpRequest("GET", path);
+      expect((await httpRequest("PUT", path, body)).body).toMatchObject({ outcome: "unchanged" });
     }
-    const other = await ask("PUT", "/nodes/b", (await ask("GET", "/nodes/a")).body);
+    const other = await httpRequest("PUT", "/nodes/b", (await httpRequest("GET", "/nodes/a")).body);
     expect(other).toMatchObject({ status: 400, body: { field: "id" } });
-    const { items } = (await ask("GET", "/nodes")).body as { items: object[] };
+    const { items } = (await httpRequest("GET", "/nodes")).body as { items: object[] };
     const commands = items.map((node) => ({ op: "put_node", ...node }));
-    expect((await ask("POST", "/commands", { commands })).status).toBe(200);
-    expect((await ask("PUT", "/nodes/g", { labels: null, properties: null })).status).toBe(201);
+    expect((await httpRequest("POST", "/commands", { commands })).status).toBe(200);
+    expect((await httpRequest("PUT", "/nodes/g", { labels: null, properties: null })).status).toBe(
+      201,
+    );
   });
 
   it("HT-27 any JSON document round-trips", async () => {
@@ -469,17 +499,21 @@ describe("ordinary clients and proxies", () => {
     ];
     for (const [at, document] of documents.entries()) {
       const properties = { document, prototype: true, constructor: 1, $id: at };
-      const written = await ask("PUT", `/nodes/d${at}`, { properties });
+      const written = await httpRequest("PUT", `/nodes/d${at}`, { properties });
       expect([at, written.status, written.body.detail]).toEqual([at, 201, undefined]);
-      const read = (await ask("GET", `/nodes/d${at}`)).body.properties;
+      const read = (await httpRequest("GET", `/nodes/d${at}`)).body.properties;
       expect(JSON.stringify(sorted(read))).toBe(JSON.stringify(sorted(properties)));
-      const put = await ask("PUT", `/nodes/d${at}`, { properties: read });
+      const put = await httpRequest("PUT", `/nodes/d${at}`, { properties: read });
       expect(put.body).toMatchObject({ outcome: "unchanged" });
     }
-    expect((await ask("GET", "/nodes?where.$id=3")).body.items).toHaveLength(1);
-    const changes = (await ask("GET", "/changes?follow=false")).body.text as string;
+    expect((await httpRequest("GET", "/nodes?where.$id=3")).body.items).toHaveLength(1);
+    const changes = (await httpRequest("GET", "/changes?follow=false")).body.text as string;
     expect(changes).toContain('"$ref"');
-    const rounded = await ask("PUT", "/nodes/r", '{"properties":{"n":[1,1745000000000000001]}}');
+    const rounded = await httpRequest(
+      "PUT",
+      "/nodes/r",
+      '{"properties":{"n":[1,1745000000000000001]}}',
+    );
     expect(rounded.body).toMatchObject({
       code: "INVALID",
       detail: expect.stringContaining("1745000000000000001"),
@@ -500,54 +534,56 @@ describe("ordinary clients and proxies", () => {
       $ref: "#/a",
     };
     const exact = "/nodes/a?types=exact";
-    expect((await ask("PUT", exact, { properties: typed })).body.outcome).toBe("created");
-    expect((await ask("GET", exact)).body.properties).toEqual(typed);
-    expect((await ask("GET", "/nodes?types=exact")).body.items).toMatchObject([
+    expect((await httpRequest("PUT", exact, { properties: typed })).body.outcome).toBe("created");
+    expect((await httpRequest("GET", exact)).body.properties).toEqual(typed);
+    expect((await httpRequest("GET", "/nodes?types=exact")).body.items).toMatchObject([
       { properties: typed },
     ]);
-    expect((await ask("GET", "/changes?follow=false&types=exact")).body.text).toContain("$date");
-    const shown = (await ask("GET", "/nodes/a")).body;
+    expect((await httpRequest("GET", "/changes?follow=false&types=exact")).body.text).toContain(
+      "$date",
+    );
+    const shown = (await httpRequest("GET", "/nodes/a")).body;
     expect(shown.properties).toEqual(readable);
 
-    expect((await ask("PUT", "/nodes/a", shown)).body.outcome).toBe("unchanged");
+    expect((await httpRequest("PUT", "/nodes/a", shown)).body.outcome).toBe("unchanged");
     const commands = [{ op: "put_node", ...shown }];
-    expect((await ask("POST", "/commands", { commands })).body).toMatchObject({
+    expect((await httpRequest("POST", "/commands", { commands })).body).toMatchObject({
       results: [{ outcome: "unchanged" }],
     });
     const edited = { ...shown, properties: { ...readable, score: 2 } };
-    await ask("PUT", "/nodes/a", edited, { "idempotency-key": "edit" });
+    await httpRequest("PUT", "/nodes/a", edited, { "idempotency-key": "edit" });
     const after = { ...typed, score: 2 };
-    expect((await ask("GET", exact)).body.properties).toEqual(after);
-    await ask("PATCH", exact, { properties: { born: { $date: "1815-12-11" } } });
-    const again = await ask("PUT", "/nodes/a", edited, { "idempotency-key": "edit" });
+    expect((await httpRequest("GET", exact)).body.properties).toEqual(after);
+    await httpRequest("PATCH", exact, { properties: { born: { $date: "1815-12-11" } } });
+    const again = await httpRequest("PUT", "/nodes/a", edited, { "idempotency-key": "edit" });
     expect(again.body).toMatchObject({ outcome: "updated", receipt: { replayed: true } });
 
-    const guard = { "if-match": `"${(await ask("GET", exact)).body.version}"` };
-    await ask("PATCH", "/nodes/a", { properties: { born: "1815-12-11" } }, guard);
-    expect((await ask("GET", exact)).body.properties).toMatchObject({
+    const guard = { "if-match": `"${(await httpRequest("GET", exact)).body.version}"` };
+    await httpRequest("PATCH", "/nodes/a", { properties: { born: "1815-12-11" } }, guard);
+    expect((await httpRequest("GET", exact)).body.properties).toMatchObject({
       born: { $date: "1815-12-11" },
     });
-    await ask("PUT", "/nodes/a", { properties: { born: "1815-12-11" } });
-    expect((await ask("GET", exact)).body.properties).toEqual({ born: "1815-12-11" });
+    await httpRequest("PUT", "/nodes/a", { properties: { born: "1815-12-11" } });
+    expect((await httpRequest("GET", exact)).body.properties).toEqual({ born: "1815-12-11" });
 
     for (const born of [{ $date: "1815-13-10" }, { $when: "then" }]) {
-      const refused = await ask("PUT", exact, { properties: { born } });
+      const refused = await httpRequest("PUT", exact, { properties: { born } });
       expect(refused.body).toMatchObject({ code: "INVALID", field: "properties.born" });
     }
-    expect((await ask("GET", "/nodes/a?types=all")).body.field).toBe("types");
+    expect((await httpRequest("GET", "/nodes/a?types=all")).body.field).toBe("types");
   });
 
   it("HT-26 caches must revalidate responses", async () => {
-    await ask("PUT", "/nodes/a", {});
+    await httpRequest("PUT", "/nodes/a", {});
     for (const path of ["/nodes/a", "/nodes/none", "/nodes", "/counts"]) {
-      expect((await ask("GET", path)).headers.get("cache-control")).toBe("no-cache");
+      expect((await httpRequest("GET", path)).headers.get("cache-control")).toBe("no-cache");
     }
   });
 
   it("HT-14 behind a trusted proxy, failed authentication counts against the real client", async () => {
     await serve({ authentication: "neo:secret", parts: { trustedProxies: ["127.0.0.0/8"] } });
     const from = (client: string, password: string) =>
-      ask("GET", "/counts", undefined, {
+      httpRequest("GET", "/counts", undefined, {
         "x-forwarded-for": `1.1.1.1, ${client}`,
         authorization: `Basic ${Buffer.from(`neo:${password}`).toString("base64")}`,
       });
@@ -560,17 +596,17 @@ describe("ordinary clients and proxies", () => {
 
 describe("keys and positions", () => {
   it("HT-5 a quoted idempotency key equals the bare one", async () => {
-    const write = (key: string) => ask("PUT", "/nodes/a", {}, { "idempotency-key": key });
+    const write = (key: string) => httpRequest("PUT", "/nodes/a", {}, { "idempotency-key": key });
     await write("k");
     expect((await write('"k"')).body).toMatchObject({ receipt: { replayed: true } });
   });
 
   it("HT-9, SV-5 changes resume from a bookmark; a position beyond the end of the log is refused", async () => {
-    for (const id of ["a", "b"]) await ask("PUT", `/nodes/${id}`, {});
-    const bookmark = (await ask("GET", "/nodes/a")).headers.get("nornic-bookmark");
-    await ask("PUT", "/nodes/c", {});
+    for (const id of ["a", "b"]) await httpRequest("PUT", `/nodes/${id}`, {});
+    const bookmark = (await httpRequest("GET", "/nodes/a")).headers.get("nornic-bookmark");
+    await httpRequest("PUT", "/nodes/c", {});
     const read = (at: string, headers = {}) =>
-      ask("GET", `/changes?follow=false${at}`, undefined, headers);
+      httpRequest("GET", `/changes?follow=false${at}`, undefined, headers);
     expect((await read(`&after=${bookmark}`)).body.text).toMatch(/^\{"index":3,.*\n$/);
     const sse = { accept: "text/event-stream" };
     expect((await read("", { ...sse, "last-event-id": bookmark! })).status).toBe(200);
@@ -583,22 +619,23 @@ describe("keys and positions", () => {
 
 describe("streams", () => {
   it("HT-9 streams changes once and in order in both formats, and resumes (FC-157)", async () => {
-    for (const id of ["a", "b", "c"]) await ask("PUT", `/nodes/${id}`, {});
-    const lines = (await ask("GET", "/changes?after=1&follow=false")).body.text as string;
+    for (const id of ["a", "b", "c"]) await httpRequest("PUT", `/nodes/${id}`, {});
+    const lines = (await httpRequest("GET", "/changes?after=1&follow=false")).body.text as string;
     const indexes = lines
       .trim()
       .split("\n")
       .map((line) => JSON.parse(line).index);
     expect(indexes).toEqual([2, 3]);
     const headers = { accept: "text/event-stream", "last-event-id": "2" };
-    const events = (await ask("GET", "/changes?follow=false", undefined, headers)).body.text;
+    const events = (await httpRequest("GET", "/changes?follow=false", undefined, headers)).body
+      .text;
     expect(events).toMatch(/^id: 3\nevent: change\ndata: \{.*\}\n\n$/);
   });
 
   it("HT-9 a waiting stream receives new changes, and ends at shutdown", async () => {
     const response = await fetch(`${base}/changes`);
     const reader = response.body!.getReader();
-    await ask("PUT", "/nodes/a", {});
+    await httpRequest("PUT", "/nodes/a", {});
     const { value } = await reader.read();
     expect(JSON.parse(Buffer.from(value!).toString())).toMatchObject({ index: 1 });
     const closed = server.close();
@@ -633,7 +670,7 @@ describe("streams", () => {
 describe("health and operations", () => {
   it("HT-11 health, probes and balancer routes follow the node's state", async () => {
     const statuses = async (...paths: string[]) =>
-      Promise.all(paths.map(async (path) => (await ask("GET", path)).status));
+      Promise.all(paths.map(async (path) => (await httpRequest("GET", path)).status));
     const all = ["/health", "/livez", "/readyz", "/startupz", "/primary", "/leader", "/read-only"];
     expect(await statuses(...all)).toEqual(all.map(() => 200));
     expect(await statuses("/replica", "/sync")).toEqual([503, 503]);
@@ -642,15 +679,15 @@ describe("health and operations", () => {
       503, 503, 200,
     ]);
     expect(await statuses("/primary", "/read-only", "/livez")).toEqual([503, 200, 200]);
-    const text = (await ask("GET", "/readyz?verbose")).body.text;
+    const text = (await httpRequest("GET", "/readyz?verbose")).body.text;
     expect(text).toContain("[-] disk failed: the disk is full");
     replicator.healthOverride = { isLeader: false, role: "standby", inSync: true, lagEntries: 5 };
     expect(await statuses("/replica?lag=5", "/replica?lag=4", "/sync")).toEqual([200, 503, 200]);
-    expect((await ask("GET", "/health")).body).toMatchObject({
+    expect((await httpRequest("GET", "/health")).body).toMatchObject({
       status: "ok",
       replication: { mode: "standalone", node_id: "n1", lag_entries: 5, peers: [] },
     });
-    expect((await ask("GET", "/metrics")).body.text).toContain("nornicdb_raft_term");
+    expect((await httpRequest("GET", "/metrics")).body.text).toContain("nornicdb_raft_term");
     replicator.healthOverride = { isLeader: false, leaderId: null, role: "follower" };
     expect(await statuses("/replica", "/read-only", "/readyz/leader")).toEqual([503, 200, 503]);
   });
@@ -662,8 +699,8 @@ describe("health and operations", () => {
       { ...follower, id: "n3", address: "h:3", role: "learner", lag: null, healthy: false },
     ];
     replicator.healthOverride = { peers, address: "h:1", leaderAddr: "h:1", role: "leader" };
-    await ask("PUT", "/nodes/a", {});
-    const status = await ask("GET", "/cluster/status");
+    await httpRequest("PUT", "/nodes/a", {});
+    const status = await httpRequest("GET", "/cluster/status");
     expect(status.body).toMatchObject({
       leader: { id: "n1", address: "h:1" },
       as_seen_by: "n1",
@@ -674,21 +711,21 @@ describe("health and operations", () => {
         { id: "n3", role: "learner", healthy: false, match_index: null, lag: null },
       ],
     });
-    expect((await ask("GET", "/cluster/health")).status).toBe(503);
-    const lag = (await ask("GET", "/admin/replication/lag")).body;
+    expect((await httpRequest("GET", "/cluster/health")).status).toBe(503);
+    const lag = (await httpRequest("GET", "/admin/replication/lag")).body;
     expect(lag).toMatchObject({
       lag_entries: 0,
       peers: [{ lag_entries: 0 }, { lag_entries: null }],
     });
     replicator.healthOverride = { leaderId: null };
-    expect((await ask("GET", "/cluster/status")).body).toMatchObject({
+    expect((await httpRequest("GET", "/cluster/status")).body).toMatchObject({
       leader: null,
       write_outage: true,
     });
   });
 
   it("HT-12 serves admin reads; a command that the mode lacks returns CONFLICT", async () => {
-    await ask("PUT", "/nodes/a", {});
+    await httpRequest("PUT", "/nodes/a", {});
     for (const path of [
       "/cluster/status",
       "/cluster/nodes",
@@ -699,11 +736,14 @@ describe("health and operations", () => {
       "/admin/wal/position",
       "/admin/history",
     ]) {
-      expect([path, (await ask("GET", path)).status]).toEqual([path, 200]);
+      expect([path, (await httpRequest("GET", path)).status]).toEqual([path, 200]);
     }
-    expect((await ask("GET", "/admin/history")).body.failovers).toEqual([]);
-    expect((await ask("POST", "/admin/verify")).body).toMatchObject({ equal: true, shards: 1024 });
-    const add = await ask("POST", "/admin/cluster/add", { node_id: "n2", address: "x:1" });
+    expect((await httpRequest("GET", "/admin/history")).body.failovers).toEqual([]);
+    expect((await httpRequest("POST", "/admin/verify")).body).toMatchObject({
+      equal: true,
+      shards: 1024,
+    });
+    const add = await httpRequest("POST", "/admin/cluster/add", { node_id: "n2", address: "x:1" });
     expect(add).toMatchObject({
       status: 409,
       body: {
@@ -713,14 +753,14 @@ describe("health and operations", () => {
         ),
       },
     });
-    expect((await ask("GET", "/admin/conflicts")).status).toBe(409);
+    expect((await httpRequest("GET", "/admin/conflicts")).status).toBe(409);
     const snapshot = await fetch(`${base}/admin/snapshot`);
     expect(snapshot.headers.get("nornic-snapshot-index")).toBe("1");
     expect((await snapshot.arrayBuffer()).byteLength).toBeGreaterThan(0);
   });
 
   it("HT-13 the API describes itself as OpenAPI 3.1, every route with its parameters", async () => {
-    const { body } = await ask("GET", "/openapi.json");
+    const { body } = await httpRequest("GET", "/openapi.json");
     expect(body.openapi).toBe("3.1.0");
     const paths = body.paths as Record<string, Record<string, { parameters?: { name: string }[] }>>;
     expect(Object.keys(paths)).toContain("/nodes/{id}");
@@ -751,14 +791,14 @@ describe("health and operations", () => {
     const basic = (password: string) => ({
       authorization: `Basic ${Buffer.from(`neo:${password}`).toString("base64")}`,
     });
-    const none = await ask("PUT", "/nodes/a", {});
+    const none = await httpRequest("PUT", "/nodes/a", {});
     expect(none).toMatchObject({ status: 401, body: { code: "UNAUTHENTICATED" } });
     expect(none.headers.get("www-authenticate")).toContain("Basic");
-    expect((await ask("GET", "/livez")).status).toBe(200);
-    expect((await ask("PUT", "/nodes/a", {}, basic("secret"))).status).toBe(201);
+    expect((await httpRequest("GET", "/livez")).status).toBe(200);
+    expect((await httpRequest("PUT", "/nodes/a", {}, basic("secret"))).status).toBe(201);
     const statuses = [];
     for (let guess = 0; guess < 11; guess += 1) {
-      statuses.push((await ask("GET", "/nodes/a", undefined, basic(`no${guess}`))).status);
+      statuses.push((await httpRequest("GET", "/nodes/a", undefined, basic(`no${guess}`))).status);
     }
     expect(statuses).toEqual([...Array(10).fill(401), 429]);
   });
@@ -767,20 +807,20 @@ describe("health and operations", () => {
 describe("shutdown", () => {
   it("HT-15 completes requests in flight before closing (FC-156)", async () => {
     const release = replicator.hold();
-    const write = ask("PUT", "/nodes/a", {});
+    const write = httpRequest("PUT", "/nodes/a", {});
     while (service.admission.requests === 0) await new Promise(setImmediate);
     const closed = server.close();
     expect(server.close()).toBe(closed);
     release();
     expect((await write).status).toBe(201);
     await closed;
-    await expect(ask("GET", "/livez")).rejects.toThrow();
+    await expect(httpRequest("GET", "/livez")).rejects.toThrow();
   });
 
   it("HT-15 writes still pending after the drain fail with an unknown outcome (FC-156, FC-192)", async () => {
     await serve({ http: { drainMs: 1, forceCloseMs: 10_000 } });
     replicator.hold();
-    const write = ask("PUT", "/nodes/a", {});
+    const write = httpRequest("PUT", "/nodes/a", {});
     while (service.admission.requests === 0) await new Promise(setImmediate);
     await server.close();
     expect(await write).toMatchObject({ status: 504, body: { outcome: "unknown" } });

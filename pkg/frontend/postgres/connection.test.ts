@@ -18,14 +18,14 @@ beforeAll(async () => {
 });
 afterAll(() => fixture.close());
 
-async function signedIn(limits: Partial<PostgresLimits> = {}) {
+async function connectAuthenticated(limits: Partial<PostgresLimits> = {}) {
   const peer = await openAuthenticated(fixture, limits);
   expect(peer.greeting).toMatch(/^R (S )+K ZI$/);
-  const say = async (...messages: readonly Buffer[]) => {
+  const exchange = async (...messages: readonly Buffer[]) => {
     await peer.send(...messages);
     return peer.letters();
   };
-  return { ...peer, say };
+  return { ...peer, say: exchange };
 }
 
 const three = "select n from generate_series(1, 3) n";
@@ -40,9 +40,9 @@ describe("startup and framing", () => {
   });
 
   it("PW-11 a message above the limit ends the connection with an error", async () => {
-    const { say, connection } = await signedIn({ messageBytesMax: 100 });
-    expect(await say(requests.query("select 1"))).toBe("T D C ZI");
-    expect(await say(requests.query(`select '${"x".repeat(100)}'`))).toBe("E08P01");
+    const { say: exchange, connection } = await connectAuthenticated({ messageBytesMax: 100 });
+    expect(await exchange(requests.query("select 1"))).toBe("T D C ZI");
+    expect(await exchange(requests.query(`select '${"x".repeat(100)}'`))).toBe("E08P01");
     expect(connection.isClosed).toBe(true);
   });
 
@@ -62,80 +62,84 @@ describe("startup and framing", () => {
 
 describe("statements", () => {
   it("PW-3 after an error everything is skipped until Sync (FC-152)", async () => {
-    const { say } = await signedIn();
+    const { say: exchange } = await connectAuthenticated();
     const failing = [
       requests.parse("select 1/0"),
       requests.bind(),
       requests.execute(),
       requests.parse("select 1"),
     ];
-    expect(await say(...failing)).toBe("1 E22012");
-    expect(await say(requests.query("select 1"), requests.execute())).toBe("");
-    expect(await say(requests.sync(), requests.query("select 1"))).toBe("ZI T D C ZI");
+    expect(await exchange(...failing)).toBe("1 E22012");
+    expect(await exchange(requests.query("select 1"), requests.execute())).toBe("");
+    expect(await exchange(requests.sync(), requests.query("select 1"))).toBe("ZI T D C ZI");
   });
 
   it("PW-4 an aborted transaction accepts only its end or a rollback to an earlier savepoint", async () => {
-    const { say } = await signedIn();
-    expect(await say(requests.query("begin; savepoint a"))).toBe("C C ZT");
-    expect(await say(requests.query("select nosuch"))).toBe("E42703 ZE");
-    expect(await say(requests.query("select 1"))).toBe("E25P02 ZE");
-    expect(await say(requests.query("rollback to a; select 1"))).toBe("C T D C ZT");
-    expect(await say(requests.query("select 1/0"))).toBe("E22012 ZE");
-    expect(await say(requests.query("commit"))).toBe("C ZI");
+    const { say: exchange } = await connectAuthenticated();
+    expect(await exchange(requests.query("begin; savepoint a"))).toBe("C C ZT");
+    expect(await exchange(requests.query("select nosuch"))).toBe("E42703 ZE");
+    expect(await exchange(requests.query("select 1"))).toBe("E25P02 ZE");
+    expect(await exchange(requests.query("rollback to a; select 1"))).toBe("C T D C ZT");
+    expect(await exchange(requests.query("select 1/0"))).toBe("E22012 ZE");
+    expect(await exchange(requests.query("commit"))).toBe("C ZI");
   });
 
   it("PW-9 a portal returns the requested number of rows, until its transaction ends", async () => {
-    const { say } = await signedIn();
+    const { say: exchange } = await connectAuthenticated();
     const begun = [
       requests.parse(three),
       requests.bind(),
       requests.describe(),
       requests.execute(2),
     ];
-    expect(await say(...begun, requests.execute(2), requests.sync())).toBe("1 2 T D D s D C ZI");
-    expect(await say(requests.execute(), requests.sync())).toBe("E34000 ZI");
+    expect(await exchange(...begun, requests.execute(2), requests.sync())).toBe(
+      "1 2 T D D s D C ZI",
+    );
+    expect(await exchange(requests.execute(), requests.sync())).toBe("E34000 ZI");
     expect(
-      await say(
+      await exchange(
         requests.query("begin"),
         requests.bind("p"),
         requests.execute(1, "p"),
         requests.sync(),
       ),
     ).toBe("C ZT 2 D s ZT");
-    expect(await say(requests.execute(0, "p"), requests.sync(), requests.query("commit"))).toBe(
-      "D D C ZT C ZI",
-    );
+    expect(
+      await exchange(requests.execute(0, "p"), requests.sync(), requests.query("commit")),
+    ).toBe("D D C ZT C ZI");
   });
 
   it("PW-9 a cursor returns the requested number of rows", async () => {
-    const { say } = await signedIn();
-    expect(await say(requests.query(`declare c cursor for ${three}`))).toBe("E25P01 ZI");
-    expect(await say(requests.query(`begin; declare c cursor for ${three}`))).toBe("C C ZT");
-    expect(await say(requests.query("fetch 2 from c"))).toBe("T D D C ZT");
-    expect(await say(requests.query("fetch all from c; close c; commit"))).toBe("T D C C C ZI");
+    const { say: exchange } = await connectAuthenticated();
+    expect(await exchange(requests.query(`declare c cursor for ${three}`))).toBe("E25P01 ZI");
+    expect(await exchange(requests.query(`begin; declare c cursor for ${three}`))).toBe("C C ZT");
+    expect(await exchange(requests.query("fetch 2 from c"))).toBe("T D D C ZT");
+    expect(await exchange(requests.query("fetch all from c; close c; commit"))).toBe(
+      "T D C C C ZI",
+    );
   });
 
   it("SQ-7 a long-idle transaction gets a newer snapshot, or fails if its isolation level forbids that", async () => {
-    const { say, idle } = await signedIn();
-    expect(await say(requests.query("begin; select 1"))).toBe("C T D C ZT");
+    const { say: exchange, idle } = await connectAuthenticated();
+    expect(await exchange(requests.query("begin; select 1"))).toBe("C T D C ZT");
     idle();
-    expect(await say(requests.query("select 1; commit"))).toBe("T D C C ZI");
-    await say(requests.query("begin isolation level repeatable read; select 1"));
+    expect(await exchange(requests.query("select 1; commit"))).toBe("T D C C ZI");
+    await exchange(requests.query("begin isolation level repeatable read; select 1"));
     idle();
-    expect(await say(requests.query("select 1"))).toBe("E25P03 ZE");
-    expect(await say(requests.query("rollback; select 1"))).toBe("C T D C ZI");
+    expect(await exchange(requests.query("select 1"))).toBe("E25P03 ZE");
+    expect(await exchange(requests.query("rollback; select 1"))).toBe("C T D C ZI");
   });
 
   it("SQ-7 a transaction fails after a restore replaces its data", async () => {
-    const { say } = await signedIn();
-    await say(requests.query("begin; select 1"));
+    const { say: exchange } = await connectAuthenticated();
+    await exchange(requests.query("begin; select 1"));
     fixture.host.release();
-    expect(await say(requests.query("select 1"))).toBe("E40001 ZE");
-    expect(await say(requests.query("rollback; select 1"))).toBe("C T D C ZI");
+    expect(await exchange(requests.query("select 1"))).toBe("E40001 ZE");
+    expect(await exchange(requests.query("rollback; select 1"))).toBe("C T D C ZI");
   });
 
   it("PW-16 COPY sends rows as lines", async () => {
-    const { stream, received } = await signedIn();
+    const { stream, received } = await connectAuthenticated();
     const values = "values (1, 'a,b'), (2, null), (3, 'x\ty')";
     stream.push(requests.query(`copy (${values}) to stdout with (format csv, header)`));
     stream.push(requests.query(`copy (${values}) to stdout`));
@@ -145,10 +149,10 @@ describe("statements", () => {
   });
 
   it("PW-13 refuses an unsupported setting, and a rollback undoes SET", async () => {
-    const { say, received, stream } = await signedIn();
-    expect(await say(requests.query("set timezone = 'Europe/Berlin'"))).toBe("E0A000 ZI");
-    expect(await say(requests.query("set nosuch = 1"))).toBe("E42704 ZI");
-    expect(await say(requests.query("begin; set statement_timeout = '5s'; rollback"))).toBe(
+    const { say: exchange, received, stream } = await connectAuthenticated();
+    expect(await exchange(requests.query("set timezone = 'Europe/Berlin'"))).toBe("E0A000 ZI");
+    expect(await exchange(requests.query("set nosuch = 1"))).toBe("E42704 ZI");
+    expect(await exchange(requests.query("begin; set statement_timeout = '5s'; rollback"))).toBe(
       "C C C ZI",
     );
     stream.push(requests.query("show statement_timeout"));
@@ -159,7 +163,9 @@ describe("statements", () => {
 
 describe("slow and disconnected clients", () => {
   it("PW-15 disconnects a client that stops reading", async () => {
-    const { connection, clock, stopReading, stream } = await signedIn({ sendBytes: 1_000 });
+    const { connection, clock, stopReading, stream } = await connectAuthenticated({
+      sendBytes: 1_000,
+    });
     stopReading();
     stream.push(requests.query("select repeat('x', 1000) from generate_series(1, 1000) n"));
     await settle();
@@ -172,7 +178,10 @@ describe("slow and disconnected clients", () => {
   });
 
   it("PW-15 stops reading while the input buffer is full", async () => {
-    const { stream, stopReading } = await signedIn({ sendBytes: 1_000, waitingBytesMax: 2_000 });
+    const { stream, stopReading } = await connectAuthenticated({
+      sendBytes: 1_000,
+      waitingBytesMax: 2_000,
+    });
     stopReading();
     stream.push(requests.query("select repeat('x', 20000) from generate_series(1, 10) n"));
     await settle();
@@ -182,7 +191,7 @@ describe("slow and disconnected clients", () => {
   });
 
   it("PW-17 a disconnect cancels the statement and releases its snapshot", async () => {
-    const { connection, stopReading, stream } = await signedIn({ sendBytes: 1_000 });
+    const { connection, stopReading, stream } = await connectAuthenticated({ sendBytes: 1_000 });
     stopReading();
     stream.push(requests.query("select repeat('x', 1000) from generate_series(1, 1000) n"));
     await settle();
@@ -194,7 +203,7 @@ describe("slow and disconnected clients", () => {
   });
 
   it("PW-14 an idle client receives an error at shutdown", async () => {
-    const { connection, letters } = await signedIn();
+    const { connection, letters } = await connectAuthenticated();
     expect(connection.isIdle).toBe(true);
     connection.stop();
     await settle();

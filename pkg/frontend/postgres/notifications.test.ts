@@ -18,18 +18,18 @@ function textOf({ type, content }: DecodedMessage): string {
   return type === "Z" ? `Z${text}` : type;
 }
 
-async function signedIn(node: { isLeader?: boolean; hasTables?: boolean } = {}) {
+async function connectAuthenticated(node: { isLeader?: boolean; hasTables?: boolean } = {}) {
   const peer = await openAuthenticated(fixture, {}, { kind: "none" }, node);
   const received = () => peer.received.splice(0).map(textOf).join(" ");
-  const say = async (...texts: readonly string[]) => {
+  const exchange = async (...texts: readonly string[]) => {
     await peer.send(...texts);
     return received();
   };
-  return { ...peer, say, received };
+  return { ...peer, say: exchange, received };
 }
 
 it("PW-24 delivers a client's own notifications before its statement ends, and others on arrival", async () => {
-  const [a, b] = [await signedIn(), await signedIn()];
+  const [a, b] = [await connectAuthenticated(), await connectAuthenticated()];
   expect(await a.say("listen x")).toBe("C ZI");
   expect(await a.say("notify x, 'own'")).toBe("C x:own ZI");
   expect(await b.say("notify x, 'p'", "notify X", "notify y")).toBe("C ZI C ZI C ZI");
@@ -41,7 +41,7 @@ it("PW-24 delivers a client's own notifications before its statement ends, and o
 });
 
 it("PW-24 sends at COMMIT, deduplicated, and omits rolled-back notifications", async () => {
-  const [a, b] = [await signedIn(), await signedIn()];
+  const [a, b] = [await connectAuthenticated(), await connectAuthenticated()];
   await a.say("listen x");
   await b.say("begin; notify x, '2'; notify x, '1'; notify x, '2'");
   expect(a.received()).toBe("");
@@ -54,7 +54,7 @@ it("PW-24 sends at COMMIT, deduplicated, and omits rolled-back notifications", a
 });
 
 it("PW-24 waits for the end of the listener's transaction", async () => {
-  const [a, b] = [await signedIn(), await signedIn()];
+  const [a, b] = [await connectAuthenticated(), await connectAuthenticated()];
   await a.say("listen x", "begin");
   await b.say("notify x, 'late'");
   expect(await a.say("select 1")).toBe("T D C ZT");
@@ -62,7 +62,7 @@ it("PW-24 waits for the end of the listener's transaction", async () => {
 });
 
 it("PW-24 LISTEN and UNLISTEN take effect at commit", async () => {
-  const [a, b] = [await signedIn(), await signedIn()];
+  const [a, b] = [await connectAuthenticated(), await connectAuthenticated()];
   expect(await a.say("begin; listen y; rollback")).toBe("C C C ZI");
   await b.say("notify y");
   expect(await a.say("begin; listen y; notify y, 'in'; commit")).toBe("C C C C y:in ZI");
@@ -78,7 +78,7 @@ it("PW-24 LISTEN and UNLISTEN take effect at commit", async () => {
 });
 
 it("PW-24 pg_notify sends once per row, also in a write statement", async () => {
-  const [a, b] = [await signedIn(), await signedIn({ isLeader: false })];
+  const [a, b] = [await connectAuthenticated(), await connectAuthenticated({ isLeader: false })];
   await a.say("listen x", "create table if not exists sent (n int)");
   expect(await b.say("select pg_notify('x', n::text) from generate_series(1, 2) n")).toBe(
     "T D D C ZI",
@@ -98,6 +98,6 @@ it("PW-24 pg_notify sends once per row, also in a write statement", async () => 
 });
 
 it("PW-24 with several regions NOTIFY is refused", async () => {
-  const { say } = await signedIn({ hasTables: false });
-  expect(await say("notify x", "select pg_notify('x', 'a')")).toBe("E0A000 ZI E0A000 ZI");
+  const { say: exchange } = await connectAuthenticated({ hasTables: false });
+  expect(await exchange("notify x", "select pg_notify('x', 'a')")).toBe("E0A000 ZI E0A000 ZI");
 });

@@ -17,13 +17,13 @@ beforeEach(() => {
   fixture.run("insert into acc values (1, 10), (2, 20)");
 });
 
-async function signedIn(node: { isLeader?: boolean; hasTables?: boolean } = {}) {
+async function connectAuthenticated(node: { isLeader?: boolean; hasTables?: boolean } = {}) {
   const peer = await openAuthenticated(fixture, {}, { kind: "none" }, node);
-  const say = async (...messages: readonly (Buffer | string)[]) => {
+  const exchange = async (...messages: readonly (Buffer | string)[]) => {
     await peer.send(...messages);
     return peer.letters();
   };
-  return { ...peer, say };
+  return { ...peer, say: exchange };
 }
 
 const run = (text: string) => [
@@ -36,38 +36,40 @@ const state = () => fixture.show("select id, n from acc order by id").replaceAll
 
 describe("a transaction", () => {
   it("SQ-14 reads its own writes, and publishes them at commit", async () => {
-    const { say } = await signedIn();
-    expect(await say("begin", "update acc set n = n + 1 where id = 1")).toBe("C ZT C ZT");
-    expect(await say("insert into acc values (3, 30) returning n")).toBe("T D C ZT");
-    expect(await say("insert into acc values (3, 30)")).toBe("E23505 ZE");
-    expect(await say("rollback", "begin", "delete from acc where id = 1")).toBe("C ZI C ZT C ZT");
-    expect(await say("select * from acc")).toBe("T D C ZT");
+    const { say: exchange } = await connectAuthenticated();
+    expect(await exchange("begin", "update acc set n = n + 1 where id = 1")).toBe("C ZT C ZT");
+    expect(await exchange("insert into acc values (3, 30) returning n")).toBe("T D C ZT");
+    expect(await exchange("insert into acc values (3, 30)")).toBe("E23505 ZE");
+    expect(await exchange("rollback", "begin", "delete from acc where id = 1")).toBe(
+      "C ZI C ZT C ZT",
+    );
+    expect(await exchange("select * from acc")).toBe("T D C ZT");
     expect(state()).toBe("1|10 2|20");
-    expect(await say("commit")).toBe("C ZI");
+    expect(await exchange("commit")).toBe("C ZI");
     expect(state()).toBe("2|20");
   });
 
   it("PW-21 rolls back to a savepoint, including table definitions", async () => {
-    const { say } = await signedIn();
-    await say("begin; update acc set n = 11 where id = 1; savepoint a");
-    expect(await say("create table more (a int); insert into more values (1)")).toBe("C C ZT");
-    expect(await say("delete from acc", "select * from nosuch")).toBe("C ZT E42P01 ZE");
-    expect(await say("rollback to a", "select * from acc")).toBe("C ZT T D D C ZT");
-    expect(await say("select * from more")).toBe("E42P01 ZE");
-    expect(await say("rollback to a", "commit")).toBe("C ZT C ZI");
+    const { say: exchange } = await connectAuthenticated();
+    await exchange("begin; update acc set n = 11 where id = 1; savepoint a");
+    expect(await exchange("create table more (a int); insert into more values (1)")).toBe("C C ZT");
+    expect(await exchange("delete from acc", "select * from nosuch")).toBe("C ZT E42P01 ZE");
+    expect(await exchange("rollback to a", "select * from acc")).toBe("C ZT T D D C ZT");
+    expect(await exchange("select * from more")).toBe("E42P01 ZE");
+    expect(await exchange("rollback to a", "commit")).toBe("C ZT C ZI");
     expect(state()).toBe("1|11 2|20");
   });
 
   it("SQ-14 is refused with 40001 when another node has changed its rows", async () => {
-    const { say } = await signedIn();
-    await say("begin", "update acc set n = n + 1");
+    const { say: exchange } = await connectAuthenticated();
+    await exchange("begin", "update acc set n = n + 1");
     fixture.run("update acc set n = 0 where id = 2");
-    expect(await say("commit")).toBe("E40001 ZI");
+    expect(await exchange("commit")).toBe("E40001 ZI");
     expect(state()).toBe("1|10 2|0");
   });
 
   it("SQ-12 that updates a row blocks the next writer, which then sees the update", async () => {
-    const [one, other] = [await signedIn(), await signedIn()];
+    const [one, other] = [await connectAuthenticated(), await connectAuthenticated()];
     await one.say("begin", "update acc set n = n + 1 where id = 1");
     expect(await other.say("update acc set n = n * 2 where id = 1")).toBe("");
     expect(await one.say("commit")).toBe("C ZI");
@@ -77,7 +79,7 @@ describe("a transaction", () => {
   });
 
   it("SQ-12 that reads a row FOR UPDATE blocks writers of that row", async () => {
-    const [one, other] = [await signedIn(), await signedIn()];
+    const [one, other] = [await connectAuthenticated(), await connectAuthenticated()];
     expect(await one.say("begin", "select n from acc where id = 1 for update")).toBe(
       "C ZT T D C ZT",
     );
@@ -91,15 +93,15 @@ describe("a transaction", () => {
   });
 
   it("SQ-14 is rolled back with 25P03 after its idle timeout", async () => {
-    const { say, idle } = await signedIn();
-    await say("begin isolation level repeatable read", "delete from acc");
+    const { say: exchange, idle } = await connectAuthenticated();
+    await exchange("begin isolation level repeatable read", "delete from acc");
     idle();
-    expect(await say("commit")).toBe("E25P03 ZI");
+    expect(await exchange("commit")).toBe("E25P03 ZI");
     expect(state()).toBe("1|10 2|20");
   });
 
   it("SQ-12 is rolled back and releases its locks when its client disconnects", async () => {
-    const [one, other] = [await signedIn(), await signedIn()];
+    const [one, other] = [await connectAuthenticated(), await connectAuthenticated()];
     await one.say("begin", "delete from acc");
     one.connection.close();
     expect(await other.say("update acc set n = 1")).toBe("C ZI");
@@ -109,28 +111,28 @@ describe("a transaction", () => {
 
 describe("implicit transactions", () => {
   it("PW-19 the statements of one Query message commit atomically", async () => {
-    const { say } = await signedIn();
-    expect(await say("delete from acc; insert into acc values (7, 7)")).toBe("C C ZI");
+    const { say: exchange } = await connectAuthenticated();
+    expect(await exchange("delete from acc; insert into acc values (7, 7)")).toBe("C C ZI");
     expect(state()).toBe("7|7");
-    expect(await say("delete from acc; insert into acc values (8, null)")).toBe("C E23502 ZI");
+    expect(await exchange("delete from acc; insert into acc values (8, null)")).toBe("C E23502 ZI");
     expect(state()).toBe("7|7");
   });
 
   it("PW-19 extended-protocol statements commit atomically at Sync", async () => {
-    const { say } = await signedIn();
+    const { say: exchange } = await connectAuthenticated();
     const parts = [...run("delete from acc"), ...run("insert into acc values (1, 1) returning id")];
-    expect(await say(...parts, requests.sync())).toBe("1 2 n C 1 2 T D C ZI");
+    expect(await exchange(...parts, requests.sync())).toBe("1 2 n C 1 2 T D C ZI");
     expect(state()).toBe("1|1");
     const broken = [...run("delete from acc"), ...run("insert into acc values (1, null)")];
-    expect(await say(...broken, requests.sync())).toBe("1 2 n C 1 2 n E23502 ZI");
+    expect(await exchange(...broken, requests.sync())).toBe("1 2 n C 1 2 n E23502 ZI");
     expect(state()).toBe("1|1");
   });
 
   it("PW-19 a single statement commits before its response is sent", async () => {
-    const { say } = await signedIn();
-    expect(await say(...run("delete from acc where id = 1"))).toBe("1 2 n");
+    const { say: exchange } = await connectAuthenticated();
+    expect(await exchange(...run("delete from acc where id = 1"))).toBe("1 2 n");
     expect(state()).toBe("1|10 2|20");
-    expect(await say(requests.sync())).toBe("C ZI");
+    expect(await exchange(requests.sync())).toBe("C ZI");
     expect(state()).toBe("2|20");
   });
 });
@@ -140,12 +142,14 @@ describe("COPY … FROM STDIN", () => {
   const end = messageOf("c");
 
   it("PW-23 accepts text rows, split at any byte", async () => {
-    const { say } = await signedIn();
-    await say("create table if not exists copied (a int, b text, c text[])");
-    expect(await say("copy copied from stdin")).toBe("G");
-    expect(await say(data("1\tx\\ty\\\\\t{a,b}\n2"), data("\t\\N\t\\N\n\\.\n"), end)).toBe("C ZI");
+    const { say: exchange } = await connectAuthenticated();
+    await exchange("create table if not exists copied (a int, b text, c text[])");
+    expect(await exchange("copy copied from stdin")).toBe("G");
+    expect(await exchange(data("1\tx\\ty\\\\\t{a,b}\n2"), data("\t\\N\t\\N\n\\.\n"), end)).toBe(
+      "C ZI",
+    );
     expect(fixture.show("select * from copied order by a")).toBe("1|x\ty\\|{a,b}\n2|NULL|NULL");
-    await say("drop table copied");
+    await exchange("drop table copied");
   });
 
   it.each([
@@ -162,12 +166,12 @@ describe("COPY … FROM STDIN", () => {
   ] as const)(
     "PW-23 with options %j, decodes %j in %s as %j",
     async (options, input, encoding, expected) => {
-      const { say } = await signedIn();
-      await say("create table decoded (a text)");
+      const { say: exchange } = await connectAuthenticated();
+      await exchange("create table decoded (a text)");
       const bytes = messageOf("d", Buffer.from(input, encoding));
-      const response = await say(`copy decoded from stdin ${options}`, bytes, end);
+      const response = await exchange(`copy decoded from stdin ${options}`, bytes, end);
       const stored = fixture.show("select * from decoded order by a");
-      await say("drop table decoded");
+      await exchange("drop table decoded");
       const isError = expected.startsWith("22");
       expect([response, stored]).toEqual(
         isError ? [`G E${expected} ZI`, ""] : ["G C ZI", expected],
@@ -176,56 +180,62 @@ describe("COPY … FROM STDIN", () => {
   );
 
   it("PW-23 rejects a delimiter that the format reserves", async () => {
-    const { say } = await signedIn();
-    expect(await say(`copy acc from stdin csv delimiter '"'`)).toBe("E22023 ZI");
-    expect(await say("copy acc from stdin delimiter E'\\n'")).toBe("E22023 ZI");
+    const { say: exchange } = await connectAuthenticated();
+    expect(await exchange(`copy acc from stdin csv delimiter '"'`)).toBe("E22023 ZI");
+    expect(await exchange("copy acc from stdin delimiter E'\\n'")).toBe("E22023 ZI");
   });
 
   it("PW-23 loads CSV atomically", async () => {
-    const { say } = await signedIn();
+    const { say: exchange } = await connectAuthenticated();
     const copy = "copy acc (n, id) from stdin with (format csv, header)";
-    expect(await say(copy, data('n,id\n"30",3\r\n40,4'), end)).toBe("G C ZI");
+    expect(await exchange(copy, data('n,id\n"30",3\r\n40,4'), end)).toBe("G C ZI");
     expect(state()).toBe("1|10 2|20 3|30 4|40");
-    expect(await say(copy, data("n,id\n5,5\n6,1\n"), end)).toBe("G E23505 ZI");
-    expect(await say(copy, data("n,id\n5\n"), end)).toBe("G E22P04 ZI");
-    expect(await say(copy, data("n,id\n5,5\n"), messageOf("f", "no more"))).toBe("G E57014 ZI");
+    expect(await exchange(copy, data("n,id\n5,5\n6,1\n"), end)).toBe("G E23505 ZI");
+    expect(await exchange(copy, data("n,id\n5\n"), end)).toBe("G E22P04 ZI");
+    expect(await exchange(copy, data("n,id\n5,5\n"), messageOf("f", "no more"))).toBe(
+      "G E57014 ZI",
+    );
     expect(state()).toBe("1|10 2|20 3|30 4|40");
   });
 });
 
 it("PW-20 a follower refuses writes unless the session enables forwarding", async () => {
-  const { say } = await signedIn({ isLeader: false });
-  expect(await say("delete from acc", "show transaction_read_only")).toBe("E25006 ZI T D C ZI");
-  expect(await say("set default_transaction_read_only = off", "delete from acc")).toBe(
+  const { say: exchange } = await connectAuthenticated({ isLeader: false });
+  expect(await exchange("delete from acc", "show transaction_read_only")).toBe(
+    "E25006 ZI T D C ZI",
+  );
+  expect(await exchange("set default_transaction_read_only = off", "delete from acc")).toBe(
     "S C ZI C ZI",
   );
   expect(state()).toBe("");
 });
 
 it("SQ-16 multi-region mode refuses CREATE TABLE and gives the reason", async () => {
-  const { say, received, stream } = await signedIn({ hasTables: false });
-  expect(await say("create table more (a int)")).toBe("E0A000 ZI");
+  const { say: exchange, received, stream } = await connectAuthenticated({ hasTables: false });
+  expect(await exchange("create table more (a int)")).toBe("E0A000 ZI");
   stream.push(requests.query("create table more (a int)"));
   await settle();
   expect(`${received[0]?.content}`).toContain("not supported with several regions");
 });
 
 it("PW-20 enforces a read-only transaction", async () => {
-  const { say } = await signedIn();
-  expect(await say("begin read only", "delete from acc", "rollback")).toBe("C ZT E25006 ZE C ZI");
-  expect(await say("set session characteristics as transaction read only")).toBe("S C ZI");
-  expect(await say("delete from acc", "begin read write", "delete from acc")).toBe(
+  const { say: exchange } = await connectAuthenticated();
+  expect(await exchange("begin read only", "delete from acc", "rollback")).toBe(
+    "C ZT E25006 ZE C ZI",
+  );
+  expect(await exchange("set session characteristics as transaction read only")).toBe("S C ZI");
+  expect(await exchange("delete from acc", "begin read write", "delete from acc")).toBe(
     "E25006 ZI C ZT C ZT",
   );
-  expect(await say("rollback", "delete from acc", "reset default_transaction_read_only")).toBe(
+  expect(await exchange("rollback", "delete from acc", "reset default_transaction_read_only")).toBe(
     "C ZI E25006 ZI S C ZI",
   );
-  expect(await say("delete from acc")).toBe("C ZI");
+  expect(await exchange("delete from acc")).toBe("C ZI");
 });
 
 describe("an error after a commit", () => {
   it("says that the statement was committed if its rows are lost", async () => {
-    const { send, received, letters } = await signedIn();
+    const { send, received, letters } = await connectAuthenticated();
     const failed = { code: "57014", message: "its thread was ended", details: {} };
     const next = vi.spyOn(fixture.host, "next").mockReturnValueOnce({ failed });
     await send("insert into acc values (3, 30) returning n");
@@ -236,7 +246,7 @@ describe("an error after a commit", () => {
   });
 
   it("says that an earlier write of the message was committed", async () => {
-    const { send, received } = await signedIn();
+    const { send, received } = await connectAuthenticated();
     await send("begin; delete from acc where id = 1; commit; select 1 / 0");
     expect(`${received.at(-2)?.content}`).toContain("earlier in this request was committed");
     await send("select 1 / 0");
@@ -246,7 +256,7 @@ describe("an error after a commit", () => {
 });
 
 it("COPY names the line with invalid UTF-8", async () => {
-  const { send, received } = await signedIn();
+  const { send, received } = await connectAuthenticated();
   const data = messageOf("d", Buffer.from("3,30\n4,ü\n", "latin1"));
   await send("copy acc from stdin csv", data, messageOf("c"));
   expect(`${received[1]?.content}`).toMatch(/22021.*"UTF8": 0xfc.*line 2/);

@@ -41,7 +41,7 @@ function mutate(bytes: Buffer, random: SeededRandom): Buffer {
 it(`BO-20 ${COUNT} corrupted messages each get a response or a closed connection`, async () => {
   const random = seededRandom(SEED);
   const seen = new Map<string, number>();
-  for (let damages = 0; damages < COUNT; ) {
+  for (let mutations = 0; mutations < COUNT; ) {
     const { stream, connection, received, loggedErrors } = openConnection({
       messageBytesMax: 10_000,
     });
@@ -50,17 +50,17 @@ it(`BO-20 ${COUNT} corrupted messages each get a response or a closed connection
       const bytes = bytesOf(...(SCRIPTS[random.below(SCRIPTS.length)] as readonly Step[]));
       const isCorrupted = random.chance(1, 2);
       const sent = isCorrupted ? mutate(bytes, random) : bytes;
-      damages += isCorrupted ? 1 : 0;
+      mutations += isCorrupted ? 1 : 0;
       const cut = random.below(sent.length);
       stream.push(sent.subarray(0, cut));
       stream.push(sent.subarray(cut));
       if (random.chance(1, 3)) await new Promise<void>((done) => systemTimers.soon(done));
     }
     await settle();
-    expect(loggedErrors, `seed ${SEED}, mutation ${damages}`).toEqual([]);
-    for (const answer of received) seen.set(answer, (seen.get(answer) ?? 0) + 1);
+    expect(loggedErrors, `seed ${SEED}, mutation ${mutations}`).toEqual([]);
+    for (const response of received) seen.set(response, (seen.get(response) ?? 0) + 1);
     connection.stop();
   }
-  for (const answer of ["SUCCESS", "RECORD", "IGNORED", "FAILURE"])
-    expect(seen.get(answer), answer).toBeGreaterThan(0);
+  for (const response of ["SUCCESS", "RECORD", "IGNORED", "FAILURE"])
+    expect(seen.get(response), response).toBeGreaterThan(0);
 }, 3_600_000);

@@ -116,28 +116,28 @@ async function openBystander(fixture: SqlFixture) {
 it(`PW-10 ${COUNT} corrupted messages each get a response or a closed connection`, async () => {
   const random = seededRandom(SEED);
   const seen = new Set<string>();
-  for (let damages = 0; damages < COUNT; ) {
+  for (let mutations = 0; mutations < COUNT; ) {
     const fixture = await openSqlFixture();
     const queryBystander = await openBystander(fixture);
-    for (let many = 0; many < CONNECTIONS_PER_FIXTURE && damages < COUNT; many += 1) {
+    for (let many = 0; many < CONNECTIONS_PER_FIXTURE && mutations < COUNT; many += 1) {
       const peer = openBareConnection(fixture, { messageBytesMax: 10_000 });
       peer.stream.push(STARTUP);
       for (let at = 0; at < MESSAGES_PER_CONNECTION && !peer.connection.isClosed; at += 1) {
         const bytes = Buffer.concat(random.pick(SCRIPTS));
         const isCorrupted = random.chance(1, 2);
         const sent = isCorrupted ? mutate(bytes, random) : bytes;
-        damages += isCorrupted ? 1 : 0;
+        mutations += isCorrupted ? 1 : 0;
         const cut = random.below(sent.length);
         peer.stream.push(sent.subarray(0, cut));
         peer.stream.push(sent.subarray(cut));
         if (random.chance(1, 3)) await settle();
       }
       await settle();
-      const place = `seed ${SEED}, mutation ${damages}`;
-      expect(peer.loggedErrors, place).toEqual([]);
+      const label = `seed ${SEED}, mutation ${mutations}`;
+      expect(peer.loggedErrors, label).toEqual([]);
       for (const { type } of peer.received) seen.add(type);
       peer.connection.close();
-      expect(await queryBystander(), place).toBe("T D C ZI");
+      expect(await queryBystander(), label).toBe("T D C ZI");
     }
     await fixture.close();
   }

@@ -19,13 +19,13 @@ beforeAll(async () => {
 it.each(["ha_standby", "multi_region"] as const)(
   "RB-15 %s: a restarted follower is unhealthy until it has the leader's commit",
   async (mode) => {
-    const world = new QueriesSimulation(mode, SEED, undefined);
-    const machines = world.clusters[0]?.machines as readonly Machine[];
+    const simulation = new QueriesSimulation(mode, SEED, undefined);
+    const machines = simulation.clusters[0]?.machines as readonly Machine[];
     const replicatorOf = ({ process }: Machine) => process?.queries && process.replicator;
     const story = async () => {
-      await world.start();
-      await world.awaitFormatLevel();
-      await world.wait(1_000, 1_000);
+      await simulation.start();
+      await simulation.awaitFormatLevel();
+      await simulation.wait(1_000, 1_000);
       const leader = machines.map(replicatorOf).find((one) => one?.isLeader());
       const follower = machines.find((one) => replicatorOf(one) !== leader) as Machine;
       follower.end("kill");
@@ -36,7 +36,7 @@ it.each(["ha_standby", "multi_region"] as const)(
       follower.boot();
       const behind = [];
       for (;;) {
-        await world.wait(1, 1);
+        await simulation.wait(1, 1);
         const health = await replicatorOf(follower)?.health();
         if (health === undefined || health.leaderId === null) continue;
         if (health.appliedIndex < committed) behind.push(health);
@@ -44,14 +44,14 @@ it.each(["ha_standby", "multi_region"] as const)(
       }
     };
     try {
-      const { behind, committed } = await world.time.run(story(), { ticksMax: 200_000 });
+      const { behind, committed } = await simulation.time.run(story(), { ticksMax: 200_000 });
       expect(behind.length).toBeGreaterThan(0);
       for (const health of behind) {
         expect(health).toMatchObject({ healthy: false, catchingUp: expect.any(String) });
         expect(health.lagEntries).toBeGreaterThanOrEqual(committed - health.appliedIndex);
       }
     } finally {
-      await world.close();
+      await simulation.close();
     }
   },
 );

@@ -29,7 +29,7 @@ class ProcessDied extends Error {}
 
 /** Simulated clients that run transactions on one cluster and record the acknowledged outcomes. */
 export class Clients {
-  readonly #world: QueriesSimulation;
+  readonly #simulation: QueriesSimulation;
   readonly #cluster: Cluster;
   readonly #random: SeededRandom;
   readonly #taken: unknown[] = [];
@@ -57,10 +57,10 @@ export class Clients {
    */
   #minBookmark: Position | undefined;
 
-  constructor(world: QueriesSimulation, cluster: Cluster) {
-    this.#world = world;
+  constructor(simulation: QueriesSimulation, cluster: Cluster) {
+    this.#simulation = simulation;
     this.#cluster = cluster;
-    this.#random = world.random.fork(`clients-${cluster.name}`);
+    this.#random = simulation.random.fork(`clients-${cluster.name}`);
     this.#thinkMs = this.#random.pick([0, 5, 50]);
     this.#latencyMs = this.#random.pick([1, 5, 20]);
     const workloads = [
@@ -92,7 +92,7 @@ export class Clients {
   /** Runs one client for `times` sequential transactions. */
   async work(name: string, times: number): Promise<void> {
     for (let time = 0; time < times; time += 1) {
-      await this.#world.wait(0, this.#thinkMs);
+      await this.#simulation.wait(0, this.#thinkMs);
       await this.#random.pick(this.#workloads).call(this, name);
     }
   }
@@ -184,15 +184,15 @@ export class Clients {
           node,
           this.#attempt(node.queries, work, requestId, attempt),
         );
-        this.#world.count("done");
+        this.#simulation.count("done");
         return result;
       } catch (error) {
-        this.#world.count(codeOf(error));
+        this.#simulation.count(codeOf(error));
         if (requestId === undefined && attempt.isCommitting && isUnknown(error)) return undefined;
         if (!isRetryable(error) || attempts === ATTEMPTS_MAX) {
           throw new Error(`${requestId} after ${attempts} attempts: ${String(error)}`);
         }
-        await this.#world.wait(5, 200);
+        await this.#simulation.wait(5, 200);
       }
     }
   }
@@ -206,7 +206,7 @@ export class Clients {
     const after = this.#random.chance(1, 2) ? this.#bookmark : this.#minBookmark;
     const transaction = await queries.begin({ requestId, after });
     const result = await work(async (text, parameters = {}) => {
-      await this.#world.wait(0, this.#latencyMs);
+      await this.#simulation.wait(0, this.#latencyMs);
       const all = { ...parameters, of: this.#cluster.name };
       return allRows(await transaction.run(text, all, JSON_ROWS));
     });
@@ -223,7 +223,7 @@ export class Clients {
       const leader = up.find(({ replicator }) => replicator?.isLeader());
       if (leader !== undefined && this.#random.chance(3, 4)) return leader;
       if (up.length > 0) return this.#random.pick(up);
-      await this.#world.wait(10, 100);
+      await this.#simulation.wait(10, 100);
     }
   }
 

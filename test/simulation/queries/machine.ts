@@ -69,11 +69,11 @@ export class Machine {
   readonly #opened: NodeProcess[] = [];
   process: NodeProcess | undefined;
 
-  constructor(name: string, settings: Readonly<Record<string, string>>, world: MachineContext) {
+  constructor(name: string, settings: Readonly<Record<string, string>>, context: MachineContext) {
     this.name = name;
-    this.#context = world;
-    this.#random = world.random.fork(`machine-${name}`);
-    this.#disk = new SimDisk({ time: world.time, random: this.#random.fork("disk") });
+    this.#context = context;
+    this.#random = context.random.fork(`machine-${name}`);
+    this.#disk = new SimDisk({ time: context.time, random: this.#random.fork("disk") });
     this.#disk.syncDelayMs = this.#random.below(4);
     const own = { NORNICDB_DATA_DIR: "/data", NORNICDB_CLUSTER_DATA_DIR: "/replication" };
     const env = { ...own, NORNICDB_CLUSTER_THREADS: "single", ...settings };
@@ -113,10 +113,10 @@ export class Machine {
       child: () => logger,
     };
     const random = this.#random.fork(`life-${this.#incarnation}`);
-    const world = { clock, timers: clock, random, logger };
+    const context = { clock, timers: clock, random, logger };
     const storage = await this.#openStorage(clock, logger);
     process.storage = storage;
-    const system = { ...world, fileSystem: this.#disk, network };
+    const system = { ...context, fileSystem: this.#disk, network };
     const limits = {
       trailingEntries,
       compactionThresholdEntries: Math.min(
@@ -132,7 +132,7 @@ export class Machine {
     });
     const readLevel = config.cluster.readConsistency;
     const service: Service = createService({
-      ...world,
+      ...context,
       replicator,
       storage,
       metrics: noMetrics,
@@ -143,7 +143,7 @@ export class Machine {
       },
     });
     const queries = await openQueries({
-      ...world,
+      ...context,
       replicator,
       storage,
       service: withPlantedBug(service, storage, bug),

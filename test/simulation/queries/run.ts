@@ -17,31 +17,33 @@ interface Report {
  * all nodes converge.
  */
 export async function runSeed(mode: ModeName, seed: number, bug?: PlantedBug): Promise<Report> {
-  const world = new QueriesSimulation(mode, seed, bug);
-  const { random, time, problems } = world;
-  const all = world.clusters.map((cluster) => new Clients(world, cluster));
+  const simulation = new QueriesSimulation(mode, seed, bug);
+  const { random, time, problems } = simulation;
+  const all = simulation.clusters.map((cluster) => new Clients(simulation, cluster));
   const work = (clients: Clients) =>
     Array.from({ length: random.between(2, 8) }, (_, at) => clients.work(`p${at}`, 12));
   const scenario = async () => {
-    await world.start();
+    await simulation.start();
     for (const clients of all) await clients.prepare();
-    await world.awaitFormatLevel();
-    const faults = Promise.all(world.clusters.map((cluster) => world.injectFaults(cluster)));
+    await simulation.awaitFormatLevel();
+    const faults = Promise.all(
+      simulation.clusters.map((cluster) => simulation.injectFaults(cluster)),
+    );
     try {
       await Promise.all(all.flatMap(work));
     } finally {
-      world.stopFaults();
+      simulation.stopFaults();
       await faults;
     }
     for (const clients of all) problems.push(...(await clients.check()));
-    await world.awaitConvergence(all);
+    await simulation.awaitConvergence(all);
   };
   try {
     await time.run(scenario(), { ticksMax: EVENTS_MAX });
   } catch (error) {
     problems.push(String(error));
   } finally {
-    await world.close();
+    await simulation.close();
   }
-  return { problems, trace: time.trace.digest(), counts: world.counts };
+  return { problems, trace: time.trace.digest(), counts: simulation.counts };
 }

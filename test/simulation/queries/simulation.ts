@@ -39,7 +39,7 @@ export class QueriesSimulation {
     // held only in memory.
     this.#mayLosePower = mode !== "ha_standby" || syncMode === "sync";
     this.#faultIntervalMs = random.pick([100, 300, 1_000]);
-    const world = {
+    const context = {
       time,
       random,
       network: this.#network,
@@ -50,9 +50,9 @@ export class QueriesSimulation {
     };
     this.clusters = sitesOf(mode, syncMode).map(({ name, machines }) => ({
       name,
-      machines: [...machines].map(([node, settings]) => new Machine(node, settings, world)),
+      machines: [...machines].map(([node, settings]) => new Machine(node, settings, context)),
     }));
-    if (mode === "ha_standby") this.#witness = new SimWitness(WITNESS, world);
+    if (mode === "ha_standby") this.#witness = new SimWitness(WITNESS, context);
   }
 
   get #machines(): readonly Machine[] {

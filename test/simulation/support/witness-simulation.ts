@@ -44,9 +44,9 @@ export class WitnessSimulation implements ArbiterUnderTest {
   }
 
   static async open(seed = 11): Promise<WitnessSimulation> {
-    const world = new WitnessSimulation(seed);
-    await world.start();
-    return world;
+    const simulation = new WitnessSimulation(seed);
+    await simulation.start();
+    return simulation;
   }
 
   async start(): Promise<void> {

@@ -65,8 +65,8 @@ export function checkLinearizability(
     const stepsMax = Math.min(bounds.stepsPerKeyMax, bounds.stepsMax - steps);
     const result = search(operations, stepsMax, bounds);
     steps += result.steps;
-    if (result.answer === "undecided") undecided.push(key);
-    if (result.answer === "violation") violated.push(key);
+    if (result.verdict === "undecided") undecided.push(key);
+    if (result.verdict === "violation") violated.push(key);
   }
   for (const key of violated.slice(0, bounds.explainedKeysMax)) {
     explanations.push(explain(byKey.get(key) ?? [], new BoundedOracle(bounds)));
@@ -111,8 +111,8 @@ class BoundedOracle implements Oracle {
     const stepsMax = this.#bounds.explanationStepsMax / SEARCHES_MIN;
     const result = search(operations, stepsMax, this.#bounds);
     this.#stepsLeft -= result.steps + operations.length * PREPARING_STEPS;
-    this.#wasCutShort ||= result.answer === "undecided";
-    return result.answer === "violation";
+    this.#wasCutShort ||= result.verdict === "undecided";
+    return result.verdict === "violation";
   }
 }
 

@@ -112,14 +112,14 @@ export class HistoryRecorder {
   }
 
   #start<Call extends Operation>(
-    unanswered: Call["outcome"],
+    pendingOutcome: Call["outcome"],
     operation: (rest: Pick<Call, "invokedAt" | "returnedAt" | "outcome">) => Call,
   ): Pending<Call> {
     const invokedAt = this.#now();
     const id = Symbol("operation");
     const close = (outcome: Call["outcome"]) =>
       operation({ invokedAt, returnedAt: this.#now(), outcome });
-    this.#open.set(id, () => close(unanswered));
+    this.#open.set(id, () => close(pendingOutcome));
     return {
       end: (outcome) => {
         invariant(this.#open.delete(id), "an operation ends once");

@@ -11,7 +11,7 @@ export interface SearchLimits {
 }
 
 export interface SearchResult {
-  readonly answer: "linearizable" | "violation" | "undecided";
+  readonly verdict: "linearizable" | "violation" | "undecided";
   readonly steps: number;
 }
 
@@ -93,8 +93,8 @@ export class Search {
     return this.#end("linearizable");
   }
 
-  #end(answer: SearchResult["answer"]): SearchResult {
-    return { answer, steps: this.#steps };
+  #end(verdict: SearchResult["verdict"]): SearchResult {
+    return { verdict, steps: this.#steps };
   }
 
   /**

@@ -14,17 +14,17 @@ const folders: string[] = [];
 const open: (() => PromiseLike<void>)[] = [];
 let replicator: DirectReplicator;
 let base: string;
-let told: number;
+let sequence: number;
 
 beforeEach(async () => {
-  told = 0;
+  sequence = 0;
   const folder = mkdtempSync(join(tmpdir(), "conflicts-"));
   folders.push(folder);
   const storage = await openRegionStorage({ path: join(folder, "graph.db") });
-  const world = createTestService({ clock: systemClock, timers: systemTimers }, {}, storage);
-  replicator = world.replicator;
+  const fixture = createTestService({ clock: systemClock, timers: systemTimers }, {}, storage);
+  replicator = fixture.replicator;
   const server: HttpServer = await createHttpServer({
-    service: world.service,
+    service: fixture.service,
     address: { host: "127.0.0.1", port: 0 },
     timers: systemTimers,
     random: systemRandom,
@@ -55,7 +55,7 @@ interface Body {
   readonly properties?: unknown;
 }
 
-async function ask(method: string, path: string, body?: unknown, key?: string) {
+async function httpRequest(method: string, path: string, body?: unknown, key?: string) {
   const response = await fetch(base + path, {
     method,
     headers: {
@@ -69,22 +69,22 @@ async function ask(method: string, path: string, body?: unknown, key?: string) {
 
 /** Applies a concurrent write of property `x` from the other region. */
 async function there(id: string, value: string): Promise<void> {
-  told += 1;
+  sequence += 1;
   const text = JSON.stringify({
     origin: US,
-    seq: told,
-    clock: [1, told],
+    seq: sequence,
+    clock: [1, sequence],
     seen: [],
     things: [{ key: `n:${id}`, life: true, fresh: true, put: [["x", value]] }],
     closed: [],
   });
-  const contains = new Map([[US, told]]);
-  const receive = { op: "receive", from: US, upTo: told, contains, texts: [text] } as const;
+  const contains = new Map([[US, sequence]]);
+  const receive = { op: "receive", from: US, upTo: sequence, contains, texts: [text] } as const;
   await replicator.apply(encodeRegionOperation(receive));
 }
 
 async function disagree(id: string): Promise<void> {
-  await ask("PUT", `/nodes/${encodeURIComponent(id)}`, { properties: { x: "eu" } });
+  await httpRequest("PUT", `/nodes/${encodeURIComponent(id)}`, { properties: { x: "eu" } });
   await there(id, "us");
 }
 
@@ -92,48 +92,51 @@ const place = (id: string) => `/admin/conflicts/${encodeURIComponent(id)}`;
 
 it("HT-20 MR-21 lists conflicts in pages, shows them, and removes them once resolved", async () => {
   for (const id of ["a", "b/c?", "d"]) await disagree(id);
-  const first = await ask("GET", "/admin/conflicts?limit=2");
+  const first = await httpRequest("GET", "/admin/conflicts?limit=2");
   expect(first).toMatchObject({
     status: 200,
     body: { conflicts: [{ key: "n:a" }, { key: "n:b/c?" }], after: "n:b/c?" },
   });
-  const rest = await ask("GET", `/admin/conflicts?after=${encodeURIComponent("n:b/c?")}`);
+  const rest = await httpRequest("GET", `/admin/conflicts?after=${encodeURIComponent("n:b/c?")}`);
   expect(rest.body.conflicts).toMatchObject([{ key: "n:d" }]);
   expect(rest.body.after).toBeUndefined();
   const id = first.body.conflicts[1]?.id as string;
-  expect(await ask("GET", place(id))).toEqual({ status: 200, body: first.body.conflicts[1] });
+  expect(await httpRequest("GET", place(id))).toEqual({
+    status: 200,
+    body: first.body.conflicts[1],
+  });
 
   const choice = { keep: "loser", origin: "us", seq: 2 };
-  const resolved = await ask("POST", `${place(id)}/resolve`, choice, "once");
+  const resolved = await httpRequest("POST", `${place(id)}/resolve`, choice, "once");
   expect(resolved).toMatchObject({ status: 200, body: { id, receipt: { replayed: false } } });
-  const again = await ask("POST", `${place(id)}/resolve`, choice, "once");
+  const again = await httpRequest("POST", `${place(id)}/resolve`, choice, "once");
   expect(again).toMatchObject({ status: 200, body: { id, receipt: { replayed: true } } });
-  expect((await ask("GET", "/nodes/b%2Fc%3F")).body.properties).toEqual({ x: "us" });
-  const open = await ask("GET", "/admin/conflicts?state=open");
+  expect((await httpRequest("GET", "/nodes/b%2Fc%3F")).body.properties).toEqual({ x: "us" });
+  const open = await httpRequest("GET", "/admin/conflicts?state=open");
   expect(open.body.conflicts.map(({ key }) => key)).toEqual(["n:a", "n:d"]);
-  const ended = await ask("GET", "/admin/conflicts?state=ended");
+  const ended = await httpRequest("GET", "/admin/conflicts?state=ended");
   expect(ended.body.conflicts).toMatchObject([{ id, how: "resolved", endedBy: { origin: EU } }]);
-  expect((await ask("GET", place(id))).body).toEqual(ended.body.conflicts[0]);
+  expect((await httpRequest("GET", place(id))).body).toEqual(ended.body.conflicts[0]);
 });
 
 it("HT-20 resolves a conflict by keeping the winner or with a new value", async () => {
   for (const id of ["a", "b"]) await disagree(id);
-  const { conflicts } = (await ask("GET", "/admin/conflicts")).body;
+  const { conflicts } = (await httpRequest("GET", "/admin/conflicts")).body;
   const choices = [{ keep: "winner" }, { value: [1, 2] }];
   for (const [at, { id }] of conflicts.entries()) {
-    await ask("POST", `${place(id)}/resolve`, choices[at]);
+    await httpRequest("POST", `${place(id)}/resolve`, choices[at]);
   }
-  expect((await ask("GET", "/nodes/a")).body.properties).toEqual({ x: "eu" });
-  expect((await ask("GET", "/nodes/b")).body.properties).toEqual({ x: [1, 2] });
+  expect((await httpRequest("GET", "/nodes/a")).body.properties).toEqual({ x: "eu" });
+  expect((await httpRequest("GET", "/nodes/b")).body.properties).toEqual({ x: [1, 2] });
 });
 
 it("HT-20 refuses an invalid resolution, names the field, and writes nothing", async () => {
   await disagree("a");
-  const [conflict] = (await ask("GET", "/admin/conflicts")).body.conflicts;
+  const [conflict] = (await httpRequest("GET", "/admin/conflicts")).body.conflicts;
   const id = conflict?.id as string;
   const problem = async (body: unknown) => {
-    const answer = await ask("POST", `${place(id)}/resolve`, body);
-    return [answer.status, answer.body.code, answer.body.field ?? ""];
+    const response = await httpRequest("POST", `${place(id)}/resolve`, body);
+    return [response.status, response.body.code, response.body.field ?? ""];
   };
   expect(await problem({})).toEqual([400, "INVALID", "keep"]);
   expect(await problem({ keep: "both" })).toEqual([400, "INVALID", "keep"]);
@@ -142,11 +145,13 @@ it("HT-20 refuses an invalid resolution, names the field, and writes nothing", a
   expect(await problem({ keep: "loser", origin: "us" })).toEqual([400, "INVALID", "seq"]);
   expect(await problem({ keep: "loser", origin: "us", seq: 9 })).toEqual([400, "INVALID", ""]);
   expect(await problem({ keep: "winner", strategy: 1 })).toEqual([400, "INVALID", "strategy"]);
-  const gone = await ask("POST", `${place("n:a/property:y/eu:1")}/resolve`, { keep: "winner" });
+  const gone = await httpRequest("POST", `${place("n:a/property:y/eu:1")}/resolve`, {
+    keep: "winner",
+  });
   expect(gone).toMatchObject({ status: 404, body: { code: "NOT_FOUND" } });
-  expect((await ask("GET", place("n:a"))).status).toBe(404);
+  expect((await httpRequest("GET", place("n:a"))).status).toBe(404);
   for (const query of ["limit=0", "limit=1001", "limit=x", "state=closed", "before=1"]) {
-    expect((await ask("GET", `/admin/conflicts?${query}`)).status).toBe(400);
+    expect((await httpRequest("GET", `/admin/conflicts?${query}`)).status).toBe(400);
   }
-  expect((await ask("GET", "/admin/conflicts")).body.conflicts).toHaveLength(1);
+  expect((await httpRequest("GET", "/admin/conflicts")).body.conflicts).toHaveLength(1);
 });

@@ -37,7 +37,7 @@ afterEach(async () => {
   await fixture.close();
 });
 
-function ask(path: string, body: unknown, headers: Record<string, string> = {}) {
+function httpRequest(path: string, body: unknown, headers: Record<string, string> = {}) {
   return fetch(base + path, {
     method: "POST",
     headers: {
@@ -50,7 +50,7 @@ function ask(path: string, body: unknown, headers: Record<string, string> = {}) 
 }
 
 it("HT-40 a query returns columns, rows, a summary and a bookmark", async () => {
-  const made = await ask("/query", {
+  const made = await httpRequest("/query", {
     statement: "CREATE (n:Person {name: $name}) RETURN n.name AS name",
     parameters: { name: "Ada" },
   });
@@ -65,17 +65,17 @@ it("HT-40 a query returns columns, rows, a summary and a bookmark", async () => 
 
 it("HT-40 a stream has a line for the columns, for each row, and for the summary", async () => {
   const statement = "UNWIND range(1, 3) AS n RETURN n";
-  const answer = await ask("/query", { statement }, { accept: "application/x-ndjson" });
-  const lines = (await answer.text()).trim().split("\n");
+  const response = await httpRequest("/query", { statement }, { accept: "application/x-ndjson" });
+  const lines = (await response.text()).trim().split("\n");
   expect(lines.slice(0, 4)).toEqual(['{"columns":["n"]}', "[1]", "[2]", "[3]"]);
   expect(JSON.parse(lines[4] ?? "")).toMatchObject({ summary: { mode: "run" } });
 });
 
 it("HT-41 a query that times out names the limit it exceeded", async () => {
   const statement = "UNWIND range(1, 9999) AS a UNWIND range(1, 9999) AS b RETURN count(a + b)";
-  const answer = await ask("/query?timeout=50ms", { statement });
-  expect(answer.status).toBe(400);
-  expect(await answer.json()).toMatchObject({
+  const response = await httpRequest("/query?timeout=50ms", { statement });
+  expect(response.status).toBe(400);
+  expect(await response.json()).toMatchObject({
     code: "INVALID",
     outcome: "not_applied",
     field: "timeout",
@@ -84,9 +84,9 @@ it("HT-41 a query that times out names the limit it exceeded", async () => {
 });
 
 it("HT-41 an invalid query is refused with its position, and nothing is written", async () => {
-  const answer = await ask("/query", { statement: "MATCH (n RETURN n" });
-  expect(answer.status).toBe(400);
-  expect(await answer.json()).toMatchObject({
+  const response = await httpRequest("/query", { statement: "MATCH (n RETURN n" });
+  expect(response.status).toBe(400);
+  expect(await response.json()).toMatchObject({
     code: "INVALID",
     outcome: "not_applied",
     field: "statement",
@@ -97,17 +97,17 @@ it("HT-41 an invalid query is refused with its position, and nothing is written"
 
 it("HT-41 the read role cannot write through a query", async () => {
   const reader = { authorization: "Bearer reader-token-1234567890" };
-  const answer = await ask("/query", { statement: "CREATE (n)" }, reader);
-  expect(answer.status).toBe(403);
+  const response = await httpRequest("/query", { statement: "CREATE (n)" }, reader);
+  expect(response.status).toBe(403);
   expect(fixture.entries).toEqual([]);
-  expect((await ask("/query", { statement: "RETURN 1" }, reader)).status).toBe(200);
+  expect((await httpRequest("/query", { statement: "RETURN 1" }, reader)).status).toBe(200);
 });
 
 it("HT-42 Neo4j's Query API returns nodes, relationships and paths in Neo4j's format", async () => {
   const statement = "CREATE p = (:A {n: 1})-[:TO {w: 2.0}]->(:B) RETURN p, 1.5 AS f";
-  const answer = await ask("/db/neo4j/query/v2", { statement, includeCounters: true });
-  expect(answer.status).toBe(202);
-  expect(await answer.json()).toMatchObject({
+  const response = await httpRequest("/db/neo4j/query/v2", { statement, includeCounters: true });
+  expect(response.status).toBe(202);
+  expect(await response.json()).toMatchObject({
     data: {
       fields: ["p", "f"],
       values: [
@@ -124,7 +124,7 @@ it("HT-42 Neo4j's Query API returns nodes, relationships and paths in Neo4j's fo
     counters: { nodesCreated: 2, relationshipsCreated: 1 },
   });
   const misspelt = { statement: "MATCH (a)-[:TOO]->(b) RETURN b" };
-  expect(await (await ask("/db/neo4j/query/v2", misspelt)).json()).toMatchObject({
+  expect(await (await httpRequest("/db/neo4j/query/v2", misspelt)).json()).toMatchObject({
     notifications: [
       {
         code: "Neo.ClientNotification.Statement.UnknownRelationshipTypeWarning",
@@ -134,7 +134,7 @@ it("HT-42 Neo4j's Query API returns nodes, relationships and paths in Neo4j's fo
       },
     ],
   });
-  const unknown = await ask("/db/other/query/v2", { statement });
+  const unknown = await httpRequest("/db/other/query/v2", { statement });
   expect(await unknown.json()).toMatchObject({
     errors: [{ code: "Neo.ClientError.Database.DatabaseNotFound" }],
   });
@@ -143,15 +143,15 @@ it("HT-42 Neo4j's Query API returns nodes, relationships and paths in Neo4j's fo
 describe("explicit transactions", () => {
   const url = "/db/neo4j/query/v2/tx";
   const begin = async (body = {}, headers = {}) => {
-    const answer = await ask(url, body, headers);
-    const { transaction, ...rest } = (await answer.json()) as {
+    const response = await httpRequest(url, body, headers);
+    const { transaction, ...rest } = (await response.json()) as {
       readonly transaction: { readonly id: string; readonly expires: string };
     };
-    return { ...transaction, rest, node: answer.headers.get("neo4j-cluster-affinity") ?? "" };
+    return { ...transaction, rest, node: response.headers.get("neo4j-cluster-affinity") ?? "" };
   };
   const count = async () => {
-    const answer = await ask("/query", { statement: "MATCH (n) RETURN count(n)" });
-    return ((await answer.json()) as { readonly rows: unknown }).rows;
+    const response = await httpRequest("/query", { statement: "MATCH (n) RETURN count(n)" });
+    return ((await response.json()) as { readonly rows: unknown }).rows;
   };
 
   it("HT-44 take effect at commit, and report their node and expiry time", async () => {
@@ -160,13 +160,13 @@ describe("explicit transactions", () => {
     expect(rest).toEqual({ data: { fields: ["k"], values: [[1]] } });
     expect(Date.parse(expires)).toBeGreaterThan(0);
     expect(Buffer.from(node, "base64").toString()).not.toBe("");
-    const next = await ask(`${url}/${id}`, { statement: "MATCH (n) RETURN count(n) AS n" });
+    const next = await httpRequest(`${url}/${id}`, { statement: "MATCH (n) RETURN count(n) AS n" });
     expect([next.status, await next.json()]).toMatchObject([
       202,
       { data: { values: [[1]] }, transaction: { id } },
     ]);
     expect(await count()).toEqual([[0]]);
-    const last = await ask(`${url}/${id}/commit`, { statement, parameters: { k: 2 } });
+    const last = await httpRequest(`${url}/${id}/commit`, { statement, parameters: { k: 2 } });
     expect(await last.json()).toEqual({
       data: { fields: ["k"], values: [[2]] },
       bookmarks: [expect.stringMatching(/^nb1:/)],
@@ -184,14 +184,14 @@ describe("explicit transactions", () => {
     });
     expect([gone.status, await gone.json()]).toEqual([200, {}]);
     const second = await begin({ statement });
-    const wrong = await ask(`${url}/${second.id}`, { statement: "RETURN 1 / 0" });
+    const wrong = await httpRequest(`${url}/${second.id}`, { statement: "RETURN 1 / 0" });
     expect([wrong.status, await wrong.json()]).toMatchObject([
       400,
       { errors: [{ code: "Neo.ClientError.Statement.ArithmeticError" }] },
     ]);
     for (const { id } of [first, second]) {
-      const answer = await ask(`${url}/${id}/commit`, {});
-      expect([answer.status, await answer.json()]).toMatchObject([
+      const response = await httpRequest(`${url}/${id}/commit`, {});
+      expect([response.status, await response.json()]).toMatchObject([
         404,
         { errors: [{ code: "Neo.ClientError.Request.Invalid" }] },
       ]);
@@ -202,14 +202,14 @@ describe("explicit transactions", () => {
   it("HT-45 can be used only by their owner, on the node that holds them", async () => {
     const { id } = await begin();
     const reader = { authorization: "Bearer reader-token-1234567890" };
-    expect((await ask(`${url}/${id}`, {}, reader)).status).toBe(404);
+    expect((await httpRequest(`${url}/${id}`, {}, reader)).status).toBe(404);
     const affinity = { "neo4j-cluster-affinity": Buffer.from("n2").toString("base64") };
-    const elsewhere = await ask(`${url}/other`, {}, affinity);
+    const elsewhere = await httpRequest(`${url}/other`, {}, affinity);
     expect(await elsewhere.text()).toContain("Node n2 holds it: send its requests to http://n2");
     const own = await begin({}, reader);
-    const write = await ask(`${url}/${own.id}`, { statement: "CREATE (:A)" }, reader);
+    const write = await httpRequest(`${url}/${own.id}`, { statement: "CREATE (:A)" }, reader);
     expect(write.status).toBe(400);
-    expect((await ask(`${url}/${id}/commit`, {})).status).toBe(202);
+    expect((await httpRequest(`${url}/${id}/commit`, {})).status).toBe(202);
   });
 });
 
@@ -218,8 +218,11 @@ it("HT-3 a query finds the ids that clients strip from a path", async () => {
     [".", ".."].map((id) => ({ op: "put_node", id, labels: [], properties: {} })),
   );
   const statement = "MATCH (n) WHERE elementId(n) IN $ids RETURN elementId(n) AS id";
-  const answer = await ask("/query", { statement, parameters: { ids: [".", "..", "none"] } });
-  expect(await answer.json()).toMatchObject({ rows: [["."], [".."]] });
+  const response = await httpRequest("/query", {
+    statement,
+    parameters: { ids: [".", "..", "none"] },
+  });
+  expect(await response.json()).toMatchObject({ rows: [["."], [".."]] });
 });
 
 it("HT-43 Neo4j's Query API accepts and returns typed JSON", async () => {
@@ -241,11 +244,11 @@ it("HT-43 Neo4j's Query API accepts and returns typed JSON", async () => {
   };
   const send = async (statement: string, parameters: object) => {
     const headers = { accept: `${type}, application/json`, "content-type": type };
-    const answer = await ask("/db/neo4j/query/v2", { statement, parameters }, headers);
-    const body = (await answer.json()) as {
+    const response = await httpRequest("/db/neo4j/query/v2", { statement, parameters }, headers);
+    const body = (await response.json()) as {
       readonly data: { readonly values: readonly (readonly { readonly _value: unknown }[])[] };
     };
-    return { type: answer.headers.get("content-type"), body };
+    return { type: response.headers.get("content-type"), body };
   };
   const same = await send("RETURN $all AS all", { all: typed("Map", values) });
   expect(same.type).toBe(type);
