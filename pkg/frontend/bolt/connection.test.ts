@@ -20,7 +20,7 @@ async function connectAuthenticated(limits: Partial<BoltLimits> = {}) {
     await settle();
     return peer.received.splice(0).join(" ");
   };
-  return { ...peer, ask: exchange };
+  return { ...peer, exchange };
 }
 
 describe("handshake and framing", () => {
@@ -62,13 +62,13 @@ describe("handshake and framing", () => {
 
 describe("requests", () => {
   it("BO-14 ignores all requests after a failure until RESET", async () => {
-    const { ask: exchange } = await connectAuthenticated();
+    const { exchange } = await connectAuthenticated();
     expect(await exchange("commit", "run", "pull")).toBe("FAILURE IGNORED IGNORED");
     expect(await exchange("reset", "run", "discard")).toBe("SUCCESS SUCCESS SUCCESS");
   });
 
   it("BO-15 RESET cancels the request in flight, and queued requests are ignored", async () => {
-    const { ask: exchange, session } = await connectAuthenticated();
+    const { exchange, session } = await connectAuthenticated();
     expect(await exchange("begin", "endless")).toBe("SUCCESS");
     expect(await exchange("pull", "commit")).toBe("");
     expect(await exchange("reset", "run", "pull")).toBe(
@@ -78,7 +78,7 @@ describe("requests", () => {
   });
 
   it("BO-15 pulling a result that RESET discarded succeeds with no rows", async () => {
-    const { ask: exchange } = await connectAuthenticated();
+    const { exchange } = await connectAuthenticated();
     await exchange("run");
     expect(await exchange("reset", "pull", "begin", "run", "pull")).toBe(
       "SUCCESS SUCCESS SUCCESS SUCCESS RECORD SUCCESS",
@@ -98,7 +98,7 @@ describe("requests", () => {
     ["logoff logon run", "SUCCESS SUCCESS SUCCESS"],
     ["route run discard route", "SUCCESS SUCCESS SUCCESS SUCCESS"],
   ])("BO-16 the requests %s get the responses %s", async (steps, answers) => {
-    const { ask: exchange } = await connectAuthenticated();
+    const { exchange } = await connectAuthenticated();
     expect(await exchange(...(steps.split(" ") as Step[]))).toBe(answers);
   });
 
@@ -113,17 +113,13 @@ describe("requests", () => {
 
 describe("limits", () => {
   it("BO-17 drops an oversized message and keeps the connection open", async () => {
-    const { ask: exchange } = await connectAuthenticated({ messageBytesMax: 4096 });
+    const { exchange } = await connectAuthenticated({ messageBytesMax: 4096 });
     expect(await exchange("large")).toBe("FAILURE");
     expect(await exchange("reset", "run")).toBe("SUCCESS SUCCESS");
   });
 
   it("BO-18 stops reading while the request queue is full", async () => {
-    const {
-      ask: exchange,
-      stream,
-      session,
-    } = await connectAuthenticated({ waitingMessagesMax: 4 });
+    const { exchange, stream, session } = await connectAuthenticated({ waitingMessagesMax: 4 });
     await exchange("begin", "endless", "pull", "pull", "pull", "pull");
     expect(stream.isPaused()).toBe(true);
     stream.push(bytesOf("reset"));
@@ -156,13 +152,9 @@ describe("limits", () => {
   });
 
   it("BO-21 sends keep-alives during a long request", async () => {
-    const {
-      ask: exchange,
-      connection,
-      received,
-      clock,
-      session,
-    } = await connectAuthenticated({ keepAliveMs: 10 });
+    const { exchange, connection, received, clock, session } = await connectAuthenticated({
+      keepAliveMs: 10,
+    });
     expect(await exchange("endless")).toBe("");
     for (clock.nowMs = 1; clock.nowMs <= 25; clock.nowMs += 1) connection.check(clock.nowMs);
     await session.reset();

@@ -25,7 +25,7 @@ async function connectAuthenticated(limits: Partial<PostgresLimits> = {}) {
     await peer.send(...messages);
     return peer.letters();
   };
-  return { ...peer, say: exchange };
+  return { ...peer, exchange };
 }
 
 const three = "select n from generate_series(1, 3) n";
@@ -40,7 +40,7 @@ describe("startup and framing", () => {
   });
 
   it("PW-11 a message above the limit ends the connection with an error", async () => {
-    const { say: exchange, connection } = await connectAuthenticated({ messageBytesMax: 100 });
+    const { exchange, connection } = await connectAuthenticated({ messageBytesMax: 100 });
     expect(await exchange(requests.query("select 1"))).toBe("T D C ZI");
     expect(await exchange(requests.query(`select '${"x".repeat(100)}'`))).toBe("E08P01");
     expect(connection.isClosed).toBe(true);
@@ -62,7 +62,7 @@ describe("startup and framing", () => {
 
 describe("statements", () => {
   it("PW-3 after an error everything is skipped until Sync (FC-152)", async () => {
-    const { say: exchange } = await connectAuthenticated();
+    const { exchange } = await connectAuthenticated();
     const failing = [
       requests.parse("select 1/0"),
       requests.bind(),
@@ -75,7 +75,7 @@ describe("statements", () => {
   });
 
   it("PW-4 an aborted transaction accepts only its end or a rollback to an earlier savepoint", async () => {
-    const { say: exchange } = await connectAuthenticated();
+    const { exchange } = await connectAuthenticated();
     expect(await exchange(requests.query("begin; savepoint a"))).toBe("C C ZT");
     expect(await exchange(requests.query("select nosuch"))).toBe("E42703 ZE");
     expect(await exchange(requests.query("select 1"))).toBe("E25P02 ZE");
@@ -85,7 +85,7 @@ describe("statements", () => {
   });
 
   it("PW-9 a portal returns the requested number of rows, until its transaction ends", async () => {
-    const { say: exchange } = await connectAuthenticated();
+    const { exchange } = await connectAuthenticated();
     const begun = [
       requests.parse(three),
       requests.bind(),
@@ -110,7 +110,7 @@ describe("statements", () => {
   });
 
   it("PW-9 a cursor returns the requested number of rows", async () => {
-    const { say: exchange } = await connectAuthenticated();
+    const { exchange } = await connectAuthenticated();
     expect(await exchange(requests.query(`declare c cursor for ${three}`))).toBe("E25P01 ZI");
     expect(await exchange(requests.query(`begin; declare c cursor for ${three}`))).toBe("C C ZT");
     expect(await exchange(requests.query("fetch 2 from c"))).toBe("T D D C ZT");
@@ -120,7 +120,7 @@ describe("statements", () => {
   });
 
   it("SQ-7 a long-idle transaction gets a newer snapshot, or fails if its isolation level forbids that", async () => {
-    const { say: exchange, idle } = await connectAuthenticated();
+    const { exchange, idle } = await connectAuthenticated();
     expect(await exchange(requests.query("begin; select 1"))).toBe("C T D C ZT");
     idle();
     expect(await exchange(requests.query("select 1; commit"))).toBe("T D C C ZI");
@@ -131,7 +131,7 @@ describe("statements", () => {
   });
 
   it("SQ-7 a transaction fails after a restore replaces its data", async () => {
-    const { say: exchange } = await connectAuthenticated();
+    const { exchange } = await connectAuthenticated();
     await exchange(requests.query("begin; select 1"));
     fixture.host.release();
     expect(await exchange(requests.query("select 1"))).toBe("E40001 ZE");
@@ -149,7 +149,7 @@ describe("statements", () => {
   });
 
   it("PW-13 refuses an unsupported setting, and a rollback undoes SET", async () => {
-    const { say: exchange, received, stream } = await connectAuthenticated();
+    const { exchange, received, stream } = await connectAuthenticated();
     expect(await exchange(requests.query("set timezone = 'Europe/Berlin'"))).toBe("E0A000 ZI");
     expect(await exchange(requests.query("set nosuch = 1"))).toBe("E42704 ZI");
     expect(await exchange(requests.query("begin; set statement_timeout = '5s'; rollback"))).toBe(

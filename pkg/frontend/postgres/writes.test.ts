@@ -23,7 +23,7 @@ async function connectAuthenticated(node: { isLeader?: boolean; hasTables?: bool
     await peer.send(...messages);
     return peer.letters();
   };
-  return { ...peer, say: exchange };
+  return { ...peer, exchange };
 }
 
 const run = (text: string) => [
@@ -36,7 +36,7 @@ const state = () => fixture.show("select id, n from acc order by id").replaceAll
 
 describe("a transaction", () => {
   it("SQ-14 reads its own writes, and publishes them at commit", async () => {
-    const { say: exchange } = await connectAuthenticated();
+    const { exchange } = await connectAuthenticated();
     expect(await exchange("begin", "update acc set n = n + 1 where id = 1")).toBe("C ZT C ZT");
     expect(await exchange("insert into acc values (3, 30) returning n")).toBe("T D C ZT");
     expect(await exchange("insert into acc values (3, 30)")).toBe("E23505 ZE");
@@ -50,7 +50,7 @@ describe("a transaction", () => {
   });
 
   it("PW-21 rolls back to a savepoint, including table definitions", async () => {
-    const { say: exchange } = await connectAuthenticated();
+    const { exchange } = await connectAuthenticated();
     await exchange("begin; update acc set n = 11 where id = 1; savepoint a");
     expect(await exchange("create table more (a int); insert into more values (1)")).toBe("C C ZT");
     expect(await exchange("delete from acc", "select * from nosuch")).toBe("C ZT E42P01 ZE");
@@ -61,7 +61,7 @@ describe("a transaction", () => {
   });
 
   it("SQ-14 is refused with 40001 when another node has changed its rows", async () => {
-    const { say: exchange } = await connectAuthenticated();
+    const { exchange } = await connectAuthenticated();
     await exchange("begin", "update acc set n = n + 1");
     fixture.run("update acc set n = 0 where id = 2");
     expect(await exchange("commit")).toBe("E40001 ZI");
@@ -70,9 +70,9 @@ describe("a transaction", () => {
 
   it("SQ-12 that updates a row blocks the next writer, which then sees the update", async () => {
     const [one, other] = [await connectAuthenticated(), await connectAuthenticated()];
-    await one.say("begin", "update acc set n = n + 1 where id = 1");
-    expect(await other.say("update acc set n = n * 2 where id = 1")).toBe("");
-    expect(await one.say("commit")).toBe("C ZI");
+    await one.exchange("begin", "update acc set n = n + 1 where id = 1");
+    expect(await other.exchange("update acc set n = n * 2 where id = 1")).toBe("");
+    expect(await one.exchange("commit")).toBe("C ZI");
     await settle();
     expect(other.letters()).toBe("C ZI");
     expect(state()).toBe("1|22 2|20");
@@ -80,20 +80,22 @@ describe("a transaction", () => {
 
   it("SQ-12 that reads a row FOR UPDATE blocks writers of that row", async () => {
     const [one, other] = [await connectAuthenticated(), await connectAuthenticated()];
-    expect(await one.say("begin", "select n from acc where id = 1 for update")).toBe(
+    expect(await one.exchange("begin", "select n from acc where id = 1 for update")).toBe(
       "C ZT T D C ZT",
     );
-    expect(await other.say("begin")).toBe("C ZT");
-    expect(await other.say("select n from acc where id = 1 for update")).toBe("");
-    expect(await one.say("update acc set n = n + 1 where id = 1", "commit")).toBe("C ZT C ZI");
+    expect(await other.exchange("begin")).toBe("C ZT");
+    expect(await other.exchange("select n from acc where id = 1 for update")).toBe("");
+    expect(await one.exchange("update acc set n = n + 1 where id = 1", "commit")).toBe("C ZT C ZI");
     await settle();
     expect(other.letters()).toBe("T D C ZT");
-    expect(await other.say("update acc set n = n * 2 where id = 1", "commit")).toBe("C ZT C ZI");
+    expect(await other.exchange("update acc set n = n * 2 where id = 1", "commit")).toBe(
+      "C ZT C ZI",
+    );
     expect(state()).toBe("1|22 2|20");
   });
 
   it("SQ-14 is rolled back with 25P03 after its idle timeout", async () => {
-    const { say: exchange, idle } = await connectAuthenticated();
+    const { exchange, idle } = await connectAuthenticated();
     await exchange("begin isolation level repeatable read", "delete from acc");
     idle();
     expect(await exchange("commit")).toBe("E25P03 ZI");
@@ -102,16 +104,16 @@ describe("a transaction", () => {
 
   it("SQ-12 is rolled back and releases its locks when its client disconnects", async () => {
     const [one, other] = [await connectAuthenticated(), await connectAuthenticated()];
-    await one.say("begin", "delete from acc");
+    await one.exchange("begin", "delete from acc");
     one.connection.close();
-    expect(await other.say("update acc set n = 1")).toBe("C ZI");
+    expect(await other.exchange("update acc set n = 1")).toBe("C ZI");
     expect(state()).toBe("1|1 2|1");
   });
 });
 
 describe("implicit transactions", () => {
   it("PW-19 the statements of one Query message commit atomically", async () => {
-    const { say: exchange } = await connectAuthenticated();
+    const { exchange } = await connectAuthenticated();
     expect(await exchange("delete from acc; insert into acc values (7, 7)")).toBe("C C ZI");
     expect(state()).toBe("7|7");
     expect(await exchange("delete from acc; insert into acc values (8, null)")).toBe("C E23502 ZI");
@@ -119,7 +121,7 @@ describe("implicit transactions", () => {
   });
 
   it("PW-19 extended-protocol statements commit atomically at Sync", async () => {
-    const { say: exchange } = await connectAuthenticated();
+    const { exchange } = await connectAuthenticated();
     const parts = [...run("delete from acc"), ...run("insert into acc values (1, 1) returning id")];
     expect(await exchange(...parts, requests.sync())).toBe("1 2 n C 1 2 T D C ZI");
     expect(state()).toBe("1|1");
@@ -129,7 +131,7 @@ describe("implicit transactions", () => {
   });
 
   it("PW-19 a single statement commits before its response is sent", async () => {
-    const { say: exchange } = await connectAuthenticated();
+    const { exchange } = await connectAuthenticated();
     expect(await exchange(...run("delete from acc where id = 1"))).toBe("1 2 n");
     expect(state()).toBe("1|10 2|20");
     expect(await exchange(requests.sync())).toBe("C ZI");
@@ -142,7 +144,7 @@ describe("COPY … FROM STDIN", () => {
   const end = messageOf("c");
 
   it("PW-23 accepts text rows, split at any byte", async () => {
-    const { say: exchange } = await connectAuthenticated();
+    const { exchange } = await connectAuthenticated();
     await exchange("create table if not exists copied (a int, b text, c text[])");
     expect(await exchange("copy copied from stdin")).toBe("G");
     expect(await exchange(data("1\tx\\ty\\\\\t{a,b}\n2"), data("\t\\N\t\\N\n\\.\n"), end)).toBe(
@@ -166,7 +168,7 @@ describe("COPY … FROM STDIN", () => {
   ] as const)(
     "PW-23 with options %j, decodes %j in %s as %j",
     async (options, input, encoding, expected) => {
-      const { say: exchange } = await connectAuthenticated();
+      const { exchange } = await connectAuthenticated();
       await exchange("create table decoded (a text)");
       const bytes = messageOf("d", Buffer.from(input, encoding));
       const response = await exchange(`copy decoded from stdin ${options}`, bytes, end);
@@ -180,13 +182,13 @@ describe("COPY … FROM STDIN", () => {
   );
 
   it("PW-23 rejects a delimiter that the format reserves", async () => {
-    const { say: exchange } = await connectAuthenticated();
+    const { exchange } = await connectAuthenticated();
     expect(await exchange(`copy acc from stdin csv delimiter '"'`)).toBe("E22023 ZI");
     expect(await exchange("copy acc from stdin delimiter E'\\n'")).toBe("E22023 ZI");
   });
 
   it("PW-23 loads CSV atomically", async () => {
-    const { say: exchange } = await connectAuthenticated();
+    const { exchange } = await connectAuthenticated();
     const copy = "copy acc (n, id) from stdin with (format csv, header)";
     expect(await exchange(copy, data('n,id\n"30",3\r\n40,4'), end)).toBe("G C ZI");
     expect(state()).toBe("1|10 2|20 3|30 4|40");
@@ -200,7 +202,7 @@ describe("COPY … FROM STDIN", () => {
 });
 
 it("PW-20 a follower refuses writes unless the session enables forwarding", async () => {
-  const { say: exchange } = await connectAuthenticated({ isLeader: false });
+  const { exchange } = await connectAuthenticated({ isLeader: false });
   expect(await exchange("delete from acc", "show transaction_read_only")).toBe(
     "E25006 ZI T D C ZI",
   );
@@ -211,7 +213,7 @@ it("PW-20 a follower refuses writes unless the session enables forwarding", asyn
 });
 
 it("SQ-16 multi-region mode refuses CREATE TABLE and gives the reason", async () => {
-  const { say: exchange, received, stream } = await connectAuthenticated({ hasTables: false });
+  const { exchange, received, stream } = await connectAuthenticated({ hasTables: false });
   expect(await exchange("create table more (a int)")).toBe("E0A000 ZI");
   stream.push(requests.query("create table more (a int)"));
   await settle();
@@ -219,7 +221,7 @@ it("SQ-16 multi-region mode refuses CREATE TABLE and gives the reason", async ()
 });
 
 it("PW-20 enforces a read-only transaction", async () => {
-  const { say: exchange } = await connectAuthenticated();
+  const { exchange } = await connectAuthenticated();
   expect(await exchange("begin read only", "delete from acc", "rollback")).toBe(
     "C ZT E25006 ZE C ZI",
   );
