@@ -5,15 +5,15 @@ import { openSqlFixture, type SqlFixture } from "../../test/support/sql/sql-fixt
 import { SqlError } from "./errors.js";
 
 /**
- * What Metabase, Grafana, Superset and object-relational mappers ask, over the tables of `applications-tables.sql`, each with what
- * PostgreSQL 15 answers: the columns with their types, and the rows, or the SQLSTATE. Where the answer here is another one, it
- * follows behind the reason. With `UPDATE=1` psql asks the server that `PGHOST`, `PGPORT` and `PGUSER` name, in a schema
- * `public` that it empties first.
+ * Queries of Metabase, Grafana, Superset and ORMs over the tables of `applications-tables.sql`,
+ * each with the column types and rows, or the SQLSTATE, that PostgreSQL 15 returns. A deliberate
+ * difference follows with its reason. With `UPDATE=1`, psql regenerates the results from the server
+ * in `PGHOST`, `PGPORT` and `PGUSER`, after dropping its `public` schema.
  */
 const FILE = new URL("./applications-15.txt", import.meta.url);
 const TABLES = readFileSync(new URL("./applications-tables.sql", import.meta.url), "utf8");
 
-/** Stands between the two answers, with the reason. */
+/** Separates PostgreSQL's result from a deliberately different one, and gives the reason. */
 const HERE = /\n-- here: .*(?:\n|$)/;
 
 const blocks = readFileSync(FILE, "utf8")
@@ -80,7 +80,7 @@ if (process.env.UPDATE === "1") {
   writeFileSync(FILE, `${asked.join("\n\n")}\n`);
 }
 
-it("SQ-1 what applications ask has the columns, types and rows that PostgreSQL gives", () => {
+it("SQ-1 application queries return PostgreSQL's columns, types and rows", () => {
   const ours = blocks.map(({ statement }) => ({ statement, answer: answerOf(statement) }));
   expect(blocks.length).toBeGreaterThan(100);
   expect(ours).toEqual(

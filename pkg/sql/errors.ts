@@ -1,16 +1,16 @@
 export interface SqlErrorDetails {
-  /** Where in the statement's text, in characters from 1. */
+  /** Character position in the statement, from 1. */
   readonly position?: number | undefined;
   readonly detail?: string | undefined;
   readonly hint?: string | undefined;
-  /** What a row did not keep to: clients find the field of a form by it. */
+  /** These four identify a violated constraint, so that clients need not parse the message. */
   readonly schema?: string | undefined;
   readonly table?: string | undefined;
   readonly column?: string | undefined;
   readonly constraint?: string | undefined;
 }
 
-/** What PostgreSQL would refuse, under its SQLSTATE, and what is not there (`0A000`). */
+/** An error with PostgreSQL's SQLSTATE as its `code`. Unsupported features use `0A000`. */
 export class SqlError extends Error {
   override readonly name = "SqlError";
   constructor(
@@ -22,7 +22,7 @@ export class SqlError extends Error {
   }
 }
 
-/** @param what a noun: "GROUPING SETS" */
+/** @param what - the feature, as a noun such as "GROUPING SETS" */
 export function unsupported(what: string, position?: number, hint?: string): SqlError {
   return new SqlError("0A000", `${what}: not supported`, { position, hint });
 }

@@ -31,7 +31,7 @@ beforeEach(async () => {
 });
 afterEach(() => room.close());
 
-it("SQ-11 sizes on disk, which nobody counts, are not given as 0", () => {
+it("SQ-11 reports unknown relation sizes as NULL, not 0", () => {
   const size = "select pg_size_pretty(pg_total_relation_size('nodes'::regclass))";
   expect(room.show(size)).toBe("NULL");
   expect(room.show("select pg_database_size(current_database())")).toBe("NULL");
@@ -50,7 +50,7 @@ describe("views", () => {
     expect(room.show(joined)).toBe("Ann|KNOWS|NULL\nAnn|LIVES_IN|Lund");
   });
 
-  it("SQ-2 values that JSON lacks keep their types", () => {
+  it("SQ-2 values without a JSON type keep their types", () => {
     const values = "born, seen, big, score, tags, place, worked";
     expect(room.show(`select ${values} from person where age = 40`)).toBe(
       '1984-02-03|2024-01-02 01:04:05.5+00|9007199254740993|2|{a,b}|{"x": 12.5, "y": 55.1, "crs": "wgs-84"}|1 mon 2 days 03:00:00',
@@ -68,14 +68,14 @@ describe("views", () => {
     expect(room.show("select age, name from person where _id > '3'")).toBe("old|Cid\nNaN|5");
   });
 
-  it("SQ-4 a property that few nodes have is found by its name", async () => {
+  it("SQ-4 a rare property becomes a column when a statement names it", async () => {
     room.show("select * from person");
     await room.write(node("4", ["Person"], { rare: 7 }));
     expect(room.show("select rare from person where rare is not null")).toBe("7");
     expect(() => room.show("select rarer from person")).toThrow('column "rarer" does not exist');
   });
 
-  it("SQ-8 a damaged row ends the statement, and is never part of an answer", () => {
+  it("SQ-8 a corrupt row fails the statement and is never returned", () => {
     corruptRows(room.path, "nodes", "properties", "Bob", "Bab");
     expect(() => room.show("select name from person")).toThrow(/is corrupt/);
     expect(() => room.show("select count(*) from nodes")).toThrow(/is corrupt/);
@@ -83,7 +83,7 @@ describe("views", () => {
   });
 });
 
-/** Each would change something, or reach beyond the graph, if it were let. */
+/** Statements that would write to the graph or escape to SQLite if they were allowed. */
 const TRICKS = [
   "insert into nodes values ('9')",
   "update nodes set id = '9'",
@@ -109,8 +109,8 @@ const TRICKS = [
   "prepare p as delete from nodes",
 ];
 
-describe("what only reads", () => {
-  it.each(TRICKS)("SQ-5 %s is refused by name", (text) => {
+describe("read-only access to the graph", () => {
+  it.each(TRICKS)("SQ-5 rejects %s as unsupported", (text) => {
     const codes: string[] = [];
     try {
       room.show(text);
@@ -120,7 +120,7 @@ describe("what only reads", () => {
     expect(codes).toEqual(["0A000"]);
   });
 
-  it("SQ-5 VACUUM INTO, which writes a file in SQLite, is none of PostgreSQL's statements", () => {
+  it("SQ-5 rejects SQLite's VACUUM INTO, which would write a file", () => {
     expect(() => room.show("vacuum into '/tmp/copy'")).toThrow(/syntax error/);
   });
 
@@ -134,7 +134,7 @@ describe("what only reads", () => {
     "select * from pragma_table_info('nodes')",
     "select _sound_node(1)",
     "select fts5(1)",
-  ])("SQ-5 %s finds nothing of SQLite", (text) => {
+  ])("SQ-5 %s cannot reach SQLite's internals", (text) => {
     expect(() => room.show(text)).toThrow(/does not exist|syntax error|not supported/);
   });
 
@@ -149,11 +149,11 @@ describe("what only reads", () => {
   });
 });
 
-describe("running", () => {
-  it("SQ-11 labels may come while the catalogs are read", async () => {
+describe("execution", () => {
+  it("SQ-11 tolerates new labels while the catalogs are being read", async () => {
     const { monotonicMs } = systemClock;
     let passedMs = 0;
-    // Columns are looked for again each time that somebody asks for the time.
+    // Advance the clock on every reading, so that the columns are sampled again each time.
     systemClock.monotonicMs = () => {
       passedMs += 60_000;
       return monotonicMs.call(systemClock) + passedMs;
@@ -166,7 +166,7 @@ describe("running", () => {
     }
   });
 
-  it("SQ-7 a transaction sees one state of the data", async () => {
+  it("SQ-7 a transaction reads one snapshot", async () => {
     room.host.begin(1);
     expect(room.show("select count(*) from nodes")).toBe("3");
     await room.write(node("4", [], {}));
@@ -179,9 +179,9 @@ describe("running", () => {
     "select count(*) from generate_series(1, 1000000000000) n",
     "with recursive t(n) as (select 1 union all select n + 1 from t) select max(n) from t",
     "select count(*) from (values (1),(2)) a(x) join generate_series(1, 1000000000) b on a.x < b",
-  ])("SQ-9 %s can be ended", (text) => {
+  ])("SQ-9 %s can be cancelled", (text) => {
     let rows = 0;
-    // The flag that another thread would set.
+    // Simulate the cancel flag that another thread would set.
     const { load } = Atomics;
     Atomics.load = ((cells: Int32Array, at: number) => {
       rows += 1;

@@ -1,3 +1,20 @@
+/**
+ * PostgreSQL's SQL over tables and the graph, compiled to read-only SQLite queries.
+ *
+ * A statement is parsed (`parser/`), then its names and types are resolved and SQLite SQL is
+ * generated (`compile/`). `functions/` implements what SQLite lacks, `catalog/` and `graph/` supply
+ * the system catalogs and the graph views, and `types/` converts values to and from the wire
+ * formats. A write (`dml/`, `ddl/`) runs its queries on a snapshot and produces a write set: the
+ * changed rows and index entries, each guarded by the version that was read. The session commits it
+ * through the log, where the guards are validated (optimistic concurrency control).
+ *
+ * Invariants:
+ * - Every type is resolved before execution, so SQLite's own coercions never decide a result.
+ * - SQLite sees only generated names, so a statement cannot reach its tables, functions or pragmas.
+ * - Equal values have identical encodings, so constraints are enforced by comparing keys.
+ * - No SQL runs when a log entry is applied. The package reads no clock and no disk itself.
+ */
+
 export { Catalog } from "./catalog/catalog.js";
 export { parseSearchPath } from "./catalog/search-path.js";
 export { COLUMNS_MAX as CATALOG_COLUMNS_MAX } from "./catalog/tables.js";

@@ -6,8 +6,9 @@ import { TWO_TABLES, TWO_TABLES_SQL } from "../../test/support/sql/two-tables.js
 import { SqlError } from "./errors.js";
 
 /**
- * Statements, each with what PostgreSQL 15 answers: rows, or the SQLSTATE. `a` and `b` are tables there. With `UPDATE=1` psql asks the
- * server that `PGHOST`, `PGPORT` and `PGUSER` name, and writes its answers.
+ * Statements over the tables `a` and `b`, each with the rows or the SQLSTATE that PostgreSQL 15
+ * returns. With `UPDATE=1`, psql regenerates the results from the server in `PGHOST`, `PGPORT` and
+ * `PGUSER`.
  */
 const FILE = new URL("./postgres-15.txt", import.meta.url);
 
@@ -56,7 +57,7 @@ function answerOfPostgres(statement: string): string {
   }
 }
 
-it("SQ-1 statements have the answers that PostgreSQL gives", () => {
+it("SQ-1 queries return the same results as PostgreSQL", () => {
   const ours = blocks.map(({ statement }) => ({ statement, answer: answerOf(statement) }));
   expect(blocks.length).toBeGreaterThan(100);
   expect(ours).toEqual(blocks);

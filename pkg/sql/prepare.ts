@@ -8,24 +8,27 @@ import { type PreparedWrite, prepareWrite } from "./tables/prepare-write.js";
 import type { TextContext } from "./types/text.js";
 import type { SqlType } from "./types/types.js";
 
-/** A statement in the words of SQLite. It takes `@p1`, `@p2`, … and gives `c1`, `c2`, … */
+/**
+ * A query compiled to SQLite's SQL, with parameters `@p1`, `@p2`, … and result columns `c1`, `c2`,
+ * …
+ */
 export interface PreparedRows {
   readonly sql: string;
   readonly columns: readonly Column[];
-  /** What the parameters are, by what they stand beside. */
+  /** The declared or inferred parameter types. */
   readonly parameters: readonly SqlType[];
 }
 
 export interface PrepareParts {
   readonly relations: Relations;
   readonly text: TextContext;
-  /** What the client says that parameters are. */
+  /** The parameter types that the client declared. */
   readonly types: readonly SqlType[];
 }
 
 const PARAMETERS_MAX = 32_000;
 
-/** @returns undefined for a command that gives no rows */
+/** @returns undefined for a command that returns no rows */
 export function prepareRows(command: Command, parts: PrepareParts): PreparedRows | undefined {
   if (command.kind === "show") return show(command.setting);
   const { kind } = command;
@@ -40,7 +43,7 @@ function prepareSelect(select: Select, parts: PrepareParts): PreparedRows {
   return { sql, columns: columns.map(withType), parameters: decided() };
 }
 
-/** A statement that writes; null: it gives no rows. */
+/** A compiled INSERT, UPDATE or DELETE. `columns` is null without RETURNING. */
 export interface PreparedWriting extends Omit<PreparedRows, "sql" | "columns"> {
   readonly columns: readonly Column[] | null;
   readonly write: PreparedWrite;
@@ -57,7 +60,7 @@ const typed = (type: SqlType) => (type === "unknown" ? "text" : type);
 const withType = ({ name, ...column }: Column): Column =>
   columnOf(name, { ...column, type: typed(column.type), scale: scaleOf(column) });
 
-/** Parameters are what the client says, or what they first stand beside. */
+/** Infers the type of each undeclared parameter from its first use. */
 export function parameterTypes({ text, types }: Omit<PrepareParts, "relations">) {
   const parameters = [...types];
   const context: CastContext = {

@@ -9,13 +9,13 @@ import { type TextContext, toText } from "./types/text.js";
 const DATA_ROW = 0x44;
 const COPY_DATA = 0x64;
 
-/** 0: text, 1: binary. */
+/** The format code of the PostgreSQL protocol: 0 is text, 1 is binary. */
 export type Format = 0 | 1;
 
-/** Writes rows as the messages in which clients get them. */
+/** Encodes a row as a DataRow or CopyData message. */
 export type RowEncoder = (row: readonly Cell[]) => Buffer;
 
-/** @param formats - of each column */
+/** @param formats - the format code of each column */
 export function dataRows(
   columns: readonly Column[],
   formats: readonly Format[],

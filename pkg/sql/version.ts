@@ -1,2 +1,5 @@
-/** The version of PostgreSQL whose catalogs and answers clients find here. */
+/**
+ * The PostgreSQL version that is reported to clients, and whose catalogs and behaviour are
+ * emulated.
+ */
 export const POSTGRES_VERSION = "15.0";

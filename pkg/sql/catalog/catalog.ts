@@ -14,11 +14,14 @@ import { catalogTable, type Row, toCells } from "./tables.js";
 
 const CATALOG_NAMES = new Map([...CATALOG_OIDS].map(([name, oid]) => [oid, name]));
 
-/** Numbers of people's own relations begin here, as in PostgreSQL. */
+/** The first OID of user objects, as in PostgreSQL. */
 const OWN_OIDS = 16_384;
 const OID_RANGE = 2 ** 31 - OWN_OIDS;
 
-/** The same name has the same number on every node, unless another one has it. */
+/**
+ * Hashes the name (FNV-1a), so that every node assigns the same OID. A collision takes the next
+ * free one.
+ */
 function oidOf(name: string, taken: ReadonlyMap<number, unknown>): number {
   let sum = 2_166_136_261;
   for (let at = 0; at < name.length; at += 1)
@@ -28,14 +31,14 @@ function oidOf(name: string, taken: ReadonlyMap<number, unknown>): number {
   return oid;
 }
 
-/** What a catalog knows regardless of the search path. */
+/** The part of a catalog that does not depend on the search path. */
 interface Contents {
   readonly views: readonly Relation[];
   readonly schemas: ReadonlyMap<string, number>;
   readonly byOid: ReadonlyMap<number, Relation>;
   /** Indexes, constraints and sequences of tables. */
   readonly parts: ReadonlyMap<number, TablePart>;
-  /** Of relations, indexes and sequences, by `keyOf`. */
+  /** The OIDs of relations, indexes and sequences, keyed by schema and name. */
   readonly oids: ReadonlyMap<string, number>;
 }
 
@@ -66,7 +69,7 @@ function contentsOf(relations: readonly Relation[], ownSchemas: readonly string[
   return { views, schemas, byOid, parts: new Map(parts.map((part) => [part.oid, part])), oids };
 }
 
-/** What relations there are: the graph's views and the catalogs that describe them. */
+/** Resolves the names and OIDs of tables, views, graph relations and system catalogs. */
 export class Catalog implements Relations {
   readonly #contents: Contents;
   /** The schemas of the search path that exist, in its order. */
@@ -77,7 +80,7 @@ export class Catalog implements Relations {
     this.searchPath = [...new Set(searchPath)].filter((name) => contents.schemas.has(name));
   }
 
-  /** @param schemas - beside those that are always there */
+  /** @param schemas - the user-defined schemas */
   static of(views: readonly Relation[], schemas: readonly string[]): Catalog {
     return new Catalog(contentsOf(views, schemas), ["public"]);
   }
@@ -102,11 +105,11 @@ export class Catalog implements Relations {
     if (isCatalog) throw new SqlError("0A000", `${full}: not supported`, { position });
     throw new SqlError("42P01", `relation "${full}" does not exist`, {
       position,
-      hint: "nodes, edges and every label are there; a label in capitals needs quotes if another one is spelled alike",
+      hint: "the graph is in nodes, edges and one view per label; quote a label if another differs only in case",
     });
   }
 
-  /** An exact match in any of the schemas wins over one that differs in case. */
+  /** An exact match in any of the schemas wins over a case-insensitive one. */
   #relation(name: Name, schemas: readonly string[]): Relation | undefined {
     const { views, byOid, oids } = this.#contents;
     for (const schema of schemas) {
@@ -124,14 +127,17 @@ export class Catalog implements Relations {
     return undefined;
   }
 
-  /** Of the relation, index or sequence with exactly this name in the first schema that has one. */
+  /**
+   * The OID of the relation, index or sequence with exactly this name in the first schema that has
+   * one.
+   */
   #oidIn(schemas: readonly string[], title: string): number | undefined {
     const { oids } = this.#contents;
     const schema = schemas.find((one) => oids.has(keyOf(one, title)));
     return schema === undefined ? undefined : oids.get(keyOf(schema, title));
   }
 
-  /** Rows of a catalog, each with all its columns. */
+  /** Generates the rows of a system catalog. */
   *rows(table: string, source: Omit<CatalogSource, "views" | "parts" | "schemas">) {
     const [schema, name] = table.split(".") as [string, string];
     const found = catalogTable(schema, name);
@@ -166,7 +172,7 @@ export class Catalog implements Relations {
     return isVisible ? quoteName(name) : qualified(owner.schema, name);
   }
 
-  /** @throws SqlError for a name that nothing has */
+  /** @throws SqlError if no object has the name */
   oidOf(type: SqlType, text: string): number {
     const { last, schema } = splitName(text);
     const name = unquoted(last);
@@ -194,7 +200,10 @@ export class Catalog implements Relations {
     throw new SqlError("42704", `"${text}" does not exist`);
   }
 
-  /** Of the column's numbers, as \`nextval\` takes it. @throws SqlError for a table or column that is not there */
+  /**
+   * The name of a column's sequence, as `nextval` accepts it.
+   * @throws SqlError if the table or column does not exist
+   */
   sequenceOfColumn(table: string, column: string): string | undefined {
     const oid = this.oidOf("regclass", table);
     const known = this.#contents.byOid.get(oid);
@@ -209,7 +218,10 @@ export class Catalog implements Relations {
     return undefined;
   }
 
-  /** @returns what the sequence is called inside. @throws SqlError for a name that nothing has */
+  /**
+   * @returns the sequence's internal name
+   * @throws SqlError `42P01` if it does not exist
+   */
   sequenceOf(name: string): string {
     for (const { table } of this.#contents.views)
       if (table?.columns.some(({ sequence }) => sequence === name)) return name;
@@ -238,13 +250,13 @@ export class Catalog implements Relations {
     return others.length === 0 ? only : undefined;
   }
 
-  /** @param column - 0: of the whole */
+  /** @param column - from 1; 0 for the comment on the relation itself */
   comment(oid: number, column: number): string | undefined {
     const definition = this.#contents.byOid.get(oid)?.definition;
     return column === 0 ? definition?.comment : definition?.columns[column - 1]?.comment;
   }
 
-  /** Of an index or a constraint; with a column from 1 on its name. */
+  /** The definition of an index or constraint. With `column` (from 1), only that column's name. */
   partText(oid: number, column = 0): string | undefined {
     const part = this.#contents.parts.get(oid);
     const tableNamed = (name: string) =>
@@ -264,7 +276,7 @@ export class Catalog implements Relations {
 const qualified = (schema: string | undefined, title: string) =>
   `${quoteName(schema ?? "public")}.${quoteName(title)}`;
 
-/** `last` is as it was written, with its quotes. */
+/** Splits a qualified name. `last` keeps its original spelling, including quotes. */
 function splitName(text: string): { readonly last: string; readonly schema: string | undefined } {
   const parts = text.match(/"(?:[^"]|"")*"|[^.]+/g) ?? [];
   const schema = parts.at(-2);

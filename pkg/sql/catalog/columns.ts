@@ -1,6 +1,6 @@
 /**
- * Columns of the catalogs that clients ask, with the names, order and types of PostgreSQL 15. Most of
- * these relations have no rows here.
+ * The columns of the system catalogs, with the names, order and types of PostgreSQL 15. Most of
+ * these catalogs are always empty.
  */
 export const CATALOG_COLUMNS = `
 information_schema.administrable_role_authorizations: grantee name, role_name name, is_grantable

@@ -1,4 +1,7 @@
-/** PostgreSQL's numbers of its own catalogs, which clients name in `'…'::regclass` and compare with `tableoid`. */
+/**
+ * PostgreSQL's fixed OIDs of the system catalogs, which clients use in `'…'::regclass` and compare
+ * with `tableoid`.
+ */
 export const CATALOG_OIDS: ReadonlyMap<string, number> = new Map(
   [
     ...`

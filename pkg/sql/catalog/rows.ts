@@ -28,7 +28,7 @@ import type { Row } from "./tables.js";
 const PG_CATALOG = 11;
 const DATABASE_OID = 16_383;
 const USER_OID = 10;
-/** `C`: by the numbers of characters. */
+/** The OID of the "C" collation, which orders by code point. */
 const COLLATION = 950;
 const HEAP = 2;
 
@@ -48,7 +48,7 @@ function* classes(source: CatalogSource): Iterable<Row> {
       relam: view.table === undefined ? 0 : HEAP,
       relhasindex: parts.some((part) => part.kind === "index" && part.tableOid === oid),
       relchecks: view.table?.checks.length ?? 0,
-      // Psql looks for foreign keys only where there are.
+      // psql lists foreign keys only for tables that have this flag.
       relhastriggers: hasForeignKeys(view),
       relpersistence: "p",
       relreplident: "n",
@@ -72,7 +72,7 @@ function* descriptions({ views }: CatalogSource): Iterable<Row> {
   }
 }
 
-/** Dropped columns keep their places. */
+/** A dropped column keeps its position, under a name that starts with NUL. */
 const isGone = ({ name }: Column) => name.startsWith("\0");
 
 function hasForeignKeys({ table }: Relation): boolean {
@@ -118,7 +118,10 @@ function attribute(attrelid: number, attnum: number, column: Column | TableColum
   };
 }
 
-/** How a column gets its numbers, if the standard's words say so. */
+/**
+ * `attidentity`: `a` for ALWAYS, `d` for BY DEFAULT, and empty for other columns, including serial
+ * ones.
+ */
 function identityOf({ sequence, isAlways }: TableColumn): "" | "a" | "d" {
   if (sequence === undefined || isAlways === undefined) return "";
   return isAlways ? "a" : "d";
@@ -257,7 +260,7 @@ type Known = CatalogSource["views"][number];
 const isTable = ({ view: { table } }: Known) => table !== undefined;
 const isView = (one: Known) => !isTable(one);
 
-/** Nobody counts what is done with them. */
+/** The statistics views list the tables, but no statistics are collected. */
 const tableNames: Rows = ({ views }) =>
   views.filter(isTable).map(({ oid, view }) => ({
     relid: oid,
@@ -265,7 +268,7 @@ const tableNames: Rows = ({ views }) =>
     relname: titleOf(view),
   }));
 
-/** By schema and name; a catalog that is not here has no rows. */
+/** The row generators by qualified catalog name. A catalog without one is empty. */
 export const CATALOG_ROWS: Readonly<Record<string, Rows>> = {
   "pg_catalog.pg_class": classes,
   "pg_catalog.pg_attribute": attributes,
@@ -299,7 +302,7 @@ export const CATALOG_ROWS: Readonly<Record<string, Rows>> = {
       cache_size: 1,
     })),
   "information_schema.sequences": (source) =>
-    // The standard knows those of identity columns by their columns alone.
+    // As in PostgreSQL, the sequences of identity columns are omitted.
     sequences(source)
       .filter(({ part }) => part.table.columns[part.column as number]?.isAlways === undefined)
       .map(({ part, type, last }) => ({
@@ -337,7 +340,7 @@ export const CATALOG_ROWS: Readonly<Record<string, Rows>> = {
       (name) => [`pg_catalog.pg_${name}`, tableNames],
     ),
   ),
-  // Tools that empty a database drop what stands here: the graph's views are none of theirs.
+  // Graph views are omitted, because tools that reset a database drop every view listed here.
   "pg_catalog.pg_views": ({ views, user }) =>
     views.flatMap(({ view }) =>
       view.view === undefined

@@ -1,30 +1,30 @@
 import type { Relation } from "../compile/relations.js";
 import type { ForeignKey, TableDefinition, TableIndex } from "../tables/definition.js";
 
-/** An index, constraint or sequence of a table: they have numbers of their own, beside that of the table. */
+/** An index, constraint or sequence of a table. Each has its own OID. */
 export interface TablePart {
   readonly oid: number;
   readonly name: string;
   readonly tableOid: number;
   readonly table: TableDefinition;
   readonly kind: "index" | "constraint" | "sequence";
-  /** Of an index, and of a constraint that has one. */
+  /** Set for an index, and for a constraint that is backed by one. */
   readonly index?: TableIndex;
   readonly isPrimary: boolean;
   readonly isUnique: boolean;
-  /** Of a check. */
+  /** The expression of a CHECK constraint. */
   readonly expression?: string;
   readonly foreign?: ForeignKey;
-  /** Of a sequence: the place of the column that it numbers. */
+  /** For a sequence, the position of the column that owns it. */
   readonly column?: number;
 }
 
-/** What the catalogs are made of. */
+/** The data from which catalog rows are generated. */
 export interface CatalogSource {
-  /** Indexes and constraints of tables. */
+  /** The indexes, constraints and sequences of all tables. */
   readonly parts: readonly TablePart[];
   readonly views: readonly { readonly oid: number; readonly view: Relation }[];
-  /** Numbers of all schemas, by their names. */
+  /** Schema OIDs by name. */
   readonly schemas: ReadonlyMap<string, number>;
   readonly database: string;
   readonly user: string;

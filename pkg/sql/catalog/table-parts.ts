@@ -14,10 +14,10 @@ import type { CatalogSource, TablePart } from "./source.js";
 import type { Row } from "./tables.js";
 
 const BTREE = 403;
-/** Of `pg_class`. */
+/** The OID of `pg_class`. */
 const CLASSES = 1259;
 
-/** @param oidOf - gives each its number */
+/** @param oidOf - assigns an OID to each index, constraint and sequence */
 export function partsOf(
   { table }: Relation,
   tableOid: number,
@@ -103,8 +103,8 @@ function foreignText(part: TablePart, foreign: ForeignKey, parent: TableDefiniti
 const inParentheses = (text: string) => (/^\(.*\)$/s.test(text) ? text : `(${text})`);
 
 /**
- * The statement that makes an index, or what stands behind the name of a constraint.
- * @param column - of an index, from 1: its name alone
+ * The CREATE INDEX statement of an index, or the definition of a constraint.
+ * @param column - from 1, to return only that column's name
  */
 export function partText(
   part: TablePart,
@@ -232,7 +232,7 @@ export function* defaults({ views }: CatalogSource): Iterable<Row> {
       }
 }
 
-/** As PostgreSQL shows it; identity columns have none. */
+/** A column's default as PostgreSQL displays it. Identity columns have none. */
 export function defaultOf(table: TableDefinition, column: TableColumn): string | null {
   const isSerial = column.sequence !== undefined && column.isAlways === undefined;
   if (isSerial) return `nextval('${sequenceName(table, column)}'::regclass)`;
@@ -277,7 +277,9 @@ export function* keyColumns({ parts, database }: CatalogSource): Iterable<Row> {
       };
 }
 
-/** What a constraint relies on: of a foreign key the columns that it refers to. */
+/**
+ * `constraint_column_usage`: a constraint's columns, or the referenced columns of a foreign key.
+ */
 export function* usedColumns({ parts, views, database }: CatalogSource): Iterable<Row> {
   for (const part of parts.filter(isConstraint)) {
     const { foreign } = part;
@@ -328,7 +330,7 @@ export const checks = ({ parts, database }: CatalogSource): readonly Row[] =>
 
 const LARGEST = { int2: 32_767, int4: 2_147_483_647 } as const;
 
-/** What numbers the columns of tables: from 1 on, by ones. */
+/** The sequences of serial and identity columns. All start at 1 and increment by 1. */
 export const sequences = ({ parts }: CatalogSource) =>
   parts.filter(isSequence).map((part) => {
     const { type } = part.table.columns[part.column as number] as TableColumn;
@@ -347,7 +349,7 @@ export const sequenceRows = (source: CatalogSource): readonly Row[] =>
     seqcache: 1,
   }));
 
-/** Whoever drops the column drops its numbers, too. */
+/** `pg_depend`: each sequence depends on the column that owns it. */
 export const dependencies = ({ parts }: CatalogSource): readonly Row[] =>
   parts.filter(isSequence).map(({ oid, tableOid, column, table }) => ({
     classid: CLASSES,

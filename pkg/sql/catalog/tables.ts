@@ -27,12 +27,15 @@ const TABLES = new Map<string, CatalogTable>(
 export const catalogTable = (schema: string, name: string): CatalogTable | undefined =>
   TABLES.get(`${schema}.${name}`);
 
-/** Of the catalog with the most columns. */
+/** The column count of the widest catalog. */
 export const COLUMNS_MAX = Math.max(...[...TABLES.values()].map(({ columns }) => columns.length));
 
 export type Row = Readonly<Record<string, Cell | number | boolean>>;
 
-/** What is not said is false, 0 or null, by its type. */
+/**
+ * Converts a catalog row to cells. An omitted column defaults by type to false, 0, an empty string
+ * or NULL.
+ */
 export function toCells({ columns }: CatalogTable, row: Row): readonly Cell[] {
   return columns.map(({ name, type }) => {
     const value = row[name];

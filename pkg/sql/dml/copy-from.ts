@@ -10,7 +10,10 @@ type CopyRow = readonly (string | null)[];
 
 const COPIED = "\0copied";
 
-/** `COPY … FROM STDIN` as the INSERT of rows that `@copied` holds, a list of lists of texts. */
+/**
+ * Rewrites `COPY … FROM STDIN` as an INSERT that reads the parameter `@copied`, a JSON array of
+ * rows of strings.
+ */
 export function insertOfCopy(
   { path, columns: names, position }: CopyIn,
   relations: Relations,

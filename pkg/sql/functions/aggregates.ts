@@ -1,7 +1,7 @@
 import { addIntervals, packInterval, unpackInterval } from "../types/interval.js";
 import type { Cell } from "../types/items.js";
 
-/** An aggregate function, as SQLite takes it. */
+/** An aggregate function in the form that is registered with SQLite. */
 export interface Aggregate<State = never> {
   start(): State;
   step(state: State, value: Cell): State;
@@ -11,7 +11,7 @@ export interface Aggregate<State = never> {
 interface Spread {
   readonly count: number;
   readonly mean: number;
-  /** Sum of squares of the distances from the mean. */
+  /** Sum of squared deviations from the mean (Welford's algorithm). */
   readonly squares: number;
 }
 

@@ -24,7 +24,10 @@ function without(value: Json, key: string | bigint): Json {
   return Object.fromEntries(Object.entries(value).filter(([name]) => name !== key));
 }
 
-/** @param isMade - what is not there is added, if all before it is there */
+/**
+ * Implements `jsonb_set`.
+ * @param isMade - add the last path element if it is missing and its parent exists
+ */
 function put(value: Json, [key, ...rest]: readonly string[], to: Json, isMade: boolean): Json {
   if (key === undefined) return to;
   if (Array.isArray(value)) {
@@ -45,7 +48,7 @@ function put(value: Json, [key, ...rest]: readonly string[], to: Json, isMade: b
 
 const parse = (json: string) => JSON.parse(json) as Json;
 
-/** What makes another document of one. */
+/** Functions that return a modified JSON document. */
 export const JSON_CHANGES: Readonly<Record<string, SqlFunction>> = {
   json_merged: (a: string, b: string) => jsonbText(merged(parse(a), parse(b))),
   json_without: (json: string, key: string | bigint) => jsonbText(without(parse(json), key)),

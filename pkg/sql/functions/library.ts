@@ -7,7 +7,7 @@ import { systemFunctions } from "./system.js";
 import { TEXT_FUNCTIONS } from "./texts.js";
 import { TIME_FUNCTIONS } from "./times.js";
 
-/** Another call with the same arguments may give something else. */
+/** Volatile functions, which can return different results for the same arguments. */
 const CHANGING = new Set([
   "random",
   "gen_random_uuid",
@@ -21,11 +21,11 @@ const CHANGING = new Set([
 export interface LibraryFunction {
   readonly name: string;
   readonly isDeterministic: boolean;
-  /** Null for null, unless it takes no arguments. */
+  /** Returns NULL if any argument is NULL. */
   readonly call: (...given: readonly Cell[]) => Cell;
 }
 
-/** All functions that translated statements call, under names that begin with `_`. */
+/** All scalar functions that compiled statements call. Their SQLite names start with `_`. */
 export function functionLibrary(
   context: FunctionContext,
   own: Readonly<Record<string, SqlFunction>>,

@@ -1,6 +1,9 @@
 import { unsupported } from "../errors.js";
 
-/** `to_char` of a number: `9` is a digit, `0` one that is always there, `D` the point and `G` a group's comma. */
+/**
+ * `to_char` for numbers: `9` is an optional digit, `0` a zero-padded digit, `D` the decimal point
+ * and `G` the group separator.
+ */
 export function numberText(value: number | bigint, pattern: string): string {
   const isBare = /^FM/i.test(pattern);
   const shape = (isBare ? pattern.slice(2) : pattern).replace(/D/gi, ".").replace(/G/gi, ",");
@@ -8,13 +11,13 @@ export function numberText(value: number | bigint, pattern: string): string {
   const [places = "", decimals = ""] = shape.split(".");
   const [digits = "", fraction = ""] = Math.abs(Number(value)).toFixed(decimals.length).split(".");
   const isNegative = Number(value) < 0 && /[1-9]/.test(digits + fraction);
-  // Before a point no zero must stand.
+  // A leading zero before the decimal point is omitted.
   const shown = digits === "0" && shape.includes(".") ? "" : digits;
   const whole = wholeText(shown, places, isBare);
   const rest = isBare ? withoutOptional(fraction, decimals) : fraction;
   const text = shape.includes(".") ? `${whole}.${rest}` : whole;
   if (isBare) return `${isNegative ? "-" : ""}${text.trimStart()}`;
-  // The sign stands before the first digit.
+  // The sign goes directly before the first digit, after the padding.
   const blank = /^ */.exec(text)?.[0] ?? "";
   return `${blank}${isNegative ? "-" : " "}${text.slice(blank.length)}`;
 }
@@ -38,7 +41,7 @@ function wholeText(digits: string, places: string, isBare: boolean): string {
   return text;
 }
 
-/** Zeros at the end where the pattern has `9`. */
+/** Drops trailing zeros in positions where the pattern has `9`. */
 function withoutOptional(fraction: string, decimals: string): string {
   let end = fraction.length;
   while (end > 0 && decimals[end - 1] === "9" && fraction[end - 1] === "0") end -= 1;

@@ -4,13 +4,13 @@ import { checkInteger } from "../types/numbers.js";
 import type { SqlFunction } from "./function.js";
 import { numberText } from "./number-text.js";
 
-/** As `rint`: a half goes to the even neighbour. */
+/** Rounds half to even, like `rint`. */
 function roundEven(value: number): number {
   const rounded = Math.round(value);
   return Math.abs(value % 1) === 0.5 && rounded % 2 !== 0 ? rounded - 1 : rounded;
 }
 
-/** A half goes away from zero, by the digits that are shown. */
+/** Rounds half away from zero, based on the 15 decimal digits that are displayed. */
 export function roundTo(value: number | bigint, digits: bigint): number | bigint {
   if (typeof value === "bigint" && digits >= 0n) return value;
   const places = Number(digits);

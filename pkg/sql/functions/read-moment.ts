@@ -43,10 +43,13 @@ const half = (text: string, parts: Parts): number | undefined => {
 
 const fraction = number(6, "micros", (text) => Number(text.padEnd(6, "0")));
 const ofTwelve = number(2, "hour", (text) => Number(text) % 12);
-/** 70 is 1970, 69 is 2069. */
+/** Two-digit years map to 1970 through 2069. */
 const shortYear = (text: string) => Number(text) + (Number(text) < 70 ? 2_000 : 1_900);
 
-/** What a pattern reads, and how many characters; undefined: it is not there. */
+/**
+ * The template patterns, longest first. A reader returns the characters consumed, or undefined if
+ * the input does not match.
+ */
 const SHAPES: readonly (readonly [pattern: string, read: Read])[] = [
   ["YYYY", number(4, "year")],
   ["YY", number(2, "year", shortYear)],
@@ -66,8 +69,9 @@ const SHAPES: readonly (readonly [pattern: string, read: Read])[] = [
 ];
 
 /**
- * A text as `to_timestamp` and `to_date` read it, in UTC.
- * @throws SqlError `22007` for a text without what the pattern asks for, `22008` for a date that there is not
+ * Parses a string by a `to_timestamp` or `to_date` template, in UTC.
+ * @throws SqlError `22007` if the input does not match the template, `22008` for a field out of
+ * range
  */
 export function readMoment(text: string, pattern: string): bigint {
   const parts: Parts = {
@@ -92,7 +96,7 @@ export function readMoment(text: string, pattern: string): bigint {
     const shape = SHAPES.find(([start]) => left.toUpperCase().startsWith(start));
     if (shape === undefined) {
       if (/^[a-z]/i.test(left)) throw unsupported(`to_timestamp with "${left.slice(0, 4)}"`);
-      // A sign stands for any one.
+      // A separator in the template matches any non-digit character.
       if (!/^\d/.test(rest)) rest = rest.slice(1);
       at += 1;
       continue;

@@ -4,9 +4,10 @@ import { SqlError, unsupported } from "../errors.js";
 import { elementOf, factsOf, isArray, isNumber, type SqlType } from "../types/types.js";
 
 /**
- * Functions by what they take and give. What follows `=` says it in SQLite, with `$1`, `$2` for the
- * arguments and `$*` for all of them; without it `_NAME` does it, which is in this folder. `any…` takes
- * several, `item` is what the array holds.
+ * The scalar function signatures, one `name(argument types) result type` per line. An optional `=
+ * …` is the SQLite expression, with `$1`, `$2`, … for the arguments; without it the call goes to
+ * `_name`, implemented in this directory. `any`, `anyarray`, `number`, `ordered` and `element` are
+ * polymorphic, and `item` is the element type of the array argument.
  */
 const SCALARS = `
 lower(text) text
@@ -258,7 +259,9 @@ pg_size_pretty(int8) text
 pg_advisory_unlock_all() void = ''
 `;
 
-/** Over the rows of a group, or of a window. */
+/**
+ * The aggregate signatures, also usable as window functions. `#` marks where DISTINCT is inserted.
+ */
 const AGGREGATES = `
 count(any) int8 = count(#$1)
 sum(int2) int8 = sum(#$1)
@@ -296,7 +299,7 @@ var_pop(numeric) numeric = _var_pop(#$1)
 var_pop(float8) float8 = _var_pop(#$1)
 `;
 
-/** Over a window alone. */
+/** Functions that require an OVER clause. */
 const WINDOWS = `
 row_number() int8 = row_number()
 rank() int8 = rank()
@@ -315,7 +318,6 @@ last_value(element) element = last_value($1)
 nth_value(element, int4) element = nth_value($1, $2)
 `;
 
-/** `#`: where DISTINCT stands. */
 interface Signature {
   readonly takes: readonly string[];
   readonly gives: string;
@@ -346,7 +348,10 @@ export interface Resolved extends Typed {
   readonly kind: Signature["kind"];
 }
 
-/** @throws SqlError `42883` where no function of that name takes such arguments */
+/**
+ * Picks the overload whose arguments need the cheapest casts.
+ * @throws SqlError `42883` if none matches, `42725` if the call is ambiguous
+ */
 export function resolveCall(
   name: string,
   given: readonly Typed[],
@@ -375,7 +380,7 @@ function noFunction(name: string, given: readonly Typed[], position: number): Sq
   if (KNOWN.has(name) || given.length > 0 || name !== "")
     return new SqlError("42883", `function ${name}(${titles(given)}) does not exist`, {
       position,
-      hint: "docs/guides/sql.md lists the functions that are there",
+      hint: "SELECT proname FROM pg_proc lists the supported functions",
     });
   return unsupported(name, position);
 }
@@ -413,7 +418,7 @@ function costOfOne(type: SqlType, wanted: string): number | undefined {
   }
 }
 
-/** What they give has as many digits behind the point as what they take. */
+/** Functions whose `numeric` result has the scale of their argument. */
 const KEEPS_SCALE = new Set(["sum(#$1)", "min(#$1)", "max(#$1)", "abs($1)"]);
 
 function apply(signature: Signature, given: readonly Typed[], context: CastContext): Resolved {
@@ -422,7 +427,7 @@ function apply(signature: Signature, given: readonly Typed[], context: CastConte
   const wantedOf = (name: string, type: SqlType): SqlType => {
     if (name === "any") return type === "unknown" ? "text" : type;
     if (name === "item") return elementOf(own);
-    // As in PostgreSQL, which has it for text alone.
+    // PostgreSQL has `min` and `max` for `text` but not for `varchar`.
     if (name === "ordered" && own === "varchar") return "text";
     return ["element", "ordered", "number", "anyarray"].includes(name) ? own : (name as SqlType);
   };
@@ -440,5 +445,5 @@ function apply(signature: Signature, given: readonly Typed[], context: CastConte
   return { sql, type, kind: signature.kind, scale: isSame ? scaleOf(first) : undefined };
 }
 
-/** For the documentation and for `pg_proc`: every name that can be called. */
+/** Every callable function name, for `pg_proc`. */
 export const FUNCTION_NAMES: readonly string[] = [...KNOWN.keys()].sort();

@@ -87,7 +87,7 @@ const JSON_FUNCTIONS: Readonly<Record<string, SqlFunction>> = {
   },
 };
 
-/** Sizes as people read them. */
+/** Implements `pg_size_pretty`. */
 function sizeText(bytes: bigint): string {
   const units = ["bytes", "kB", "MB", "GB", "TB"];
   let size = Number(bytes);
@@ -99,14 +99,14 @@ function sizeText(bytes: bigint): string {
   return `${size} ${units[unit]}`;
 }
 
-/** What the catalogs say of relations and their parts. */
+/** The catalog information functions, such as `pg_get_viewdef`. */
 function catalogFunctions(context: FunctionContext): Readonly<Record<string, SqlFunction>> {
   return {
     pg_get_viewdef: (oid: bigint) => context.viewText(Number(oid)) ?? null,
     part_text: (oid: bigint, column: bigint) =>
       context.partText(Number(oid), Number(column)) ?? null,
     comment: (oid: bigint, column: bigint) => context.comment(Number(oid), Number(column)) ?? null,
-    /** Without the parentheses that a check does not need, if it is to be read by people. */
+    /** `pg_get_constraintdef`; the pretty form omits the outer parentheses of a CHECK. */
     constraint_text: (oid: bigint, isPretty: bigint) => {
       const text = context.partText(Number(oid)) ?? null;
       return isPretty === 1n ? (text?.replace(/^CHECK \((.*)\)$/s, "CHECK $1") ?? null) : text;

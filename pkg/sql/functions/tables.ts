@@ -3,7 +3,7 @@ import { unpackInterval } from "../types/interval.js";
 import type { Cell } from "../types/items.js";
 import { shiftMicros } from "./times.js";
 
-/** Functions that give rows, as SQLite takes them: its hidden columns are their arguments. */
+/** A set-returning function as an SQLite virtual table, whose hidden columns are the arguments. */
 export interface TableFunction {
   readonly columns: readonly string[];
   readonly parameters: readonly string[];
@@ -34,13 +34,15 @@ function* timeSeries(from: Cell, to: Cell, step: Cell): Iterable<readonly Cell[]
   }
 }
 
-/** @param isObject - its members with their keys; else the items of an array */
+/**
+ * @param isObject - 1 to expand an object into its members, 0 to expand an array into its elements
+ */
 function* jsonRows(json: Cell, isObject: Cell, isText: Cell): Iterable<readonly Cell[]> {
   if (json === null) return;
   const value = JSON.parse(json as string) as unknown;
   const isRight = isObject === 1n ? !Array.isArray(value) : Array.isArray(value);
   if (value === null || typeof value !== "object" || !isRight)
-    throw new SqlError("22023", `cannot extract elements from such a value`);
+    throw new SqlError("22023", `cannot extract elements from this JSON value`);
   let place = 1n;
   for (const [key, item] of Object.entries(value)) {
     const text = typeof item === "string" ? item : item === null ? null : JSON.stringify(item);
@@ -49,7 +51,7 @@ function* jsonRows(json: Cell, isObject: Cell, isText: Cell): Iterable<readonly 
   }
 }
 
-/** Columns of one table; where one has ended there is null. */
+/** Zips several arrays into rows, padding the shorter ones with NULL. */
 function* beside(json: Cell): Iterable<readonly Cell[]> {
   const lists = JSON.parse(json as string) as readonly (readonly unknown[])[];
   const rows = Math.max(...lists.map((list) => list.length));

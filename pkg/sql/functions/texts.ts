@@ -4,11 +4,12 @@ import { packItems } from "../types/items.js";
 import { jsonbText } from "../types/json.js";
 import type { SqlFunction } from "./function.js";
 
-/** Longest text that a function makes, in characters. */
+/** Maximum length of a string that a function may produce, in characters. */
 const TEXT_MAX = 16_777_216;
 
 function sized(count: number): number {
-  if (count > TEXT_MAX) throw new SqlError("54000", `a text of more than ${TEXT_MAX} characters`);
+  if (count > TEXT_MAX)
+    throw new SqlError("54000", `the result would be longer than ${TEXT_MAX} characters`);
   return Math.max(count, 0);
 }
 
@@ -53,7 +54,7 @@ const ONE = Symbol("one character");
 type Pattern = readonly (string | typeof ANY | typeof ONE)[];
 const likes = new Map<string, Pattern>();
 
-/** `%` any text, `_` one character. */
+/** Compiles a LIKE pattern: `%` matches any sequence and `_` one character. */
 function likePattern(pattern: string, escaping: string): Pattern {
   const key = `${escaping}\0${pattern}`;
   const known = likes.get(key);
@@ -76,7 +77,7 @@ function likePattern(pattern: string, escaping: string): Pattern {
   return parts;
 }
 
-/** Goes back to the last `%` alone, so that no pattern takes long. */
+/** Backtracks only to the last `%`, so that no pattern takes exponential time. */
 function isLike(text: string, pattern: string, escaping = "\\"): boolean {
   const given = characters(text);
   const parts = likePattern(pattern, escaping);
@@ -99,7 +100,7 @@ function isLike(text: string, pattern: string, escaping = "\\"): boolean {
   return part === parts.length;
 }
 
-/** PostgreSQL's regular expressions, as far as they read the same in JavaScript. */
+/** Translates the subset of PostgreSQL's regular expressions that JavaScript can express. */
 export function regularExpression(pattern: string, flags: string): RegExp {
   return kept(`~${flags}\0${pattern}`, () => {
     const source = pattern
@@ -271,6 +272,6 @@ export const TEXT_FUNCTIONS: Readonly<Record<string, SqlFunction>> = {
     if (text === "") return "[]";
     return packItems(separator === "" ? [text] : text.split(separator));
   },
-  // Keys in the order of `jsonb`.
+  // `jsonbText` sorts the keys as `jsonb` does.
   jsonb_pretty: (json: string) => JSON.stringify(JSON.parse(jsonbText(JSON.parse(json))), null, 4),
 };

@@ -20,7 +20,9 @@ import { readMoment } from "./read-moment.js";
 
 const SECOND = 1_000_000n;
 
-/** Months first, then days, then time; the last day of a month stays one. */
+/**
+ * Adds an interval: months first, then days, then time. The day is clamped to the end of the month.
+ */
 export function shiftMicros(micros: bigint, by: Interval, sign: 1 | -1): bigint {
   const { days, ofDay } = splitMicros(micros);
   const shifted = plusMonths(days, sign * by.months) + sign * by.days;
@@ -44,7 +46,7 @@ function unknownUnit(unit: string): SqlError {
   return new SqlError("22023", `unit "${unit}" not recognized`);
 }
 
-/** Whole numbers as such, so that no `.0` is shown. */
+/** Returns an integer when the division is exact, so that no `.0` is shown. */
 const fraction = (micros: bigint, size: bigint) =>
   micros % size === 0n ? micros / size : Number(micros) / Number(size);
 
@@ -105,7 +107,7 @@ function intervalPart(field: string, packed: string): bigint | number {
   const { months, days, micros } = unpackInterval(packed);
   const unit = unitOf(field);
   if (unit === "epoch") {
-    // A year has 365.25 days here.
+    // For the epoch of an interval, a year has 365.25 days and a month 30.
     const years = Math.trunc(months / 12);
     const whole = BigInt(years * 31_557_600 + (months % 12) * 2_592_000 + days * 86_400);
     return fraction(whole * SECOND + micros, SECOND);
@@ -158,7 +160,7 @@ function bin(packed: string, micros: bigint, origin: bigint): bigint {
   return origin + floorDiv(micros - origin, size) * size;
 }
 
-/** In years, months and days, as people count. */
+/** The symbolic difference in years, months and days, as PostgreSQL's `age` computes it. */
 function age(later: bigint, earlier: bigint): string {
   if (later < earlier) return packInterval(scaleInterval(unpackInterval(age(earlier, later)), -1));
   const [from, to] = [splitMicros(earlier), splitMicros(later)];

@@ -9,7 +9,10 @@ import {
   widerType,
 } from "./property-types.js";
 
-/** Reads properties. A row's text is parsed once, however many columns are read of it. */
+/**
+ * SQLite functions that read graph properties. The last row's JSON is cached, so it is parsed once
+ * for all columns.
+ */
 export function propertyFunctions(): Readonly<Record<string, SqlFunction>> {
   let lastText = "";
   let last: JsonObject = {};
@@ -29,7 +32,8 @@ export function propertyFunctions(): Readonly<Record<string, SqlFunction>> {
       const cell = cellOfStored(stored, type as SqlType);
       if (cell !== undefined) return cell;
       const own = typeOfStored(stored);
-      // A number too large for its type, or a date too far away, fits into a text alone.
+      // A value that is out of range for its own type, such as a distant date, fits only a `text`
+      // column.
       const isWider = own !== undefined && widerType(type as SqlType, own) !== type;
       throw new ColumnTooNarrow(label, name, isWider ? own : "text");
     },

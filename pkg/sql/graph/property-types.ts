@@ -36,7 +36,7 @@ function tagOf(stored: JsonValue): string | undefined {
 const isTexts = (stored: JsonValue) =>
   Array.isArray(stored) && stored.every((item) => typeof item === "string");
 
-/** What a stored value is in SQL; undefined for null. */
+/** The SQL type of a stored property value; undefined for null. */
 export function typeOfStored(stored: JsonValue): SqlType | undefined {
   if (stored === null) return undefined;
   if (typeof stored === "string") return "text";
@@ -46,7 +46,7 @@ export function typeOfStored(stored: JsonValue): SqlType | undefined {
   return TAGGED[tagOf(stored) ?? ""] ?? "jsonb";
 }
 
-/** Of a column that holds both. */
+/** The narrowest column type that can hold values of both types. */
 export function widerType(a: SqlType | undefined, b: SqlType | undefined): SqlType | undefined {
   if (a === undefined || a === b) return b;
   if (b === undefined) return a;
@@ -55,7 +55,10 @@ export function widerType(a: SqlType | undefined, b: SqlType | undefined): SqlTy
   return isNumeric ? "float8" : "text";
 }
 
-/** A value that its column cannot hold: the column must become wider. */
+/**
+ * A property value does not fit its column's inferred type. The caller widens the column and
+ * retries.
+ */
 export class ColumnTooNarrow extends Error {
   override readonly name = "ColumnTooNarrow";
   constructor(
@@ -91,7 +94,10 @@ function cellOfNumber(stored: number, type: SqlType): Cell | undefined {
   return type === "int8" && Number.isSafeInteger(stored) ? BigInt(stored) : undefined;
 }
 
-/** Beyond these PostgreSQL has no dates. */
+/**
+ * The largest supported distance from 1970, in days; later timestamps would overflow 64-bit
+ * microseconds.
+ */
 const DAYS_MAX = 100_000_000;
 const micros = (days: number, nanoOfDay: number) =>
   BigInt(days) * DAY_MICROS + BigInt(Math.floor(nanoOfDay / 1000));
@@ -135,7 +141,7 @@ function textOf(stored: JsonValue): string {
 
 const readableJson = (stored: JsonValue) => JSON.stringify(toJson(fromStored(stored), "readable"));
 
-/** All properties of a thing, as HTTP shows them. */
+/** All properties of a node or edge as JSON, in the readable format of the HTTP API. */
 export function readableMap(stored: JsonObject): string {
   const shown: [string, JsonValue][] = Object.entries(stored).map(([key, item]) => [
     key.startsWith("$$") ? key.slice(1) : key,

@@ -2,15 +2,15 @@ import type { JsonObject, JsonValue } from "../../base/index.js";
 import type { SqlType } from "../types/types.js";
 import { typeOfStored, widerType } from "./property-types.js";
 
-/** The properties that nodes of one label have been seen with, and their types. */
+/** The inferred schema of a label: the properties seen on its sampled nodes, and their types. */
 export class LabelShape {
-  /** The last node that was looked at; empty: begin with the first. */
+  /** The id of the last sampled node; empty to start at the first. */
   lookedTo = "";
   readonly #types = new Map<string, SqlType | undefined>();
 
   constructor(readonly label: string) {}
 
-  /** @param properties - the stored form */
+  /** @param properties - a node's properties in stored form */
   learn(properties: JsonObject): void {
     for (const [key, value] of Object.entries(properties))
       this.widen(key.startsWith("$$") ? key.slice(1) : key, typeOfStored(value as JsonValue));
@@ -24,7 +24,7 @@ export class LabelShape {
     return this.#types.has(property);
   }
 
-  /** By name, so that every node shows them in the same order. */
+  /** Sorted by name, so that every replica shows the same column order. */
   get properties(): readonly { readonly name: string; readonly type: SqlType }[] {
     return [...this.#types]
       .sort(([a], [b]) => (a < b ? -1 : 1))

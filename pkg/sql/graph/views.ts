@@ -30,10 +30,10 @@ const EDGES: Relation = {
   isWatched: true,
 };
 
-/** What the nodes' own id is called beside their properties. */
+/** The column of a label's view that holds the node id. */
 export const ID_COLUMN = "_id";
 
-/** `nodes`, `edges`, and a view for each label whose name neither these nor tables take. */
+/** `nodes`, `edges` and one view per label. A label whose name is taken gets a numeric suffix. */
 export function graphViews(
   shapes: readonly LabelShape[],
   tables: readonly { readonly name: string }[] = [],
@@ -42,7 +42,7 @@ export function graphViews(
   return [NODES, EDGES, ...shapes.map((shape) => labelView(shape, free(shape.label, taken)))];
 }
 
-/** A name that is taken gets a number. */
+/** Appends a number to the name until it is unique, and reserves the result. */
 function free(name: string, taken: Set<string>): string {
   let unique = name;
   for (let number = 1; taken.has(unique); number += 1) unique = `${name}_${number}`;

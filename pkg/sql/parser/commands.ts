@@ -6,20 +6,20 @@ import type { Command, CopyOptions, Expression, Name, Select, TransactionModes }
 
 export interface Statement {
   readonly command: Command;
-  /** Of the first word and the end, in characters of the text. */
+  /** Zero-based offsets of the statement in the query string. */
   readonly start: number;
   readonly end: number;
 }
 
-/** Statements that PostgreSQL knows and this server does not. */
+/** PostgreSQL statements that are recognized but not supported. */
 const NOT_HERE = new Set(
   `merge grant revoke reindex cluster refresh import lock security reassign
    call do explain prepare execute load checkpoint`.split(/\s+/),
 );
 
 /**
- * Reads the statements of a text, which are apart by `;`.
- * @throws SqlError `42601`, or `0A000` for what is not supported
+ * Parses a query string of statements separated by semicolons.
+ * @throws SqlError `42601` for a syntax error, `0A000` for an unsupported feature
  */
 export function parseStatements(text: string): readonly Statement[] {
   const parser = new CommandParser(text);
@@ -120,7 +120,7 @@ class CommandParser extends DefinitionParser {
     },
   };
 
-  /** PostgreSQL cuts names. */
+  /** Truncates the channel name to 63 bytes at a character boundary, as PostgreSQL does. */
   #channel(): string {
     const bytes = Buffer.from(this.name().text);
     let end = Math.min(bytes.length, NAME_BYTES_MAX);
@@ -150,7 +150,7 @@ class CommandParser extends DefinitionParser {
         if (level === undefined) throw this.unexpected();
         modes.push(["transaction_isolation", level]);
       } else if (this.takeWord("not", "deferrable") || this.takeWord("deferrable")) {
-        // There is nothing to wait for.
+        // DEFERRABLE is accepted and ignored: a snapshot never has to wait.
       } else return modes;
     }
   }
@@ -173,7 +173,7 @@ class CommandParser extends DefinitionParser {
     return this.list(() => this.label().text).join(".") + this.#rest();
   }
 
-  /** Names of extensions' settings have dots. */
+  /** The names of custom settings contain dots. */
   #rest(): string {
     return this.takeSymbol(".") ? `.${this.label().text}${this.#rest()}` : "";
   }
@@ -224,7 +224,7 @@ class CommandParser extends DefinitionParser {
       : null;
     if (!this.takeWord("from")) return this.#copyOut(relation(path, columns, position));
     if (!this.takeWord("stdin"))
-      throw unsupported("COPY from a file of the server", this.token.position, "\\copy in psql");
+      throw unsupported("COPY from a server-side file", this.token.position, "\\copy in psql");
     const options = this.#copyOptions();
     if (this.isWord("where")) throw unsupported("COPY … WHERE", this.token.position);
     return { kind: "copy-in", path, columns, options, position };
@@ -234,7 +234,7 @@ class CommandParser extends DefinitionParser {
     this.expectWord("to");
     if (!this.takeWord("stdout")) {
       const hint = "COPY … TO STDOUT, or \\copy in psql";
-      throw unsupported("COPY to a file of the server", this.token.position, hint);
+      throw unsupported("COPY to a server-side file", this.token.position, hint);
     }
     return { kind: "copy", select, options: this.#copyOptions() };
   }
@@ -265,7 +265,7 @@ class CommandParser extends DefinitionParser {
       const { position } = this.token;
       if (this.takeWord("binary")) throw unsupported("DECLARE … BINARY", position);
       if (this.takeWord("no", "scroll") || this.takeOneOf("insensitive", "asensitive")) continue;
-      // Who fetches backwards is refused then.
+      // SCROLL is accepted here; only a backward FETCH is rejected.
       if (this.takeWord("scroll")) continue;
       if (this.takeWord("cursor")) break;
       throw this.unexpected();
@@ -286,13 +286,13 @@ class CommandParser extends DefinitionParser {
       this.isSymbol("-") ||
       (!isForward && !this.takeWord("next") && this.takeOneOf(...BACKWARD) !== undefined)
     )
-      throw unsupported("FETCH in another direction than forward", position);
+      throw unsupported("FETCH in a direction other than forward", position);
     if (!this.takeWord("from")) this.takeWord("in");
     return { kind, name: this.name().text, rows };
   }
 }
 
-/** `COPY people (name) TO` reads as `SELECT name FROM people`. */
+/** Expands `COPY people (name) TO` to `SELECT name FROM people`. */
 function relation(
   path: readonly Name[],
   columns: readonly Name[] | null,
@@ -317,7 +317,7 @@ export const ISOLATION_LEVELS: readonly string[] = [
 
 const NAME_BYTES_MAX = 63;
 const BACKWARD = ["prior", "first", "last", "absolute", "relative", "backward"];
-/** `freeze` is about locks of rows that are not here. */
+/** `freeze` is accepted and ignored: there is no tuple freezing. */
 const COPY_OPTIONS = new Set(["freeze", "format", "delimiter", "null", "quote", "encoding"]);
 
 function toCopyOptions(given: ReadonlyMap<string, string>): CopyOptions {
@@ -336,7 +336,7 @@ function toCopyOptions(given: ReadonlyMap<string, string>): CopyOptions {
     throw new SqlError("22023", `COPY delimiter cannot be ${JSON.stringify(delimiter)}`);
   const header = given.get("header") ?? "false";
   if (header !== "false" && header !== "off" && format === "text")
-    throw new SqlError("0A000", "COPY … HEADER: supported with the format csv alone");
+    throw new SqlError("0A000", "COPY … HEADER: supported only with FORMAT csv");
   return {
     format,
     encoding,
@@ -347,7 +347,7 @@ function toCopyOptions(given: ReadonlyMap<string, string>): CopyOptions {
   };
 }
 
-/** Of a text that has nothing else, such as a default that a table keeps. */
+/** Parses a standalone expression, such as a stored column default. */
 export function parseExpression(text: string): Expression {
   const parser = new CommandParser(text);
   const expression = parser.expression();

@@ -6,12 +6,12 @@ import { WriteParser } from "./write-parser.js";
 
 type CreateTable = Extract<DefinitionCommand, { readonly kind: "create-table" }>;
 
-/** What these are asked for is here: functions that make UUIDs. */
+/** Extensions that tools install for their UUID functions, which are built in. */
 const EXTENSIONS = new Set(["uuid-ossp", "pgcrypto"]);
 
-/** Reads what defines tables and indexes. */
+/** Parses DDL statements. */
 export class DefinitionParser extends WriteParser {
-  /** The first word has been read. */
+  /** Parses the rest of a statement after CREATE. */
   create(): DefinitionCommand {
     const { position } = this.token;
     if (this.takeWord("table")) return this.#createTable(position);
@@ -147,7 +147,7 @@ export class DefinitionParser extends WriteParser {
     return { kind: "truncate", paths, isRestarted, isCascade, position };
   }
 
-  /** The first word has been read. Options say how, which is nothing here. */
+  /** Parses the rest of ANALYZE or VACUUM. Options are accepted and ignored. */
   maintain(tag: "ANALYZE" | "VACUUM"): DefinitionCommand {
     const { position } = this.token;
     if (this.isSymbol("("))
@@ -181,7 +181,7 @@ export class DefinitionParser extends WriteParser {
     return { kind: "comment", path, isView: what === "view", column, text, position };
   }
 
-  /** Tools make sure of the functions that they call. */
+  /** Accepted as a no-op, because migration tools run it before they call UUID functions. */
   #createExtension(position: number): DefinitionCommand {
     this.takeWord("if", "not", "exists");
     const { text } = this.name();
@@ -221,7 +221,7 @@ export class DefinitionParser extends WriteParser {
         else columns.push(this.column(constraints));
       });
     });
-    // How full pages are is nothing here.
+    // The `fillfactor` storage parameter is accepted and ignored.
     if (this.isWord("with") && this.isSymbol("(", 1) && this.peek(2).text === "fillfactor") {
       this.next();
       this.inParentheses(() => {
@@ -236,7 +236,7 @@ export class DefinitionParser extends WriteParser {
     return { kind: "create-table", path, ifNotExists, columns, constraints, position };
   }
 
-  /** @param constraints - gets those that stand beside the column */
+  /** @param constraints - receives the column's inline constraints */
   column(constraints: ConstraintSpec[]): ColumnSpec {
     const { position } = this.token;
     const { text: name } = this.name();
@@ -269,7 +269,7 @@ export class DefinitionParser extends WriteParser {
     return undefined;
   }
 
-  /** @returns null for what says nothing new */
+  /** @returns null for a redundant `NULL`, and undefined if no constraint follows */
   #columnConstraint(column: string): ConstraintSpec | null | undefined {
     const { position } = this.token;
     const at = { name: this.#constraintName(), position };
@@ -289,7 +289,10 @@ export class DefinitionParser extends WriteParser {
     return undefined;
   }
 
-  /** Catalogs show it without the parentheses that some tools put around it. */
+  /**
+   * Returns the default's source text without the outer parentheses that some tools add, as the
+   * catalogs show it.
+   */
   #default(): string {
     const start = this.token.position;
     this.expression();
@@ -346,7 +349,10 @@ export class DefinitionParser extends WriteParser {
     return { kind: "identity", isAlways } as const;
   }
 
-  /** Numbers go up one by one from 1, as far as the column holds them: tools that write all options say just this. */
+  /**
+   * Accepts only options that describe the default sequence (start 1, increment 1, no cycle), which
+   * some tools spell out. MAXVALUE and CACHE are ignored.
+   */
   #sequenceOptions(): void {
     while (!this.isSymbol(")")) {
       const { position } = this.token;
@@ -358,7 +364,11 @@ export class DefinitionParser extends WriteParser {
         this.takeOneOf("by", "with");
         const { kind, text } = this.next();
         if (kind !== "number" || text !== "1")
-          throw unsupported(`${option.toUpperCase()} ${text}`, position, "numbers begin at 1");
+          throw unsupported(
+            `${option.toUpperCase()} ${text}`,
+            position,
+            "sequences start at 1 and increment by 1",
+          );
       }
     }
   }
@@ -379,7 +389,7 @@ export class DefinitionParser extends WriteParser {
     this.takeWord("only");
     const path = this.path();
     if (this.takeWord("using") && !this.takeWord("btree"))
-      throw unsupported(`Indexes of the kind ${this.token.text}`, this.token.position, "btree");
+      throw unsupported(`The index method ${this.token.text}`, this.token.position, "btree");
     const columns = this.inParentheses(() => this.list(() => this.#indexed()));
     const where = isUnique ? null : this.#indexWhere();
     if (this.token.kind === "word") {
@@ -399,7 +409,7 @@ export class DefinitionParser extends WriteParser {
   #indexed(): Name {
     const { position } = this.token;
     if (this.isSymbol("(") || this.isSymbol("(", 1))
-      throw unsupported("Indexes of expressions", position, "name columns");
+      throw unsupported("Indexes on expressions", position, "name columns");
     const name = this.name();
     this.takeOneOf("asc", "desc");
     if (this.takeWord("nulls") && this.takeOneOf("first", "last") === undefined)

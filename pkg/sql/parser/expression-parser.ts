@@ -2,7 +2,7 @@ import { unsupported } from "../errors.js";
 import { TokenCursor } from "./token-cursor.js";
 import type { Expression, FunctionCall, Ordering, Select, TypeRef, Window } from "./tree.js";
 
-/** How strongly operators bind, as PostgreSQL has it. */
+/** PostgreSQL's operator precedence; a higher number binds more tightly. */
 const STRENGTH = {
   or: 1,
   and: 2,
@@ -43,7 +43,7 @@ const WITHOUT_PARENTHESES = new Set([
   "current_schema",
 ]);
 
-/** Types of two words and more, and the names that they are known by. */
+/** Multi-word type names and their canonical names. */
 const LONG_TYPES: readonly (readonly [words: readonly string[], name: string])[] = [
   [["double", "precision"], "float8"],
   [["character", "varying"], "varchar"],
@@ -54,11 +54,13 @@ const LONG_TYPES: readonly (readonly [words: readonly string[], name: string])[]
   [["time", "without", "time", "zone"], "time"],
 ];
 
-/** Reads expressions. What reads a select is below it. */
+/** Parses expressions by precedence climbing. The subclass parses subqueries. */
 export abstract class ExpressionParser extends TokenCursor {
-  /** The statement at hand calls a function that does more than read. */
+  /** The current statement calls a function with side effects or locks rows. */
   protected hasEffects = false;
-  /** It changes a sequence or locks rows, which a read-only transaction must not. */
+  /**
+   * The current statement changes a sequence or locks rows, which a read-only transaction forbids.
+   */
   protected needsWriteAccess = false;
 
   abstract select(): Select;
@@ -154,7 +156,7 @@ export abstract class ExpressionParser extends TokenCursor {
     const quantifier = this.isSymbol("(", 1) ? this.takeOneOf("any", "some", "all") : undefined;
     if (quantifier === undefined) {
       const right = this.expression(strength);
-      // `a < b < c` means nothing.
+      // Comparisons are non-associative: `a < b < c` is a syntax error.
       const isChain = strength === STRENGTH.compare && COMPARISONS.has(this.token.text);
       if (isChain && this.token.kind === "symbol") throw this.unexpected();
       return { kind: "operator", operator, left, right, position };
@@ -165,9 +167,9 @@ export abstract class ExpressionParser extends TokenCursor {
 
   #item(of: Expression): Expression {
     const { position } = this.next();
-    if (this.isSymbol(":")) throw unsupported("Slices of arrays", position);
+    if (this.isSymbol(":")) throw unsupported("Array slices", position);
     const index = this.expression();
-    if (this.isSymbol(":")) throw unsupported("Slices of arrays", position);
+    if (this.isSymbol(":")) throw unsupported("Array slices", position);
     this.expectSymbol("]");
     return { kind: "item", of, index, position };
   }
@@ -212,7 +214,7 @@ export abstract class ExpressionParser extends TokenCursor {
     return { kind, parts, position };
   }
 
-  /** `OPERATOR(pg_catalog.~)`, as psql writes them. */
+  /** Parses `OPERATOR(pg_catalog.~)`, which psql generates. */
   #namedOperator(left: Expression): Expression {
     const { position } = this.next();
     const operator = this.inParentheses(() => {
@@ -222,12 +224,14 @@ export abstract class ExpressionParser extends TokenCursor {
     return this.#operation(operator, left, STRENGTH.other, position);
   }
 
-  /** All texts are ordered by their characters' numbers. */
+  /**
+   * Strings are always ordered by code point, so only collations equivalent to "C" are accepted.
+   */
   #collate(left: Expression): Expression {
     const { position } = this.next();
     const name = this.path().at(-1)?.text ?? "";
     if (["default", "c", "posix", "ucs_basic", "c.utf-8"].includes(name.toLowerCase())) return left;
-    throw unsupported(`The collation ${name}`, position, 'texts are ordered as by COLLATE "C"');
+    throw unsupported(`The collation ${name}`, position, 'strings are ordered as by COLLATE "C"');
   }
 
   #match(left: Expression, isNot: boolean, position: number): Expression {
@@ -374,7 +378,7 @@ export abstract class ExpressionParser extends TokenCursor {
     return call(text, [], position);
   }
 
-  /** `DATE '2024-01-01'`; any other word is a name. */
+  /** Parses a typed literal such as `DATE '2024-01-01'`; returns undefined for an ordinary name. */
   #typedText(position: number): Expression | undefined {
     const isLong = LONG_TYPES.some(([words]) => {
       return this.isWord(...words) && this.peek(words.length).kind === "text";
@@ -415,7 +419,7 @@ export abstract class ExpressionParser extends TokenCursor {
     return { kind: "array", items, position };
   }
 
-  /** Functions with key words among their arguments. */
+  /** Parses functions with keywords between their arguments, such as `EXTRACT(… FROM …)`. */
   #special(word: string, position: number): Expression | undefined {
     const inside = <T>(content: () => T): T => {
       this.next();
@@ -465,7 +469,7 @@ export abstract class ExpressionParser extends TokenCursor {
       return call("substr", [of, ...this.list(() => this.expression())], position);
     const from = this.takeWord("from") ? this.expression() : null;
     const count = this.takeWord("for") ? this.expression() : null;
-    // A text is a pattern.
+    // `SUBSTRING(s FROM 'literal')` matches a regular expression.
     if (from?.kind === "text" && count === null) return call("substring", [of, from], position);
     const first: Expression = from ?? { kind: "number", value: "1", position };
     return call("substr", count === null ? [of, first] : [of, first, count], position);
@@ -493,7 +497,7 @@ export abstract class ExpressionParser extends TokenCursor {
     return call(name, this.takeSymbol(",") ? [first, this.expression()] : [first], position);
   }
 
-  /** A column, or a call of a function by its name. */
+  /** Parses a column reference or a function call. */
   #named(): Expression {
     const { position } = this.token;
     const isCall = this.isSymbol("(", 1) && this.token.kind === "word";
@@ -543,7 +547,7 @@ export abstract class ExpressionParser extends TokenCursor {
     if (this.isWord("variadic")) throw unsupported("VARIADIC", this.token.position);
     const argument = this.expression();
     if (this.isSymbol("=>") || this.isSymbol(":="))
-      throw unsupported("Arguments by name", this.token.position);
+      throw unsupported("Named arguments", this.token.position);
     return argument;
   }
 
@@ -567,13 +571,13 @@ export abstract class ExpressionParser extends TokenCursor {
     while (!this.isSymbol(")")) {
       const { kind, text, position } = this.next();
       if (kind === "number" || (kind === "word" && FRAME_WORDS.has(text))) words.push(text);
-      else throw unsupported("Such a window frame", position, "use ROWS with numbers");
+      else throw unsupported("This window frame", position, "use ROWS with numeric offsets");
     }
     return words.join(" ");
   }
 }
 
-/** Functions that a SELECT cannot call while it only reads. */
+/** Functions with side effects. A SELECT that calls one runs as a write. */
 const WITH_EFFECTS = new Set(["nextval", "setval", "pg_notify"]);
 
 const FRAME_WORDS = new Set(
@@ -582,7 +586,7 @@ const FRAME_WORDS = new Set(
   ),
 );
 
-/** A call of a function that has a syntax of its own. */
+/** Builds the plain function call that a special syntax stands for. */
 export function call(name: string, given: readonly Expression[], position: number): FunctionCall {
   const none = {
     isStar: false,

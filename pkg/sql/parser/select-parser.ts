@@ -28,7 +28,7 @@ export class SelectParser extends ExpressionParser {
     return { with: this.list(() => this.#named()), isRecursive };
   }
 
-  /** @param begun - its WITH, if that was read already */
+  /** @param begun - the WITH clause, if the caller has already parsed it */
   select(begun?: With): Select {
     return this.nested(() => {
       const { with: named, isRecursive } = begun ?? this.withClause();
@@ -38,7 +38,7 @@ export class SelectParser extends ExpressionParser {
       const early = this.#lock();
       const end = this.#limits();
       const lock = early ?? this.#lock();
-      // `(SELECT … LIMIT 1)` is its own select unless something is said about it.
+      // A parenthesized select is returned as it is unless an outer clause applies to it.
       const isPlain =
         named.length === 0 && order.length === 0 && end.limit === null && lock === undefined;
       if ("body" in body && isPlain && end.offset === null) return body;
@@ -51,7 +51,7 @@ export class SelectParser extends ExpressionParser {
   #refuseWrite(): void {
     const { kind, text, position } = this.token;
     if (kind === "word" && WRITES.includes(text))
-      throw unsupported(`${text.toUpperCase()} inside of another statement`, position);
+      throw unsupported(`${text.toUpperCase()} inside another statement`, position);
   }
 
   #lock(): Select["lock"] {
@@ -106,7 +106,7 @@ export class SelectParser extends ExpressionParser {
     }
   }
 
-  /** `INTERSECT` binds more strongly than the others. */
+  /** Parses set operations. `INTERSECT` binds more tightly than `UNION` and `EXCEPT`. */
   #combined(weakest: number): Select["body"] | Select {
     let left = this.#simple();
     for (;;) {
@@ -201,7 +201,9 @@ export class SelectParser extends ExpressionParser {
     }
   }
 
-  /** `a JOIN b JOIN c ON … ON …` joins b with c first. */
+  /**
+   * Parses the right side of a join. Nesting as in `a JOIN b JOIN c ON … ON …` is not supported.
+   */
   #joined(): Source {
     const right = this.#single();
     if (this.isWord("on") || this.isWord("using")) return right;
@@ -269,7 +271,7 @@ function asSelect(body: Select["body"] | Select): Select {
   return "body" in body ? body : { body, with: [], isRecursive: false, ...NO_END };
 }
 
-/** A select with an end of its own, inside one that has another. */
+/** Wraps a select in a subquery, so that its ORDER BY and LIMIT apply before the outer ones. */
 function asBody(select: Select): Core {
   const position = select.body.position;
   const from: Source = {

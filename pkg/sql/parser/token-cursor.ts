@@ -2,7 +2,7 @@ import { SqlError, syntaxError } from "../errors.js";
 import { readTokens, type Token } from "./tokens.js";
 import type { Name } from "./tree.js";
 
-/** Words that PostgreSQL keeps for itself: unquoted, none of them names anything. */
+/** PostgreSQL's reserved keywords, which must be quoted to be identifiers. */
 export const RESERVED: ReadonlySet<string> = new Set(
   `all analyse analyze and any array as asc asymmetric both case cast check collate column constraint
    create current_catalog current_date current_role current_time current_timestamp current_user default
@@ -15,7 +15,7 @@ export const RESERVED: ReadonlySet<string> = new Set(
     .split(/\s+/),
 );
 
-/** Words that cannot follow an expression as its name without `AS`. */
+/** Keywords that need `AS` to be a column label. */
 const NO_BARE_LABEL = new Set(
   `array as char character create day except fetch filter for from grant group having hour intersect
    into isnull limit minute month notnull offset on order over overlaps precision returning second to
@@ -24,10 +24,10 @@ const NO_BARE_LABEL = new Set(
     .split(/\s+/),
 );
 
-/** Deepest nesting of an expression or a select: SQLite's own bound is 1,000. */
+/** Maximum nesting depth of expressions and selects. SQLite's own limit is 1,000. */
 export const DEPTH_MAX = 200;
 
-/** Tokens, one after the other. */
+/** The token stream and the matching primitives that the parsers share. */
 export class TokenCursor {
   readonly #tokens: readonly Token[];
   readonly #text: string;
@@ -39,7 +39,7 @@ export class TokenCursor {
     this.#text = text;
   }
 
-  /** What stands between that position and the token at hand. */
+  /** The source text from `position` up to the current token. */
   textFrom(position: number): string {
     return this.#text.slice(position - 1, this.token.position - 1).trim();
   }
@@ -86,7 +86,7 @@ export class TokenCursor {
     return true;
   }
 
-  /** @returns the first of them that stands here, which is passed */
+  /** Consumes and returns the first of the keywords that matches. */
   takeOneOf(...words: readonly string[]): string | undefined {
     return words.find((word) => this.takeWord(word));
   }
@@ -115,14 +115,14 @@ export class TokenCursor {
     return nameOf(this.next());
   }
 
-  /** After a dot or `AS` every word is a name. */
+  /** Parses an identifier after a dot or `AS`, where reserved keywords are allowed. */
   label(): Name {
     const { kind } = this.token;
     if (kind !== "quoted" && kind !== "word") throw this.unexpected();
     return nameOf(this.next());
   }
 
-  /** A name that follows an expression without `AS`. */
+  /** Parses an optional column label that has no `AS`. */
   bareLabel(): string | null {
     const { kind, text } = this.token;
     const isLabel = kind === "quoted" || (kind === "word" && !NO_BARE_LABEL.has(text));
@@ -138,7 +138,7 @@ export class TokenCursor {
     return path;
   }
 
-  /** Items apart by commas, at least one. */
+  /** Parses a non-empty, comma-separated list. */
   list<T>(item: () => T): readonly T[] {
     const items = [item()];
     while (this.takeSymbol(",")) items.push(item());
@@ -152,7 +152,7 @@ export class TokenCursor {
     return found;
   }
 
-  /** @throws SqlError `54001` for what is nested deeper than `DEPTH_MAX` */
+  /** @throws SqlError `54001` if the nesting exceeds `DEPTH_MAX` */
   nested<T>(content: () => T): T {
     this.#depth += 1;
     if (this.#depth > DEPTH_MAX) {

@@ -1,13 +1,16 @@
 import { syntaxError, unsupported } from "../errors.js";
 import { decodeByteEscapes, hasUnpairedSurrogate } from "../types/encodings.js";
 
-/** `word` is a name or key word in lower case, `quoted` a name as it stands. */
+/**
+ * A `word` is a keyword or an unquoted identifier, folded to lower case. `quoted` is a delimited
+ * identifier, and `text` a string literal.
+ */
 export interface Token {
   readonly kind: "word" | "quoted" | "text" | "number" | "parameter" | "symbol" | "end";
   readonly text: string;
-  /** Of a word: as it was written. */
+  /** A word in its original case. */
   readonly raw: string;
-  /** In characters from 1. */
+  /** Character position, from 1. */
   readonly position: number;
 }
 
@@ -20,7 +23,7 @@ const OPERATOR = /[+\-*/<>=~!@#%^&|`?]+/y;
 const BYTE_ESCAPES = /(?:x[0-9a-fA-F]{1,2}|[0-7]{1,3})(?:\\(?:x[0-9a-fA-F]{1,2}|[0-7]{1,3}))*/y;
 const PUNCTUATION = /::|:=|\.\.|[()[\],;.:]/y;
 
-/** @throws SqlError `42601` for what is no token */
+/** @throws SqlError `42601` for a lexical error */
 export function readTokens(text: string): readonly Token[] {
   return new Reader(text).read();
 }
@@ -66,7 +69,7 @@ class Reader {
     }
   }
 
-  /** Comments nest. */
+  /** Block comments can be nested, as in PostgreSQL. */
   #skipComment(): void {
     const start = this.#at;
     let depth = 0;
@@ -121,14 +124,17 @@ class Reader {
     const prefix = this.#text[this.#at] === "'" ? word.toLowerCase() : "";
     if (prefix === "b" || prefix === "x") throw unsupported("Bit strings", start + 1);
     if (/^u$/i.test(word) && /^&['"]/.test(this.#text.slice(this.#at, this.#at + 2)))
-      throw unsupported("U& literals", start + 1, "write the characters themselves");
+      throw unsupported("U& literals", start + 1, "write the characters directly");
     if (prefix === "e" || prefix === "n")
       this.#push("text", this.#quoted("'", prefix === "e"), start);
     else this.#push("word", word.toLowerCase(), start, word);
     return true;
   }
 
-  /** Doubled quotes stand for one; texts apart by a line break are one. */
+  /**
+   * Reads a quoted token. A doubled quote is a literal quote; string literals separated by a
+   * newline are concatenated.
+   */
   #quoted(quote: string, hasEscapes: boolean): string {
     const start = this.#at;
     let content = "";
@@ -153,7 +159,8 @@ class Reader {
   }
 
   #checked(content: string, quote: string, start: number): string {
-    if (content.includes("\0")) throw syntaxError("a text cannot hold the character 0", start + 1);
+    if (content.includes("\0"))
+      throw syntaxError("a string cannot contain the NUL character", start + 1);
     if (hasUnpairedSurrogate(content))
       throw syntaxError("invalid Unicode surrogate pair", start + 1);
     if (quote === '"' && content === "")
@@ -182,7 +189,10 @@ class Reader {
     this.#at = end + quote.length;
   }
 
-  /** As PostgreSQL cuts them: no comment inside, and a sign at the end only after special ones. */
+  /**
+   * Follows PostgreSQL's lexer: an operator ends before a comment, and may end in `+` or `-` only
+   * if it contains a non-standard operator character.
+   */
   #operator(): string | undefined {
     const found = this.#match(OPERATOR);
     if (found === undefined) return undefined;

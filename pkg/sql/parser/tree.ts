@@ -1,10 +1,13 @@
 import type { Column } from "../compile/typed.js";
 import type { ForeignAction } from "../tables/definition.js";
 
-/** What a statement's text says, before anything is looked up. */
+/** An identifier, before name resolution. */
 export interface Name {
   readonly text: string;
-  /** As it was written, if without quotes: such names are also found in another case. */
+  /**
+   * The original spelling of an unquoted identifier. Such identifiers also match
+   * case-insensitively.
+   */
   readonly raw?: string | undefined;
 }
 
@@ -16,7 +19,7 @@ export interface TypeRef extends At {
   /** In lower case. */
   readonly name: string;
   readonly isArray: boolean;
-  /** `varchar(20)`, `numeric(10, 2)` */
+  /** Type modifiers, as in `varchar(20)` or `numeric(10, 2)`. */
   readonly modifiers: readonly number[];
 }
 
@@ -73,7 +76,7 @@ export type Expression = At &
     | { readonly kind: "subquery" | "exists" | "array-of"; readonly select: Select }
     | { readonly kind: "array" | "row"; readonly items: readonly Expression[] }
     | { readonly kind: "item"; readonly of: Expression; readonly index: Expression }
-    /** Becomes what a column holds; no text says it. */
+    /** An assignment cast to a column's type. Only the compiler generates it. */
     | { readonly kind: "assigned"; readonly of: Expression; readonly column: Column }
   );
 
@@ -95,7 +98,7 @@ export interface Window {
   readonly base: Name | null;
   readonly partition: readonly Expression[];
   readonly order: readonly Ordering[];
-  /** As it stands: it has numbers and key words alone. */
+  /** The frame clause as source text, which contains only keywords and numbers. */
   readonly frame: string;
 }
 
@@ -125,7 +128,7 @@ export type Source = At &
         readonly alias: Alias | null;
         readonly hasOrdinality: boolean;
       }
-    /** Functions that stand in SELECT, not in FROM. */
+    /** Set-returning functions that were moved from the select list to FROM. */
     | {
         readonly kind: "beside";
         readonly calls: readonly FunctionCall[];
@@ -137,7 +140,7 @@ export type Source = At &
         readonly left: Source;
         readonly right: Source;
         readonly on: Expression | null;
-        /** Names of `USING`; `"natural"`: all that both have. */
+        /** The columns of `USING`, or `"natural"` for all common columns. */
         readonly using: readonly Name[] | "natural" | null;
       }
   );
@@ -147,7 +150,7 @@ export interface Alias {
   readonly columns: readonly string[];
 }
 
-/** One `SELECT` without what orders and cuts the whole. */
+/** A `SELECT` without its WITH, ORDER BY, LIMIT and locking clauses. */
 export interface Core extends At {
   readonly kind: "core";
   readonly distinct: "all" | "distinct" | readonly Expression[];
@@ -178,7 +181,7 @@ export interface Select {
   readonly order: readonly Ordering[];
   readonly limit: Expression | null;
   readonly offset: Expression | null;
-  /** `FOR UPDATE` and the like; `of` empty: all tables. */
+  /** The locking clause, such as `FOR UPDATE`. An empty `of` means all tables. */
   readonly lock?: Lock;
 }
 
@@ -188,7 +191,7 @@ export interface Lock extends At {
   readonly wait: LockWait;
 }
 
-/** What becomes of rows that others have locked. */
+/** The wait policy for rows that another transaction has locked. */
 export type LockWait = "wait" | "nowait" | "skip";
 
 export interface Named extends At {
@@ -197,7 +200,7 @@ export interface Named extends At {
   readonly materialized: boolean | null;
 }
 
-/** The table that a statement writes. */
+/** The target table of an INSERT, UPDATE or DELETE. */
 export interface Written extends At {
   readonly path: readonly Name[];
   readonly alias: string | null;
@@ -212,9 +215,9 @@ export interface Assignment extends At {
 
 /** `ON CONFLICT` */
 export interface Conflict extends At {
-  /** Columns or the name of a constraint; null: whichever it is. */
+  /** The conflict target; null matches every unique constraint. */
   readonly on: { readonly columns: readonly Name[] } | { readonly constraint: Name } | null;
-  /** null: `DO NOTHING` */
+  /** Null for `DO NOTHING`. */
   readonly set: readonly Assignment[] | null;
   readonly where: Expression | null;
 }
@@ -223,11 +226,11 @@ export type WriteCommand =
   | {
       readonly kind: "insert";
       readonly into: Written;
-      /** null: all, in their order. */
+      /** Null means all columns, in table order. */
       readonly columns: readonly Name[] | null;
       /** `OVERRIDING SYSTEM VALUE` */
       readonly isOverriding: boolean;
-      /** null: `DEFAULT VALUES` */
+      /** Null for `DEFAULT VALUES`. */
       readonly rows: Select | null;
       readonly conflict: Conflict | null;
       readonly returning: readonly Target[] | null;
@@ -253,7 +256,7 @@ export interface ColumnSpec extends At {
   readonly type: TypeRef;
 }
 
-/** Columns by their names; expressions as texts, which a table keeps. */
+/** A parsed constraint. Expressions stay source text, which the table definition stores. */
 export type ConstraintSpec = At & { readonly name: string | null } & (
     | { readonly kind: "primary" | "unique"; readonly columns: readonly string[] }
     | { readonly kind: "not-null"; readonly column: string }
@@ -262,7 +265,7 @@ export type ConstraintSpec = At & { readonly name: string | null } & (
         readonly kind: "foreign";
         readonly columns: readonly string[];
         readonly parent: readonly Name[];
-        /** null: its primary key. */
+        /** Null means the primary key of the referenced table. */
         readonly parentColumns: readonly string[] | null;
         readonly onDelete: ForeignAction;
         readonly onUpdate: ForeignAction;
@@ -277,7 +280,7 @@ export interface CreateView extends At {
   readonly columns: readonly string[];
   readonly isReplacing: boolean;
   readonly select: Select;
-  /** Of the select, as it was written. */
+  /** The source text of the query. */
   readonly text: string;
 }
 
@@ -285,7 +288,7 @@ export interface DropCommand extends At {
   readonly kind: "drop-table" | "drop-index" | "drop-view";
   readonly paths: readonly (readonly Name[])[];
   readonly ifExists: boolean;
-  /** Foreign keys that lead there go, too. */
+  /** CASCADE: also drop dependent views and foreign keys. */
   readonly isCascade: boolean;
 }
 
@@ -306,7 +309,7 @@ export type AlterStep = At &
         readonly kind: "set-type";
         readonly column: string;
         readonly type: TypeRef;
-        /** null: the value that is there. */
+        /** The USING expression; null casts the existing value. */
         readonly using: Expression | null;
       }
     | { readonly kind: "add-identity"; readonly column: string; readonly isAlways: boolean }
@@ -320,9 +323,9 @@ export interface CommentCommand extends At {
   readonly kind: "comment";
   readonly path: readonly Name[];
   readonly isView: boolean;
-  /** null: it is about the whole. */
+  /** Null for a comment on the table or view itself. */
   readonly column: string | null;
-  /** null: there is none from now on. */
+  /** Null removes the comment. */
   readonly text: string | null;
 }
 
@@ -336,9 +339,9 @@ export type DefinitionCommand =
       readonly name: string;
       readonly position: number;
     }
-  /** Of an extension whose functions are here anyway. */
+  /** A no-op: the functions of the accepted extensions are built in. */
   | { readonly kind: "create-extension"; readonly position: number }
-  /** What PostgreSQL wants to be told, and this server does by itself or needs not at all. */
+  /** ANALYZE and VACUUM only check that the tables exist; no manual maintenance is needed. */
   | {
       readonly kind: "maintain";
       readonly tag: "ANALYZE" | "VACUUM";
@@ -380,7 +383,7 @@ export type DefinitionCommand =
       readonly ifNotExists: boolean;
       readonly isUnique: boolean;
       readonly columns: readonly Name[];
-      /** null: it is about all rows. */
+      /** The predicate of a partial index, or null. */
       readonly where: string | null;
       readonly position: number;
     }
@@ -388,9 +391,9 @@ export type DefinitionCommand =
   | {
       readonly kind: "truncate";
       readonly paths: readonly (readonly Name[])[];
-      /** Numbers begin anew, too. */
+      /** `RESTART IDENTITY` */
       readonly isRestarted: boolean;
-      /** Tables that refer to them are emptied, too. */
+      /** CASCADE: also truncate the referencing tables. */
       readonly isCascade: boolean;
       readonly position: number;
     };
@@ -400,7 +403,7 @@ export interface CopyOptions {
   readonly delimiter: string;
   readonly null: string;
   readonly hasHeader: boolean;
-  /** null: the client encoding. */
+  /** Null means the client encoding. */
   readonly encoding: string | null;
   readonly quote: string;
 }
@@ -409,7 +412,7 @@ export interface CopyOptions {
 export interface CopyIn extends At {
   readonly kind: "copy-in";
   readonly path: readonly Name[];
-  /** null: all. */
+  /** Null means all columns. */
   readonly columns: readonly Name[] | null;
   readonly options: CopyOptions;
 }
@@ -422,7 +425,7 @@ export type TransactionModes = readonly (readonly [
 
 export type Command =
   | CopyIn
-  /** A function in it does more than read, or it locks rows. */
+  /** A SELECT that calls a function with side effects or locks rows. */
   | { readonly kind: "call"; readonly select: Select; readonly needsWriteAccess: boolean }
   | { readonly kind: "notify"; readonly channel: string; readonly payload: string }
   | WriteCommand
@@ -433,7 +436,7 @@ export type Command =
   | {
       readonly kind: "set";
       readonly setting: string;
-      /** null: back to its default. */
+      /** Null resets the setting to its default. */
       readonly value: string | null;
       readonly isLocal: boolean;
     }
@@ -447,12 +450,12 @@ export type Command =
     }
   | { readonly kind: "commit" | "rollback"; readonly chain: boolean }
   | { readonly kind: "savepoint" | "release" | "rollback-to"; readonly name: string }
-  /** Forgets prepared statements and portals, or all that a session has set; null: all of them. */
+  /** Releases a prepared statement or a cursor; a null name means ALL. */
   | { readonly kind: "deallocate" | "close"; readonly name: string | null }
   | { readonly kind: "discard"; readonly what: string }
   | { readonly kind: "reset-all" }
   | { readonly kind: "listen"; readonly channel: string }
-  /** null: all channels. */
+  /** A null channel means all channels. */
   | { readonly kind: "unlisten"; readonly channel: string | null }
   | {
       readonly kind: "declare";
@@ -460,7 +463,6 @@ export type Command =
       readonly select: Select;
       readonly isHeld: boolean;
     }
-  /** null: all that there are. */
-  /** `move` goes past rows that nobody wants to see. */
+  /** `rows` is null for ALL. `move` advances the cursor without returning rows. */
   | { readonly kind: "fetch" | "move"; readonly name: string; readonly rows: number | null }
   | { readonly kind: "empty" };

@@ -12,7 +12,7 @@ import type {
 
 const WRITES = ["insert", "update", "delete"];
 
-/** Reads INSERT, UPDATE and DELETE. */
+/** Parses INSERT, UPDATE and DELETE. */
 export class WriteParser extends SelectParser {
   isWrite(): boolean {
     return this.token.kind === "word" && WRITES.includes(this.token.text);
@@ -60,7 +60,11 @@ export class WriteParser extends SelectParser {
     else if (this.isSymbol("(")) {
       on = { columns: this.inParentheses(() => this.list(() => this.name())) };
       if (this.isWord("where"))
-        throw unsupported("ON CONFLICT (…) WHERE", this.token.position, "indexes have no WHERE");
+        throw unsupported(
+          "ON CONFLICT (…) WHERE",
+          this.token.position,
+          "partial unique indexes are not supported",
+        );
     }
     this.expectWord("do");
     if (this.takeWord("nothing")) return { on, set: null, where: null, position };
@@ -104,7 +108,7 @@ export class WriteParser extends SelectParser {
     if (!this.isSymbol("(")) {
       const column = this.name();
       if (this.isSymbol(".") || this.isSymbol("["))
-        throw unsupported("Setting a part of a column", position);
+        throw unsupported("Assignment to a field or element of a column", position);
       this.expectSymbol("=");
       return [{ column, value: this.expression(), position }];
     }
@@ -118,5 +122,5 @@ export class WriteParser extends SelectParser {
   }
 }
 
-/** Words that follow a table's name and do not name it. */
+/** Keywords that can follow the target table and must not be taken for its alias. */
 const NO_ALIAS = new Set(["set", "values", "default", "overriding", "using", "where", "returning"]);

@@ -54,7 +54,7 @@ export function alterTable(
   else fitRows(table, after, world);
 }
 
-/** Tables with foreign keys that lead to it know it by its name. */
+/** Updates the foreign keys that reference a renamed table, because they store its name. */
 function renameParent(before: KnownTable, { name }: TableDefinition, world: DefinitionWorld): void {
   for (const child of before.referredBy ?? []) {
     if (child === before.name) continue;
@@ -66,7 +66,7 @@ function renameParent(before: KnownTable, { name }: TableDefinition, world: Defi
 const leadingTo = ({ foreign = [] }: TableDefinition, before: string, after: string) =>
   foreign.map((one) => (one.parent === before ? { ...one, parent: after } : one));
 
-/** What a step makes of rows that are there, if each gets a value of its own. */
+/** The columns whose values an ALTER TABLE action must compute for each existing row. */
 function rewrittenBy(
   step: AlterStep,
   before: TableDefinition,
@@ -82,13 +82,13 @@ function rewrittenBy(
   const column = after.columns.find((one) => one.name === name);
   const isThere = before.columns.some((one) => one.name === name);
   if (column === undefined || isThere || !isChanging(column)) return [];
-  // Its sequence is not there yet: these are its first numbers.
+  // The new sequence does not exist yet, so the existing rows get its first values directly.
   if (column.sequence !== undefined)
     return [{ name, value: parseExpression("row_number() OVER ()") }];
   return [{ name, value: defaultOf(column, step.position) }];
 }
 
-/** Whether each row gets another value from its default. */
+/** Whether the column default is volatile, so that each existing row needs its own value. */
 const isChanging = ({ sequence, default: text }: TableColumn) =>
   sequence !== undefined ||
   /\b(random|gen_random_uuid|uuid_generate_v4|nextval)\s*\(/i.test(text ?? "");
@@ -146,7 +146,9 @@ function changed(
   return { ...table, columns };
 }
 
-/** Rows that are there stay as they are: what they have in the new column stands in the definition. */
+/**
+ * ADD COLUMN. A constant default is stored as the column's missing value, without a table rewrite.
+ */
 function withColumn(
   table: TableDefinition,
   { column: spec, ifNotExists, constraints, position }: Of<"add-column">,
@@ -172,14 +174,14 @@ function withMissing(
   column: TableColumn,
   world: DefinitionWorld,
 ): TableColumn {
-  // Alone: the defaults of other columns may draw numbers.
+  // Evaluate only the new column's default: other defaults could advance sequences.
   const { defaults } = checkExpressions({ ...table, columns: [column], checks: [] }, world);
   const [cells] = world.source.query(defaults, {});
   const missing = tokenOf(cells?.[0] ?? null, column);
   return missing === NOTHING ? column : { ...column, missing };
 }
 
-/** Rows are rewritten, so none lacks the column from then on. */
+/** ALTER COLUMN TYPE. The table is rewritten, so the column no longer needs a missing value. */
 function retyped(
   table: TableDefinition,
   { column, type, position }: Of<"set-type">,
@@ -206,7 +208,7 @@ function retyped(
   return after;
 }
 
-/** @throws SqlError `42804`: it was made for the type that the column had */
+/** @throws SqlError `42804` if the column default cannot be cast to the new type */
 function checkDefault(own: TableColumn, next: TableColumn, { context }: DefinitionWorld): void {
   try {
     assign({ sql: "", type: own.type }, next, context);
@@ -214,7 +216,9 @@ function checkDefault(own: TableColumn, next: TableColumn, { context }: Definiti
     if (!(error instanceof SqlError)) throw error;
     const { title } = factsOf(next.type);
     const message = `default for column "${own.name}" cannot be cast automatically to type ${title}`;
-    throw new SqlError("42804", message, { hint: "drop the default first, and set it anew" });
+    throw new SqlError("42804", message, {
+      hint: "drop the default first, and set it again afterwards",
+    });
   }
 }
 
@@ -251,7 +255,10 @@ function withConstraintNamed(
   };
 }
 
-/** Rows keep their places: a name that nobody can say stands for the column. What relied on it goes, too. */
+/**
+ * DROP COLUMN. Rows are not rewritten: the column keeps its position under a name that no statement
+ * can spell. Indexes and constraints on it are dropped too.
+ */
 function withoutColumn(
   table: TableDefinition,
   { column, ifExists, position }: Of<"drop-column">,
@@ -266,7 +273,7 @@ function withoutColumn(
   for (const index of table.unique) if (!isFree(index)) checkUnreferred(index, world.tables);
   const isKey = table.primary !== null && !isFree(table.primary);
   if (isKey && (table.referredBy ?? []).length > 0)
-    throw new SqlError("2BP01", `cannot drop column ${column}: a foreign key refers to it`);
+    throw new SqlError("2BP01", `cannot drop column ${column}: a foreign key references it`);
   const { sequence: _, isAlways: __, missing: ___, ...kept } = table.columns[place] as TableColumn;
   const gone = { ...kept, name: `\0${place}`, isNotNull: false, default: null };
   const rest: TableDefinition = {
@@ -285,7 +292,7 @@ function withoutColumn(
   return { ...rest, indexes, checks };
 }
 
-/** @returns false for a check that names what is gone */
+/** @returns false if the check expression references a dropped column */
 function isStillRight(
   table: TableDefinition,
   check: TableDefinition["checks"][number],
@@ -308,7 +315,7 @@ function withoutConstraint(
   const tables = world.tables.map((one) => (one.name === table.name ? table : one));
   if (table.primary?.name === name) {
     checkUnreferred({ name, space: table.space }, tables);
-    // Rows keep the keys that they have.
+    // Existing rows keep their row keys.
     return { ...table, primary: null };
   }
   const unique = table.unique.find((one) => one.name === name && one.isConstraint);

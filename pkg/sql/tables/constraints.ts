@@ -13,11 +13,18 @@ import {
 import { checkKeyColumn } from "./row-text.js";
 
 export interface ShapeWorld {
-  /** A name that no space has or had. */
+  /** Generates a name that no keyspace has ever had. */
   readonly newSpace: (kind: "t" | "u") => string;
-  /** The stored name of a table. @param own - the table being defined. @throws SqlError `42P01` */
+  /**
+   * Resolves a table name to its stored form.
+   * @param own - the table being defined
+   * @throws SqlError `42P01`
+   */
   readonly resolve: (path: readonly Name[], own: string) => string;
-  /** The table as the statement has left it so far. @throws SqlError `42P01` */
+  /**
+   * A table's definition, including this statement's changes so far.
+   * @throws SqlError `42P01`
+   */
   readonly current: (name: string, position: number) => TableDefinition;
 }
 
@@ -30,7 +37,7 @@ const SERIALS: Readonly<Record<string, string>> = {
   serial8: "int8",
 };
 
-/** @param constraints - of the whole statement */
+/** @param constraints - all constraints of the statement, not only this column's */
 export function newColumn(
   { name, type }: ColumnSpec,
   constraints: readonly ConstraintSpec[],
@@ -51,7 +58,7 @@ export function newColumn(
   };
 }
 
-/** @throws SqlError for a type that columns do not have */
+/** @throws SqlError for a type that is not supported in columns */
 export function columnType(type: TypeRef): Pick<TableColumn, "type" | "modifiers"> {
   const known = typeOf({ ...type, name: type.name === "char" ? "bpchar" : type.name });
   const takesLength = /^(varchar|bpchar|numeric|time|timestamp|timestamptz)$/.test(known);
@@ -64,7 +71,7 @@ export function columnType(type: TypeRef): Pick<TableColumn, "type" | "modifiers
   });
 }
 
-/** The table with one more constraint. */
+/** Returns the table definition with the constraint added. */
 export function constrained(
   table: TableDefinition,
   constraint: ConstraintSpec,
@@ -113,7 +120,10 @@ export function constrained(
 export const primaryOf = ({ primary, unique }: TableDefinition): TableIndex | undefined =>
   primary ?? unique.find(({ isPrimary }) => isPrimary);
 
-/** A primary key of a table that may have rows, which keep the keys that they have. */
+/**
+ * Adds a primary key to an existing table. It is stored as a unique index, so that row keys do not
+ * change.
+ */
 export function withPrimary(
   table: TableDefinition,
   constraint: ConstraintSpec,
@@ -157,7 +167,7 @@ function foreignKey(table: TableDefinition, spec: Foreign, world: ShapeWorld): F
     const message = `there is no unique constraint matching given keys for referenced table "${name}"`;
     throw new SqlError("42830", message, { position });
   }
-  // Entries have the values in the order of the index.
+  // Order the referencing columns like the referenced index, so that both produce the same key.
   const columns = target.columns.map((place) => places[wanted.indexOf(place)] as number);
   for (const [at, place] of columns.entries())
     checkComparable(table.columns[place], parent.columns[target.columns[at] as number], spec);
@@ -173,7 +183,9 @@ function foreignKey(table: TableDefinition, spec: Foreign, world: ShapeWorld): F
   };
 }
 
-/** Their equal values must have equal texts. */
+/**
+ * Foreign keys compare encoded values, so both column types must encode equal values identically.
+ */
 export function checkComparable(
   own: TableColumn | undefined,
   other: TableColumn | undefined,
@@ -203,7 +215,7 @@ export function placesOf(table: TableDefinition, names: readonly string[], posit
 export const constraintNames = (table: TableDefinition) =>
   new Set([...indexesOf(table), ...table.checks, ...(table.foreign ?? [])].map(({ name }) => name));
 
-/** @throws SqlError `42710` for a name that another one has */
+/** @throws SqlError `42710` if the table already has a constraint with the given name */
 function nameOf(table: TableDefinition, { name, position }: ConstraintSpec, otherwise: string) {
   if (name === null) return freeName(table, otherwise);
   if (!constraintNames(table).has(name)) return name;
@@ -218,7 +230,7 @@ export function freeName(table: TableDefinition, wanted: string): string {
   return name;
 }
 
-/** Indexes that were dropped leave their numbers free. */
+/** Generates the storage name of a new index. The numbers of dropped indexes are reused. */
 export function newLookUp(table: TableDefinition): string {
   const taken = new Set(indexesOf(table).map(({ lookUp }) => lookUp));
   let number = 1;

@@ -17,14 +17,14 @@ import type { RowChanges, RowSource } from "./row-changes.js";
 export interface DefinitionWorld extends Pick<ShapeWorld, "newSpace"> {
   readonly relations: Catalog;
   readonly tables: readonly KnownTable[];
-  /** Beside `public`. */
+  /** The user-defined schemas; `public` is not included. */
   readonly schemas: readonly KnownTable[];
   readonly context: CastContext;
   readonly source: RowSource;
   readonly changes: RowChanges;
 }
 
-/** Tables as the statement has left them so far. */
+/** Resolves tables with the changes that this statement has made so far. */
 export function shapeOf(world: DefinitionWorld): ShapeWorld {
   const { changes, newSpace, relations, tables } = world;
   return {
@@ -42,8 +42,9 @@ export function shapeOf(world: DefinitionWorld): ShapeWorld {
 }
 
 /**
- * The stored name of the relation or index that a statement means; undefined if no schema of the search path has it.
+ * Resolves a relation or index name to its stored form.
  * @param own - a table that the statement is creating
+ * @returns undefined if no schema on the search path contains it
  */
 export function resolveName(
   path: readonly Name[],
@@ -57,7 +58,9 @@ export function resolveName(
     .find((name) => name === own || isTaken(name, world) || isIndexName(name, world.tables));
 }
 
-/** For a name without an exact match: one that differs in case, or the error of the catalog. */
+/**
+ * Falls back to a case-insensitive match, or throws the catalog's error for an unknown relation.
+ */
 const missingName = (path: readonly Name[], { relations }: DefinitionWorld): string =>
   writable(relations, { path, position: 1 }).table.name;
 
@@ -74,7 +77,10 @@ export function isTaken(
   }
 }
 
-/** Index names are unique within a schema. @param name - with the schema, as `nameIn` gives it */
+/**
+ * Index names are unique within a schema.
+ * @param name - the index name in stored form, with its schema
+ */
 export const tableOfIndex = <T extends TableDefinition>(name: string, tables: readonly T[]) =>
   tables.find((table) => indexesOf(table).some((one) => nameIn(table.schema, one.name) === name));
 

@@ -1,85 +1,85 @@
 import type { Column } from "../compile/typed.js";
 
-/** A column as its table keeps it. */
 export interface TableColumn extends Column {
-  /** `varchar(20)`, `numeric(10, 2)` */
+  /** Type modifiers, as in `varchar(20)` or `numeric(10, 2)`. */
   readonly modifiers: readonly number[];
   readonly isNotNull: boolean;
-  /** An expression as it was written; null: there is none. */
+  /** Source text of the default expression, or null. */
   readonly default: string | null;
-  /** Where its numbers are drawn, of `serial` and identity columns; never the same for two columns. */
+  /** The sequence of a `serial` or identity column. Columns never share a sequence. */
   readonly sequence?: string;
-  /** Of identity columns. `GENERATED ALWAYS`: nobody else says what it holds. */
+  /** Set only for identity columns: true for `GENERATED ALWAYS`, false for `BY DEFAULT`. */
   readonly isAlways?: boolean;
-  /** What rows have that were written before the column was there, as it stands in a row; missing: null. */
+  /**
+   * Encoded value for rows written before the column was added, like `attmissingval`. Absent means
+   * NULL.
+   */
   readonly missing?: string;
   /** `COMMENT ON COLUMN` */
   readonly comment?: string | undefined;
 }
 
-/** Columns by which rows are found, by their places. */
+/** A secondary index. `columns` holds zero-based column positions. */
 export interface TableIndex {
   readonly name: string;
   readonly columns: readonly number[];
-  /** What the storage calls it. */
+  /** The name under which the storage maintains the index. */
   readonly lookUp: string;
-  /** `WHERE`, as it was written. The index has the other rows, too, which is nothing that a statement sees. */
+  /** Source text of a partial index's predicate. For display only: the index covers all rows. */
   readonly where?: string;
 }
 
-/** Columns whose values no two rows share. */
 export interface UniqueIndex extends TableIndex {
-  /** Where an entry stands for each combination of values. */
+  /** The keyspace that maps each distinct index key to its row key. */
   readonly space: string;
   readonly isConstraint: boolean;
-  /** A primary key that came later than the rows, whose keys it is not. */
+  /** True for a primary key added by ALTER TABLE, whose values are not the row keys. */
   readonly isPrimary?: boolean;
 }
 
-/** `none`: what is referred to stays. */
+/** The referential action. `none` is NO ACTION or RESTRICT. */
 export type ForeignAction = "none" | "cascade" | "null";
 
-/** Columns whose values some row of another table has. */
 export interface ForeignKey {
   readonly name: string;
   readonly columns: readonly number[];
-  /** The other table, and the places there. */
+  /** The referenced table; `parentColumns` are column positions in it. */
   readonly parent: string;
   readonly parentColumns: readonly number[];
-  /** Where the other table has an entry for each combination of these values. */
+  /** The keyspace of the referenced primary key or unique index. */
   readonly target: string;
-  /** Where an entry stands for each row, under what it refers to. */
+  /** The keyspace with one entry per referencing row, keyed by `referenced key|row key`. */
   readonly space: string;
   readonly onDelete: ForeignAction;
   readonly onUpdate: ForeignAction;
 }
 
-/** What statements name. Outside of `public` the name begins with that of the schema and a dot. */
+/** A relation name in stored form: `schema.name` outside `public`. */
 export interface Named {
   readonly name: string;
-  /** Missing: `public`. */
+  /** Absent for `public`. */
   readonly schema?: string | undefined;
 }
 
-/** @returns the name without that of the schema */
+/** The relation name without its schema. */
 export const titleOf = ({ name, schema }: Named) =>
   schema === undefined ? name : name.slice(schema.length + 1);
 
-/** @returns how a statement names it wherever it stands */
+/** The schema-qualified path of a relation, which is independent of the search path. */
 export const pathOf = (named: Named) =>
   [named.schema ?? "public", titleOf(named)].map((text) => ({ text }));
 
-/** @returns what an error says of the table that it is about */
+/** The `schema` and `table` fields of an error response. */
 export const placeOf = (named: Named) => ({
   schema: named.schema ?? "public",
   table: titleOf(named),
 });
 
-/** @returns what its definition has as its name */
+/** Builds the stored form of a relation name. */
 export const nameIn = (schema: string | undefined, title: string) =>
   schema === undefined || schema === "public" ? title : `${schema}.${title}`;
 
-/** A schema is kept among the tables, as one without a title. */
+/** A schema is stored like a table whose unqualified name is empty. */
 export const schemaRow = (schema: string): TableDefinition => ({
   name: nameIn(schema, ""),
   schema,
@@ -92,40 +92,40 @@ export const schemaRow = (schema: string): TableDefinition => ({
 });
 export const isSchema = (table: TableDefinition) => titleOf(table) === "";
 
-/** A table. The state keeps it as a row of `TABLES`, under its name. */
+/** The definition of a table or view, stored in the keyspace `TABLES` under its name. */
 export interface TableDefinition extends Named {
-  /** Where its rows are. No two tables ever have the same. */
+  /** The keyspace of the rows. Keyspace names are never reused. */
   readonly space: string;
   readonly columns: readonly TableColumn[];
-  /** Its values are the keys of the rows; null: rows have keys of their own. */
+  /** The primary key, whose values are the row keys. If null, row keys are generated. */
   readonly primary: TableIndex | null;
   readonly unique: readonly UniqueIndex[];
   readonly indexes: readonly TableIndex[];
   readonly checks: readonly { readonly name: string; readonly expression: string }[];
-  /** Missing: none. */
+  /** Absent means no foreign keys. */
   readonly foreign?: readonly ForeignKey[];
-  /** Of a view, which has no rows of its own. */
+  /** Present only for views. */
   readonly view?: {
     readonly text: string;
-    /** What the select calls its columns, in the order of the view's. */
+    /** The output names of the view's query, in column order. */
     readonly outputs: readonly string[];
-    /** Names of tables and views that it reads. */
+    /** The tables and views that the query reads. */
     readonly uses: readonly string[];
   };
-  /** Tables with foreign keys that lead here. */
+  /** The tables whose foreign keys reference this one. */
   readonly referredBy?: readonly string[];
-  /** `COMMENT ON TABLE`, or on a view. */
+  /** `COMMENT ON TABLE` or `COMMENT ON VIEW` */
   readonly comment?: string | undefined;
 }
 
-/** A table at the version that statements build on. */
+/** A definition with the version of its row, which writes validate at commit. */
 export interface KnownTable extends TableDefinition {
   readonly version: number;
 }
 
-/** The space of the definitions. */
+/** The keyspace of table, view and schema definitions. */
 export const TABLES = "tables";
-/** Its rows tell the storage by which items of their rows spaces are read. */
+/** The keyspace whose rows tell the storage which keyspaces and secondary indexes to maintain. */
 export const LOOK_UPS = "look_ups";
 
 /** Its version is that of the row that keeps it. */
@@ -139,14 +139,14 @@ export function readDefinition(data: string, version: number): KnownTable {
   return { ...(JSON.parse(text) as TableDefinition), version };
 }
 
-/** The first number of each sequence that nobody has reserved yet. */
+/** The keyspace that stores each sequence's first unreserved value. */
 export const SEQUENCES = "sequences";
 
-/** As PostgreSQL names it. */
+/** The sequence name that PostgreSQL would generate. */
 export const sequenceName = (table: TableDefinition, column: TableColumn) =>
   `${titleOf(table)}_${column.name}_seq`;
 
-/** Everything by which its rows are found. */
+/** The primary key, the unique indexes and the other indexes. */
 export const indexesOf = ({ primary, unique, indexes }: TableDefinition): readonly TableIndex[] => [
   ...(primary === null ? [] : [primary]),
   ...unique,

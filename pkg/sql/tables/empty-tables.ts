@@ -3,14 +3,17 @@ import type { KnownTable, TableDefinition, TableIndex } from "./definition.js";
 import type { DefinitionWorld } from "./definition-world.js";
 import { putTable } from "./put-table.js";
 
-/** @throws SqlError `0A000`: rows of a table that stays refer to them */
+/**
+ * TRUNCATE.
+ * @throws SqlError `0A000` if a table that is not truncated references one that is
+ */
 export function emptyTables(
   named: readonly KnownTable[],
   { isCascade, isRestarted }: { readonly isCascade: boolean; readonly isRestarted: boolean },
   world: DefinitionWorld,
 ): void {
   const tables = new Map(named.map((table) => [table.name, table]));
-  // The map grows while it is read: these may be referred to, too.
+  // With CASCADE the map grows during the iteration, so added tables are checked too.
   for (const table of tables.values())
     for (const name of table.referredBy ?? []) {
       const child = world.tables.find((one) => one.name === name);
@@ -36,8 +39,8 @@ export function emptyTables(
 }
 
 /**
- * Its rows go with their space; the table goes on in another one.
- * @param spaces - gets where its keys are from now on, by where they were
+ * Truncates a table by giving it new keyspaces; the old ones are dropped.
+ * @param spaces - receives the new name of each referenceable keyspace, by its old name
  */
 function emptied(
   table: KnownTable,

@@ -8,8 +8,10 @@ import { keyOf, NOTHING, rowText, tokensOf } from "./row-text.js";
 type Expressions = Pick<DefinitionWorld, "context" | "relations">;
 
 /**
- * Defaults and checks must make sense now, not when the first row comes.
- * @returns selects that give a row of defaults, and what a list of rows breaks
+ * Compiles the defaults and checks, so that an invalid expression fails the DDL and not the first
+ * INSERT.
+ * @returns a query for one row of defaults, and a query for the first check that each given row
+ * violates
  */
 export function checkExpressions(table: TableDefinition, { context, relations }: Expressions) {
   const position = 1;
@@ -25,9 +27,9 @@ export function checkExpressions(table: TableDefinition, { context, relations }:
 }
 
 /**
- * Sees that the rows of a table keep to what is new in its definition, and makes their entries. Nobody may write to the
- * table meanwhile.
- * @throws SqlError for a row that does not
+ * Validates existing rows against new constraints and builds their index entries. The whole table
+ * is guarded, so a concurrent write causes a conflict.
+ * @throws SqlError if a row violates a new constraint
  */
 export function fitRows(
   before: TableDefinition,

@@ -5,9 +5,9 @@ import { openSqlFixture, type SqlFixture } from "../../../test/support/sql/sql-f
 import { SqlError } from "../errors.js";
 
 /**
- * Statements that write and define, one after the other in one database, each with what PostgreSQL 15 answers: rows,
- * or the SQLSTATE. With `UPDATE=1` psql asks the server that `PGHOST`, `PGPORT` and `PGUSER` name, in a schema
- * `public` that it empties first.
+ * DDL and DML statements, run in order in one database, each with the rows or the SQLSTATE that
+ * PostgreSQL 15 returns. With `UPDATE=1`, psql regenerates the results from the server in `PGHOST`,
+ * `PGPORT` and `PGUSER`, after dropping its `public` schema.
  */
 const FILE = new URL("./postgres-15.txt", import.meta.url);
 
@@ -46,7 +46,7 @@ if (process.env.UPDATE === "1") {
   writeFileSync(FILE, `${asked.join("\n\n")}\n`);
 }
 
-it("SQ-1 statements that write have the answers that PostgreSQL gives", async () => {
+it("SQ-1 DDL and DML return the same results as PostgreSQL", async () => {
   const room = await openSqlFixture();
   const ours = blocks.map(({ statement }) => ({ statement, answer: answerOf(room, statement) }));
   await room.close();

@@ -29,36 +29,44 @@ import {
 } from "./definition.js";
 import { givenRows, ROW_DATA, ROW_KEY, targetRelation } from "./relation.js";
 
-/** What a conflict of a new row with one that is there leads to. */
+/** A compiled ON CONFLICT clause. */
 export interface PreparedConflict {
-  /** Only with these; null: with any. */
+  /** The arbiter indexes; null means every unique index. */
   readonly on: readonly TableIndex[] | null;
-  /** Takes `@old` and `@new`, gives the columns at `places`; no row: all stays. null: `DO NOTHING` */
+  /**
+   * Query over the existing row (`@old`) and the proposed row (`@rows`) that returns the assigned
+   * columns, or no row if its WHERE fails. Null for `DO NOTHING`.
+   */
   readonly update: string | null;
   readonly places: readonly number[];
 }
 
-/** A statement that writes, as selects that find out what is to be written. */
+/** An INSERT, UPDATE or DELETE, compiled to read-only queries that compute the changed rows. */
 export interface PreparedWrite {
   readonly kind: WriteCommand["kind"];
   readonly table: TableDefinition;
-  /** INSERT: all columns of new rows. Else key and text of each row, and for UPDATE the columns at `places`. */
+  /**
+   * For INSERT the queries return all columns of the new rows. Otherwise they return each target
+   * row's key and data, followed for UPDATE by the assigned columns.
+   */
   readonly sources: readonly string[];
   readonly places: readonly number[];
-  /** Takes `@rows`, gives for each the place of the first check that it breaks, or null. */
+  /**
+   * Query over `@rows` that returns, for each row, the index of the first violated CHECK, or null.
+   */
   readonly checks: string | null;
   readonly conflict: PreparedConflict | null;
-  /** Takes `@rows`, a list of rows' texts. */
+  /** The RETURNING query over `@rows`, a JSON array of encoded rows. */
   readonly returning: Query | null;
 }
 
-/** Names that no statement can say. */
+/** Internal relation names. The NUL character keeps them out of reach of statements. */
 const TARGET = "\0target";
 const GIVEN = "\0given";
 const OLD = "\0old";
 const INNER = "\0inner";
 
-/** A text in SQLite ends at a million characters: literals of that many rows are one. */
+/** Long VALUES lists are split, because SQLite limits a statement to a million characters. */
 const ROWS_PER_SELECT = 500;
 
 const at = (position: number) => ({ position });
@@ -101,7 +109,7 @@ export function prepareWrite(
   return new WriteCompiler(command, relations, context).prepare();
 }
 
-/** @throws SqlError for what has no rows of its own */
+/** @throws SqlError `0A000` for a view, a catalog or a graph relation */
 export function writable(
   relations: Relations,
   { path, position }: Pick<Written, "path" | "position">,
@@ -113,7 +121,7 @@ export function writable(
   throw unsupported(
     `Writing "${name}" in SQL`,
     position,
-    "the graph is written with openCypher, over Bolt or HTTP",
+    "write to the graph with openCypher, over Bolt or HTTP",
   );
 }
 
@@ -144,7 +152,7 @@ class WriteCompiler {
   prepare(): PreparedWrite {
     const command = this.#command;
     const table = this.#table;
-    // Parameters get their types in the order in which a reader meets them.
+    // Compile the clauses in source order: a parameter's type is inferred from its first use.
     const found = command.kind === "insert" ? this.#insert(command) : this.#found(command);
     const conflict =
       command.kind === "insert" && command.conflict !== null
@@ -188,7 +196,7 @@ class WriteCompiler {
     const all = this.#table.columns.flatMap(({ name }, place) =>
       name.startsWith("\0") ? [] : [place],
     );
-    /** @param values - as the statement gives them, in its order */
+    /** @param values - in the order of the statement's column list */
     const whole = (values: readonly Expression[]): readonly Expression[] => {
       const given = places ?? all.slice(0, values.length);
       if (values.length > given.length)
@@ -353,7 +361,7 @@ class WriteCompiler {
   }
 }
 
-/** What a row has in a column that nobody has said anything of. */
+/** The column's default expression: `nextval` for a sequence, else its DEFAULT or NULL. */
 export function defaultOf(own: TableColumn, position: number): Expression {
   if (own.sequence !== undefined) {
     const text: Expression = { kind: "text", value: own.sequence, position };
@@ -365,7 +373,7 @@ export function defaultOf(own: TableColumn, position: number): Expression {
   return { kind: "assigned", of, column: own, position };
 }
 
-/** @returns a select of key and text of each row of a table, and of these values */
+/** @returns a query for each row's key and data, followed by `values` */
 export function selectRows(
   table: TableDefinition,
   values: readonly Expression[],
@@ -387,7 +395,7 @@ export function selectRows(
 const valuesOf = (rows: readonly (readonly Expression[])[], position: number): Select =>
   asSelect({ kind: "values", rows, position });
 
-/** What a WITH in front of the statement names can be read in all of it. */
+/** Makes the statement's WITH queries visible to the select. */
 function withOuter(select: Select, { with: named, isRecursive }: Written): Select {
   if (named.length === 0) return select;
   return {
@@ -397,7 +405,7 @@ function withOuter(select: Select, { with: named, isRecursive }: Written): Selec
   };
 }
 
-/** Literals and parameters that a select gives as they are have the types of the columns that they are for. */
+/** Gives untyped literals and parameters in the select list the types of their target columns. */
 function withAssigned(
   select: Select,
   places: readonly number[],

@@ -9,7 +9,7 @@ import {
 } from "./definition.js";
 import type { RowChanges } from "./row-changes.js";
 
-/** What tells the storage where the table's rows are, and by what they are looked up. */
+/** The storage's definitions of a table's keyspaces and secondary indexes, by name. */
 function lookUpsOf(table: TableDefinition): ReadonlyMap<string, string> {
   return new Map([
     ...spacesOfTable(table).map((space) => [space, JSON.stringify([space])] as const),
@@ -23,8 +23,9 @@ const sequencesOf = (table: TableDefinition | undefined) =>
   (table?.columns ?? []).flatMap(({ sequence }) => sequence ?? []);
 
 /**
- * Puts one definition in the place of another, with all that follows from it.
- * @param before - undefined: there was no such table. @param after - undefined: there is none from now on
+ * Replaces a table definition, creating and dropping its keyspaces, indexes and sequences to match.
+ * @param before - undefined to create the table
+ * @param after - undefined to drop it
  */
 export function putTable(
   before: TableDefinition | undefined,

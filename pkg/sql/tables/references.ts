@@ -4,7 +4,10 @@ import type { TableDefinition, UniqueIndex } from "./definition.js";
 import { type DefinitionWorld, shapeOf } from "./definition-world.js";
 import { putTable } from "./put-table.js";
 
-/** Tables know who refers to them: who changes their rows must know it, too. */
+/**
+ * Registers the table with each table that it references, so that writes there enforce its foreign
+ * keys.
+ */
 export function referTo(table: TableDefinition, world: DefinitionWorld): void {
   for (const { parent } of table.foreign ?? []) {
     if (parent === table.name) continue;
@@ -13,7 +16,7 @@ export function referTo(table: TableDefinition, world: DefinitionWorld): void {
   }
 }
 
-/** Tables that it referred to know of it no more, unless another of its keys leads there. */
+/** Unregisters the table from each table that it references, except those being dropped. */
 export function forget(
   table: TableDefinition,
   dropped: ReadonlySet<string>,
@@ -27,7 +30,7 @@ export function forget(
   }
 }
 
-/** @throws SqlError `2BP01`: a foreign key relies on the index */
+/** @throws SqlError `2BP01` if a foreign key depends on the index */
 export function checkUnreferred(
   index: Pick<UniqueIndex, "name" | "space"> | undefined,
   tables: readonly TableDefinition[],

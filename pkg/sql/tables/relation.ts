@@ -2,12 +2,15 @@ import type { Relation } from "../compile/relations.js";
 import { type Column, quoteText } from "../compile/typed.js";
 import { indexesOf, type TableDefinition } from "./definition.js";
 
-/** As the storage names the table of a space, and what stands at a place of a row's text. */
+/**
+ * These two must match the storage's table names and index expressions, or SQLite ignores the
+ * indexes.
+ */
 const tableOf = (space: string) => `rows_${space}`;
 const itemOf = (data: string, place: number) =>
   `iif(json_valid(${data}), json_extract(${data}, '$[${place}]'), NULL)`;
 
-/** @param data - SQL that gives the text of a row */
+/** @param data - an SQL expression for the encoded row */
 const columnsOf = ({ columns }: TableDefinition, data: string) =>
   columns.map(({ type, missing }, at) => {
     const item =
@@ -17,7 +20,7 @@ const columnsOf = ({ columns }: TableDefinition, data: string) =>
     return `${type === "bytea" ? `unhex(${item})` : item} AS c${at + 1}`;
   });
 
-/** What a statement that writes reads beside the columns. */
+/** Hidden columns that UPDATE and DELETE read: the row key and the encoded row. */
 export const ROW_KEY = "\0key";
 export const ROW_DATA = "\0data";
 const ROW_COLUMNS: readonly Column[] = [
@@ -26,16 +29,17 @@ const ROW_COLUMNS: readonly Column[] = [
 ];
 
 /**
- * A table to be read.
- * @param isChanged - by the transaction that reads it, whose rows stand in a table of their own
+ * A table as a relation for queries.
+ * @param isChanged - the transaction has uncommitted rows in a temporary table, which overlay the
+ * snapshot
  */
 export function tableRelation(table: TableDefinition, isChanged: boolean): Relation {
   return relationOf(table, isChanged, { places: [], more: [], free: "" });
 }
 
 /**
- * The same with the key and the text of each row, behind the columns.
- * @param isFree - only rows that nobody else has locked
+ * A table as a relation, with the hidden row key and data columns appended.
+ * @param isFree - skip rows that other transactions have locked
  */
 export function targetRelation(
   table: TableDefinition,
@@ -58,7 +62,7 @@ function relationOf(
   }: {
     readonly places: readonly string[];
     readonly more: readonly Column[];
-    /** A condition on rows of the state. */
+    /** An additional predicate on committed rows. */
     readonly free: string;
   },
 ): Relation {
@@ -85,10 +89,10 @@ function relationOf(
   };
 }
 
-/** Stands behind the columns of a row that was there before `ON CONFLICT` has changed it. */
+/** Appended to a row that ON CONFLICT updated, so that RETURNING shows a nonzero `xmax` for it. */
 export const WAS_THERE = "1";
 
-/** Rows of the table that a parameter holds, as a list of their texts. */
+/** A relation over a parameter that holds a JSON array of the table's encoded rows. */
 export function givenRows(table: TableDefinition, parameter: string): Relation {
   const place = table.columns.length;
   const wasThere = `coalesce(json_extract(r.value, '$[${place}]'), 0) AS c${place + 1}`;

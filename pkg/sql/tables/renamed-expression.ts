@@ -5,8 +5,8 @@ import type { Expression, Name } from "../parser/tree.js";
 type ColumnPath = Extract<Expression, { readonly kind: "column" }>;
 
 /**
- * The text of an expression with other names for columns or tables in it.
- * @param rename - gives the parts of a name as they are to be
+ * Rewrites the column and table names in the source text of an expression.
+ * @param rename - maps the parts of a qualified name to their new values
  */
 export function renamedExpression(
   text: string,
@@ -14,7 +14,7 @@ export function renamedExpression(
 ): string {
   const tokens = readTokens(text);
   let renamed = text;
-  // From the end on: places before are still right.
+  // Replace from the end, so that earlier offsets stay valid.
   for (const { path, position } of columnsIn(parseExpression(text)).reverse()) {
     const first = tokens.findIndex((token) => token.position === position);
     const parts = rename(path);
@@ -32,7 +32,7 @@ export function renamedExpression(
   return renamed;
 }
 
-/** In the order of the text. */
+/** Collects the column references in source order. */
 function columnsIn(part: unknown): ColumnPath[] {
   if (Array.isArray(part)) return part.flatMap(columnsIn).sort(byPosition);
   if (typeof part !== "object" || part === null) return [];

@@ -6,16 +6,16 @@ import { checkExpressions } from "./fit-rows.js";
 import { selectRows } from "./prepare-write.js";
 import { runWrite } from "./run-write.js";
 
-/** A column whose value each row gets anew. */
+/** A column whose value is recomputed for every row. */
 export interface RewrittenColumn {
   readonly name: string;
-  /** Of the row as it was. */
+  /** Evaluated against the old row. */
   readonly value: Expression;
 }
 
 /**
- * Changes all rows of a table to what its new definition says, with all that its constraints need. Nobody may write to
- * the table meanwhile.
+ * Rewrites a table for ALTER TABLE, as an UPDATE of all rows that enforces the new constraints. The
+ * whole table is guarded, so a concurrent write causes a conflict.
  */
 export function rewriteRows(
   before: KnownTable,
@@ -42,7 +42,7 @@ export function rewriteRows(
     conflict: null,
     returning: null,
   } as const;
-  // Rows keep the keys that they have.
+  // Existing rows keep their row keys.
   const keeper = { source, changes, tables, given: {}, newKey: () => newSpace("t") };
   const { count } = runWrite(update, keeper);
   for (const { sequence } of after.columns.slice(before.columns.length))
@@ -51,7 +51,7 @@ export function rewriteRows(
   changes.whole.push({ space: before.space, prefix: "", ...source.many(before.space, "") });
 }
 
-/** Says what ALTER TABLE is to be told. */
+/** Turns an assignment cast error into PostgreSQL's ALTER TABLE error, which suggests USING. */
 function castable(compile: () => string): string {
   try {
     return compile();

@@ -1,55 +1,61 @@
-/** A row as a transaction finds it; `data` null: it is not there. */
+/** A row as the transaction sees it. `data` is null if the row does not exist. */
 export interface FoundRow {
   readonly data: string | null;
-  /** Of the state that the transaction began with; 0: it was not there. */
+  /** The row's version in the snapshot; 0 if it did not exist there. */
   readonly version: number;
 }
 
-/** What a statement reads and looks up. */
+/** Read access to the snapshot, overlaid with the transaction's own writes. */
 export interface RowSource {
   query(
     sql: string,
     parameters: Readonly<Record<string, unknown>>,
   ): Iterable<readonly (bigint | number | string | Uint8Array | null)[]>;
   row(space: string, key: string): FoundRow;
-  /** Rows whose keys begin so. */
+  /** Scans the rows whose keys start with the prefix. */
   under(space: string, prefix: string): Iterable<readonly [key: string, data: string]>;
-  /** The same in the state alone, without what the transaction has changed. */
+  /**
+   * The count and newest version of the committed rows with the prefix, ignoring the transaction's
+   * writes.
+   */
   many(space: string, prefix: string): Omit<WholeSpace, "space" | "prefix">;
-  /** All of a space. */
+  /** Scans a whole keyspace. */
   rows(space: string): Iterable<readonly [key: string, data: string, version: number]>;
 }
 
-/** A row that is to be changed, if it still has that version. */
+/** A row to write, provided that it still has `version` at commit. */
 export interface ChangedRow extends FoundRow {
   readonly space: string;
   readonly key: string;
 }
 
-/** What else must hold for changes, and what goes as a whole. */
+/** A statement's write set, with the guards that are validated at commit. */
 export interface Changes {
   readonly rows: readonly ChangedRow[];
-  /** Rows that must be as they were read. */
+  /** Rows that must still have the version that was read. */
   readonly seen: readonly Omit<ChangedRow, "data">[];
-  /** Rows that must be there, whatever they hold. */
+  /** Rows that must still exist, with any content. */
   readonly there: readonly Pick<ChangedRow, "space" | "key">[];
-  /** Parts of spaces whose rows must be all that were read, and as they were. */
+  /** Scanned key ranges, which must have no inserted, updated or deleted rows. */
   readonly whole: readonly WholeSpace[];
-  /** Parts of spaces that get rows: no one else may rely on all of theirs meanwhile. */
+  /**
+   * Key ranges that the statement inserts into. They are locked in shared mode against range
+   * guards.
+   */
   readonly parts: readonly Pick<WholeSpace, "space" | "prefix">[];
   readonly drop: readonly string[];
 }
 
 export interface WholeSpace {
   readonly space: string;
-  /** Of their keys. */
+  /** The common prefix of the keys; empty for the whole keyspace. */
   readonly prefix: string;
   readonly count: number;
-  /** Of the newest row. */
+  /** The highest row version in the range. */
   readonly version: number;
 }
 
-/** Rows that one statement changes, in front of what it reads. */
+/** Collects one statement's writes and guards. Reads through it see the earlier writes. */
 export class RowChanges {
   readonly #source: RowSource;
   readonly #rows = new Map<string, ChangedRow & { readonly before: string | null }>();
@@ -71,24 +77,24 @@ export class RowChanges {
     this.#rows.set(`${space}\0${key}`, { ...this.#changed(space, key), data });
   }
 
-  /** The statement relies on the row. */
+  /** Guards a row that was read: the commit fails if its version has changed. */
   see(space: string, key: string, version: number): void {
     this.#seen.set(`${space}\0${key}`, { space, key, version });
   }
 
-  /** @returns whether the row is there; then the statement relies on it */
+  /** @returns whether the row exists; if so, the commit fails if it has been deleted */
   mustBeThere(space: string, key: string): boolean {
     const { data, version } = this.#changed(space, key);
     if (data !== null && version > 0) this.#there.set(`${space}\0${key}`, { space, key });
     return data !== null;
   }
 
-  /** A row comes to those whose keys begin so. */
+  /** Records an insert into the key range with this prefix. */
   join(space: string, prefix: string): void {
     this.#parts.set(`${space}\0${prefix}`, { space, prefix });
   }
 
-  /** Texts of all rows whose keys begin so; the statement relies on there being no others. */
+  /** Returns the data of all rows with the prefix, and guards the range against phantoms. */
   under(space: string, prefix: string): readonly string[] {
     this.whole.push({ space, prefix, ...this.#source.many(space, prefix) });
     const found = new Map<string, string | null>(this.#source.under(space, prefix));
@@ -97,7 +103,7 @@ export class RowChanges {
     return [...found.values()].filter((data) => data !== null);
   }
 
-  /** Without what has come to be as it was. */
+  /** The write set, without rows whose data ended up unchanged. */
   result(): Changes {
     const rows = [...this.#rows.values()].filter(({ data, before }) => data !== before);
     return {

@@ -15,19 +15,19 @@ export type Row = readonly Token[];
 
 export interface KeeperWorld {
   readonly changes: RowChanges;
-  /** All that there are: rows of others may refer to those that change. */
+  /** All tables, because any of them may reference the changed rows. */
   readonly tables: readonly KnownTable[];
-  /** Keys for rows whose table has no primary key: unique, and growing. */
+  /** Generates unique, ascending row keys for tables without a primary key. */
   readonly newKey: () => string;
 }
 
-/** A key that rows of other tables may refer to, and that a row had. */
+/** The referenced key of a deleted or updated row, pending its referential action. */
 interface LostKey {
   readonly foreign: ForeignKey;
   readonly table: TableDefinition;
   readonly parent: TableDefinition;
   readonly key: string;
-  /** What the row has in its place; undefined: the row is gone. */
+  /** The updated row; undefined if it was deleted. */
   readonly next: Row | undefined;
 }
 
@@ -35,14 +35,17 @@ interface WantedKey {
   readonly foreign: ForeignKey;
   readonly table: TableDefinition;
   readonly row: Row;
-  /** Of the row that refers to it. */
+  /** The key of the referencing row's foreign key entry. */
   readonly entry: string;
 }
 
-/** Rows that refer to each other, deeper than this: a circle that never ends. */
+/** Maximum depth of cascading referential actions; more is treated as an endless cycle. */
 const STEPS_MAX = 1_000;
 
-/** Changes rows with all that stands beside them: entries of unique constraints and of foreign keys. */
+/**
+ * Writes rows together with their unique index and foreign key entries, and enforces those
+ * constraints.
+ */
 export class RowKeeper {
   readonly #world: KeeperWorld;
   #lost: LostKey[] = [];
@@ -52,7 +55,7 @@ export class RowKeeper {
     this.#world = world;
   }
 
-  /** @param next - the row that takes its place */
+  /** @param next - the row that replaces it in an update */
   remove(table: TableDefinition, key: string, row: Row, next: Row | undefined): void {
     const { changes, tables } = this.#world;
     changes.set(table.space, key, null);
@@ -74,7 +77,10 @@ export class RowKeeper {
     }
   }
 
-  /** @param known - its key, if the table has no other. @returns where it stands */
+  /**
+   * @param known - the previous row key, which is reused if the table has no primary key
+   * @returns the row key
+   */
   add(table: TableDefinition, row: Row, known: string | undefined): string {
     const { changes, newKey } = this.#world;
     const { space, primary, unique, foreign: all = [] } = table;
@@ -102,11 +108,13 @@ export class RowKeeper {
     return key;
   }
 
-  /** Once a statement has changed all its rows: what rows refer to must be there. */
+  /**
+   * Runs referential actions and checks foreign keys. Call it after the statement's last row
+   * change.
+   */
   settle(): void {
     for (let step = 0; this.#lost.length > 0; step += 1) {
-      if (step > STEPS_MAX)
-        throw new SqlError("54001", "foreign keys refer to each other too deeply");
+      if (step > STEPS_MAX) throw new SqlError("54001", "foreign key actions cascade too deeply");
       const lost = this.#lost;
       this.#lost = [];
       for (const one of lost) this.#replace(one);
@@ -141,7 +149,7 @@ export class RowKeeper {
     }
   }
 
-  /** The row refers to another key, or to none. */
+  /** Points the referencing row at the new key (ON UPDATE CASCADE), or sets its columns to NULL. */
   #refer(
     { columns, parentColumns }: ForeignKey,
     table: TableDefinition,
@@ -160,7 +168,7 @@ export class RowKeeper {
   }
 }
 
-/** With the columns that were added since the row was written. */
+/** Fills in the columns that were added after the row was written. */
 export const wholeRow = ({ columns }: TableDefinition, row: Row): Row =>
   row.length >= columns.length
     ? row
@@ -202,7 +210,7 @@ const valuesOf = (row: Row, places: readonly number[]) =>
 export const shown = (row: Row) =>
   row.map((token) => (/^".*"$/s.test(token) ? JSON.parse(token) : token)).join(", ");
 
-/** Of an entry of an index. */
+/** Maximum size of a row key or index key; the storage enforces the same limit. */
 const KEY_BYTES_MAX = 2_048;
 
 function checkLength(key: string, index: { readonly name: string } | null): void {

@@ -5,31 +5,37 @@ import { checkInteger } from "../types/numbers.js";
 import { factsOf, isArray, type SqlType } from "../types/types.js";
 import type { TableColumn } from "./definition.js";
 
-/** A value as it stands in the text of a row: equal values are equal texts. */
+/** One value of a row in canonical JSON. Equal values have identical encodings. */
 export type Token = string;
 export const NOTHING: Token = "null";
 
 export const rowText = (row: readonly Token[]): string => `[${row.join(",")}]`;
 
-/** Not by JSON's own reader, which rounds large numbers. */
+/** Splits an encoded row into its values. `JSON.parse` would round large integers. */
 export function tokensOf(data: string): Token[] {
   return data.match(/"(?:[^"\\]|\\.)*"|[^,[\]]+/g) ?? [];
 }
 
-/** @returns undefined where one of them is null: such rows are never equal */
+/**
+ * Builds an index key from the given columns.
+ * @returns undefined if one is NULL, because NULLs never conflict
+ */
 export function keyOf(row: readonly Token[], columns: readonly number[]): string | undefined {
   const parts = columns.map((place) => row[place] ?? NOTHING);
   return parts.includes(NOTHING) ? undefined : parts.join(",");
 }
 
-/** @throws SqlError for a value that the column does not hold */
+/**
+ * Encodes a value for a column.
+ * @throws SqlError if the value is out of range or too long
+ */
 export function tokenOf(cell: Cell, column: TableColumn): Token {
   if (cell === null) return NOTHING;
   const { type, modifiers } = column;
   if (cell instanceof Uint8Array) return `"${Buffer.from(cell).toString("hex")}"`;
   if (typeof cell === "string") {
     if (type === "varchar") return JSON.stringify(shortened(cell, modifiers[0], type));
-    // Spaces at its end mean nothing.
+    // Trailing spaces are insignificant in `char(n)`.
     const isPadded = type === "bpchar";
     return JSON.stringify(isPadded ? shortened(cell, modifiers[0], type).replace(/ +$/, "") : cell);
   }
@@ -42,7 +48,9 @@ export function tokenOf(cell: Cell, column: TableColumn): Token {
   return String(type.startsWith("time") ? rounded(cell, modifiers[0]) : cell);
 }
 
-/** Only spaces are cut off by themselves. */
+/**
+ * Enforces a length limit. As in PostgreSQL, only excess trailing spaces are truncated silently.
+ */
 function shortened(text: string, most: number | undefined, type: SqlType): string {
   if (most === undefined || text.length <= most) return text;
   const characters = [...text];
@@ -65,7 +73,7 @@ function numericToken(cell: bigint | number, [precision, scale = 0]: readonly nu
   throw new SqlError("22003", "numeric field overflow", { detail });
 }
 
-/** 1 and 1.0 are one value of `numeric`. */
+/** `numeric` 1 and 1.0 are equal, so both are encoded as an integer. */
 const wholeOrReal = (value: bigint | number) =>
   typeof value === "bigint" || Number.isSafeInteger(value)
     ? String(BigInt(value))
@@ -77,10 +85,10 @@ function realToken(value: number): Token {
   return /[.e]/.test(text) ? text : `${text}.0`;
 }
 
-/** Types whose equal values may differ in their texts. */
+/** Types in which equal values can have different encodings. */
 const NO_KEYS = new Set<SqlType>(["json", "jsonb", "interval"]);
 
-/** @throws SqlError `0A000` for a column that cannot be compared by its text */
+/** @throws SqlError `0A000` if the column's type has no canonical encoding to use in a key */
 export function checkKeyColumn({ name, type }: TableColumn): void {
   if (!NO_KEYS.has(type) && !isArray(type)) return;
   throw unsupported(`A unique column of the type ${factsOf(type).title} ("${name}")`);

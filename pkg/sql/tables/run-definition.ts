@@ -40,7 +40,10 @@ import { newView } from "./views.js";
 
 type Of<K extends DefinitionCommand["kind"]> = Extract<DefinitionCommand, { readonly kind: K }>;
 
-/** Finds out what a definition changes, and puts it into `world.changes`. @returns what the client is told */
+/**
+ * Executes a DDL command by adding its row changes to the context's write set.
+ * @returns the command tag
+ */
 export function runDefinition(command: DefinitionCommand, world: DefinitionWorld): string {
   switch (command.kind) {
     case "create-table":
@@ -86,7 +89,10 @@ export function runDefinition(command: DefinitionCommand, world: DefinitionWorld
   }
 }
 
-/** @throws SqlError `3F000` for a schema that is not there */
+/**
+ * Resolves the schema and stored name for a relation.
+ * @throws SqlError `3F000` if the schema does not exist
+ */
 function named(
   path: readonly Name[],
   position: number,
@@ -103,7 +109,7 @@ function named(
   const known = schemas.find((one) => one.schema === schema);
   if (known === undefined)
     throw new SqlError("3F000", `schema "${schema}" does not exist`, { position });
-  // Nobody may drop it meanwhile.
+  // Conflict with a concurrent DROP SCHEMA.
   changes.see(TABLES, known.name, known.version);
   return { name: nameIn(schema, title), schema };
 }
@@ -167,7 +173,7 @@ function found(
     }
     if (table !== undefined) return [table];
     if (ifExists && (name === undefined || !isTaken(name, world))) return [];
-    // Says why it is none.
+    // Throws the right error for an unknown or read-only relation.
     return writable(relations, { path, position }).table as KnownTable;
   });
 }
@@ -206,7 +212,7 @@ function createTable(command: Of<"create-table">, world: DefinitionWorld): void 
   const space = world.newSpace("t");
   const bare = { ...own, space, columns, primary: null, unique: [], indexes: [], checks: [] };
   const shape = shapeOf(world);
-  // A table may refer to itself, by keys that stand behind that.
+  // Add foreign keys last: they may reference a key of this table that is declared after them.
   const ordered = [...constraints].sort(
     (a, b) => Number(a.kind === "foreign") - Number(b.kind === "foreign"),
   );
@@ -265,14 +271,14 @@ function createView(command: CreateView, world: DefinitionWorld): void {
       hint: "drop the view first",
     });
   putTable(before, after, world.changes);
-  // Whoever drops one of them must know of the view.
+  // Conflict with a concurrent DROP or ALTER of a relation that the view reads.
   for (const used of after.view?.uses ?? []) {
     const table = world.tables.find((one) => one.name === used);
     if (table !== undefined) world.changes.see(TABLES, used, table.version);
   }
 }
 
-/** Views that read one of them, and those that read these. */
+/** The views that depend on these relations, directly or transitively. */
 function viewsOf(names: ReadonlySet<string>, { tables }: DefinitionWorld): readonly KnownTable[] {
   const found = tables.filter(
     ({ name, view }) => !names.has(name) && view?.uses.some((one) => names.has(one)),
@@ -295,7 +301,7 @@ function dropTables(command: DropCommand, world: DefinitionWorld): void {
     const hint = "Use DROP ... CASCADE to drop the dependent objects too.";
     throw new SqlError("2BP01", message, { detail, hint });
   }
-  // Nobody may begin to rely on them meanwhile.
+  // Guard all definitions, to conflict with a dependent object that is created concurrently.
   const { changes, source } = world;
   if (named.length > 0)
     changes.whole.push({ space: TABLES, prefix: "", ...source.many(TABLES, "") });
@@ -306,7 +312,7 @@ function dropTables(command: DropCommand, world: DefinitionWorld): void {
     const others = (table.referredBy ?? []).filter((name) => !dropped.has(name));
     if (others.length > 0 && !command.isCascade) {
       const message = `cannot drop table ${table.name} because other objects depend on it`;
-      const detail = `A foreign key of table ${others[0]} refers to it.`;
+      const detail = `A foreign key of table ${others[0]} references it.`;
       const hint = "Use DROP ... CASCADE to drop the dependent objects too.";
       throw new SqlError("2BP01", message, { detail, hint });
     }

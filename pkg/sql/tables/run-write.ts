@@ -22,26 +22,25 @@ import { keyOf, NOTHING, rowText, tokenOf, tokensOf } from "./row-text.js";
 
 export interface WriteWorld extends KeeperWorld {
   readonly source: RowSource;
-  /** Parameters of the client, by the names that the statement has for them. */
+  /** The bound parameter values, by their names in the compiled SQL. */
   readonly given: Readonly<Record<string, Cell>>;
 }
 
-/** What came of a statement: how many rows, and their texts if somebody wants to see them. */
+/** The number of affected rows, and the encoded rows for RETURNING. */
 export interface WriteResult {
   readonly count: number;
   readonly rows: readonly string[];
 }
 
-/** A row where it stands. */
 interface Placed {
   readonly key: string;
   readonly row: Row;
 }
 
-/** Texts of rows that one select is given at once. */
+/** Rows per execution of the CHECK query. */
 const ROWS_PER_CHECK = 5_000;
 
-/** Finds out what a statement changes, and puts it into `world.changes`. */
+/** Executes an INSERT, UPDATE or DELETE by adding its row changes to the context's write set. */
 export function runWrite(write: PreparedWrite, world: WriteWorld): WriteResult {
   const { version, name } = write.table as KnownTable;
   world.changes.see(TABLES, name, version);
@@ -53,7 +52,7 @@ class Writer {
   readonly #table: TableDefinition;
   readonly #world: WriteWorld;
   readonly #keeper: RowKeeper;
-  /** Rows that this statement has made or changed. */
+  /** Keys of the rows that this statement has inserted or updated. */
   readonly #own = new Set<string>();
 
   constructor(write: PreparedWrite, world: WriteWorld) {
@@ -78,14 +77,14 @@ class Writer {
     const before = new Map<string, Row>();
     const after: Placed[] = [];
     for (const [key, data, ...cells] of this.#found()) {
-      // A join may find a row several times; the first one counts.
+      // A join can return a target row several times; only the first match is used.
       if (before.has(key as string)) continue;
       const row = wholeRow(this.#table, tokensOf(data as string));
       before.set(key as string, row);
       if (kind === "update") after.push({ key: key as string, row: this.#set(row, places, cells) });
     }
     this.#check(after.map(({ row }) => row));
-    // All that was there goes first: values may change places.
+    // Remove all old rows first, so that an update can swap unique values between rows.
     const next = new Map(after.map(({ key, row }) => [key, row]));
     for (const [key, row] of before) this.#keeper.remove(this.#table, key, row, next.get(key));
     for (const { key, row } of after) this.#keeper.add(this.#table, row, key);
@@ -114,7 +113,10 @@ class Writer {
     return row;
   }
 
-  /** `ON CONFLICT` @returns undefined if the row stays as it is */
+  /**
+   * Applies the ON CONFLICT action.
+   * @returns the updated row, or undefined if the existing row is left unchanged
+   */
   #meet({ key, row: old }: Placed, row: Row): Row | undefined {
     const { conflict } = this.#write;
     const { source, given } = this.#world;
@@ -164,7 +166,7 @@ class Writer {
     }
   }
 
-  /** The row that has the same values where no two rows may. */
+  /** Finds the row that conflicts on a primary or unique key. */
   #rivalOf(row: Row, wanted: readonly TableIndex[] | null): Placed | undefined {
     const { primary, unique, space } = this.#table;
     const { changes } = this.#world;

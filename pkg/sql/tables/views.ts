@@ -12,7 +12,7 @@ function selectOf(text: string): Select {
   return (command as { readonly select: Select }).select;
 }
 
-/** A view to be read: its select is translated where it is used. */
+/** A view as a relation. Its query is compiled at each use. */
 export function viewRelation(table: TableDefinition): Relation {
   const { text = "", outputs = [] } = table.view ?? {};
   const view = { select: selectOf(text), text, outputs };
@@ -21,7 +21,10 @@ export function viewRelation(table: TableDefinition): Relation {
   return { ...own, sql: "", keys: [], isWatched: false };
 }
 
-/** @throws SqlError for a select that makes no sense, or has two columns of one name */
+/**
+ * Builds a view's definition.
+ * @throws SqlError if the query is invalid or has duplicate column names
+ */
 export function newView(
   { select, text, columns: names, position }: CreateView,
   named: Pick<TableDefinition, "name" | "schema" | "space">,
@@ -40,7 +43,8 @@ export function newView(
       return found;
     },
   };
-  // Errors have positions in the statement, bindings in the text of the select.
+  // Compile twice: error positions must refer to the statement, and name bindings to the view's own
+  // text.
   const { columns } = new SelectCompiler(context, relations).select(select, undefined);
   new SelectCompiler(context, recording).select(selectOf(text), undefined);
   if (names.length > columns.length)

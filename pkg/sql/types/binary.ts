@@ -5,7 +5,7 @@ import { checkInteger, numericText, withZeros } from "./numbers.js";
 import { type Cell, fromText, notNaN, type TextContext, toText } from "./text.js";
 import { elementOf, factsOf, isArray, type SqlType, typeOfOid } from "./types.js";
 
-/** PostgreSQL counts from 2000-01-01. */
+/** PostgreSQL's binary dates and timestamps count from 2000-01-01. */
 const EPOCH_DAYS = 10_957;
 const EPOCH_MICROS = BigInt(EPOCH_DAYS) * 86_400_000_000n;
 
@@ -16,8 +16,8 @@ const sized = (bytes: number, write: (buffer: Buffer) => void): Buffer => {
 };
 
 /**
- * The binary form; types without one of their own send their text, as in PostgreSQL.
- * @param scale - of a numeric: digits behind the point
+ * Encodes a value in PostgreSQL's binary format. String types use their text form.
+ * @param scale - the display scale of a `numeric`
  */
 export function toBinary(
   cell: Exclude<Cell, null>,
@@ -77,7 +77,7 @@ function intervalToBinary(packed: string): Buffer {
   });
 }
 
-/** Digits of four decimals each, the first one of the weight that stands before them. */
+/** Encodes a `numeric` as base-10000 digits; `weight` is the exponent of the first digit. */
 function numericToBinary(text: string): Buffer {
   if (!/^-?\d/.test(text)) throw unsupported("Infinite numerics");
   const [whole = "", fraction = ""] = text.replace("-", "").split(".");
@@ -121,7 +121,7 @@ function numericFromBinary(bytes: Buffer): string {
 function arrayToBinary(json: string, type: `${string}[]` & SqlType, context: TextContext): Buffer {
   const element = elementOf(type);
   const items = unpackItems(json, element);
-  if (items.some(Array.isArray)) throw unsupported("Arrays of arrays in the binary format");
+  if (items.some(Array.isArray)) throw unsupported("Multidimensional arrays in the binary format");
   const parts: Buffer[] = [];
   for (const item of items) {
     const length = Buffer.alloc(4);
@@ -157,7 +157,7 @@ const SIZES: Readonly<Partial<Record<SqlType, number>>> = {
   oid: 4,
 };
 
-/** @throws SqlError `22P03` for bytes that are no value of the type */
+/** @throws SqlError `22P03` if the bytes are not a valid value of the type */
 export function fromBinary(
   bytes: Buffer,
   type: SqlType,

@@ -3,11 +3,14 @@ import { SqlError } from "../errors.js";
 
 /** Converts between the bytes of a client and strings. Nothing is replaced silently. */
 export interface Encoding {
-  /** As PostgreSQL names it. */
+  /** PostgreSQL's name for the encoding. */
   readonly name: string;
   /** @throws SqlError `22021` for invalid bytes, `22P05` for a byte without a character */
   decode(bytes: Buffer): string;
-  /** @param substitute - stands for characters that the encoding lacks. @throws SqlError `22P05` without one */
+  /**
+   * @param substitute - replaces characters that the encoding lacks
+   * @throws SqlError `22P05` for such a character if there is no substitute
+   */
   encode(text: string, substitute?: string): Buffer;
 }
 

@@ -1,13 +1,13 @@
 import { SqlError } from "../errors.js";
 
-/** Months, days and microseconds apart, since none of them has a fixed length in another. */
+/** Months, days and microseconds are separate fields, because none converts exactly to another. */
 export interface Interval {
   readonly months: number;
   readonly days: number;
   readonly micros: bigint;
 }
 
-/** How an interval stands in SQLite: `months days micros`. */
+/** Encodes an interval for SQLite as the string `months days micros`. */
 export const packInterval = ({ months, days, micros }: Interval) => `${months} ${days} ${micros}`;
 
 export function unpackInterval(text: string): Interval {
@@ -17,7 +17,10 @@ export function unpackInterval(text: string): Interval {
 
 const DAY = 86_400_000_000n;
 
-/** For comparisons: a month has 30 days and a day 24 hours. */
+/**
+ * An interval's length in microseconds for comparisons, with 30 days per month and 24 hours per
+ * day.
+ */
 export function lengthOf({ months, days, micros }: Interval): bigint {
   return (BigInt(months) * 30n + BigInt(days)) * DAY + micros;
 }
@@ -30,7 +33,9 @@ export function addIntervals(a: Interval, b: Interval, sign: 1 | -1 = 1): Interv
   };
 }
 
-/** Parts of a month become days, parts of a day time. */
+/**
+ * Multiplies an interval. Fractional months spill into days, and fractional days into microseconds.
+ */
 export function scaleInterval({ months, days, micros }: Interval, by: number): Interval {
   const allMonths = months * by;
   const wholeMonths = Math.trunc(allMonths);
@@ -40,7 +45,7 @@ export function scaleInterval({ months, days, micros }: Interval, by: number): I
   return { months: wholeMonths, days: wholeDays, micros: BigInt(Math.round(rest)) };
 }
 
-/** In microseconds, days or months. */
+/** Each unit's spellings, with its size in months, days or microseconds. */
 const UNITS: readonly (readonly [
   pattern: RegExp,
   unit: "months" | "days" | "micros",
@@ -124,7 +129,7 @@ function parseIso(text: string, invalid: () => SqlError): Interval {
   return text.startsWith("-") ? scaleInterval(sum, -1) : sum;
 }
 
-/** `1 year 2 mons 3 days 04:05:06.7` */
+/** Formats an interval as `1 year 2 mons 3 days 04:05:06.7`. */
 export function intervalText({ months, days, micros }: Interval): string {
   const years = Math.trunc(months / 12);
   const parts: string[] = [];
@@ -146,7 +151,7 @@ export function intervalText({ months, days, micros }: Interval): string {
   return parts.join(" ");
 }
 
-/** `04:05:06.7`; hours may be more than 24. */
+/** Formats microseconds as `04:05:06.7`. The hours may exceed 24. */
 export function clockText(micros: bigint): string {
   const two = (value: bigint) => String(value).padStart(2, "0");
   const seconds = micros / 1_000_000n;

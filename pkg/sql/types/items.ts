@@ -1,13 +1,13 @@
 import { unsupported } from "../errors.js";
 import type { BaseType } from "./types.js";
 
-/** A value as SQLite holds it. Arrays and JSON are texts, booleans 0 and 1. */
+/** An SQL value as SQLite represents it. Arrays and JSON are strings; booleans are 0 and 1. */
 export type Cell = bigint | number | string | Uint8Array | null;
 
-/** Of an array, which may hold arrays. */
+/** An array element, which may be a nested array. */
 export type Item = Cell | readonly Item[];
 
-/** An array as SQLite holds it: JSON, in which SQLite reads all digits of a number. */
+/** Encodes an array as JSON with all digits of its integers, which SQLite reads exactly. */
 export function packItems(items: readonly Item[]): string {
   return `[${items.map(packItem).join(",")}]`;
 }

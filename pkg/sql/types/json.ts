@@ -9,7 +9,9 @@ export function parseJson(text: string): unknown {
   }
 }
 
-/** As PostgreSQL writes `jsonb`: short keys first, a space after each colon and comma. */
+/**
+ * Formats `jsonb` as PostgreSQL does: shorter keys first, and a space after each colon and comma.
+ */
 export function jsonbText(value: unknown): string {
   if (Array.isArray(value)) return `[${value.map(jsonbText).join(", ")}]`;
   if (value === null || typeof value !== "object") return JSON.stringify(value);

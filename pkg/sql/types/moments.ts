@@ -2,7 +2,9 @@ import { civilOf, daysOf, resolveLocal, ValueError, zoneOffsetAt } from "../../v
 import { SqlError } from "../errors.js";
 import { clockText } from "./interval.js";
 
-/** A date is days since 1970, a timestamp microseconds since then; with time zone: in UTC. */
+/**
+ * A date is days since 1970 and a timestamp is microseconds since 1970, in UTC for `timestamptz`.
+ */
 export const DAY_MICROS = 86_400_000_000n;
 const SECOND = 1_000_000n;
 
@@ -42,16 +44,16 @@ const OFFSET = /^ *([+-])(\d\d?)(?::?(\d\d))?(?::?(\d\d))?$/;
 
 interface Parsed {
   readonly micros: bigint;
-  /** Of the zone that the text names. */
+  /** The UTC offset of the time zone in the input, if it has one. */
   readonly offsetSeconds: number | undefined;
 }
 
 const SPECIAL: Readonly<Record<string, number>> = { today: 0, tomorrow: 1, yesterday: -1 };
 
 /**
- * Reads a date with or without a clock and a zone.
- * @param now - in microseconds, for `now` and `today`
- * @throws SqlError `22007`, or `22008` for what no calendar has
+ * Parses a date with an optional time and time zone.
+ * @param now - the current time in microseconds, for `now` and `today`
+ * @throws SqlError `22007` for invalid syntax, `22008` for a field out of range
  */
 export function parseMoment(text: string, type: string, now: bigint): Parsed {
   const given = text.trim();
@@ -114,7 +116,10 @@ function offsetOf(zone: string, micros: bigint, invalid: () => SqlError): number
 
 const isUtc = (zone: string) => /^(utc|gmt|z|zulu|uct)$/i.test(zone);
 
-/** @param micros - a clock on the wall there */
+/**
+ * The zone's UTC offset in seconds.
+ * @param micros - local time in that zone
+ */
 export function zoneOffsetOfLocal(zone: string, micros: bigint): number {
   if (isUtc(zone)) return 0;
   const fixed = fixedOffset(zone);
@@ -122,7 +127,10 @@ export function zoneOffsetOfLocal(zone: string, micros: bigint): number {
   return inZone(zone, () => resolveLocal(zone, Number(floorDiv(micros, SECOND))).offsetSeconds);
 }
 
-/** @param micros - in UTC */
+/**
+ * The zone's UTC offset in seconds.
+ * @param micros - an instant in UTC
+ */
 export function zoneOffset(zone: string, micros: bigint): number {
   if (isUtc(zone)) return 0;
   const fixed = fixedOffset(zone);
@@ -130,7 +138,7 @@ export function zoneOffset(zone: string, micros: bigint): number {
   return inZone(zone, () => zoneOffsetAt(zone, Number(floorDiv(micros, SECOND))));
 }
 
-/** Between `AT TIME ZONE` an offset counts towards the west, as POSIX has it. */
+/** In `AT TIME ZONE`, a positive offset is west of Greenwich, as in POSIX. */
 function fixedOffset(zone: string): number | undefined {
   const found = OFFSET.exec(zone.trim());
   if (found === null) return undefined;

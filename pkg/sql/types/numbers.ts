@@ -1,13 +1,13 @@
 import { SqlError } from "../errors.js";
 
-/** As PostgreSQL writes a double: the shortest digits that are read back as the same number. */
+/** Formats a double as PostgreSQL does, with the shortest digits that round-trip. */
 export function floatText(value: number): string {
   if (Number.isNaN(value)) return "NaN";
   if (!Number.isFinite(value)) return value > 0 ? "Infinity" : "-Infinity";
   return shaped(value, value.toExponential(), 15);
 }
 
-/** The same with the digits that a `real` has. */
+/** Formats a `real` with the shortest digits that round-trip in single precision. */
 export function realText(value: number): string {
   const single = Math.fround(value);
   if (!Number.isFinite(single)) return floatText(single);
@@ -28,7 +28,7 @@ function shaped(value: number, exponential: string, wholeDigitsMax: number): str
 
 const plainText = (value: number) => (Object.is(value, -0) ? "-0" : decimalDigits(String(value)));
 
-/** A `numeric` has the precision of a double here: 15 digits are sure. */
+/** A fractional `numeric` is stored as a double, so 15 significant digits are shown. */
 export function numericText(value: number | bigint): string {
   if (typeof value === "bigint") return String(value);
   if (!Number.isFinite(value)) return floatText(value);
@@ -36,7 +36,10 @@ export function numericText(value: number | bigint): string {
   return text === "-0" ? "0" : text;
 }
 
-/** @param scale - digits behind the point; undefined: those that are there */
+/**
+ * Pads a number with trailing zeros.
+ * @param scale - digits after the decimal point; undefined leaves the string unchanged
+ */
 export function withZeros(text: string, scale: number | undefined): string {
   if (scale === undefined || !/^-?\d/.test(text)) return text;
   const [, fraction = ""] = text.split(".");
@@ -45,7 +48,7 @@ export function withZeros(text: string, scale: number | undefined): string {
   return text + point + "0".repeat(scale - fraction.length);
 }
 
-/** Without an exponent. */
+/** Converts exponent notation to plain decimal notation. */
 function decimalDigits(text: string): string {
   const [digits, power] = text.split("e") as [string, string?];
   if (power === undefined) return digits;
@@ -62,10 +65,10 @@ const BOUNDS = {
   int8: [-(2n ** 63n), 2n ** 63n - 1n, "bigint"],
 } as const;
 
-/** @throws SqlError `22003` for a number that the type cannot hold */
+/** @throws SqlError `22003` if the value is out of range for the type */
 export function checkInteger(value: bigint | number, type: "int2" | "int4" | "int8"): bigint {
   const [least, most, title] = BOUNDS[type];
-  // SQLite goes on with doubles where a sum no longer fits.
+  // SQLite turns an overflowing 64-bit result into a double.
   if (typeof value === "bigint" && value >= least && value <= most) return value;
   throw new SqlError("22003", `${title} out of range`);
 }

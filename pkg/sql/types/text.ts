@@ -23,18 +23,21 @@ import { type BaseType, elementOf, isArray, type SqlType } from "./types.js";
 
 export type { Cell } from "./items.js";
 
-/** What turns names of relations and types into numbers and back, and what time it is. */
+/** The session state that text conversion needs: the encoding, OID names and the current time. */
 export interface TextContext {
   /** The client encoding. */
   readonly encoding: Encoding;
   nameOf(type: BaseType, oid: number): string;
-  /** @throws SqlError for a name that nothing has */
+  /** @throws SqlError if no object has the name */
   oidOf(type: BaseType, name: string): number;
   /** In microseconds since 1970. */
   readonly now: bigint;
 }
 
-/** @throws SqlError for a number that left its type's range on the way */
+/**
+ * Formats a value in PostgreSQL's text format.
+ * @throws SqlError `22003` if an integer has overflowed its type
+ */
 export function toText(cell: Exclude<Cell, null>, type: SqlType, context: TextContext): string {
   if (isArray(type)) return arrayText(cell as string, elementOf(type), context);
   switch (type) {
@@ -75,7 +78,10 @@ export function toText(cell: Exclude<Cell, null>, type: SqlType, context: TextCo
   }
 }
 
-/** @throws SqlError for a text that is no value of the type */
+/**
+ * Parses a value in PostgreSQL's text format.
+ * @throws SqlError if the string is not a valid value of the type
+ */
 export function fromText(text: string, type: SqlType, context: TextContext): Exclude<Cell, null> {
   if (isArray(type)) return arrayFromText(text, elementOf(type), context);
   switch (type) {
@@ -129,7 +135,7 @@ function oidFrom(text: string, type: BaseType, context: TextContext): bigint {
   return BigInt(context.oidOf(type, text));
 }
 
-/** Texts that PostgreSQL takes, and every beginning of them. */
+/** Accepts PostgreSQL's boolean spellings and their unambiguous prefixes. */
 function boolFrom(text: string): bigint {
   const given = text.trim().toLowerCase();
   if (given === "1" || given === "on") return 1n;
@@ -146,13 +152,15 @@ function numericFrom(text: string): bigint | number {
   return BigInt.asIntN(64, whole) === whole ? whole : value;
 }
 
-/** SQLite would take it for null. */
+/** Rejects NaN, which SQLite would turn into NULL. */
 export function notNaN(value: number): number {
   if (Number.isNaN(value)) throw unsupported("NaN");
   return value;
 }
 
-/** `a\\\\b\\001`: a backslash stands twice, or before a byte in octal digits. */
+/**
+ * Parses the `bytea` escape format, where a backslash is doubled or precedes three octal digits.
+ */
 function escapedBytes(text: string): Uint8Array {
   const parts = text.split(/(\\\\|\\[0-3][0-7]{2})/).map((part, at) => {
     if (at % 2 === 1)

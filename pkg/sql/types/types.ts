@@ -1,12 +1,12 @@
-/** What PostgreSQL says of a type: numbers that clients know by heart. */
+/** A type's `pg_type` attributes. Clients hard-code these OIDs. */
 export interface TypeFacts {
   readonly oid: number;
   readonly arrayOid: number;
-  /** Bytes; -1 for any number. */
+  /** In bytes; -1 for variable length. */
   readonly size: number;
-  /** One letter: which types are close to it. */
+  /** The one-letter `typcategory`, used to resolve casts. */
   readonly category: string;
-  /** As `format_type` names it. */
+  /** The name that `format_type` shows. */
   readonly title: string;
 }
 
@@ -44,7 +44,7 @@ const FACTS = {
 } as const satisfies Record<string, readonly [number, number, number, string, string]>;
 
 export type BaseType = keyof typeof FACTS;
-/** `unknown`: a text or parameter whose type its place decides. */
+/** `unknown` is the type of a string literal or parameter until its context resolves it. */
 export type SqlType = BaseType | `${BaseType}[]` | "unknown";
 
 export const BASE_TYPES = Object.keys(FACTS) as readonly BaseType[];
@@ -73,12 +73,12 @@ export function factsOf(type: SqlType): TypeFacts {
 
 export const isArray = (type: SqlType): type is `${BaseType}[]` => type.endsWith("[]");
 
-/** Of an array its items' type, of any other type itself. */
+/** The element type of an array; any other type is returned unchanged. */
 export function elementOf(type: SqlType): BaseType {
   return (isArray(type) ? type.slice(0, -2) : type) as BaseType;
 }
 
-/** @returns undefined for a type that is not here */
+/** @returns undefined for an unsupported type */
 export function typeNamed(name: string): BaseType | undefined {
   if (Object.hasOwn(FACTS, name)) return name as BaseType;
   return Object.hasOwn(ALIASES, name) ? ALIASES[name] : undefined;
@@ -91,7 +91,7 @@ const OF_OID = new Map<number, SqlType>(
   ]),
 );
 
-/** 0 and 705 leave it to the statement. */
+/** OIDs 0 (unspecified) and 705 (`unknown`) leave the type to inference. */
 export function typeOfOid(oid: number): SqlType | undefined {
   return oid === 0 || oid === 705 ? "unknown" : OF_OID.get(oid);
 }
@@ -104,7 +104,7 @@ export const isText = (type: SqlType): boolean => TEXTS.has(type);
 const OIDS = new Set<SqlType>(["oid", "regproc", "regclass", "regtype", "regnamespace", "regrole"]);
 export const isOid = (type: SqlType): boolean => OIDS.has(type);
 
-/** From small to large: where two meet, the larger one counts. */
+/** The numeric types from narrowest to widest; mixed operands are promoted to the wider type. */
 const NUMBERS: readonly SqlType[] = ["int2", "int4", "int8", "numeric", "float4", "float8"];
 export const isNumber = (type: SqlType): boolean => NUMBERS.includes(type);
 export const isInteger = (type: SqlType): boolean =>
