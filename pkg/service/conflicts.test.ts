@@ -45,11 +45,11 @@ async function setUp() {
     const receive = { op: "receive", from: US, upTo: received, contains, texts: [text] } as const;
     await replicator.apply(encodeRegionOperation(receive));
   };
-  return { service, time, metrics, disagree: writeConcurrently };
+  return { service, time, metrics, writeConcurrently };
 }
 
 it("SV-15 a listener receives each new conflict once, and no earlier ones", async () => {
-  const { service, time, disagree: writeConcurrently } = await setUp();
+  const { service, time, writeConcurrently } = await setUp();
   await writeConcurrently("before");
   const events: ServiceEvent[] = [];
   const stop = service.onEvent((event) => events.push(event));
@@ -69,7 +69,7 @@ it("SV-15 a listener receives each new conflict once, and no earlier ones", asyn
 });
 
 it("SV-15 conflicts are counted by strategy, each once", async () => {
-  const { service, metrics, disagree: writeConcurrently } = await setUp();
+  const { service, metrics, writeConcurrently } = await setUp();
   const counted = async () => {
     await service.refreshMetrics();
     return /nornicdb_conflicts_total\{strategy="manual"\} (\d+)/.exec(await metrics.text())?.[1];

@@ -144,7 +144,7 @@ describe("limits", () => {
 
     const stuck = await connectAuthenticated({ stallTimeoutMs: 10, sendBytes: 1 });
     stuck.stopReading();
-    await stuck.ask(...Array<Step[]>(3000).fill(["run", "pull"]).flat());
+    await stuck.exchange(...Array<Step[]>(3000).fill(["run", "pull"]).flat());
     stuck.connection.check(10);
     expect(stuck.connection.isClosed).toBe(false);
     stuck.connection.check(11);
