@@ -17,7 +17,7 @@ async function world() {
   ) => {
     const pause = FailoverPause.open({ ...deps, metrics: noMetrics });
     const held: boolean[] = [];
-    const others = async () => [{ node: "b" as NodeId, answer }];
+    const others = async () => [{ node: "b" as NodeId, response: answer }];
     pause.bind({ hold: (on) => held.push(on), others });
     return { pause, held };
   };
