@@ -39,8 +39,8 @@ class Candidate {
     if (!this.holds && random.chance(1, 2)) {
       const inSync = ["a", "b", "c"].map((name) => parseNodeId(name) as NodeId);
       const ask = { candidate: this.id, epoch: toTerm(this.epoch + 1), inSync, ttlMs };
-      this.#send(this.#arbiter.acquire(ask), (answer) => {
-        this.epoch = answer.record.epoch;
+      this.#send(this.#arbiter.acquire(ask), (response) => {
+        this.epoch = response.record.epoch;
         this.grants += 1;
         onGrant(this.epoch);
       });
@@ -54,14 +54,14 @@ class Candidate {
     }
   }
 
-  #send(asked: Promise<LeaseResponse>, onDone: (answer: LeaseResponse) => void): void {
+  #send(pending: Promise<LeaseResponse>, onDone: (response: LeaseResponse) => void): void {
     const sentMs = this.#world.nowMs();
     this.#inFlight = true;
-    asked
-      .then((answer) => {
-        if (!answer.ok) return;
+    pending
+      .then((response) => {
+        if (!response.ok) return;
         this.untilMs = Math.max(this.untilMs, sentMs + this.#world.ttlMs);
-        onDone(answer);
+        onDone(response);
       })
       .catch(() => {})
       .finally(() => {

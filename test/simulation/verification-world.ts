@@ -119,14 +119,14 @@ export class VerificationWorld {
         close: async () => {},
         call: (message) => this.#call(id, to, message),
       }),
-      sendSnapshot: async (to, copy) => {
+      sendSnapshot: async (to, snapshot) => {
         const chunks: Uint8Array[] = [];
-        for await (const chunk of copy.chunks()) chunks.push(chunk);
-        await copy.close();
+        for await (const chunk of snapshot.chunks()) chunks.push(chunk);
+        await snapshot.close();
         await this.#wait(this.random.between(1, 300));
         const { verification } = this.node(to);
         verification.acceptSnapshot({
-          index: copy.position.index,
+          index: snapshot.position.index,
           chunks: async function* () {
             yield* chunks;
           },
@@ -226,14 +226,14 @@ export class VerificationWorld {
   }
 
   async verify(at: NodeId = this.leader): Promise<{ readonly [name: string]: JsonValue }> {
-    const asked = this.node(at).verification.verify();
-    return (await this.time.run(asked, { ticksMax: 500_000 })) as never;
+    const pending = this.node(at).verification.verify();
+    return (await this.time.run(pending, { ticksMax: 500_000 })) as never;
   }
 
   /** @returns `done`, or the error code */
   async reseed(node: string): Promise<string> {
-    const asked = this.node(this.leader).verification.reseed(node as NodeId);
-    const outcome = asked.then(
+    const pending = this.node(this.leader).verification.reseed(node as NodeId);
+    const outcome = pending.then(
       () => "done",
       (error: ReplicationError) => error.code,
     );

@@ -146,10 +146,10 @@ test("VF-9 a replica under repair refuses strong reads until it is verified (FC-
   await world.time.advance(400);
   await world.settled();
   await diverge(world, "n3", names(1));
-  const asked = world.node("n1").verification.verify();
+  const pending = world.node("n1").verification.verify();
   await world.time.runUntil(() => world.refusal("n3") !== undefined, { ticksMax: 50_000 });
   expect(world.refusal("n3")?.code).toBe("LAGGING");
-  await world.time.run(asked, { ticksMax: 200_000 });
+  await world.time.run(pending, { ticksMax: 200_000 });
   expect(world.refusal("n3")).toBeUndefined();
 });
 
@@ -159,7 +159,7 @@ test("VF-9 a divergent replica that is elected transfers leadership again and is
   await world.time.advance(400);
   await world.settled();
   await diverge(world, "n1", names(1));
-  const asked = world
+  const pending = world
     .node("n1")
     .verification.verify()
     .catch(() => {});
@@ -167,7 +167,7 @@ test("VF-9 a divergent replica that is elected transfers leadership again and is
   world.leader = "n1" as NodeId;
   expect(world.refusal("n1")?.code).toBe("LAGGING");
   await world.time.advance(30_000);
-  await world.time.run(asked, { ticksMax: 100_000 });
+  await world.time.run(pending, { ticksMax: 100_000 });
   expect(world.leader).not.toBe("n1");
   expect(world.refusal("n1")).toBeUndefined();
   await expectEqual(world);

@@ -13,11 +13,11 @@ async function world() {
   await disk.makeDirectory("/data");
   const deps = { fileSystem: disk, directory: "/data", clock: time, logger: silentLogger };
   const open = (
-    answer: Awaited<ReturnType<FailoverPauseHost["others"]>>[number]["response"] = null,
+    response: Awaited<ReturnType<FailoverPauseHost["others"]>>[number]["response"] = null,
   ) => {
     const pause = FailoverPause.open({ ...deps, metrics: noMetrics });
     const held: boolean[] = [];
-    const others = async () => [{ node: "b" as NodeId, response: answer }];
+    const others = async () => [{ node: "b" as NodeId, response }];
     pause.bind({ hold: (on) => held.push(on), others });
     return { pause, held };
   };

@@ -24,7 +24,7 @@ export interface HaReadsDeps {
   /** Requests a read index from the local core. */
   ask(owner: (response: { readonly index: LogIndex } | Refusal) => void): void;
   /** Runs an admin command on `node`. */
-  order(node: NodeId, order: AdminCommand): Promise<JsonValue | ReplicationError>;
+  runCommand(node: NodeId, runCommand: AdminCommand): Promise<JsonValue | ReplicationError>;
   /** The error for strong reads while this replica is quarantined; otherwise undefined. */
   quarantine(): ReplicationError | undefined;
 }
@@ -84,12 +84,12 @@ export class HaReads {
   }
 
   async #readAtAll(): Promise<Outcome> {
-    const { peers, nameOf, order } = this.#deps;
+    const { peers, nameOf, runCommand } = this.#deps;
     const own = await this.#confirmed();
     if (own instanceof ReplicationError) return own;
     const responses = await Promise.all(
       peers.map(async ({ id }) => {
-        const response = await order(id, { action: READ_LOCAL_ACTION, args: {} });
+        const response = await runCommand(id, { action: READ_LOCAL_ACTION, args: {} });
         return response instanceof ReplicationError ? [`${nameOf(id)} (${response.message})`] : [];
       }),
     );
@@ -136,8 +136,8 @@ export class HaReads {
   }
 
   async #requestReadIndex(primary: NodeId, settle: SettleRead): Promise<void> {
-    const { order, position } = this.#deps;
-    const outcome = await order(primary, { action: "read index", args: {} });
+    const { runCommand, position } = this.#deps;
+    const outcome = await runCommand(primary, { action: "read index", args: {} });
     if (outcome instanceof ReplicationError) {
       const isUnknown = outcome.code === "COMMIT_UNKNOWN";
       const error = isUnknown ? new ReplicationError("NO_LEADER", outcome.message) : outcome;

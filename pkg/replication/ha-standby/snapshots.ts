@@ -27,7 +27,7 @@ export interface HaSnapshotsHost extends SnapshotTransfersHost {
   exclusively(body: () => Promise<void>): Promise<void>;
   fail(error: unknown): void;
   /** @returns true if replica verification took the snapshot for a repair */
-  takeForced(copy: IncomingSnapshot): boolean;
+  takeForced(snapshot: IncomingSnapshot): boolean;
 }
 
 /** Timeout of a whole snapshot transfer. */

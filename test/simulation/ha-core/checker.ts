@@ -189,11 +189,11 @@ export class Checker {
   /**
    * In `semi_sync` mode any other in-sync standby may be the only one with an acknowledged write.
    */
-  #checkFenced(node: SimNode, claim: HaState["claim"]): void {
+  #checkFenced(node: SimNode, attempt: HaState["claim"]): void {
     if (this.swarm.arbiter !== "lease" || this.swarm.syncMode !== "semi_sync") return;
-    const { holder, inSync } = claim?.record ?? { holder: node.id, inSync: [] };
+    const { holder, inSync } = attempt?.record ?? { holder: node.id, inSync: [] };
     const needed = inSync.filter((id) => id !== node.id && id !== holder);
-    const missing = needed.filter((id) => claim?.fenced.has(id) !== true);
+    const missing = needed.filter((id) => attempt?.fenced.has(id) !== true);
     if (holder !== node.id && missing.length > 0) {
       throw new Violation(`${node.id} is promoted without a fence response from ${missing.join()}`);
     }
@@ -431,6 +431,6 @@ export class Checker {
 }
 
 /** A forced promotion accepts data loss only if no safer promotion reason applied. */
-export function isLossAccepted(claim: HaState["claim"]): boolean {
-  return claim?.force === true && (claim.grounds === "order" || claim.grounds === "founding");
+export function isLossAccepted(attempt: HaState["claim"]): boolean {
+  return attempt?.force === true && (attempt.grounds === "order" || attempt.grounds === "founding");
 }

@@ -35,13 +35,13 @@ export const MUTATIONS: readonly Mutation[] = [
     seed: 181,
     steps: 7000,
     rules: {
-      isUnexpired: (asked) => RULES.isUnexpired({ ...asked, ttlTicks: 2 * asked.ttlTicks }),
+      isUnexpired: (request) => RULES.isUnexpired({ ...request, ttlTicks: 2 * request.ttlTicks }),
     },
   },
   {
     name: "a lease survives a stall (FC-079)",
     seed: 24,
-    rules: { isUnexpired: (asked) => RULES.isUnexpired({ ...asked, floor: 0 }) },
+    rules: { isUnexpired: (request) => RULES.isUnexpired({ ...request, floor: 0 }) },
   },
   {
     name: "a primary without its arbiter continues without promises (FC-087)",
@@ -79,7 +79,7 @@ export const MUTATIONS: readonly Mutation[] = [
   {
     name: "writes continue before the arbiter records a standby's removal (FC-102)",
     seed: 12,
-    rules: { setsInForce: (known, asked) => [asked.at(-1) ?? known] },
+    rules: { setsInForce: (known, request) => [request.at(-1) ?? known] },
   },
   {
     name: "unresolved in-sync set updates are ignored (FC-102)",
@@ -124,7 +124,7 @@ export const MUTATIONS: readonly Mutation[] = [
   {
     name: "a standby's commit index passes its durable index",
     seed: 31,
-    rules: { commitBound: (told, verified) => Math.min(told, verified) },
+    rules: { commitBound: (reported, verified) => Math.min(reported, verified) },
   },
   { name: "a wiped standby keeps its old progress", seed: 1, rules: { isSameDisk: always } },
 ];

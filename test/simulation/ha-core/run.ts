@@ -87,8 +87,8 @@ class Run extends CoreRun<HaKind, SimNode, World, OwnFault, "write" | "read" | "
     let served = 0;
     for (let count = 0; count < COMMAND_BURSTS; count += 1) {
       const before = this.world.serving();
-      const orders = world.random.between(1, 3);
-      for (let order = 0; order < orders; order += 1) this.#sendCommand();
+      const commands = world.random.between(1, 3);
+      for (let command = 0; command < commands; command += 1) this.#sendCommand();
       this.#pass(world.random.between(TICK, FAILOVER));
       if (before === undefined) continue;
       served += 1;

@@ -240,11 +240,11 @@ export class World extends CoreWorld<HaKind, SimNode> {
   }
 
   #install(node: SimNode, position: Position): void {
-    const copy = node.snapshots.get(snapshotKey(position));
-    if (copy === undefined)
+    const snapshot = node.snapshots.get(snapshotKey(position));
+    if (snapshot === undefined)
       throw new Violation(`${node.id} installs a snapshot that it does not have`);
-    this.replaceState(node, position, (image) => image.restore(position, copy.past));
-    node.digests = new Map([[position.index, copy.digest]]);
+    this.replaceState(node, position, (image) => image.restore(position, snapshot.past));
+    node.digests = new Map([[position.index, snapshot.digest]]);
     this.input(node, { kind: "installed", position });
   }
 

@@ -39,11 +39,11 @@ export function toRequest(message: PeerMessage): WitnessRequest {
           : { ifInSync: nodeIds(fields, "ifInSync") }),
       };
     case "renew":
-      return { kind, ...claim(fields), ttlMs: fields.count("ttlMs") };
+      return { kind, ...holderAndEpoch(fields), ttlMs: fields.count("ttlMs") };
     case "in_sync":
-      return { kind, ...claim(fields), inSync: nodeIds(fields, "inSync") };
+      return { kind, ...holderAndEpoch(fields), inSync: nodeIds(fields, "inSync") };
     case "release":
-      return { kind, ...claim(fields) };
+      return { kind, ...holderAndEpoch(fields) };
     case "read":
       return { kind };
     case "wait":
@@ -51,7 +51,7 @@ export function toRequest(message: PeerMessage): WitnessRequest {
   }
 }
 
-function claim(fields: PayloadFields) {
+function holderAndEpoch(fields: PayloadFields) {
   return { holder: fields.nodeId("holder"), epoch: fields.term("epoch") };
 }
 

@@ -26,7 +26,7 @@ export interface Rules {
   /** HA-2: outgoing messages wait until a pending change of the epoch is durable. */
   mustHold(isEpochSyncPending: boolean): boolean;
   /** HA-4: whether a lease or promise requested at tick `askedAt` is still valid at tick `now`. */
-  isUnexpired(asked: {
+  isUnexpired(request: {
     readonly now: number;
     readonly requestedAt: number;
     readonly floor: number;
@@ -48,7 +48,7 @@ export interface Rules {
   /** HA-11: writes stop waiting for a standby only after the arbiter has recorded its removal. */
   setsInForce(
     known: readonly NodeId[],
-    asked: readonly (readonly NodeId[])[],
+    request: readonly (readonly NodeId[])[],
   ): readonly (readonly NodeId[])[];
   /** HA-12: the index that a standby reports as durable. */
   reportedDurable(received: LogIndex, durable: LogIndex): LogIndex;
@@ -113,7 +113,7 @@ export const RULES: Rules = {
     least([durable, ...sets.flat().map((one) => one.durable)]),
   isCurrentEpoch: (answerEpoch, epoch) => answerEpoch === epoch,
   mayJoin: (held, commit) => held >= commit,
-  setsInForce: (known, asked) => [known, ...asked],
+  setsInForce: (known, request) => [known, ...request],
   reportedDurable: (_, durable) => durable,
   logMatches: (ownTerm, prevTerm) => ownTerm === prevTerm,
   mustSalvage: (entries) => entries > 0,

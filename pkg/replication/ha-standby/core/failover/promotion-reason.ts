@@ -152,8 +152,8 @@ function decideWithoutArbiter(turn: Turn, attempt: PromotionAttempt): Decision {
   const may = automatic || attempt.ticket !== null || follow?.yielded === true;
   if (may && follow !== null && isReady(turn, attempt)) {
     // HA-33: a manual promotion skips the failover timeout, so give the primary time to respond.
-    const asked = attempt.ticket === null || isForcedAlone || haveAllResponded(turn, attempt);
-    return asked || hasTimedOut(turn, attempt, ticks.fenceTicks) ? proceed("follow") : WAIT;
+    const hasQueried = attempt.ticket === null || isForcedAlone || haveAllResponded(turn, attempt);
+    return hasQueried || hasTimedOut(turn, attempt, ticks.fenceTicks) ? proceed("follow") : WAIT;
   }
   if (isForcedAlone) return proceed("order");
   return decideByNewestLog(turn, attempt);
