@@ -133,7 +133,7 @@ export class HaPeers {
     }
     const message = this.#encode(to, body);
     const isResponse = RESPONSE_KINDS.has(body.kind);
-    if (isResponse && this.#pending.answer(to, body.kind, message, lastEntry(body))) return;
+    if (isResponse && this.#pending.respond(to, body.kind, message, lastEntry(body))) return;
     const connection = this.#connections.get(to);
     // A NornicDB peer does not accept unsolicited responses.
     if (connection === undefined || (isResponse && this.#legacy.isLegacy(to))) return;
