@@ -341,7 +341,7 @@ export class Replica {
     );
     const proof = majorityChecksums([...own, ...checksums], voters.length);
     if (proof === undefined) {
-      const answered = digests.map(({ id }) => id).join(", ") || "nobody";
+      const answered = digests.map(({ id }) => id).join(", ") || "none";
       return `no majority agrees on the checksums; responses from: ${answered}`;
     }
     const texts = new Set(records.map(({ result }) => JSON.stringify(result)));

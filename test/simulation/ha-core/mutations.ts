@@ -79,7 +79,7 @@ export const MUTATIONS: readonly Mutation[] = [
   {
     name: "writes continue before the arbiter records a standby's removal (FC-102)",
     seed: 12,
-    rules: { setsInForce: (known, request) => [request.at(-1) ?? known] },
+    rules: { setsInForce: (known, unresolved) => [unresolved.at(-1) ?? known] },
   },
   {
     name: "unresolved in-sync set updates are ignored (FC-102)",

@@ -48,7 +48,7 @@ export interface Rules {
   /** HA-11: writes stop waiting for a standby only after the arbiter has recorded its removal. */
   setsInForce(
     known: readonly NodeId[],
-    request: readonly (readonly NodeId[])[],
+    unresolved: readonly (readonly NodeId[])[],
   ): readonly (readonly NodeId[])[];
   /** HA-12: the index that a standby reports as durable. */
   reportedDurable(received: LogIndex, durable: LogIndex): LogIndex;
@@ -113,7 +113,7 @@ export const RULES: Rules = {
     least([durable, ...sets.flat().map((one) => one.durable)]),
   isCurrentEpoch: (answerEpoch, epoch) => answerEpoch === epoch,
   mayJoin: (held, commit) => held >= commit,
-  setsInForce: (known, request) => [known, ...request],
+  setsInForce: (known, unresolved) => [known, ...unresolved],
   reportedDurable: (_, durable) => durable,
   logMatches: (ownTerm, prevTerm) => ownTerm === prevTerm,
   mustSalvage: (entries) => entries > 0,

@@ -136,7 +136,7 @@ export function onRead(turn: Turn, input: Of<"read">): void {
 export function onStop(turn: Turn): void {
   if (turn.s.phase === "stopping") return;
   turn.s.phase = "stopping";
-  note(turn, "stopping", "asked to");
+  note(turn, "stopping", "shutdown requested");
   abortPromotion(turn, "the node is stopping");
   startAutomaticSwitchover(turn);
 }
