@@ -79,7 +79,7 @@ describe("mixed versions", () => {
 
   it("TR-48 UP-3 rejects older versions in either direction once the format level is raised", async () => {
     const facts = { level: 2, newest: 2 };
-    const b = world.node("b", { ...unproven, format: { facts } });
+    const b = world.node("b", { ...unproven, format: { current: facts } });
     await world.run(b.listen(echo));
     const old = await world.raw("b");
     old.stream.write(frame(MessageType.hello, hello));
@@ -91,7 +91,7 @@ describe("mixed versions", () => {
         write(frame(MessageType.forwardResponse, "x", message.id ?? 0)),
       ),
     );
-    const d = world.node("d", { ...unproven, format: { facts } });
+    const d = world.node("d", { ...unproven, format: { current: facts } });
     const dial = (appliesNothing?: true) => d.connect({ address: "c:7688", appliesNothing });
     const refused = dial();
     expect(await world.run(codeOf(refused.call(request(1), { timeoutMs: 900 })))).toBe(
@@ -99,7 +99,7 @@ describe("mixed versions", () => {
     );
     await refused.close();
     expect((await world.run(dial(true).call(request(1), { timeoutMs: 900 }))).payload).toBe("x");
-    const equal = world.node("a", { ...unproven, format: { facts: { level: 1, newest: 2 } } });
+    const equal = world.node("a", { ...unproven, format: { current: { level: 1, newest: 2 } } });
     const call = equal.connect({ address: "b:7688" }).call(request(1), { timeoutMs: 900 });
     expect((await world.run(call)).type).toBe(MessageType.forwardResponse);
   });

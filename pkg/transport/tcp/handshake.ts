@@ -172,7 +172,7 @@ function checkSecretUse(context: TransportContext, fields: Fields): void {
 
 /** TR-48: each side must support the other's format level. */
 function checkLevel({ options }: TransportContext, fields: Fields, peer: NodeId): void {
-  const ours = options.format?.facts;
+  const ours = options.format?.current;
   if (ours === undefined) return;
   const [level, newest] = [Number(fields.level ?? 1), Number(fields.newest ?? 1)];
   if (newest < ours.level) {
@@ -261,7 +261,7 @@ export function dialHandshake(
       nonce: nonce(context),
       secret: context.secrets.length > 0,
       instance: wanted.instance,
-      ...options.format?.facts,
+      ...options.format?.current,
     });
     const reply = await expectFrame(link, MessageType.helloReply, context.tls && CERTIFICATE_HINT);
     const { peer, cluster } = checkIdentity(context, link, reply.fields);
@@ -325,7 +325,7 @@ export function acceptHandshake(
       node: options.nodeId,
       nonce: nonce(context),
       secret: context.secrets.length > 0,
-      ...options.format?.facts,
+      ...options.format?.current,
     });
     const ours = keysOf(context, transcriptOf(body, Uint8Array.from(reply)));
     const auth = await expectFrame(link, MessageType.auth);

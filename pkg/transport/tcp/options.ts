@@ -87,7 +87,7 @@ export interface TransportOptions {
    * This node's format levels, read at each handshake; peers with an incompatible level are
    * rejected. Omitted if the node applies no entries.
    */
-  readonly format?: { readonly facts: FormatInfo | undefined } | undefined;
+  readonly format?: { readonly current: FormatInfo | undefined } | undefined;
   readonly limits?: Partial<TransportLimits> | undefined;
   readonly network: Network;
   readonly clock: Clock;
